@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
@@ -139,19 +140,24 @@ func TestProvisionAtStart(t *testing.T) {
 	n.refuses("store.yaml:1: unknown field", "--provision", declaration(t, "bucket: [site]"))
 	require.NoDirExists(t, n.opts.Dirs[0])
 
-	c := n.start("--provision", manualDeclaration(t), "--buckets", "drop:upload", "--log-level", "debug").console()
+	audit := filepath.Join(t.TempDir(), "audit.log")
+	c := n.start("--audit-log", audit, "--provision", manualDeclaration(t), "--buckets", "drop:upload", "--log-level", "debug").console()
 	c.requireManualDeclaration()
 	require.Equal(t, [3]int{403, 403, 200}, c.publicRights("drop"))
 	c.run("key disable backup")
 	c.run("account add sales")
 	c.run("bucket create taken --account sales")
-	n.Kill()
+	require.NoError(t, n.Stop(time.Minute))
 
 	c = n.start("--provision", manualDeclaration(t), "--buckets", "taken:public,later").console()
 	require.Equal(t, "InvalidAccessKeyId", c.write(declaredPair, "backups"))
 	require.Regexp(t, `(?s)later +root.*taken +sales +\S+ +no +none`, c.run("bucket list"))
+	require.NoError(t, n.Stop(time.Minute)) // flushes the log
 	require.Regexp(t, `ERROR.*bucket taken.*another account`, n.log.String())
-	require.NotContains(t, n.log.String(), declaredPair.secret)
+	entries, err := os.ReadFile(audit)
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)set public access to read.*CreateAccessKey`, string(entries))
+	require.NotContains(t, n.log.String()+string(entries), declaredPair.secret)
 }
 
 func TestProvisionOnSeveralGatewaysAtOnce(t *testing.T) {

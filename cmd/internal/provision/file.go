@@ -20,7 +20,7 @@ type File struct {
 	buckets  []bucketspec.Spec
 	policies []managedPolicy
 	users    []user
-	// warnings are about likely mistakes in policies.
+	// warnings are about likely mistakes.
 	warnings []string
 }
 
@@ -50,7 +50,9 @@ func Read(path string, env input.Env) (File, error) {
 
 func decode(path, text string, env input.Env) (f File, err error) {
 	d := &decoder{path: path, env: env, declared: map[string]int{}}
-	if root := d.parse(text); root.value != nil && len(d.errs) == 0 {
+	if root := d.parse(text); root.value == nil {
+		d.warnings = append(d.warnings, path+" is empty")
+	} else if len(d.errs) == 0 {
 		d.read(root, fields{"buckets": list(&f.buckets, d.bucket), "policies": list(&f.policies, d.policy), "users": list(&f.users, d.user)})
 	}
 	f.warnings = d.warnings

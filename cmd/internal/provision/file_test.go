@@ -62,10 +62,11 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 }
 
 func TestEmptyFilesDeclareNothing(t *testing.T) {
-	for _, text := range []string{"", "{}", "---\n", "# later\n", "buckets:\nusers:\n"} {
+	empty := []string{"f is empty"}
+	for text, warnings := range map[string][]string{"": empty, "---\n": empty, "# later\n": empty, "{}": nil, "buckets:\nusers:\n": nil} {
 		f, err := decode("f", text, nil)
 		require.NoError(t, err, text)
-		require.Zero(t, f, text)
+		require.Equal(t, File{warnings: warnings}, f, text)
 	}
 }
 
@@ -90,7 +91,7 @@ var mistakes = map[string]string{
 	inBucket + "quota: 0GiB":                                        "above 0",
 	inBucket + "lifecycle: [{expire-days: 0}]":                      "at least 1",
 	inBucket + "lifecycle: [{prefix: tmp/}]":                        "needs expire-days",
-	inBucket + "lifecycle:\n  - prefix:\n    expire-days: 1":        "prefix: want one value",
+	inBucket + "lifecycle:\n  - prefix:\n    expire-days: 1":        "prefix has no value",
 	inBucket + "lifecycle: [{prefix: “a/”, expire-days: 1}]":        "typographic quote",
 	inBucket + "cors: [{origins: a, methods: FETCH}]":               "FETCH",
 	inBucket + "cors: [{origins: 'a, b', methods: GET}]":            "one word",

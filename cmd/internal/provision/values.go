@@ -104,5 +104,9 @@ func parseExpiry(text string) (time.Time, error) {
 	if t, err := time.Parse(time.DateOnly, text); err == nil {
 		return t, nil
 	}
-	return input.ParseTime(text)
+	t, err := input.ParseTime(text)
+	if err != nil {
+		return t, fmt.Errorf("%w, or a date like 2030-12-31", err)
+	}
+	return t, nil
 }

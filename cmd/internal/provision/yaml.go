@@ -191,19 +191,20 @@ func list[T any](dst *[]T, read func(node) T) func(node) {
 func scalar[T any](d *decoder, dst *T, parse func(string) (T, error)) func(node) {
 	return func(n node) {
 		text, ok := n.value.(string)
-		if !ok {
-			d.failf(n, "%s: want one value; one that begins with a symbol needs quotes", n.name)
-			return
-		}
-		if strings.ContainsRune(text, '\ufffd') || strings.IndexAny(text, "‘’“”„") == 0 {
+		switch {
+		case n.value == nil:
+			d.failf(n, "%s has no value; one that begins with a symbol needs quotes", n.name)
+		case !ok:
+			d.failf(n, "%s: want one value, not a list or fields", n.name)
+		case strings.ContainsRune(text, '\ufffd') || strings.IndexAny(text, "‘’“”„") == 0:
 			d.failf(n, "%s: invalid value", n.name) // failf names the character
-			return
+		default:
+			text, err := d.env.Expand(text)
+			if err == nil {
+				*dst, err = parse(text)
+			}
+			d.check(n, err)
 		}
-		text, err := d.env.Expand(text)
-		if err == nil {
-			*dst, err = parse(text)
-		}
-		d.check(n, err)
 	}
 }
 
