@@ -1,0 +1,50 @@
+package access
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/policy"
+)
+
+const mistyped = `{"Effect": "Allow",
+	"Resource": "*",
+	"Action": "s3:GetObjekt"}`
+
+func TestFindingsHaveTheirLines(t *testing.T) {
+	for text, want := range map[string][]int{
+		"\n\n{\"Statement\": [],\n}":                           {3},
+		"{\"Statement\":\n" + mistyped + "}":                   {4},
+		`{"statement": [` + mistyped + ",\n" + mistyped + `]}`: {3, 6},
+	} {
+		var lines []int
+		for _, f := range check(text, policy.IdentityPolicy, "") {
+			lines = append(lines, f.Line)
+		}
+		require.Equal(t, want, lines, text)
+	}
+}
+
+func TestExamplesHaveNoMistakes(t *testing.T) {
+	for _, e := range append(identityExamples(), example{Text: ownKeysPolicy}) {
+		require.Empty(t, check(e.Text, policy.IdentityPolicy, ""), e.Text)
+	}
+	for _, e := range bucketExamples("site") {
+		_, _, err := policy.Accept(e.Text, policy.BucketPolicy, "site")
+		require.NoError(t, err)
+	}
+}
+
+func FuzzCheck(f *testing.F) {
+	f.Add(`{"Statement": [`+mistyped+`]}`, 1)
+	f.Add(`{"Id": "1 2", "Statement": [null, 1, 2]}`, 3)
+	f.Fuzz(func(t *testing.T, text string, n int) {
+		for _, found := range check(text, policy.IdentityPolicy, "") {
+			require.LessOrEqual(t, found.Line, 1+strings.Count(text, "\n"))
+		}
+		source, _ := statementAt(text, n)
+		require.Contains(t, text, source)
+	})
+}

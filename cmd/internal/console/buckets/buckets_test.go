@@ -1,0 +1,129 @@
+package buckets_test
+
+import (
+	"fmt"
+	"html"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/console/buckets"
+	"catena/cmd/internal/console/consoletest"
+)
+
+func start(t *testing.T, names ...string) (*consoletest.Server, *consoletest.Browser) {
+	s := consoletest.Start(t)
+	for _, name := range names {
+		require.NoError(t, s.S3.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
+	}
+	return s, s.SignIn(t, consoletest.Root)
+}
+
+// link returns the first address on a page that begins with prefix.
+func link(t *testing.T, page consoletest.Page, prefix string) string {
+	t.Helper()
+	m := regexp.MustCompile(`"(` + regexp.QuoteMeta(prefix) + `[^"]*)"`).FindStringSubmatch(html.UnescapeString(page.Body))
+	require.NotNil(t, m, "%s has no link to %s", page.URL, prefix)
+	return m[1]
+}
+
+// anyForm is valid for every action.
+var anyForm = []string{
+	"confirmed", "", "name", "other", "level", "read", "block", "acls", "status", "Enabled", "limit", "1GiB", "class", "replicated",
+	"days", "1", "origins", "*", "method", "GET", "at", "0s",
+}
+
+func TestEachActionNeedsItsPermission(t *testing.T) {
+	s, root := start(t, "data")
+	targets := map[string]string{}
+	for _, kind := range []string{"lifecycle", "cors"} {
+		targets[kind+"-delete"] = link(t, root.Post(kind+"?bucket=data", anyForm...), kind+"-delete")
+	}
+	before := root.Get("bucket?bucket=data").Body
+	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:List*","catena:ViewCluster"],"Resource":"*"}`))
+	for _, route := range buckets.Area(nil, nil).Routes {
+		if page, ok := strings.CutPrefix(route.Pattern, "POST /"); ok && page != "bucket-open" {
+			if targets[page] == "" {
+				targets[page] = page + "?bucket=data"
+			}
+			require.Equal(t, http.StatusForbidden, reader.Post(targets[page], anyForm...).Status, page)
+		}
+	}
+	wildcard := s.SignIn(t, s.AddUser(t, "wildcard", `{"Effect":"Allow","Action":"*","Resource":"*"}`))
+	for _, page := range []string{"bucket-quota", "bucket-class", "restore"} {
+		require.Equal(t, http.StatusForbidden, wildcard.Post(targets[page], anyForm...).Status, page)
+	}
+	require.Equal(t, before, root.Get("bucket?bucket=data").Body)
+
+	manager := s.SignIn(t, s.AddUser(t, "manager", `{"Effect":"Allow","Action":"catena:*","Resource":"*"}`))
+	require.Contains(t, manager.Post(targets["bucket-quota"], anyForm...).Body, "Saved the quota")
+	require.Equal(t, http.StatusForbidden, manager.Post(targets["restore"], anyForm...).Status)
+}
+
+func TestUsersSeeOnlyWhatTheyMayList(t *testing.T) {
+	s, root := start(t, "homes", "logs-secret")
+	_, err := s.S3.PutObject(t.Context(), "homes", "bob/x", strings.NewReader(strings.Repeat("x", 777)), 777, minio.PutObjectOptions{})
+	require.NoError(t, err)
+	ann := s.SignIn(t, s.AddUser(t, "ann", `
+		{"Effect":"Allow","Action":"s3:*","Resource":["arn:aws:s3:::homes/${aws:username}/*","arn:aws:s3:::logs-*","arn:aws:s3:::unborn"]},
+		{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::homes","Condition":{"StringLike":{"s3:prefix":"ann/*"}}}`))
+	require.Equal(t, "objects?bucket=homes&prefix=ann/", link(t, ann.Get("buckets"), "objects?"))
+	for _, page := range []string{"buckets", "bucket?bucket=homes"} {
+		require.Contains(t, root.Get(page).Body, "777 B")
+		require.NotRegexp(t, "777 B|logs-secret|unborn", ann.Get(page).Body)
+	}
+	masked := func(name string) string {
+		return strings.ReplaceAll(s.SignIn(t, s.AddUser(t, name, "")).Get("bucket?bucket="+name).Body, name, "")
+	}
+	require.Equal(t, masked("homes"), masked("hovels"), "a stranger cannot tell whether a bucket exists")
+}
+
+func TestStaleAndWrongFormsChangeNothing(t *testing.T) {
+	_, root := start(t, "data")
+	for _, kind := range []string{"lifecycle", "cors"} {
+		page := root.Post(kind+"?bucket=data", anyForm...)
+		edit, remove := link(t, page, kind+"?bucket=data&rule="), link(t, page, kind+"-delete")
+		require.Equal(t, http.StatusOK, root.Post(edit, append(anyForm, "id", "theirs")...).Status)
+		stale := root.Post(edit, append(anyForm, "id", "mine")...)
+		require.Equal(t, http.StatusConflict, stale.Status)
+		require.Contains(t, stale.Body, `value="mine"`)
+		require.Equal(t, http.StatusConflict, root.Post(remove, anyForm...).Status)
+	}
+	before := root.Get("bucket?bucket=data").Body
+	for target, want := range map[string]string{
+		"bucket-create?name=data&history=versioned":       "exists already",
+		"bucket-delete?bucket=data/key":                   "is not a bucket name",
+		"bucket-lock?bucket=data&mode=COMPLIANCE":         "needs a period",
+		"bucket-quota?bucket=data&limit=1,5GB":            "not a size",
+		"lifecycle?bucket=data":                           "would do nothing",
+		"lifecycle?bucket=data&days=0":                    "not a whole number from 1",
+		"lifecycle?bucket=data&noncurrent-days=1&keep=-3": "not a whole number from 1",
+		"lifecycle?bucket=data&days=1&markers=on":         "already removes",
+		"lifecycle?bucket=data&transition-days=1":         "catena coding enable",
+		"cors?bucket=data&origins=*":                      "needs an origin and a method",
+		"restore?bucket=data&at=1h":                       "ersioning",
+	} {
+		page := root.Post(target, "confirmed", "")
+		require.Contains(t, regexp.MustCompile(`data-refusal.*`).FindString(page.Body)+regexp.MustCompile(`<p class="name">.*`).FindString(page.Body), want, target)
+		require.GreaterOrEqual(t, page.Status, http.StatusBadRequest, target)
+	}
+	require.Equal(t, before, root.Get("bucket?bucket=data").Body)
+	require.Equal(t, http.StatusNotFound, root.Get("bucket?bucket=missing").Status)
+}
+
+func TestListHasPages(t *testing.T) {
+	var names []string
+	for i := range 51 {
+		names = append(names, fmt.Sprintf("bucket-%02d", i))
+	}
+	_, root := start(t, names...)
+	first := root.Get("buckets")
+	require.Contains(t, first.Body, "bucket-49")
+	require.NotContains(t, first.Body, "bucket-50")
+	require.Equal(t, "objects?bucket=bucket-50", link(t, root.Get(link(t, first, "buckets?after=")), "objects?"))
+	require.Contains(t, root.Get("buckets?search=a+%3C%2F").Body, "No bucket found")
+}
