@@ -17,7 +17,7 @@ type Finding struct {
 	Level Level
 	Title string
 	Lines []string
-	// Stores is set for advice about stores. Title is then their state.
+	// Stores is set for advice about stores.
 	Stores []admin.Store
 }
 
@@ -44,9 +44,9 @@ func (write section) findings(st admin.Status, level Level) (out []Finding) {
 // KnowsCluster reports whether the nodes, stores and chains of a status are current.
 func KnowsCluster(st admin.Status) bool { return st.Restore == nil && nodeWithLeader(st) == nil }
 
-// Summary returns the paragraphs that explain the Verdict.
+// Summary returns the paragraphs that add to the Verdict.
 func Summary(st admin.Status) []Finding {
-	return section(func(b *strings.Builder, st admin.Status) {
+	all := section(func(b *strings.Builder, st admin.Status) {
 		switch other := nodeWithLeader(st); {
 		case st.Restore != nil:
 			printRestore(b, st.Restore)
@@ -57,6 +57,7 @@ func Summary(st admin.Status) []Finding {
 			printDataState(b, st, time.Now())
 		}
 	}).findings(st, Notice)
+	return slices.DeleteFunc(all, func(f Finding) bool { return strings.HasPrefix(f.Title, "data: all objects have") })
 }
 
 // Work returns the paragraphs about repairs and moves.
@@ -90,11 +91,6 @@ var problemSections = []struct {
 			printExpiry(b, e)
 		}
 	}},
-	{Warning, func(b *strings.Builder, st admin.Status) {
-		for _, s := range st.Stores {
-			printSoftLimit(b, s)
-		}
-	}},
 	{Notice, printMaintenance},
 	{Notice, printIgnoredSettings},
 	{Notice, func(b *strings.Builder, st admin.Status) { printForced(b, st.Forced, false) }},
@@ -113,6 +109,12 @@ func Problems(st admin.Status) []Finding {
 	for _, s := range problemSections {
 		out = append(out, s.write.findings(st, s.level)...)
 	}
+	for _, s := range st.Stores {
+		for _, f := range section(func(b *strings.Builder, _ admin.Status) { printSoftLimit(b, s) }).findings(st, Warning) {
+			f.Stores = []admin.Store{s}
+			out = append(out, f)
+		}
+	}
 	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
 	return out
 }
@@ -120,6 +122,8 @@ func Problems(st admin.Status) []Finding {
 func printMasterProblems(b *strings.Builder, st admin.Status) {
 	if st.Leader == "" || st.VotersReady < st.VotersWanted || st.VotersWanted == 2 {
 		printMasterSection(b, st)
+	} else if HasSeveralNodes(st) {
+		printVoterSpread(b, st)
 	}
 }
 

@@ -48,7 +48,11 @@ func printNodeProblems(b *strings.Builder, st admin.Status) {
 		}
 		if len(n.Ignored) > 0 || n.StateDirError != "" {
 			fmt.Fprintf(b, "  on host %s:\n", n.Host)
-			printDirs(b, n.Ignored, n.StateDirError)
+			var dirs strings.Builder
+			printDirs(&dirs, n.Ignored, n.StateDirError)
+			for line := range strings.Lines(dirs.String()) {
+				b.WriteString("  " + line)
+			}
 		}
 	}
 }
@@ -97,16 +101,23 @@ func printClusterMasters(b *strings.Builder, st admin.Status) {
 	default:
 		fmt.Fprintf(b, "masters: %d of %d voters ready\n", st.VotersReady, st.VotersWanted)
 	}
-	voters := map[string]int{}
 	for _, m := range st.Masters {
 		if m.Role == master.RoleSpare {
 			continue
 		}
-		host := hostOf(st, m.Node)
-		voters[host]++
-		fmt.Fprintf(b, "  %-9s %.8s on %s%s\n", m.Role, m.Store, host, masterReason(m))
+		fmt.Fprintf(b, "  %-9s %.8s on %s%s\n", m.Role, m.Store, hostOf(st, m.Node), masterReason(m))
 		if m.Role == master.RoleDead && !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == m.Store }) {
 			fmt.Fprintf(b, deadMasterAdvice, m.Node)
+		}
+	}
+	printVoterSpread(b, st)
+}
+
+func printVoterSpread(b *strings.Builder, st admin.Status) {
+	voters := map[string]int{}
+	for _, m := range st.Masters {
+		if m.Role != master.RoleSpare {
+			voters[hostOf(st, m.Node)]++
 		}
 	}
 	for host, n := range voters {

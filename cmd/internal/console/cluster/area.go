@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"embed"
-	"net"
 	"net/http"
 	"time"
 
@@ -72,15 +71,9 @@ func (r request) render(page string, data fields) error {
 	return r.Render(page, data)
 }
 
-func (p Pages) client(r *web.Request) admin.Client {
-	return p.API.Direct(admin.Caller{
-		AccessKey: r.User.Principal.AccessKey, ARN: r.User.Identity.Principal.ARN, Addr: net.JoinHostPort(r.Client.Addr.String(), "0"),
-	})
-}
-
 func (p Pages) withStatus(handle handler) func(*web.Request) error {
 	return func(r *web.Request) error {
-		client := p.client(r)
+		client := p.API.Direct(r.Caller())
 		st, err := client.Status(r.Context())
 		if err != nil {
 			return err

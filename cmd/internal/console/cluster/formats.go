@@ -11,24 +11,34 @@ import (
 
 var formats = template.FuncMap{
 	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency,
-	"location": status.Location, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel,
+	"diskOf": diskOf, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel,
 	"tone": func(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] },
 	"sign": func(l status.Level) string { return [...]string{"check", "info", "alert", "alert"}[l] },
 	"sum":  func(a, b int64) int64 { return a + b },
 }
 
 var (
-	command = regexp.MustCompile("`([^`]+)`")
-	// firstWord does not match a path, or a name with digits.
-	firstWord = regexp.MustCompile(`^[a-z]+[:,]? `)
+	// label is what a heading of the page already says.
+	label = regexp.MustCompile(`^(data|copies|note): `)
+	// opening matches a word, or words in capitals. It does not match a path, or a name with digits.
+	opening   = regexp.MustCompile(`^([a-z]+[:,]?|[A-Z][A-Z ]+[:,]) `)
+	command   = regexp.MustCompile("`([^`<]+)`")
+	size      = regexp.MustCompile(`([ (][\d.]+)(([KMGTPE]i)?B)\b`)
+	timestamp = regexp.MustCompile(` (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)`)
 )
 
-// prose formats a line of the commands' output as a sentence, with its commands as code.
+// prose formats a line of the commands' output for a page. Commands keep their spelling, and so does a line that quotes a key.
 func prose(line string) template.HTML {
-	if firstWord.MatchString(line) {
-		line = strings.ToUpper(line[:1]) + line[1:]
+	text := template.HTMLEscapeString(phrase.Printable(line, ""))
+	if strings.Contains(line, `"`) {
+		return template.HTML(text)
 	}
-	return template.HTML(command.ReplaceAllString(template.HTMLEscapeString(phrase.Printable(line, "")), "<code>$1</code>"))
+	text = opening.ReplaceAllStringFunc(label.ReplaceAllString(text, ""), func(s string) string { return strings.ToUpper(s[:1]) + strings.ToLower(s[1:]) })
+	parts := strings.Split(text, "`")
+	for i := 0; i < len(parts); i += 2 {
+		parts[i] = timestamp.ReplaceAllString(size.ReplaceAllString(parts[i], "$1 $2"), ` <time datetime="$1" data-local>$1</time>`)
+	}
+	return template.HTML(command.ReplaceAllString(strings.Join(parts, "`"), "<code>$1</code>"))
 }
 
 func lines(text string) (out []string) {

@@ -30,6 +30,9 @@ func (p Pages) showGraphs(r *web.Request) error {
 	// The rate of an interval that has only just begun would jump.
 	span := activity.Last(chosen.length, chosen.step, now.Add(-5*time.Second))
 	series, covered := p.History(r.Context(), span)
+	if st, err := p.API.Direct(r.Caller()).Status(r.Context()); err == nil { // otherwise the space is a few minutes old
+		series.Samples[span.Count-1].Merge(&sample{Used: st.Space.Used, Free: st.Space.Free})
+	}
 	return r.Render("graphs", fields{
 		"Periods": periods, "Chosen": chosen, "Range": span, "Ticks": ticksOf(span), "Graphs": timeline{span, series, now}.graphs(),
 		"Coverage": covered, "Since": series.AllSince, "IsPartial": series.AllSince.After(span.Start),

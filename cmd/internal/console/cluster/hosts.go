@@ -33,6 +33,9 @@ func diskOf(st admin.Status, s admin.Store) disk {
 	return d
 }
 
+// Label names the disk with its host.
+func (d disk) Label() string { return web.Visible(d.Name + " on " + d.Host) }
+
 // Tenths returns the fill for the smallest drawing.
 func (d disk) Tenths() int { return (d.Fill + 5) / 10 }
 

@@ -48,7 +48,7 @@ func proposalOf(r request) (proposal, error) {
 		if err != nil {
 			return proposal{}, err
 		}
-		p.Request.Stores, p.Subject, p.Back = []string{id}, d.Name+" on "+d.Host, web.URL("disk", "store", id)
+		p.Request.Stores, p.Subject, p.Back = []string{id}, d.Label(), web.URL("disk", "store", id)
 	}
 	return p, nil
 }

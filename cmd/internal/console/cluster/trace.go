@@ -30,7 +30,7 @@ func (p Pages) pollTrace(r *web.Request) error {
 	if err := authorize(r, access.TraceRequests); err != nil {
 		return err
 	}
-	got, err := p.client(r).Trace(r.Context(), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
+	got, err := p.API.Direct(r.Caller()).Trace(r.Context(), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,9 @@ class Graph extends HTMLElement {
       const box = plot.getBoundingClientRect();
       choose(clamp(Math.floor(((event.clientX - box.left) / box.width) * count)));
     };
-    plot.onpointerleave = this.onblur = () => choose(-1);
+    plot.onpointerleave = () => choose(-1);
+    // A refresh also takes the focus, but names no successor.
+    this.onblur = (event) => event.relatedTarget && choose(-1);
     this.onkeydown = (event) => {
       const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
       if (step) choose(clamp(chosen < 0 ? count : chosen + step));

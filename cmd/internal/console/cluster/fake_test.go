@@ -1,0 +1,114 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/cluster"
+	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/console/web"
+	"catena/s3api"
+	"catena/s3api/cluster/clustertest"
+	"catena/s3api/edge"
+	"catena/s3api/s3test"
+)
+
+// fakeCluster has states that a test cannot afford with real servers.
+type fakeCluster struct {
+	admin.Cluster
+	status admin.Status
+	object admin.Object
+}
+
+func (f *fakeCluster) Status(context.Context) (admin.Status, error) { return f.status, nil }
+
+func (f *fakeCluster) Object(context.Context, admin.ObjectRequest) (admin.Object, error) {
+	return f.object, nil
+}
+
+// open serves the pages for f, and signs in as root.
+func (f *fakeCluster) open(t *testing.T, pages cluster.Pages) *consoletest.Browser {
+	backend, _ := clustertest.NewBackend(clustertest.Config{})
+	directory := s3test.NewDirectory(t, backend, nil)
+	api, err := s3api.New(s3api.Config{Backend: backend, Directory: directory})
+	require.NoError(t, err)
+	gateway, err := edge.New(api.Attach(edge.Config{}))
+	require.NoError(t, err)
+	pages.API, err = admin.NewAPI(admin.APIConfig{Cluster: f, Credentials: directory, Now: time.Now, Log: slog.Default()})
+	require.NoError(t, err)
+	console, err := web.New(web.Config{Gateway: gateway, Directory: directory, Authorizer: api.Authorizer(), Log: slog.Default()}, pages.Area())
+	require.NoError(t, err)
+	srv := httptest.NewServer(console)
+	t.Cleanup(srv.Close)
+	return (&consoletest.Server{URL: srv.URL + "/"}).SignIn(t, consoletest.Key{Access: s3test.AccessKey, Secret: s3test.SecretKey})
+}
+
+func healthyCluster(hosts, disks int) *fakeCluster {
+	st := admin.Status{Leader: "1", Factor: 3, Chains: 15 * hosts * disks, VotersWanted: 3, VotersReady: 3}
+	for h := range hosts {
+		n := admin.Node{ID: chain.NodeID{1, byte(h)}.String(), Host: fmt.Sprint("node", h+1), Alive: true}
+		st.Nodes = append(st.Nodes, n)
+		for d := range disks {
+			used := int64(7000+(h*37+d*53)%29*100) << 30
+			st.Stores = append(st.Stores, admin.Store{
+				ID: chain.StoreID{2, byte(h), byte(d)}.String(), Node: n.ID, Host: n.Host, Rack: fmt.Sprint("rack", h/10+1),
+				Path: fmt.Sprint("/mnt/disk", d+1), State: "live", Alive: true, Space: &admin.Space{Used: used, Free: 16<<40 - used},
+			})
+		}
+	}
+	st.Space = admin.Total(st.Stores)
+	return &fakeCluster{status: st}
+}
+
+func TestHealthOf600Disks(t *testing.T) {
+	f := healthyCluster(50, 12)
+	b := f.open(t, cluster.Pages{})
+	require.Contains(t, b.Get("cluster").Body, "<h1>Your data is safe")
+
+	f.status.Stores[499].State, f.status.Stores[499].Next = "failed", "mount a new disk"
+	page := b.Get("cluster").Body
+	require.NotContains(t, page, "is safe")
+	require.Contains(t, page, "Mount a new disk")
+	require.Equal(t, 599, strings.Count(page, `class="bar ok`))
+	require.Regexp(t, `(?s)host=node42".*host=node2".*host=node10"`, page, "the host with the problem comes first")
+	require.Less(t, strings.Count(page, "<a "), 80, "the keyboard stops at hosts, not at disks")
+	require.Less(t, len(page), 100<<10)
+	t.Log(len(page), "bytes")
+}
+
+func TestPagesNeedNoLeaderAndEscapeTheTextsOfNodes(t *testing.T) {
+	const markup = "`<blink>`\"<blink>"
+	f := healthyCluster(3, 1)
+	f.status.Leader, f.status.Chains = "", 0
+	s := &f.status.Stores[0]
+	s.State, s.Space, s.OnlyCopy, s.Path, s.Reason, s.Next = "absent", nil, 1, markup, markup, markup
+	b := f.open(t, cluster.Pages{})
+	for _, page := range []string{"cluster", "report", "host?host=node1", "disk?store=" + s.ID, "replace?store=" + s.ID} {
+		body := b.Get(page).Body
+		require.Contains(t, body, "&lt;blink&gt;", page)
+		require.NotContains(t, body, "<blink", page)
+	}
+}
+
+func TestADamagedShardIsNotMergedWithIntactOnes(t *testing.T) {
+	f := healthyCluster(3, 2)
+	for range 5 {
+		p := admin.Piece{Kind: "chunk", Chain: 7, Code: chain.Code{K: 4, M: 2}, Factor: 6, Size: 1 << 20}
+		for i, s := range f.status.Stores {
+			p.Copies = append(p.Copies, admin.PieceCopy{Shard: &i, Store: s.ID, Host: s.Host, State: admin.CopyPresent})
+		}
+		f.object.Pieces = append(f.object.Pieces, p)
+	}
+	f.object.Pieces[3].Copies[4].State = admin.CopyDamaged
+	page := f.open(t, cluster.Pages{}).Get("copies?bucket=bucket&key=k").Body
+	require.Regexp(t, `(?s)Some copies are damaged.*4 chunks, 4.0 MiB.*1 chunk, .*Parity 4\S+ class="badge">damaged`, page)
+}
