@@ -148,7 +148,7 @@ func (s statement) translate() (parts []statement, err error) {
 		if err := cmp.Or(err, notErr); err != nil {
 			return nil, err
 		}
-		parts = append(parts, p)
+		parts = p.tieACLsToBuckets()
 	}
 	if patterns := s.patternsFor("admin"); len(patterns) > 0 {
 		parts = append(parts, part([]string{"iam:*", "catena:*"}, s.adminCondition(patterns)))
