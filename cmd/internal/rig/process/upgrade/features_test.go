@@ -29,6 +29,7 @@ var features = []struct {
 	{chain.FeatureQuotas, (*writer).writeQuotas},
 	{chain.FeatureCoding, (*writer).writeCoded},
 	{chain.FeatureKeepVersions, (*writer).writeKeptVersions},
+	{chain.FeatureKeys, (*writer).writeKeyOptions},
 }
 
 // writeFeatures uses all features of the cluster's level.
