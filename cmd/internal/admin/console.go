@@ -16,6 +16,7 @@ const consoleIdleTimeout = 15 * time.Second
 // NewConsole returns a server that serves only cfg.Console, and is not started. It needs no Metrics, Ready or API.
 func NewConsole(cfg Config) *Server {
 	cfg.Metrics = prometheus.NewRegistry() // its evictions are not those of the admin listener
+	cfg.Log = cfg.Log.With("listener", "console")
 	return &Server{cfg: cfg, name: "console", maxConns: MaxConsoleConnections, served: make(chan struct{}), isConsole: true}
 }
 

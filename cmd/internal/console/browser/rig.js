@@ -1,13 +1,15 @@
 // What the specs share: one browser, one server, and the check that every page must pass.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import axe from "axe-core";
 import { chromium } from "playwright-core";
 import { root, startServer } from "./server.js";
 
 export * from "./server.js";
 
 /** @typedef {import("playwright-core").Page} Page */
+
+const axeSource = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 
 export const desktop = { width: 1280, height: 800 };
 export const phone = { width: 390, height: 780 };
@@ -18,7 +20,7 @@ export const server = await startServer({ disks: 3 });
 // The browser can reach only 127.0.0.1.
 export const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM,
-  args: ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu"],
+  args: ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu", "--disable-software-rasterizer"],
 });
 
 export async function shutDown() {
@@ -58,13 +60,13 @@ export async function open(t, address, { as = root, on = server } = {}) {
  */
 export async function check(page, name) {
   await page.waitForLoadState();
-  if (await page.evaluate("!window.axe")) await page.evaluate(axe.source);
+  if (await page.evaluate("!window.axe")) await page.evaluate(`${axeSource};0`);
   const findings = [];
   for (const [device, size, colorScheme] of /** @type {const} */ ([["phone", phone, "dark"], ["desktop", desktop, "light"]])) {
     await page.setViewportSize(size);
     await page.emulateMedia({ colorScheme });
     if (process.env.SHOTS) await page.screenshot({ path: join(process.env.SHOTS, `${name}-${device}.png`), fullPage: true, caret: "initial" });
-    /** @type {axe.Result[]} */
+    /** @type {import("axe-core").Result[]} */
     const violations = await page.evaluate("axe.run({ resultTypes: ['violations'], iframes: false, preload: false }).then((r) => r.violations)");
     for (const { id, impact, nodes } of violations) {
       if (impact === "serious" || impact === "critical") findings.push(`${device}: ${id}: ${nodes[0].html}: ${nodes[0].failureSummary}`);

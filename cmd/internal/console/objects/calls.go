@@ -95,6 +95,8 @@ type listing struct {
 	limit                 int
 	// from is a continuation token, or the key before the first one if hasVersions is set.
 	from, fromVersion string
+	// startAfter is the key before the first one if hasVersions is not set.
+	startAfter string
 }
 
 func (l listing) target() string {
@@ -114,6 +116,7 @@ func (l listing) target() string {
 	} else {
 		q.Set("list-type", "2")
 		setIfGiven("continuation-token", l.from)
+		setIfGiven("start-after", l.startAfter)
 	}
 	return "/" + l.bucket + "?" + s3utils.QueryEncode(q)
 }

@@ -40,7 +40,25 @@ func showFolder(r *web.Request, f folder) error {
 	// An empty object with the name of the folder only makes the folder exist.
 	p.Entries = slices.DeleteFunc(entries, func(e entry) bool { return !e.IsLatest || e.Key == p.Prefix && e.Size == 0 })
 	p.HasVersions = versioning(r, f.Bucket) != ""
+	if l.hasVersions && !p.IsDenied {
+		markDeletedFolders(r, l, p.Entries)
+	}
 	return r.Render("folder", p)
+}
+
+// markDeletedFolders finds the folders in a page of versions that a listing of objects lacks. If in doubt, it marks nothing.
+func markDeletedFolders(r *web.Request, l listing, entries []entry) {
+	l.hasVersions, l.from, l.startAfter, l.limit = false, "", l.from, 2*pageSize
+	live, more, err := l.page(r)
+	isLive, last := map[string]bool{}, ""
+	for _, e := range live {
+		isLive[e.Key], last = true, max(last, e.Key)
+	}
+	for i, e := range entries {
+		if err == nil && e.IsFolder && !isLive[e.Key] && (more == nil || e.Key < last) {
+			entries[i].IsMarker = true
+		}
+	}
 }
 
 // Allows reports whether to offer an action for the folder, or for anything on the page.

@@ -34,8 +34,11 @@ func readLock(r *web.Request, o object, h *head) *lock {
 	return l
 }
 
+// shownVersion returns the version that the form was for. A lock must not fall on one that was written since.
+func shownVersion(r *web.Request) string { return r.PostFormValue("shown") }
+
 func saveRetention(r *web.Request, o object) error {
-	options := minio.PutObjectRetentionOptions{VersionID: o.Version, GovernanceBypass: r.PostForm.Has("bypass")}
+	options := minio.PutObjectRetentionOptions{VersionID: shownVersion(r), GovernanceBypass: r.PostForm.Has("bypass")}
 	if mode := minio.RetentionMode(r.PostFormValue("mode")); mode != "" {
 		day, err := time.Parse(time.DateOnly, r.PostFormValue("until"))
 		until := day.Add(24*time.Hour - time.Second)
@@ -58,7 +61,7 @@ func saveRetention(r *web.Request, o object) error {
 
 func saveHold(r *web.Request, o object) error {
 	status := minio.LegalHoldStatus(r.PostFormValue("hold"))
-	if err := r.S3().PutObjectLegalHold(r.Context(), o.Bucket, o.Key, minio.PutObjectLegalHoldOptions{VersionID: o.Version, Status: &status}); err != nil {
+	if err := r.S3().PutObjectLegalHold(r.Context(), o.Bucket, o.Key, minio.PutObjectLegalHoldOptions{VersionID: shownVersion(r), Status: &status}); err != nil {
 		return err
 	}
 	return r.Done(o.URL("object"), "Saved the legal hold.")

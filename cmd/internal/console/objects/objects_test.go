@@ -221,6 +221,17 @@ func TestBadInputNamesItsCause(t *testing.T) {
 	require.Equal(t, []string{"k"}, f.keys(true))
 }
 
+func TestComplianceAsksFirstAndLocksTheVersionShown(t *testing.T) {
+	f := start(t, true, "k")
+	form := append(hiddenFields(f.root.Get(at("object", "key", "k"))), "mode", "COMPLIANCE", "until", "2099-01-01")
+	asked := f.root.Post(at("object-retention", "key", "k"), form...)
+	require.Contains(t, asked.Body, "not even root")
+	f.root.Do("PUT", at("upload", "key", "k", "replace", 1), "", strings.NewReader("newer"))
+	current := f.root.Post(at("object-retention", "key", "k"), hiddenFields(asked)...)
+	require.NotContains(t, current.Body, "Compliance until")
+	require.Contains(t, f.root.Get(find(current, `href="(object\?[^"]*version=.*?)"`)[0]).Body, "Compliance until")
+}
+
 func numbered(n int, name func(int) string) (keys []string) {
 	for i := range n {
 		keys = append(keys, name(i))

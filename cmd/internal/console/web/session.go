@@ -79,7 +79,7 @@ func (r *Request) identify() (err error) {
 	case r.route.Audience == Anybody:
 		return nil
 	case err == nil && r.route.Audience == Operators && !r.User.IsOperator:
-		return Errorf(http.StatusForbidden, "This page is for those who operate the cluster.")
+		return Errorf(http.StatusForbidden, "This page needs the permission catena:ViewCluster.")
 	}
 	return err
 }

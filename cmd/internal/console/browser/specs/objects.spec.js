@@ -77,6 +77,7 @@ for (const who of ["root", "user"]) {
 
     await Promise.all([page.waitForEvent("load"), page.getByLabel("Show deleted").press("Space")]);
     await page.getByLabel("Select reports").press("Space");
+    assert.deepEqual(await page.locator(".deleted .entry").allTextContents(), ["reports", "readme.md"]);
     await look(page, "folder-deleted");
     await follow(button(page, "Undelete"));
     assert.ok((await server.s3("HEAD", `${bucket}/reports/2026.csv`)).ok);
@@ -134,8 +135,12 @@ for (const who of ["root", "user"]) {
     await page.goto(`object${address}clip.webm`);
     await eventually("the video has a picture", () => page.evaluate("document.querySelector('video').videoWidth > 0"));
     await page.goto(`object${address}paper.pdf`);
-    await eventually("the PDF viewer starts", async () => page.frames().some((frame) => frame.url().startsWith("chrome-extension:")));
-    await look(page, "object-pdf");
+    if (await page.evaluate("navigator.pdfViewerEnabled")) {
+      await eventually("the PDF viewer starts", async () => page.frames().some((frame) => frame.url().startsWith("chrome-extension:")));
+      await look(page, "object-pdf");
+    } else {
+      await page.getByText("No preview").waitFor();
+    }
     await page.goto(`content${address}sunset.svg&inline=1`);
     assert.deepEqual(await page.evaluate(() => [origin, document.documentElement.tagName, document.documentElement.dataset.ran]), ["null", "svg", undefined]);
   });

@@ -24,4 +24,8 @@ function dropPreview() {
 media?.addEventListener("error", dropPreview);
 if (media instanceof HTMLImageElement && media.complete && media.naturalWidth === 0) media.decode().catch(dropPreview);
 if (media instanceof HTMLMediaElement && media.error) dropPreview();
-if (media instanceof HTMLIFrameElement && !navigator.pdfViewerEnabled) dropPreview();
+if (media instanceof HTMLIFrameElement) {
+  // A browser without a viewer would download the file.
+  if (navigator.pdfViewerEnabled) media.src = media.dataset.src ?? "";
+  else dropPreview();
+}

@@ -2,13 +2,14 @@
 
 const timeoutMillis = 30_000;
 const timeFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+const exactFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 const focusable = "a, button, input, select, textarea, summary, [tabindex]";
 
 /** @param {ParentNode} root */
 export function localizeTimes(root) {
   for (const time of root.querySelectorAll("time")) {
     if (!("local" in time.dataset)) continue;
-    time.textContent = timeFormat.format(new Date(time.dateTime));
+    time.textContent = (time.closest("[data-seconds]") ? exactFormat : timeFormat).format(new Date(time.dateTime));
     time.title = time.dateTime;
   }
 }
