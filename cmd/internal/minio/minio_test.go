@@ -179,14 +179,14 @@ func TestCertificates(t *testing.T) {
 
 func TestEnvFile(t *testing.T) {
 	for line, want := range map[string]string{
-		`A=b`: "b", ` export A = "b c" # d`: "b c", `A='$b\n'`: `$b\n`, `A=b#c=d`: "b#c=d", `A=#b`: "#b", `A=b # c`: "b # c", `A="b # c"`: "b # c",
+		`A=b`: "b", ` export A = "b c" # d`: "b c", `A='$b\n'`: `$b\n`, `A=b#c=d`: "b#c=d", `A=#b`: "#b", `A="b # c"`: "b # c",
 		`A="b"c"`: `b"c`, `A=`: "", `A=""`: "", "# c\n\nA=b\n": "b",
 	} {
 		items, err := parseEnvFile(line)
 		require.NoError(t, err, line)
 		require.Equal(t, []string{"A=" + want}, items, line)
 	}
-	for _, line := range []string{"A", "A: b", `A="b`, `A='b"`, "=b", "export\u00a0A=b"} {
+	for _, line := range []string{"A", "A: b", `A="b`, `A='b"`, "=b", "A=b # c", "export\u00a0A=b"} {
 		_, err := parseEnvFile("\n" + line)
 		require.ErrorContains(t, err, "line 2", line)
 	}

@@ -96,13 +96,15 @@ func parseEnvFile(text string) (items []string, err error) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		m := assignment.FindStringSubmatch(line)
-		if m != nil {
-			items = append(items, m[1]+"="+m[2]+m[3]+m[4])
-		} else if odd := input.OddCharacter(line); odd != "" {
+		switch m, odd := assignment.FindStringSubmatch(line), input.OddCharacter(line); {
+		case m == nil && odd != "":
 			return nil, fmt.Errorf("line %d has %s", i+1, odd)
-		} else {
+		case m == nil:
 			return nil, fmt.Errorf(`line %d: want NAME=VALUE or NAME="VALUE"`, i+1)
+		case strings.Contains(m[4], " #"), strings.Contains(m[4], "\t#"): // a comment for a shell, but not for systemd
+			return nil, fmt.Errorf("line %d: put the value in quotes, to show whether # begins a comment", i+1)
+		default:
+			items = append(items, m[1]+"="+m[2]+m[3]+m[4])
 		}
 	}
 	return items, nil
