@@ -46,9 +46,9 @@ const (
 
 // newFileBudget divides limit descriptors between dirs stores and the requested number of
 // connections. Together, the stores get a quarter of those that are not reserved, within
-// their bounds. cluster descriptors are reserved for other nodes.
-func newFileBudget(limit, dirs, asked, cluster int) (fileBudget, error) {
-	fixed := reservedFiles + admin.MaxConnections + dirs*dirFiles + cluster
+// their bounds. others descriptors are reserved for other nodes and the console.
+func newFileBudget(limit, dirs, asked, others int) (fileBudget, error) {
+	fixed := reservedFiles + admin.MaxConnections + dirs*dirFiles + others
 	if least := fixed + dirs*store.MinOpenFiles + min(asked, minConnections); limit < least {
 		return fileBudget{}, fmt.Errorf("this process may open %d files, but %d directories need at least %d: "+
 			"raise the limit with `ulimit -n`, or with LimitNOFILE= in the systemd unit", limit, dirs, least)
@@ -71,14 +71,16 @@ func divideFiles(c config.Config, dirs int) (fileBudget, error) {
 		return fileBudget{}, fmt.Errorf("get limit of open files: %w", err)
 	}
 	limit := int(min(uint64(r.Cur), math.MaxInt32)) //nolint:unconvert // signed on some systems
-	asked, cluster := c.MaxConnections, 0
+	asked, others := c.MaxConnections, 0
 	if !c.Roles.HasAny(chain.RoleGateway) {
 		asked = 0
+	} else if c.ConsoleAddress != "" {
+		others = admin.MaxConsoleConnections
 	}
 	if c.HasNetwork() {
-		cluster = clusterFiles(limit)
+		others += clusterFiles(limit)
 	}
-	b, err := newFileBudget(limit, dirs, asked, cluster)
+	b, err := newFileBudget(limit, dirs, asked, others)
 	b.limit = limit
 	return b, err
 }
