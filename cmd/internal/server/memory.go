@@ -161,18 +161,29 @@ func readBytes(metric string) int64 {
 	return int64(samples[0].Value.Uint64())
 }
 
-// followHeap keeps the limit up to date.
+// followHeap keeps the limit up to date, and returns the garbage of an idle process to the system.
 func followHeap(ctx context.Context, target, ceiling int64) {
 	t := time.NewTicker(5 * time.Second)
 	defer t.Stop()
-	for {
+	for allocated := int64(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		debug.SetMemoryLimit(limitFor(readBytes("/gc/heap/live:bytes"), target, ceiling))
+		live, before := readBytes("/gc/heap/live:bytes"), allocated
+		debug.SetMemoryLimit(limitFor(live, target, ceiling))
+		allocated = readBytes("/gc/heap/allocs:bytes")
+		if isWasteful(allocated-before, live, readBytes("/memory/classes/heap/objects:bytes")) {
+			debug.FreeOSMemory()
+		}
 	}
+}
+
+// isWasteful reports whether an idle process uses the room that is meant for a busy one. Its heartbeats alone would triple a small heap.
+// allocated has the bytes since the last tick.
+func isWasteful(allocated, live, heap int64) bool {
+	return allocated < 2<<20 && heap > live+live*gcPercent/100
 }
 
 // limitFor raises the limit while most of the target is in use. The stores' metadata of many millions

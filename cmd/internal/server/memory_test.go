@@ -63,3 +63,9 @@ func TestHeapGrowsWithTheCostOfACollection(t *testing.T) {
 	require.Equal(t, 242, percentFor(100<<20, 20<<20))
 	require.Equal(t, 78, percentFor(1<<30, 1<<30), "the extra room is limited")
 }
+
+func TestOnlyAnIdleProcessCollectsEarly(t *testing.T) {
+	require.True(t, isWasteful(1<<20, 4<<20, 7<<20))
+	require.False(t, isWasteful(8<<20, 4<<20, 30<<20))
+	require.False(t, isWasteful(1<<20, 1<<30, 1<<30+100<<20), "a large heap is costly to collect")
+}
