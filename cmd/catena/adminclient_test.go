@@ -32,6 +32,7 @@ type fakeCluster struct {
 	admin.Disks
 	admin.Backups
 	admin.Buckets
+	admin.BucketSetup
 	admin.Access
 	admin.Tracer
 	st     admin.Status

@@ -169,14 +169,7 @@ func (f *rewindFlags) preview(ctx context.Context) (sum admin.Rewind, err error)
 		if err != nil {
 			return sum, err
 		}
-		page.Restored += sum.Restored
-		page.Bytes += sum.Bytes
-		page.Deleted += sum.Deleted
-		page.Unchanged += sum.Unchanged
-		page.Skipped += sum.Skipped
-		page.Failed += sum.Failed
-		page.Failures = append(page.Failures, sum.Failures...)
-		sum = page
+		sum.AddPage(page)
 		f.printProgress(&sum)
 	}
 	return sum, nil
