@@ -45,11 +45,11 @@ func TestTraceCoversAllGatewaysAndOutlastsARestart(t *testing.T) {
 	await("only 1 of 2 gateways: host g")
 	a.Kill()
 	await("retrying: ")
+	a.opts.Admin = a.Admin
 	a.start()
 	await("requests may be missing")
 	require.NoError(t, text.Process.Signal(os.Interrupt))
 	require.NoError(t, lines.Process.Signal(os.Interrupt))
 	require.NoError(t, text.Wait())
 	require.NoError(t, lines.Wait())
-	t.Log(&out)
 }
