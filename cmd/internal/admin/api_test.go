@@ -33,6 +33,7 @@ type fakeCluster struct {
 	Backups
 	Access
 	Tracer
+	BucketSetup
 	factor int
 	forced []ForceRequest
 	err    error
