@@ -62,7 +62,7 @@ func maintain(r request) error {
 	case err != nil:
 		return err
 	case !m.Changed && !in.End:
-		return web.Errorf(http.StatusConflict, "It is not safe to stop this host, so nothing was changed.")
+		return web.Errorf(http.StatusConflict, "You have not accepted the outage, so nothing was changed.")
 	}
 	return r.Done(web.URL("host", "host", in.Host), done)
 }
