@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -117,7 +118,8 @@ func crashAfterWrite(b *testing.B, cfg Config) {
 	require.Error(b, s.Close())
 }
 
-// BenchmarkScaleStart measures Open. Run it with -benchtime 1x.
+// BenchmarkScaleStart measures Open. segment-cpu-s is its CPU time until it opens the rows.
+// Run it with -benchtime 1x.
 func BenchmarkScaleStart(b *testing.B) {
 	atScale(b, func(b *testing.B, cfg Config, segments int) {
 		for _, after := range []string{"close", "crash"} {
@@ -129,13 +131,20 @@ func BenchmarkScaleStart(b *testing.B) {
 					}
 					var calls fileCalls
 					counted := cfg
-					counted.FS = calls.on(cfg.FS)
+					atRows := sync.OnceValue(func() float64 { return cpuSeconds(b) })
+					counted.FS = &vfs.Hook{FS: calls.on(cfg.FS), Before: func(op vfs.Op) error {
+						if strings.HasSuffix(op.Name, rowsDir) {
+							atRows()
+						}
+						return nil
+					}}
 					b.StartTimer()
 					cpu := cpuSeconds(b)
 					s, err := Open(counted)
 					b.StopTimer()
 					require.NoError(b, err)
 					b.ReportMetric(cpuSeconds(b)-cpu, "cpu-s")
+					b.ReportMetric(atRows()-cpu, "segment-cpu-s")
 					b.ReportMetric(float64(calls.all.Load()), "file-calls")
 					b.ReportMetric(float64(calls.segments.Load()), "segment-calls")
 					require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
@@ -154,7 +163,9 @@ func BenchmarkScaleIdle(b *testing.B) {
 		heap := liveMiB()
 		s, err := Open(cfg)
 		require.NoError(b, err)
-		require.NoError(b, s.Maintain())
+		for s.ChainSizes() == nil { // until the scan that follows each start has ended
+			time.Sleep(100 * time.Millisecond)
+		}
 		heap = liveMiB() - heap
 		b.ResetTimer()
 		cpu, before := cpuSeconds(b), calls.all.Load()

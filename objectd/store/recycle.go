@@ -280,9 +280,7 @@ func (m *maintenance) recycleLog(now bool) error {
 		return nil
 	}
 	old := m.s.log.Ended(m.s.floor.Load())
-	start := time.Now()
 	gen, live, err := m.liveSegments()
-	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	if err != nil {
 		return m.s.readError("scan rows", Key{}, err)
 	}
@@ -367,9 +365,9 @@ func liveIn(segments []*segment.File, live map[uint64]liveness) (sum liveness) {
 
 // liveSegments counts the live records in each record segment, by incarnation. Readers of
 // generation gen or older may use rows that the scan did not see. The scan also measures the
-// replicas and sets rowReserve.
+// replicas, and sets rowReserve and scanPauseEnd.
 func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
-	sizes := m.beginSizeScan()
+	start, sizes := time.Now(), m.beginSizeScan()
 	snap := m.s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
 	gen = m.s.pins.retire()
 	live = map[uint64]liveness{}
@@ -385,5 +383,6 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 		m.s.sizes.last.Store(sizes.result())
 		m.s.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
 	}
+	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	return gen, live, err
 }

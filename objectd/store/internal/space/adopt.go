@@ -13,14 +13,16 @@ import (
 // Adoption collects the chunks that Open finds, and then adds the existing segments to a Space.
 type Adoption struct {
 	s *Space
-	// segs holds the chunk segments, and index their positions by slot.
-	segs  []adoptedSegment
-	index map[uint32]int32
+	// pages holds the chunk segments by slot. Chunks arrive in random order, so a map of all slots would
+	// cost several cache misses for each.
+	pages map[uint32]*[pageSlots]adoptedSegment
+	files []*segment.File
 }
 
-// adoptedSegment repeats what Adopt needs of the file, because chunks arrive in random order and each pointer is a cache miss.
+const pageSlots = 256
+
+// adoptedSegment repeats what Adopt needs of a file, to save another cache miss. It is zero if the slot has no chunk segment.
 type adoptedSegment struct {
-	file   *segment.File
 	inc    uint64
 	length int64
 	spans  []span
@@ -31,25 +33,30 @@ type span struct{ off, n uint32 }
 
 // BeginAdoption returns an Adoption without chunks.
 func (s *Space) BeginAdoption() *Adoption {
-	files := s.cfg.Segments.ByKind(segment.Chunk)
-	a := &Adoption{s: s, segs: make([]adoptedSegment, len(files)), index: make(map[uint32]int32, len(files))}
-	for i, f := range files {
-		a.segs[i], a.index[f.Slot] = adoptedSegment{file: f, inc: f.Inc, length: f.Length()}, int32(i)
+	const fewest = 8 // chunks in a full segment of the default size
+	a := &Adoption{s: s, pages: map[uint32]*[pageSlots]adoptedSegment{}, files: s.cfg.Segments.ByKind(segment.Chunk)}
+	spans := make([]span, fewest*len(a.files))
+	for i, f := range a.files {
+		*a.at(f.Slot) = adoptedSegment{inc: f.Inc, length: f.Length(), spans: spans[fewest*i:][:0:fewest]}
 	}
 	return a
+}
+
+func (a *Adoption) at(slot uint32) *adoptedSegment {
+	page := a.pages[slot/pageSlots]
+	if page == nil {
+		page = new([pageSlots]adoptedSegment)
+		a.pages[slot/pageSlots] = page
+	}
+	return &page[slot%pageSlots]
 }
 
 // Adopt counts a sealed chunk. It returns false if the chunk's segment is missing, or ends before the chunk does.
 func (a *Adoption) Adopt(e Extent) bool {
 	a.s.stats.Chunks++
-	i, ok := a.index[e.Slot]
-	if !ok || a.segs[i].inc != e.Inc {
+	g := a.at(e.Slot)
+	if g.inc != e.Inc {
 		return false
-	}
-	g := &a.segs[i]
-	if g.spans == nil {
-		const fewest = 8 // in a full segment of the default size
-		g.spans = make([]span, 0, fewest)
 	}
 	g.spans = append(g.spans, span{uint32(e.Off), e.N})
 	return e.Off+int64(e.N) <= g.length
@@ -58,10 +65,10 @@ func (a *Adoption) Adopt(e Extent) bool {
 // End handles the space that no adopted chunk uses. completed is the number of the newest record.
 func (a *Adoption) End(completed uint64) error {
 	s := a.s
-	s.segs = make(map[uint32]*chunkSegment, len(a.segs))
-	for _, g := range a.segs {
-		c := &chunkSegment{File: g.file, next: segment.HeaderBytes, mayHaveHoles: true}
-		gaps, used := s.countSpans(c, g.spans)
+	s.segs = make(map[uint32]*chunkSegment, len(a.files))
+	for _, f := range a.files {
+		c := &chunkSegment{File: f, next: segment.HeaderBytes, mayHaveHoles: true}
+		gaps, used := s.countSpans(c, a.at(f.Slot).spans)
 		// The last process may have ended before it sealed the chunks in the gaps, or before it punched their holes.
 		// Segments that take no more space than their chunks are skipped, so that a start does not punch all old holes again.
 		allocated := c.Allocated()
@@ -72,7 +79,7 @@ func (a *Adoption) End(completed uint64) error {
 				s.freeing = append(s.freeing, freedExtent{Extent: gap, no: completed})
 			}
 		}
-		if allocated < g.length {
+		if allocated < f.Length() {
 			if err := s.skipHoles(c, hasExcess); err != nil {
 				return err
 			}
