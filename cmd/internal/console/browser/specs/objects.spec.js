@@ -35,7 +35,7 @@ async function recordVideo() {
 for (const who of ["root", "user"]) {
   const bucket = `projects-${who}`;
   await server.s3("PUT", bucket, "", { "x-amz-bucket-object-lock-enabled": "true" });
-  for (const key of ["reports/2025.csv", "reports/2026.csv", "readme.md", "plan.txt", "contract.txt", `${"long-name-".repeat(14)}.log`]) {
+  for (const key of ["reports/2025.csv", "reports/2026.csv", "readme.txt", "plan.txt", "contract.txt", `${"long-name-".repeat(14)}.log`]) {
     await server.s3("PUT", `${bucket}/${key}`, `first of ${key}`);
   }
   await server.s3("PUT", `${bucket}/media/sunset.svg`, picture, { "Content-Type": "image/svg+xml", "x-amz-tagging": "album=summer" });
@@ -46,7 +46,7 @@ for (const who of ["root", "user"]) {
   test(`${who} browses, searches and adds a folder`, async (t) => {
     const page = await open(t, `objects?bucket=${bucket}`, { as });
     await look(page, "folder");
-    for (const [search, ...want] of [["re", "reports", "readme.md"], ["reports/2026", "2026.csv"], ["x"]]) {
+    for (const [search, ...want] of [["re", "reports", "readme.txt"], ["reports/2026", "2026.csv"], ["x"]]) {
       await page.getByRole("searchbox").fill(search);
       await follow(page.getByRole("searchbox"));
       assert.deepEqual(await names(page), want);
@@ -77,11 +77,11 @@ for (const who of ["root", "user"]) {
 
     await Promise.all([page.waitForEvent("load"), page.getByLabel("Show deleted").press("Space")]);
     await page.getByLabel("Select reports").press("Space");
-    assert.deepEqual(await page.locator(".deleted .entry").allTextContents(), ["reports", "readme.md"]);
+    assert.deepEqual(await page.locator(".deleted .entry").allTextContents(), ["reports", "readme.txt"]);
     await look(page, "folder-deleted");
     await follow(button(page, "Undelete"));
     assert.ok((await server.s3("HEAD", `${bucket}/reports/2026.csv`)).ok);
-    await page.getByLabel("Select readme.md").press("Space");
+    await page.getByLabel("Select readme.txt").press("Space");
     if (as !== root) return assert.equal(await button(page, "Delete all versions").count(), 0);
     await follow(button(page, "Delete all versions"));
     await check(page, "confirm");
