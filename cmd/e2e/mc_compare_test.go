@@ -53,6 +53,7 @@ func (s mcStore) try(keys printedPair, probe string) (status int, answer string,
 	if err != nil {
 		return 0, "", err
 	}
+	req.Close = true // MinIO drops some connections after a refusal, without announcing it
 	sum := md5.Sum([]byte(body))
 	req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	req.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256([]byte(body))))

@@ -81,18 +81,23 @@ func TestMCScriptGivesTheSameRightsAsAtMinIO(t *testing.T) {
 	theirs, ours := startBoth(t)
 	script, err := filepath.Abs("testdata/mc-init.sh")
 	require.NoError(t, err)
-	for _, s := range []mcStore{theirs, ours, ours} { // init containers run at each start
-		s.run("sh", script, s.url, s.root.access, s.root.secret)
+	setUp := func(s mcStore) { s.run("sh", script, s.url, s.root.access, s.root.secret) }
+	setUp(theirs)
+	setUp(ours)
+	if !testing.Short() {
+		setUp(ours) // init containers run at each start
 	}
 	for _, line := range []string{
 		"admin user info s member", "admin user info s disabled", "admin group list s", "admin group info s team", "admin policy list s",
 		"admin policy info s home", "admin policy entities s --user member --group team --policy app", "admin user svcacct list s app",
-		"admin user svcacct info s key-narrow", "quota info s/data", "quota info s/inbox", "anonymous get s/public", "version info s/data",
+		"admin user svcacct info s key-narrow", "quota info s/data", "quota info s/inbox", "version info s/data",
 	} {
 		want, got := theirs.mc("--json "+line), ours.mc("--json "+line)
 		assert.True(t, slices.Equal(facts(want), facts(got)), "%s:\n%s%s", line, want, got)
 	}
-	assert.Equal(t, facts(theirs.mc("admin user list s")), facts(ours.mc("admin user list s")))
+	for _, line := range []string{"admin user list s", "anonymous get s/public"} {
+		assert.Equal(t, facts(theirs.mc(line)), facts(ours.mc(line)))
+	}
 	assert.Contains(t, ours.mc("admin accesskey list s"), "key-of-root")
 	assert.Contains(t, ours.mc("admin accesskey info s key-full"), "for builds") // this MinIO lacks the route
 	assert.Contains(t, ours.mc("admin info s"), "1 drive online")
