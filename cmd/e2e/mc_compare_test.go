@@ -102,7 +102,10 @@ func newComparison(theirs, ours mcStore) *comparison {
 
 func (c *comparison) allows(s mcStore, keys printedPair, probe string) bool {
 	status, answer := s.send(keys, strings.Replace(probe, "versionId=V", "versionId="+c.versions[s.url], 1))
-	return status != http.StatusForbidden && !strings.Contains(answer, "AccessDenied")
+	if strings.Contains(answer, "<DeleteResult") {
+		return strings.Contains(answer, "<Deleted>")
+	}
+	return status != http.StatusForbidden
 }
 
 func (c *comparison) compare(name string, keys printedPair, probes []string) {

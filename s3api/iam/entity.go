@@ -65,7 +65,7 @@ type Entity struct {
 	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
 	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups
 
-	// Disabled suspends all keys of a user, or all policies of a group.
+	// Disabled suspends all keys of a user, or all rights of a group's members.
 	Disabled bool `json:"disabled,omitempty"`
 
 	// Generation changes when all keys of an account are disabled. A role has that of its account when its trust policy was set.

@@ -214,11 +214,8 @@ func (s *Snapshot) policiesOf(id string) []policy.Named {
 	if e == nil {
 		return denyAll(id)
 	}
-	switch {
-	case e.Disabled && e.Kind == KindGroup:
-		return nil
-	case e.Disabled: // only a simulation gets this far
-		return []policy.Named{{Name: "disabled user " + e.Name, Policy: denyEverything}}
+	if e.Disabled { // merely omitting a group's policies would lift its Deny statements
+		return []policy.Named{{Name: "disabled " + string(e.Kind) + " " + e.Name, Policy: denyEverything}}
 	}
 	policies := slices.Clip(e.policies)
 	for _, id := range slices.Concat(e.Attached, e.Groups) {

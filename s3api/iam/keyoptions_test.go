@@ -33,7 +33,7 @@ func TestGoldenKeys(t *testing.T) {
 		id := g.identity(Key{ID: "limited"})
 		require.Len(t, id.KeyPolicies, 2)
 		require.Equal(t, time.Date(2030, 3, 4, 12, 0, 0, 0, time.UTC), id.KeyExpires)
-		require.Empty(t, id.Policies, "its group is disabled")
+		require.Equal(t, "disabled group team", id.Policies[0].Name)
 		require.Equal(t, s3err.InvalidAccessKeyId, g.lookup("suspended", ""))
 	})
 }

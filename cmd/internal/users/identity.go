@@ -105,7 +105,7 @@ func (c Client) RemoveMember(ctx context.Context, group, user string) error {
 	return c.change(ctx, "RemoveUserFromGroup", params{"GroupName": group, "UserName": user})
 }
 
-// SetDisabled suspends or restores all keys of a user, or all policies of a group.
+// SetDisabled suspends or restores all keys of a user, or all rights of a group's members.
 func (c Client) SetDisabled(ctx context.Context, id Identity, disabled bool) error {
 	status := "Active"
 	if disabled {

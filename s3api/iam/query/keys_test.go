@@ -147,9 +147,8 @@ func TestUpdateOfAKey(t *testing.T) {
 
 func TestDisabledUsersAndGroups(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
-		member := root.addUser("same")
+		member := root.addUser("same", allow("*", "*"))
 		root.ok("CreateGroup", "GroupName=same")
-		root.ok("AttachGroupPolicy", "GroupName=same", "PolicyArn="+adminARN)
 		root.ok("AddUserToGroup", "GroupName=same", "UserName=same")
 		for _, noun := range []string{"User", "Group"} {
 			root.ok("Set"+noun+"Status", noun+"Name=same", "Status=Inactive")

@@ -45,8 +45,8 @@ func GroupCommand(env cli.Env) *cobra.Command {
 		}),
 		listIdentitiesCommand(env, users.Group),
 		showIdentityCommand(env, users.Group, "Show the members and policies of a group"),
-		statusCommand(env, users.Group, "disable", "Suspend all policies of a group, also those that deny"),
-		statusCommand(env, users.Group, "enable", "Apply the policies of a disabled group again"),
+		statusCommand(env, users.Group, "disable", "Deny the members of a group everything"),
+		statusCommand(env, users.Group, "enable", "Restore the rights of the members of a disabled group"),
 		removeIdentityCommand(env, users.Group, "Remove a group with its inline policies; its users stay"),
 		iamCommand(env, &cobra.Command{Use: "add-user GROUP USER", Short: "Add a user to a group", Args: cli.WantArgs(2, 2)},
 			func(ctx context.Context, x *iamCall, args []string) error {

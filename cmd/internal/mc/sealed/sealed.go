@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 
 	"github.com/secure-io/sio-go"
 	"golang.org/x/crypto/argon2"
@@ -58,7 +59,10 @@ func Open(secret string, body []byte) ([]byte, error) {
 
 func newStream(secret string, header []byte) (*sio.Stream, error) {
 	salt := header[:saltSize]
-	argon2Key := func() []byte { return argon2.IDKey([]byte(secret), salt, 1, 64<<10, 4, keySize) }
+	argon2Key := func() []byte {
+		defer runtime.GC() // lets the next call reuse the memory; a script would otherwise hold it three times
+		return argon2.IDKey([]byte(secret), salt, 1, 64<<10, 4, keySize)
+	}
 	switch header[saltSize] {
 	case argon2AES:
 		return sio.AES_256_GCM.Stream(argon2Key())
