@@ -67,7 +67,7 @@ func deletePolicy(r *web.Request) error {
 		return invalid("This policy is in use. First remove it from %s.", phrase.ShortList(p.AttachedTo))
 	case !r.Confirmed():
 		return r.Confirm(web.Confirmation{
-			Title: "Delete policy " + p.Name + "?", Text: "No user, group or role has it.", Lost: []string{"Its text and all its earlier versions"},
+			Title: "Delete policy " + p.Name + "?", Text: "No user, group or role has it. You will lose:", Lost: []string{"Its text and all its earlier versions"},
 			Action: "Delete policy", Back: web.URL("policy", "arn", p.ARN),
 		})
 	}
@@ -131,7 +131,8 @@ func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
 	d.save = func(text string) error {
 		if text == "" && !r.Confirmed() {
 			return r.Confirm(web.Confirmation{
-				Title: "Delete the policy of " + bucket + "?", Lost: []string{"Its text", "All that it allows, and all that it denies"}, Action: "Delete policy", Back: d.URL,
+				Title: "Delete the policy of " + bucket + "?", Text: "You will lose:", Lost: []string{"Its text", "All that it allows, and all that it denies"},
+				Action: "Delete policy", Back: d.URL,
 			})
 		}
 		return saved(r, d.Back, r.S3().SetBucketPolicy(r.Context(), bucket, text))

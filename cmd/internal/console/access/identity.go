@@ -145,7 +145,7 @@ func (k identities) remove(r *web.Request) error {
 	}
 	if !r.Confirmed() {
 		return r.Confirm(web.Confirmation{
-			Title: "Delete " + id.String() + "?", Text: "Buckets, objects and managed policies stay.", Lost: losses(k.kind, d),
+			Title: "Delete " + id.String() + "?", Text: "Buckets, objects and managed policies stay. You will lose:", Lost: losses(k.kind, d),
 			Action: "Delete " + k.kind.String(), Back: urlOf(id),
 		})
 	}
@@ -155,7 +155,8 @@ func (k identities) remove(r *web.Request) error {
 	return r.Done(k.kind.String()+"s", "Deleted "+id.String()+".")
 }
 
-func losses(kind users.Kind, d users.Details) (lost []string) {
+func losses(kind users.Kind, d users.Details) []string {
+	lost := []string{"The " + kind.String() + " " + d.Name}
 	if kind == users.Role {
 		lost = append(lost, "All its sessions, including sign-ins to this console")
 	}
@@ -183,7 +184,8 @@ func (k identities) setStatus(r *web.Request) error {
 		if verb = "Disabled "; !r.Confirmed() {
 			lost := map[users.Kind]string{users.User: "The use of all its keys, sessions and share links", users.Group: "What it allows its members"}
 			return r.Confirm(web.Confirmation{
-				Title: "Disable " + id.String() + "?", Text: "You can enable it again.", Lost: []string{lost[k.kind]}, Action: "Disable " + k.kind.String(), Back: urlOf(id),
+				Title: "Disable " + id.String() + "?", Text: "Until you enable it again, this stops:", Lost: []string{lost[k.kind]},
+				Action: "Disable " + k.kind.String(), Back: urlOf(id),
 			})
 		}
 	}
@@ -213,7 +215,7 @@ func (k identities) leave(r *web.Request) error {
 	group, user := k.membership(r)
 	if !r.Confirmed() {
 		return r.Confirm(web.Confirmation{
-			Title: "Remove " + user + " from " + group + "?", Lost: []string{"What the group's policies allow or deny " + user},
+			Title: "Remove " + user + " from " + group + "?", Text: "This removes:", Lost: []string{"What the group's policies allow or deny " + user},
 			Action: "Remove from group", Back: urlOf(k.named(r)),
 		})
 	}

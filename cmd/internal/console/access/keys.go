@@ -117,10 +117,10 @@ func changeKey(r *web.Request) error {
 	case "Enable":
 		change = c.EnableKey
 	case "Disable":
-		change, ask.Text = c.DisableKey, "Programs and share links that use it stop working until you enable it again."
+		change, ask.Text = c.DisableKey, "Programs and share links that use it stop working until you enable it again. You will lose:"
 		ask.Lost = []string{"The sessions that were made with it"}
 	case "Delete":
-		change, ask.Text = c.RemoveKey, "Programs that use it stop working. If you are unsure which do, disable it first."
+		change, ask.Text = c.RemoveKey, "Programs that use it stop working. If you are unsure which do, disable it first. You will lose:"
 		ask.Lost = []string{"The key and its secret", "The sessions and share links that were made with it"}
 	default:
 		return invalid("A key can be enabled, disabled or deleted.")

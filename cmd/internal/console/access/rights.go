@@ -85,7 +85,9 @@ func (k identities) detach(r *web.Request) (err error) {
 	}
 	switch {
 	case !r.Confirmed():
-		return r.Confirm(web.Confirmation{Title: "Remove " + what + " from " + id.Name + "?", Lost: lost, Action: "Remove policy", Back: urlOf(id)})
+		return r.Confirm(web.Confirmation{
+			Title: "Remove " + what + " from " + id.Name + "?", Text: "This removes:", Lost: lost, Action: "Remove policy", Back: urlOf(id),
+		})
 	case bucket != "":
 		err = r.IAM().DetachBuckets(r.Context(), id, name, []string{bucket})
 	case isManaged:

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,15 @@ func link(t *testing.T, page consoletest.Page, prefix string) string {
 	return m[1]
 }
 
+// counted returns a page once it has all sizes.
+func counted(b *consoletest.Browser, page string) string {
+	for end := time.Now().Add(time.Minute); ; {
+		if body := b.Get(page).Body; !strings.Contains(body, "data-refresh") || time.Now().After(end) {
+			return body
+		}
+	}
+}
+
 // anyForm is valid for every action.
 var anyForm = []string{
 	"confirmed", "", "name", "other", "level", "read", "block", "acls", "status", "Enabled", "limit", "1GiB", "class", "replicated",
@@ -43,7 +53,7 @@ func TestEachActionNeedsItsPermission(t *testing.T) {
 	for _, kind := range []string{"lifecycle", "cors"} {
 		targets[kind+"-delete"] = link(t, root.Post(kind+"?bucket=data", anyForm...), kind+"-delete")
 	}
-	before := root.Get("bucket?bucket=data").Body
+	before := counted(root, "bucket?bucket=data")
 	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:List*","catena:ViewCluster"],"Resource":"*"}`))
 	for _, route := range buckets.Area(nil, nil).Routes {
 		if page, ok := strings.CutPrefix(route.Pattern, "POST /"); ok && page != "bucket-open" {
@@ -57,7 +67,7 @@ func TestEachActionNeedsItsPermission(t *testing.T) {
 	for _, page := range []string{"bucket-quota", "bucket-class", "restore"} {
 		require.Equal(t, http.StatusForbidden, wildcard.Post(targets[page], anyForm...).Status, page)
 	}
-	require.Equal(t, before, root.Get("bucket?bucket=data").Body)
+	require.Equal(t, before, counted(root, "bucket?bucket=data"))
 
 	manager := s.SignIn(t, s.AddUser(t, "manager", `{"Effect":"Allow","Action":"catena:*","Resource":"*"}`))
 	require.Contains(t, manager.Post(targets["bucket-quota"], anyForm...).Body, "Saved the quota")
@@ -73,8 +83,8 @@ func TestUsersSeeOnlyWhatTheyMayList(t *testing.T) {
 		{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::homes","Condition":{"StringLike":{"s3:prefix":"ann/*"}}}`))
 	require.Equal(t, "objects?bucket=homes&prefix=ann/", link(t, ann.Get("buckets"), "objects?"))
 	for _, page := range []string{"buckets", "bucket?bucket=homes"} {
-		require.Contains(t, root.Get(page).Body, "777 B")
-		require.NotRegexp(t, "777 B|logs-secret|unborn", ann.Get(page).Body)
+		require.Contains(t, counted(root, page), "777 B")
+		require.NotRegexp(t, "777 B|logs-secret|unborn", counted(ann, page))
 	}
 	masked := func(name string) string {
 		return strings.ReplaceAll(s.SignIn(t, s.AddUser(t, name, "")).Get("bucket?bucket="+name).Body, name, "")
@@ -93,7 +103,7 @@ func TestStaleAndWrongFormsChangeNothing(t *testing.T) {
 		require.Contains(t, stale.Body, `value="mine"`)
 		require.Equal(t, http.StatusConflict, root.Post(remove, anyForm...).Status)
 	}
-	before := root.Get("bucket?bucket=data").Body
+	before := counted(root, "bucket?bucket=data")
 	for target, want := range map[string]string{
 		"bucket-create?name=data&history=versioned":       "exists already",
 		"bucket-delete?bucket=data/key":                   "is not a bucket name",
@@ -108,10 +118,10 @@ func TestStaleAndWrongFormsChangeNothing(t *testing.T) {
 		"restore?bucket=data&at=1h":                       "ersioning",
 	} {
 		page := root.Post(target, "confirmed", "")
-		require.Contains(t, regexp.MustCompile(`data-refusal.*`).FindString(page.Body)+regexp.MustCompile(`<p class="name">.*`).FindString(page.Body), want, target)
+		require.Regexp(t, `(data-refusal|<p class="name">).*`+want, page.Body, target)
 		require.GreaterOrEqual(t, page.Status, http.StatusBadRequest, target)
 	}
-	require.Equal(t, before, root.Get("bucket?bucket=data").Body)
+	require.Equal(t, before, counted(root, "bucket?bucket=data"))
 	require.Equal(t, http.StatusNotFound, root.Get("bucket?bucket=missing").Status)
 }
 

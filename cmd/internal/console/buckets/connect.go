@@ -1,11 +1,24 @@
 package buckets
 
-import (
-	"fmt"
+import "catena/cmd/internal/console/web"
 
-	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/phrase"
-)
+// snippet connects a client that has the variables of web.Request.Exports.
+type snippet struct{ Name, Text string }
+
+var snippets = []snippet{
+	{"aws CLI", `aws s3 mb s3://first
+aws s3 sync docs s3://first/docs
+aws s3 ls --recursive s3://first`},
+	{"rclone", `rclone config create catena s3 provider=Other \
+  env_auth=true endpoint="$AWS_ENDPOINT_URL"
+rclone copy docs catena:first/docs`},
+	{"restic", `repo="s3:$AWS_ENDPOINT_URL/backups"
+restic -r "$repo" init
+restic -r "$repo" backup docs`},
+	{"Python SDK", `import boto3
+s3 = boto3.client("s3")
+s3.upload_file("cat.jpg", "first", "cat.jpg")`},
+}
 
 // connection has the lines that connect clients to this store.
 type connection struct {
@@ -13,24 +26,8 @@ type connection struct {
 	Clients []snippet
 }
 
-type snippet struct{ Name, Text string }
-
-const pythonSnippet = `import boto3
-
-s3 = boto3.client("s3")
-s3.create_bucket(Bucket="first")
-s3.put_object(Bucket="first", Key="hi", Body=b"hi")`
-
 func connectionOf(r *web.Request) connection {
-	return connection{
-		Exports: r.Exports(web.Credentials{AccessKey: "YOUR_ACCESS_KEY", SecretKey: "YOUR_SECRET_KEY"}),
-		Clients: []snippet{
-			{"aws CLI", "aws s3 mb s3://first\naws s3 sync docs s3://first/docs\naws s3 ls --recursive s3://first"},
-			{"rclone", fmt.Sprintf("rclone config create catena s3 provider=Other \\\n  env_auth=true endpoint=%s\nrclone copy docs catena:first/docs", phrase.ShellQuote(r.S3URL()))},
-			{"restic", fmt.Sprintf("repo=%s\nrestic -r \"$repo\" init\nrestic -r \"$repo\" backup docs", phrase.ShellQuote("s3:"+r.S3URL()+"/backups"))},
-			{"Python SDK", pythonSnippet},
-		},
-	}
+	return connection{r.Exports(web.Credentials{AccessKey: "YOUR_ACCESS_KEY", SecretKey: "YOUR_SECRET_KEY"}), snippets}
 }
 
 func connect(r *web.Request) error { return r.Render("connect", connectionOf(r)) }

@@ -84,7 +84,7 @@ func deleteCORS(b bucket) error {
 	}
 	if rule := old.Value[i]; !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Delete this CORS rule?", Text: "Web pages that rely on it stop working.", Action: "Delete rule", Back: b.settingsURL(),
+			Title: "Delete this CORS rule?", Text: "Web pages that rely on it stop working. You will lose:", Action: "Delete rule", Back: b.settingsURL(),
 			Lost: []string{strings.Join(rule.Methods, ", ") + " from pages at " + strings.Join(rule.Origins, ", ")},
 		})
 	}

@@ -141,7 +141,7 @@ func saveLifecycle(b bucket) error {
 	if lost := ruleLosses(*rule); rule.Enabled && len(lost) > 0 && !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
 			Title: "Let this rule delete from " + b.Name + "?", Lost: lost, Action: "Save rule", Back: b.settingsURL(),
-			Text: "It applies to " + ruleScope(*rule) + ", including existing ones. What is old enough is deleted within about a minute.",
+			Text: "It applies to " + ruleScope(*rule) + ", including existing ones. It starts within a minute, and deletes:",
 		})
 	}
 	return b.writeLifecycle(old, rules, "Saved the lifecycle rule.")
@@ -155,7 +155,7 @@ func deleteLifecycle(b bucket) error {
 	}
 	if rule := old.Value[i]; !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Delete the rule " + rule.ID + "?", Text: "No object is deleted. These actions stop for " + ruleScope(rule) + ".",
+			Title: "Delete the rule " + rule.ID + "?", Text: "No object is deleted. These actions stop for " + ruleScope(rule) + ":",
 			Lost: ruleEffects(rule), Action: "Delete rule", Back: b.settingsURL(),
 		})
 	}

@@ -181,7 +181,7 @@ func create(r *web.Request) error {
 func remove(b bucket) error {
 	if !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Delete bucket " + b.Name + "?", Text: "This works only if the bucket has no objects, old versions or delete markers.",
+			Title: "Delete bucket " + b.Name + "?", Text: "This works only if the bucket has no objects, old versions or delete markers. You will lose:",
 			Lost:   []string{"Its policy, lifecycle rules, CORS rules, tags and unfinished uploads", "Its name, which any account can then take"},
 			Action: "Delete bucket", Phrase: b.Name, Back: b.settingsURL(),
 		})

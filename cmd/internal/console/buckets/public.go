@@ -68,7 +68,7 @@ func (b bucket) publicAccess() publicAccess {
 func setPublic(b bucket) error {
 	wanted, err := anonymous.Parse(b.FormValue("level"))
 	if err != nil {
-		return err
+		return invalid("Choose what people may do without a key.")
 	}
 	old := b.policy()
 	if old.Err != nil {

@@ -44,7 +44,7 @@ func setVersioning(b bucket) error {
 	if config.Status != enabled {
 		if message = "Suspended versioning."; !b.Confirmed() {
 			return b.Confirm(web.Confirmation{
-				Title: "Suspend versioning of " + b.Name + "?", Text: "The versions that were written with versioning stay.",
+				Title: "Suspend versioning of " + b.Name + "?", Text: "The versions that were written with versioning stay. You will lose:",
 				Lost:   []string{"Other objects, as soon as they are overwritten or deleted", "The ability to restore the bucket to a moment after this one"},
 				Action: "Suspend versioning", Back: b.settingsURL(),
 			})
@@ -85,7 +85,10 @@ func setLock(b bucket) error {
 			ask.Phrase, ask.Lost = b.Name, append(ask.Lost, "Any way to remove a new version for "+period+", even for the root, and even if the disks are full")
 		}
 	}
-	if ask.Safe = len(ask.Lost) == 0; !b.Confirmed() {
+	if ask.Safe = len(ask.Lost) == 0; !ask.Safe {
+		ask.Text += " You will lose:"
+	}
+	if !b.Confirmed() {
 		return b.Confirm(ask)
 	}
 	if err := b.write("object-lock", nil, config.AppendXML(nil)); err != nil {

@@ -1,4 +1,4 @@
-// The server has no idea of the browser's time zone, so the calendar writes the moment in UTC.
+// The server does not know the browser's time zone, so the calendar writes the moment in UTC.
 const calendar = document.getElementById("calendar");
 const moment = document.getElementById("moment");
 if (calendar instanceof HTMLInputElement && moment instanceof HTMLInputElement) {
