@@ -182,7 +182,7 @@ func (k identities) setStatus(r *web.Request) error {
 	id, disable, verb := k.named(r), r.FormValue("status") != "Active", "Enabled "
 	if disable {
 		if verb = "Disabled "; !r.Confirmed() {
-			lost := map[users.Kind]string{users.User: "The use of all its keys, sessions and share links", users.Group: "What it allows its members"}
+			lost := map[users.Kind]string{users.User: "The use of its keys and share links. Its sessions end for good", users.Group: "What it allows or denies its members"}
 			return r.Confirm(web.Confirmation{
 				Title: "Disable " + id.String() + "?", Text: "Until you enable it again, this stops:", Lost: []string{lost[k.kind]},
 				Action: "Disable " + k.kind.String(), Back: urlOf(id),

@@ -125,6 +125,20 @@ func TestStaleAndWrongFormsChangeNothing(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, root.Get("bucket?bucket=missing").Status)
 }
 
+func TestAnUnfinishedRestoreCanBeAbandoned(t *testing.T) {
+	_, root := start(t)
+	root.Post("bucket-create", "name", "data", "history", "versioned")
+	const target = "restore?bucket=data&at=0s"
+	require.Contains(t, root.Post(target+"&prefix=a").Body, "In progress")
+	require.Contains(t, root.Get(target).Body, "Abandon the unfinished restore")
+	require.Equal(t, http.StatusConflict, root.Post(target).Status)
+	require.Contains(t, root.Post(target, "restart", "on").Body, "In progress")
+
+	require.Contains(t, root.Get(target+"&into=copy").Body, "Create the copy")
+	root.Post(target + "&into=copy")
+	require.Equal(t, http.StatusOK, root.Get("bucket?bucket=copy").Status)
+}
+
 func TestListHasPages(t *testing.T) {
 	var names []string
 	for i := range 51 {

@@ -43,7 +43,7 @@ func due(age, date, keep int64) string {
 	if date > 0 {
 		text = "from " + time.UnixMilli(date).UTC().Format(time.DateOnly)
 	} else if age == 0 {
-		text = "at the next midnight"
+		text = "of any age"
 	}
 	if keep > 0 {
 		text += fmt.Sprintf(", except for the newest %d", keep)

@@ -17,7 +17,7 @@ type level struct {
 
 var levels = []level{
 	{anonymous.None, "Private", "The bucket policy opens nothing to the public."},
-	{anonymous.Read, "Public links", "Anybody can download an object if they know its name, but cannot list the bucket."},
+	{anonymous.Read, "Public links", "Anybody can download an object by its name, but cannot list the bucket."},
 	{anonymous.Download, "Public listing", "Anybody can list and download all objects."},
 	{anonymous.Upload, "Public upload", "Anybody can upload, overwrite and delete objects, but cannot read them."},
 	{anonymous.Public, "Fully public", "Anybody can list, download, upload, overwrite and delete objects."},

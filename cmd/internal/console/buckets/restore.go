@@ -49,18 +49,19 @@ func restoreForm(b bucket) error {
 		return err
 	}
 	if p.At != "" {
+		p.DryRun = true
 		p.Result, p.Err = preview(b, p.RewindRequest)
 	}
 	return b.Render("restore", p)
 }
 
+// preview adds up the pages of a request with DryRun.
 func preview(b bucket, in admin.RewindRequest) (*admin.Rewind, error) {
 	api, err := b.restorer()
 	if err != nil {
 		return nil, err
 	}
 	var sum admin.Rewind
-	in.DryRun = true
 	for start := time.Now(); !sum.Done && time.Since(start) < previewTime; in.At, in.After = sum.At.Format(time.RFC3339Nano), sum.After {
 		page, err := api.Rewind(b.Context(), in)
 		if err != nil {
@@ -71,23 +72,19 @@ func preview(b bucket, in admin.RewindRequest) (*admin.Rewind, error) {
 	return &sum, nil
 }
 
-// restore does a few seconds of work. The page that it renders sends the request again until the job is done.
+// restore begins a job, or does a few seconds of it. The page that it renders sends the request again until the job is done.
 func restore(b bucket) error {
 	api, err := b.restorer()
 	if err != nil {
 		return err
 	}
 	in := rewindRequest(b)
-	if in.Job = b.FormValue("job"); in.Job == "" {
-		begun, err := api.Rewind(b.Context(), in)
-		if err != nil {
-			return err
-		}
-		in.Job = begun.Job
-	}
+	in.Job = b.FormValue("job")
 	out, err := api.Rewind(b.Context(), in)
-	if err != nil {
+	if err != nil && in.Job != "" {
 		return web.Errorf(http.StatusServiceUnavailable, "The work has stopped. If it is unfinished, start it again below to continue. %s", web.Message(err))
+	} else if err != nil {
+		return err
 	}
 	return b.Render("restoring", restorePage{RewindRequest: in, Result: &out})
 }

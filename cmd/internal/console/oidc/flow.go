@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"embed"
+	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -134,5 +135,12 @@ func (a *area) offerRoles(r *web.Request, f flow, t idToken, roles []*iam.Entity
 	}
 	claims := maps.Clone(t.claims)
 	maps.DeleteFunc(claims, func(name string, _ any) bool { return slices.Contains(protocolClaims, name) })
-	return r.Render("roles", map[string]any{"Name": t.sessionName(), "Roles": roles, "Claims": claims, "Next": f.Next})
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	if err := e.Encode(claims); err != nil {
+		return err
+	}
+	return r.Render("roles", map[string]any{"Name": t.sessionName(), "Roles": roles, "Claims": text.String(), "Next": f.Next})
 }
