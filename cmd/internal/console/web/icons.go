@@ -39,7 +39,6 @@ var icons = map[string]string{
 	"pause":    "M9 5v14M15 5v14",
 	"play":     "M7 5l12 7-12 7z",
 	"plus":     "M12 5v14M5 12h14",
-	"refresh":  "M20 9a8.5 8.5 0 1 0 0 6M20.5 4v5h-5",
 	"search":   "M4 10.5a6.5 6.5 0 1 0 13 0a6.5 6.5 0 1 0-13 0M15.5 15.5L20 20",
 	"server":   square + "M4 12h16M8 8h.1M8 16h.1",
 	"settings": "M4 7h16M4 17h16M9 4v6M15 14v6",

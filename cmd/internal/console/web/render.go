@@ -126,18 +126,15 @@ func (v *view) send(status int, body template.HTML) error {
 // funcs returns the template functions that depend on the request.
 func (v *view) funcs() template.FuncMap {
 	return template.FuncMap{
-		"user":    func() *User { return v.r.User },
-		"static":  func(name string) (string, error) { return v.r.console.assets().url(name) },
-		"refused": v.refused, "formError": v.formError, "typed": v.typed, "chosen": v.chosen,
+		"user":      func() *User { return v.r.User },
+		"static":    func(name string) (string, error) { return v.r.console.assets().url(name) },
+		"formError": v.formError, "typed": v.typed, "chosen": v.chosen,
 	}
 }
 
-// refused reports whether the form that posts to a page was refused.
-func (v *view) refused(page string) bool { return v.r.refusal != nil && v.r.page() == page }
-
 // formError begins the form that posts to a page, and shows why it was refused. It must precede the form's fields.
 func (v *view) formError(page string) template.HTML {
-	if v.inOtherForm = !v.refused(page); v.inOtherForm {
+	if v.inOtherForm = v.r.refusal == nil || v.r.page() != page; v.inOtherForm {
 		return ""
 	}
 	v.hasShownRefusal = true

@@ -38,13 +38,6 @@ document.addEventListener("click", ({ target }) => {
   if ("copy" in button.dataset) copy(button);
 });
 
-document.addEventListener("input", ({ target }) => {
-  if (!(target instanceof HTMLInputElement) || !target.dataset.filter) return;
-  for (const row of document.querySelectorAll(`#${target.dataset.filter} tbody tr`)) {
-    row.toggleAttribute("hidden", !row.textContent?.toLowerCase().includes(target.value.toLowerCase()));
-  }
-});
-
 document.addEventListener("change", ({ target }) => {
   const isField = target instanceof HTMLSelectElement || target instanceof HTMLInputElement;
   if (isField && "submit" in target.dataset) target.form?.requestSubmit();
