@@ -104,6 +104,10 @@ func TestEditorsOverwriteNothingUnseen(t *testing.T) {
 		root.Post(editor, "revision", find(t, stale, revision), "document", document(allow("x:Mine")))
 		require.Contains(t, root.Get(editor).Body, "x:Mine")
 	}
+	gone := root.Post("user-policy?name=ann&policy=gone", "document", document(allow("x:Mine")))
+	require.Equal(t, http.StatusNotFound, gone.Status)
+	require.Contains(t, gone.Body, "x:Mine")
+
 	const fresh = "user-policy?name=ann"
 	form := []string{"revision", find(t, root.Get(fresh), revision), "new-name", "own-keys", "document", document(allow("s3:*"))}
 	require.Equal(t, http.StatusOK, root.Post(fresh, form...).Status)

@@ -50,7 +50,9 @@ func (load editor) routes(page, nav string) []web.Route {
 
 func (load editor) show(r *web.Request) error {
 	d, err := load(r)
-	if err != nil {
+	if err != nil && r.PostForm.Has("document") {
+		return r.Render("unsaved", submittedPolicy(r))
+	} else if err != nil {
 		return err
 	}
 	return r.Render("policy", d)

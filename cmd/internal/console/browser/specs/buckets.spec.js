@@ -31,6 +31,9 @@ test("buckets: an empty store shows how to connect, and the keyboard creates a b
 
   await page.goto("bucket?bucket=first");
   await check(page, "bucket-new");
+  await press(page, "Suspend");
+  await press(page, "Suspend versioning");
+  await see(region(page, "Versioning"), "Suspended");
   await press(page, "Delete bucket");
   await fill(page, { Type: "first" });
   await press(page, "Delete bucket");
