@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
+	"runtime"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +31,8 @@ func profiles() http.Handler {
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.Handle("GET /debug/pprof/mutex", whileSampling("mutex", 10, func(rate int) { runtime.SetMutexProfileFraction(rate) }))
+	mux.Handle("GET /debug/pprof/block", whileSampling("block", int(100*time.Microsecond), runtime.SetBlockProfileRate))
 	mux.HandleFunc("GET "+pathSymbol, pprof.Symbol)
 	mux.HandleFunc("POST "+pathSymbol, pprof.Symbol)
 	busy := make(chan struct{}, maxProfiles)
@@ -53,4 +57,17 @@ func profiles() http.Handler {
 		defer func() { time.AfterFunc(profileInterval-time.Since(began), func() { <-busy }) }()
 		mux.ServeHTTP(w, r)
 	})
+}
+
+// whileSampling serves a profile that the runtime records only on request, because that slows every wait.
+func whileSampling(name string, rate int, setRate func(int)) http.HandlerFunc {
+	var requests atomic.Int32
+	return func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		setRate(rate)
+		pprof.Handler(name).ServeHTTP(w, r)
+		if requests.Add(-1) == 0 {
+			setRate(0)
+		}
+	}
 }

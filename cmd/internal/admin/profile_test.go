@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -32,5 +33,15 @@ func TestSymbolsAreServedWithinTheLimitsOfProfiles(t *testing.T) {
 		code, _ := get(Handler(config(nil), false), "GET", "/debug/pprof/symbol")
 		require.Equal(t, 404, code, "not on loopback")
 		time.Sleep(2 * profileInterval)
+	})
+}
+
+func TestLocksAreSampledOnlyDuringTheirProfile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		go get(Handler(config(nil), true), "GET", "/debug/pprof/mutex?seconds=2")
+		time.Sleep(time.Second)
+		require.Positive(t, runtime.SetMutexProfileFraction(-1))
+		time.Sleep(2 * time.Second)
+		require.Zero(t, runtime.SetMutexProfileFraction(-1))
 	})
 }
