@@ -139,6 +139,9 @@ func (d *DB) open(dir string) (*pebble.DB, error) {
 	}
 	opts.TargetFileSizes[0] = d.cfg.MemTableBytes / 8 // so the space that a compaction needs scales with the memtable
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
+	// Expired op rows make almost every flush dense with tombstones, so Pebble would push each one down to the last level.
+	// The purger compacts those that a scan meets.
+	opts.Experimental.TombstoneDenseCompactionThreshold = -1
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		opts.Levels[i].BlockSize = blockSize
