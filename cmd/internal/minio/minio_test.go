@@ -166,6 +166,20 @@ func TestClusterOfAnEarlierReleaseIgnoresVariables(t *testing.T) {
 	require.Zero(t, mustLoad(t, newer+" --minio-variables off", user, password).Pair())
 }
 
+func TestKeyOfAClientDoesNotReplaceTheRoot(t *testing.T) {
+	const secret = "MINIO_SECRET_KEY=hush-hush-88"
+	dir := t.TempDir()
+	_, err := keys.Load(keys.Node{}, dirfile.OS{}, []string{dir}, root, true)
+	require.NoError(t, err)
+	for _, access := range []string{"MINIO_ACCESS_KEY=app", "MINIO_ACCESS_KEY_FILE=" + writeFile(t, "a", "app")} {
+		_, err := load(t, dir, access, secret)
+		require.ErrorContains(t, err, "is not the root's key")
+		require.Equal(t, "app", mustLoad(t, t.TempDir(), access, secret).AccessKey)
+		require.Equal(t, "new", mustLoad(t, dir, access, secret, "MINIO_ROOT_USER=new", password).AccessKey)
+	}
+	require.Equal(t, "hush-hush-88", mustLoad(t, dir, "MINIO_ACCESS_KEY=admin", secret).SecretKey)
+}
+
 func TestCertificates(t *testing.T) {
 	cert := writeFile(t, ".minio/certs/public.crt", "")
 	dir := filepath.Dir(cert)
@@ -175,6 +189,10 @@ func TestCertificates(t *testing.T) {
 	require.Empty(t, mustLoad(t, "", home).TLSCert)
 	require.Empty(t, mustLoad(t, "--tls-self-signed=true -S "+dir).TLSCert)
 	require.Contains(t, mustLoad(t, "--certs-dir "+t.TempDir()).Warnings[0], "without TLS")
+
+	require.NoError(t, os.Remove(cert))
+	require.NoError(t, os.Symlink("unmounted", cert))
+	require.Contains(t, mustLoad(t, "", home, user, password).Warnings[0], "without TLS")
 }
 
 func TestEnvFile(t *testing.T) {

@@ -43,6 +43,7 @@ const imageS3 = "[::]:9000"
 type translation struct {
 	own     config.Loaded
 	environ input.Env
+	stored  keys.Keys // zero for a new cluster
 	// unused has the variables that were neither applied nor reported yet.
 	unused   variables
 	values   []config.Adapted
@@ -54,10 +55,13 @@ type translation struct {
 func (f *Flags) Adapter(environ input.Env) config.Adapter {
 	return func(own config.Loaded, storedKeys func() keys.Keys) ([]config.Adapted, []string, error) {
 		t := translation{own: own, environ: environ, unused: newVariables(environ)}
+		if len(t.unused) > 0 && len(own.Dirs) > 0 && own.MinIOVariables != "off" {
+			t.stored = storedKeys()
+		}
 		t.applyFlags(f)
 		switch {
 		case len(t.unused) == 0, own.MinIOVariables == "off":
-		case own.MinIOVariables == "auto" && len(own.Dirs) > 0 && isOlder(storedKeys()):
+		case own.MinIOVariables == "auto" && isOlder(t.stored):
 			t.warn("ignoring %s, like the release that created this cluster; set CATENA_MINIO_VARIABLES to on or off", strings.Join(t.unused.names(), ", "))
 		default:
 			t.errs = append(t.errs, t.unused.readEnvFile())
@@ -123,6 +127,12 @@ func (t *translation) applyKeys() bool {
 		t.errs = append(t.errs, err)
 		return false
 	}
+	// MinIO's SDKs read the older names too, so they may have the key of an application with few rights.
+	if isIn(from[0], "ACCESS_KEY") && !t.stored.IsZero() && t.stored.Access != pair.Access {
+		t.errs = append(t.errs, fmt.Errorf("%s is not the root's key, and may be a client's: unset it, or set CATENA_MINIO_VARIABLES=off; "+
+			"to replace the root's keys, use MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", from[0]))
+		return false
+	}
 	t.set("access-key", "environment "+from[0], pair.Access)
 	t.set("secret-key", "environment "+from[1], pair.Secret)
 	return true
@@ -135,9 +145,13 @@ func (t *translation) applyDefaults(f *Flags) {
 	if t.sourceOf("cors-origins") == "" {
 		t.set("cors-origins", source, "*")
 	}
-	certs := filepath.Join(t.environ.Get("HOME"), ".minio", "certs")
-	if _, err := os.Stat(filepath.Join(certs, certFile)); err == nil && f.certsDir == "" && !t.hasTLS() {
-		t.useCertificate(certs, source)
+	cert := filepath.Join(t.environ.Get("HOME"), ".minio", "certs", certFile)
+	switch _, err := os.Stat(cert); {
+	case f.certsDir != "" || t.hasTLS():
+	case err == nil:
+		t.useCertificate(filepath.Dir(cert), source)
+	case input.Exists(cert):
+		t.warn("serving without TLS: %v", err)
 	}
 	if !t.own.IsSet("s3") && t.sourceOf("s3") == "" {
 		t.warn("only this machine can reach S3: to serve all addresses as MinIO does, add --address :9000")
