@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/stretchr/testify/require"
@@ -220,6 +221,19 @@ func TestOwnKeysGiveNoFurtherRights(t *testing.T) {
 	own.want(403, "DELETE delete-service-account?accessKey=plain", "")
 	own.want(403, "PUT add-user?accessKey=plain", `{"secretKey":"taken-over"}`)
 	own.want(204, "DELETE delete-service-account?accessKey=own", "")
+}
+
+func TestKeyForAUserIsNeverTheRoots(t *testing.T) {
+	root := newRoot(t)
+	const target = `{"targetUser":"` + s3test.AccessKey + `"}`
+	root.want(200, "PUT add-service-account", target)
+	require.NoError(t, root.Directory.Update(t.Context(), nil, func(tx *iam.Tx) error {
+		return tx.Put(iam.NewEntity(iam.KindUser, iam.AccountID(s3test.OwnerID), "/", s3test.AccessKey, time.Now()))
+	}))
+	before := root.stored()
+	require.Contains(t, root.want(400, "PUT add-service-account", target), "both a user")
+	require.Equal(t, before, root.stored())
+	root.want(200, "PUT add-service-account", "{}")
 }
 
 func TestFailedRequestChangesNothing(t *testing.T) {
