@@ -71,11 +71,11 @@ func (n ownNetwork) during(server, check []string, f func()) {
 	f()
 }
 
-const minioUser, minioPassword = "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=change-this-now"
+const minioUser, minioPassword = "MINIO_ROOT_USER=admin@example.com", "MINIO_ROOT_PASSWORD=change this now"
 
 // asMinIORoot returns the arguments of curl for a signed request.
 func asMinIORoot(args ...string) []string {
-	return append([]string{"--aws-sigv4", "aws:amz:us-east-1:s3", "-u", "admin:change-this-now", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"}, args...)
+	return append([]string{"--aws-sigv4", "aws:amz:us-east-1:s3", "-u", "admin@example.com:change this now", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"}, args...)
 }
 
 func TestMinIOCommandLine(t *testing.T) {

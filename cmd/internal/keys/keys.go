@@ -11,6 +11,8 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"maps"
+	"regexp"
+	"strings"
 
 	"catena/cmd/internal/dirfile"
 )
@@ -25,7 +27,7 @@ const (
 	MinSecret, MaxSecret = 8, 128
 )
 
-// edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables.
+// edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables, and stores any valid pair.
 const edition = 1
 
 func fileKind() dirfile.Kind { return dirfile.Kind{Name: "keys", Version: 1} }
@@ -50,31 +52,41 @@ func (p Pair) Validate() error {
 	return errors.Join(ValidateAccess(p.Access), ValidateSecret(p.Secret))
 }
 
-// ValidateAccess checks an access key. It may contain only characters that need no escaping in
-// headers and queries.
+// fitsEdition0 reports whether the releases of edition 0 accept a valid pair. They take a file with any other for damaged.
+func (p Pair) fitsEdition0() bool {
+	return !strings.ContainsAny(p.Access, "+@") && !strings.Contains(p.Secret, " ")
+}
+
+// ValidateAccess checks an access key. It allows the same characters as IAM does for a chosen key.
 func ValidateAccess(s string) error {
 	if len(s) < MinAccess || len(s) > MaxAccess {
 		return fmt.Errorf("the access key has %d characters, want %d to %d", len(s), MinAccess, MaxAccess)
 	}
 	for i := range len(s) {
 		c := s[i]
-		ok := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == '.'
+		ok := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("_+.@-", rune(c))
 		if !ok {
-			return fmt.Errorf("the access key may have letters, digits, '-', '_' and '.', not %q", c)
+			return fmt.Errorf("the access key may have letters, digits and characters of _+.@-, not %q", c)
 		}
 	}
 	return nil
 }
 
-// ValidateSecret checks a secret key. It may contain only printable ASCII without spaces.
+// notPassphrase matches a text with spaces that is probably a mistake, like an unexpanded $(openssl rand -hex 16), which others can guess.
+var notPassphrase = regexp.MustCompile(`^ | $| #|\$[({]|\{\{|^<.*>$|` + "`.*`")
+
+// ValidateSecret checks a secret key. It may contain only printable ASCII.
 func ValidateSecret(s string) error {
 	if len(s) < MinSecret || len(s) > MaxSecret {
 		return fmt.Errorf("the secret key has %d characters, want %d to %d", len(s), MinSecret, MaxSecret)
 	}
 	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return fmt.Errorf("character %d of the secret key is a space or not printable ASCII", i+1)
+		if s[i] < ' ' || s[i] > '~' {
+			return fmt.Errorf("character %d of the secret key is not printable ASCII", i+1)
 		}
+	}
+	if strings.Contains(s, " ") && notPassphrase.MatchString(s) {
+		return errors.New("the secret key seems to contain a command, a placeholder, a comment or a stray space")
 	}
 	return nil
 }

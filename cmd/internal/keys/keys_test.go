@@ -84,17 +84,24 @@ func TestTiesDoNotDependOnTheOrder(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	for p, want := range map[Pair]string{
-		{"ab", "12345678"}:                      "access key has 2",
-		{strings.Repeat("a", 129), "12345678"}:  "access key has 129",
-		{"a/b", "12345678"}:                     `not '/'`,
-		{"abc", "1234567"}:                      "secret key has 7",
-		{"abc", strings.Repeat("a", 129)}:       "secret key has 129",
-		{"abc", "1234 678"}:                     "character 5",
-		{"abc", "1234567\n"}:                    "character 8",
-		{"abc", "1234567\x80"}:                  "character 8",
-		{"abc", "12345678"}:                     "",
-		{"minioadmin", "/+=!~azAZ09"}:           "",
-		{strings.Repeat("a", 128), "wJalr/K7M"}: "",
+		{"ab", "12345678"}:                       "access key has 2",
+		{strings.Repeat("a", 129), "12345678"}:   "access key has 129",
+		{"a/b", "12345678"}:                      `not '/'`,
+		{"abc", "1234567"}:                       "secret key has 7",
+		{"abc", strings.Repeat("a", 129)}:        "secret key has 129",
+		{"abc", "1234\t678"}:                     "character 5",
+		{"a+b@example.com", "two or more words"}: "",
+		{"abc", "12345678 "}:                     "stray space",
+		{"abc", "12345678 # change it"}:          "comment",
+		{"abc", "$(openssl rand -hex 16)"}:       "command",
+		{"abc", "`pwgen 20`"}:                    "command",
+		{"abc", "{{ s3_secret }}"}:               "placeholder",
+		{"abc", "<your password>"}:               "placeholder",
+		{"abc", "1234567\n"}:                     "character 8",
+		{"abc", "1234567\x80"}:                   "character 8",
+		{"abc", "12345678"}:                      "",
+		{"minioadmin", "/+=!~azAZ09"}:            "",
+		{strings.Repeat("a", 128), "wJalr/K7M"}:  "",
 	} {
 		err := p.Validate()
 		if want == "" {
@@ -199,6 +206,19 @@ func TestStoredEdition(t *testing.T) {
 		out, err := k.Marshal()
 		require.NoError(t, err)
 		require.Equal(t, body, string(out))
+	}
+}
+
+func TestAnOlderClusterStoresOnlyWhatItsReleaseReads(t *testing.T) {
+	for _, given := range []Pair{{"a@b", "12345678"}, {"a+b", "12345678"}, {"abc", "1234 678"}} {
+		found := []Found{{Dir: "a", Keys: keysWith("OLD", 1)}}
+		_, err := Resolve(Node{}, found, given, false, nil)
+		require.ErrorContains(t, err, "the release that created this cluster")
+
+		found[0].Keys.Edition = edition
+		d, err := Resolve(Node{}, found, given, false, nil)
+		require.NoError(t, err)
+		require.Equal(t, given, d.Keys.Pair)
 	}
 }
 

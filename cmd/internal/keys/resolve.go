@@ -70,6 +70,9 @@ func Resolve(n Node, found []Found, given Pair, fresh bool, made func() Keys) (D
 			d.Keys.Pair, d.Source = given, Given
 		}
 	case !given.IsZero() && given != best.Pair:
+		if best.Edition == 0 && !given.fitsEdition0() {
+			return Decision{}, errors.New("the release that created this cluster cannot read an access key with + or @, or a secret key with a space: choose others")
+		}
 		d.Keys.Pair, d.Source = given, Replaced
 		d.Keys.Counter = max(best.Counter+1, n.Counter())
 		d.Notes = append(d.Notes, fmt.Sprintf("replacing the stored keys (access key %s) with those from the environment (access key %s)", best.Access, given.Access))
