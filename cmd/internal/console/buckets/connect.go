@@ -17,7 +17,8 @@ restic -r "$repo" init
 restic -r "$repo" backup docs`},
 	{"Python SDK", `import boto3
 s3 = boto3.client("s3")
-s3.upload_file("cat.jpg", "first", "cat.jpg")`},
+s3.create_bucket(Bucket="photos")
+s3.upload_file("cat.jpg", "photos", "cat.jpg")`},
 }
 
 // connection has the lines that connect clients to this store.
