@@ -24,13 +24,13 @@ type composeService struct {
 	Hostname    string
 
 	// These replace the ports of the container.
-	s3, admin, cluster string
+	s3, admin, console, cluster string
 }
 
 // localCommand returns the command of a service. Its volumes become directories below root, and the names of hosts become loopback addresses.
 func localCommand(t *testing.T, root string, services map[string]*composeService, name string) *exec.Cmd {
 	s := services[name]
-	var pairs []string
+	pairs := []string{":9001", s.console}
 	for _, v := range s.Volumes {
 		parts := strings.Split(v, ":")
 		pairs = append(pairs, parts[1], filepath.Join(root, parts[0]))
@@ -68,7 +68,7 @@ func TestComposeCommandsFormACluster(t *testing.T) {
 	var file struct{ Services map[string]*composeService }
 	require.NoError(t, yaml.Unmarshal(text, &file))
 	for _, s := range file.Services {
-		for _, addr := range []*string{&s.s3, &s.admin, &s.cluster} {
+		for _, addr := range []*string{&s.s3, &s.admin, &s.console, &s.cluster} {
 			*addr, err = harness.FreeAddr()
 			require.NoError(t, err)
 		}

@@ -132,6 +132,7 @@ func TestComposeFile(t *testing.T) {
 	for _, dir := range []string{"/data/1", "/data/2", "/data/3", "/state"} {
 		require.Contains(t, out, fmt.Sprintf(":%s:rw", dir))
 	}
+	require.Regexp(t, `(?s)CATENA_CONSOLE_ADDRESS: \W+9001.*ports:.*9001`, out, "a browser reaches the console")
 	t.Setenv("CATENA_JOIN_SECRET", joinSecret)
 	require.Contains(t, output(t, "docker-compose", "-f", clusterCompose, "config"), "CATENA_JOIN_SECRET: "+joinSecret)
 }

@@ -8,6 +8,7 @@
 #   docker compose kill h2       # the others go on; `docker compose start h2` brings it back
 #   docker compose down          # with --volumes, it also deletes the data
 #
+# The console is at http://127.0.0.1:9001.
 # All containers run on one machine, so they fail together. For real hosts, see docs/runbook.md.
 x-container: &container
   build:
@@ -15,6 +16,7 @@ x-container: &container
     dockerfile: deploy/container/Dockerfile
   command: [server, --peers, "h1,h2,h3"]
   environment:
+    CATENA_CONSOLE_ADDRESS: ":9001"
     CATENA_DIRS: /data/1,/data/2,/data/3
     CATENA_JOIN_SECRET: ${CATENA_JOIN_SECRET:?create it as the top of compose.yaml shows}
   read_only: true
@@ -31,7 +33,7 @@ services:
   h1:
     <<: *container
     hostname: h1
-    ports: ["127.0.0.1:9000:9000"]
+    ports: ["127.0.0.1:9000:9000", "127.0.0.1:9001:9001"]
     volumes: ["h1-disk1:/data/1", "h1-disk2:/data/2", "h1-disk3:/data/3", "h1-state:/state"]
 
   h2:

@@ -7,8 +7,10 @@ services:
       dockerfile: deploy/container/Dockerfile
     image: catena
     restart: unless-stopped
-    # Remove 127.0.0.1 to serve other machines.
-    ports: ["127.0.0.1:9000:9000"]
+    environment:
+      CATENA_CONSOLE_ADDRESS: ":9001"
+    # S3 and the console. Remove 127.0.0.1 to serve other machines.
+    ports: ["127.0.0.1:9000:9000", "127.0.0.1:9001:9001"]
     # Put each of the first three on a disk of its own, for example /mnt/disk1:/data/1.
     # The directory must belong to user 65532.
     volumes:

@@ -8,6 +8,7 @@ dirs: [/var/lib/catena/data]
 
 # Without these, only programs on this machine can connect.
 # s3: ":9000"
+# console-address: ":9090"
 # tls-cert: /etc/catena/s3.crt
 # tls-key: /etc/catena/s3.key
 
