@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -43,10 +44,22 @@ func (n *Node) openDisks() error {
 	}
 }
 
+// listingChecks is the number of checks for which a listing does not count as a stall. It is one call, but ext4 reads
+// a directory in hash order, which takes about 2,000 seeks for the segments of 20 TB.
+const listingChecks = 90
+
 // openStore opens the store of a disk. It returns an error if the disk hangs and the others can go on without
 // it, because they wait for this one. A slow disk does not hang: Open may take minutes to replay a long log.
 func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Store, error) {
-	dc.FS = &vfs.Hook{FS: d.files, Calls: &d.calls}
+	var beforeListing atomic.Int64 // the number of calls that had ended when the last listing began
+	beforeListing.Store(-1)
+	dc.FS = &vfs.Hook{FS: d.files, Calls: &d.calls, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpList {
+			ended, _ := d.calls.Ended()
+			beforeListing.Store(ended)
+		}
+		return nil
+	}}
 	type result struct {
 		st  *store.Store
 		err error
@@ -73,6 +86,9 @@ func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Sto
 			return r.st, r.err
 		case <-t.C:
 			checks := s.checkOpen(&d.calls)
+			if s.finished == beforeListing.Load() && checks < listingChecks {
+				checks = 0
+			}
 			d.stalledFor.Store(int64(checks))
 			if checks%logHangsEvery == hangChecks {
 				n.cfg.Logger.Warn("disk hangs, so the start waits for it", "store", d.id.String(), "dir", d.dir)

@@ -101,6 +101,24 @@ func TestSlowDiskOpens(t *testing.T) {
 	})
 }
 
+// Regression: a full hard disk counted as hung while it listed its segments.
+func TestAStartWaitsLongerForAListing(t *testing.T) {
+	for takes, want := range map[time.Duration]error{time.Minute: nil, 2 * time.Minute: ErrHung} {
+		bubbletest.Run(t, func(t *testing.T) {
+			h, n := onThree(t)
+			order(t, n, on(0), 1)
+			h.stop()
+			begin, end := h.hangIn(1, vfs.OpList)
+			begin()
+			time.AfterFunc(takes, end)
+			h.start()
+			require.ErrorIs(t, h.master.failure(disk1(1)), want)
+			h.stop()
+			time.Sleep(takes)
+		})
+	}
+}
+
 // New chunks reserve space without a call to the disk. Their success hid for minutes that no write ended.
 func TestReservationsDoNotHideThatADiskHangs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
