@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,28 +28,66 @@ import (
 	"catena/objectd/vfs"
 )
 
-var scaleDir = flag.String("store.scale-dir", "", "directory in which the scale benchmarks keep their stores (3 GB) for the next run")
+var scaleDir = flag.String("store.scale-dir", "", "directory in which the scale benchmarks keep their stores (1.2 GB) for the next run")
 
 const chunksPerSegment = DefaultSegmentSize / chain.MaxChunk
 
-// atScale runs a benchmark on stores of 1.3 and 13 TB. Their segments are sparse, but their chunks have real rows.
-func atScale(b *testing.B, run func(b *testing.B, cfg Config, segments int)) {
+// BenchmarkScale measures stores of 1.3 and 13 TB. Their segments are sparse, but their chunks have real rows.
+// Run it with -benchtime 1x.
+func BenchmarkScale(b *testing.B) {
 	for _, segments := range []int{20_000, 200_000} {
 		b.Run(fmt.Sprint("segments=", segments), func(b *testing.B) {
 			dir := vfs.Join(cmp.Or(*scaleDir, b.TempDir()), fmt.Sprint(segments))
-			cfg := Config{FS: vfs.NewOS(), Dir: dir, StoreID: testStore, DecodeRows: decodeRows}
+			cfg := Config{FS: generatedFS{vfs.NewOS()}, Dir: dir, StoreID: testStore, DecodeRows: decodeRows}
 			if _, err := os.Stat(dir); err != nil {
 				generateStore(b, cfg, segments)
 			}
 			cfg.Cache = NewCache(CacheBytes(1, 32<<20)) // the least that a server uses by default
 			defer cfg.Cache.Close()
-			run(b, cfg, segments)
+			b.Run("start", func(b *testing.B) { benchmarkStart(b, cfg, segments) })
+			b.Run("idle", func(b *testing.B) { benchmarkIdle(b, cfg, segments) })
 		})
 	}
 }
 
+// firstGenerated is above the slots and incarnations of the log.
+const firstGenerated = 100
+
+// generatedFS supplies the headers of generated segments, so that their files need no blocks. Writing and discarding
+// those can take a quarter of an hour.
+type generatedFS struct{ vfs.FS }
+
+func (g generatedFS) OpenRW(name string) (vfs.File, error) {
+	f, err := g.FS.OpenRW(name)
+	slot, _ := strconv.Atoi(strings.TrimSuffix(filepath.Base(name), ".seg")) // 0 for other files
+	if err != nil || slot < firstGenerated {
+		return f, err
+	}
+	return generatedFile{f, segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, Slot: uint32(slot), Incarnation: uint64(slot)}}, nil
+}
+
+type generatedFile struct {
+	vfs.File
+	header segment.Header
+}
+
+func (f generatedFile) ReadAt(p []byte, off int64) (int, error) {
+	if off != 0 || len(p) != segment.HeaderBytes {
+		return 0, errors.New("a generated segment has only a header")
+	}
+	block := f.header.Encode()
+	return copy(p, block) + copy(p[len(block):], block), nil
+}
+
+// ReadDirect also reads the file, because that is part of the idle cost.
+func (f generatedFile) ReadDirect(p []byte, off int64) (int, error) {
+	if n, err := f.File.ReadDirect(p, off); err != nil {
+		return n, err
+	}
+	return f.ReadAt(p, off)
+}
+
 func generateStore(b *testing.B, cfg Config, segments int) {
-	const first = 100 // above the slots and incarnations of the log
 	s, err := Open(cfg)
 	require.NoError(b, err)
 	require.NoError(b, appendAll(s, CreateReplica(dt, chain.KindData)))
@@ -56,7 +96,7 @@ func generateStore(b *testing.B, cfg Config, segments int) {
 	c := sealedChunk{header: headerOf(0, chain.MaxChunk), sums: make(data.Sums, chain.MaxChunk/format.SumBlock)}
 	for i, at := range rng.Perm(segments * chunksPerSegment) {
 		binary.BigEndian.PutUint64(c.header.ID.Blob[:], uint64(i))
-		slot, off := first+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chain.MaxChunk
+		slot, off := firstGenerated+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chain.MaxChunk
 		c.extent = space.Extent{Slot: uint32(slot), Inc: uint64(slot), Off: int64(off), N: chain.MaxChunk}
 		for j := range c.sums {
 			c.sums[j] = rng.Uint32()
@@ -68,10 +108,10 @@ func generateStore(b *testing.B, cfg Config, segments int) {
 		}
 	}
 	require.NoError(b, errors.Join(batch.Close(), s.Close()))
-	for slot := uint32(first); slot < uint32(first+segments); slot++ {
-		h := segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, Slot: slot, Incarnation: uint64(slot)}
-		path, block := vfs.Join(cfg.Dir, segmentFile(slot)), h.Encode()
-		require.NoError(b, errors.Join(os.WriteFile(path, append(block, block...), 0o600), os.Truncate(path, h.Size)))
+	for i := range uint32(segments) {
+		f, err := cfg.FS.Create(vfs.Join(cfg.Dir, segmentFile(firstGenerated+i)))
+		require.NoError(b, err)
+		require.NoError(b, errors.Join(f.Truncate(DefaultSegmentSize), f.Close()))
 	}
 	s, err = Open(cfg)
 	require.NoError(b, err)
@@ -118,67 +158,63 @@ func crashAfterWrite(b *testing.B, cfg Config) {
 	require.Error(b, s.Close())
 }
 
-// BenchmarkScaleStart measures Open. segment-cpu-s is its CPU time until it opens the rows.
-// Run it with -benchtime 1x.
-func BenchmarkScaleStart(b *testing.B) {
-	atScale(b, func(b *testing.B, cfg Config, segments int) {
-		for _, after := range []string{"close", "crash"} {
-			b.Run("after="+after, func(b *testing.B) {
-				b.StopTimer()
-				for range b.N {
-					if after == "crash" {
-						crashAfterWrite(b, cfg)
-					}
-					var calls fileCalls
-					counted := cfg
-					atRows := sync.OnceValue(func() float64 { return cpuSeconds(b) })
-					counted.FS = &vfs.Hook{FS: calls.on(cfg.FS), Before: func(op vfs.Op) error {
-						if strings.HasSuffix(op.Name, rowsDir) {
-							atRows()
-						}
-						return nil
-					}}
-					b.StartTimer()
-					cpu := cpuSeconds(b)
-					s, err := Open(counted)
-					b.StopTimer()
-					require.NoError(b, err)
-					b.ReportMetric(cpuSeconds(b)-cpu, "cpu-s")
-					b.ReportMetric(atRows()-cpu, "segment-cpu-s")
-					b.ReportMetric(float64(calls.all.Load()), "file-calls")
-					b.ReportMetric(float64(calls.segments.Load()), "segment-calls")
-					require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
-					require.NoError(b, s.Close())
+// benchmarkStart measures Open. segment-cpu-s is its CPU time until it opens the rows.
+func benchmarkStart(b *testing.B, cfg Config, segments int) {
+	for _, after := range []string{"close", "crash"} {
+		b.Run("after="+after, func(b *testing.B) {
+			b.StopTimer()
+			for range b.N {
+				if after == "crash" {
+					crashAfterWrite(b, cfg)
 				}
-			})
-		}
-	})
+				var calls fileCalls
+				counted := cfg
+				atRows := sync.OnceValue(func() float64 { return cpuSeconds(b) })
+				counted.FS = &vfs.Hook{FS: calls.on(cfg.FS), Before: func(op vfs.Op) error {
+					if strings.HasSuffix(op.Name, rowsDir) {
+						atRows()
+					}
+					return nil
+				}}
+				b.StartTimer()
+				cpu := cpuSeconds(b)
+				s, err := Open(counted)
+				b.StopTimer()
+				require.NoError(b, err)
+				b.ReportMetric(cpuSeconds(b)-cpu, "cpu-s")
+				b.ReportMetric(atRows()-cpu, "segment-cpu-s")
+				b.ReportMetric(float64(calls.all.Load()), "file-calls")
+				b.ReportMetric(float64(calls.segments.Load()), "segment-calls")
+				require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
+				require.NoError(b, s.Close())
+			}
+		})
+	}
 }
 
-// BenchmarkScaleIdle measures a store that gets only the calls of a heartbeat and a status, each second. Run it with -benchtime 1x.
-func BenchmarkScaleIdle(b *testing.B) {
-	atScale(b, func(b *testing.B, cfg Config, segments int) {
-		var calls fileCalls
-		cfg.FS = calls.on(cfg.FS)
-		heap := liveMiB()
-		s, err := Open(cfg)
-		require.NoError(b, err)
-		for s.ChainSizes() == nil { // until the scan that follows each start has ended
-			time.Sleep(100 * time.Millisecond)
-		}
-		heap = liveMiB() - heap
-		b.ResetTimer()
-		cpu, before := cpuSeconds(b), calls.all.Load()
-		for range 20 * b.N {
-			time.Sleep(time.Second)
-			require.Positive(b, s.SegmentsInUse())
-			require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
-		}
-		b.StopTimer()
-		b.ReportMetric(100*(cpuSeconds(b)-cpu)/b.Elapsed().Seconds(), "cpu-%")
-		b.ReportMetric(float64(calls.all.Load()-before)/b.Elapsed().Seconds(), "file-calls/s")
-		b.ReportMetric(heap, "heap-MiB")
-		b.ReportMetric(float64(s.rows.Metrics().BlockCache.Size)/(1<<20), "cache-MiB")
-		require.NoError(b, s.Close())
-	})
+// benchmarkIdle measures a store that gets only the calls of a heartbeat and a status, each second.
+func benchmarkIdle(b *testing.B, cfg Config, segments int) {
+	var calls fileCalls
+	cfg.FS = calls.on(cfg.FS)
+	heap := liveMiB()
+	s, err := Open(cfg)
+	require.NoError(b, err)
+	for s.ChainSizes() == nil { // until the scan that follows each start has ended
+		time.Sleep(100 * time.Millisecond)
+	}
+	heap = liveMiB() - heap
+	b.ResetTimer()
+	cpu, before := cpuSeconds(b), calls.all.Load()
+	for range 20 * b.N {
+		time.Sleep(time.Second)
+		require.Positive(b, s.SegmentsInUse())
+		require.GreaterOrEqual(b, s.Stats().ChunkSegments, segments)
+	}
+	b.StopTimer()
+	b.ReportMetric(100*(cpuSeconds(b)-cpu)/b.Elapsed().Seconds(), "cpu-%")
+	b.ReportMetric(float64(calls.all.Load()-before)/b.Elapsed().Seconds(), "file-calls/s")
+	b.ReportMetric(heap, "heap-MiB")
+	b.ReportMetric(float64(s.rows.Metrics().BlockCache.Size)/(1<<20), "cache-MiB")
+	require.Zero(b, s.DamagedReads())
+	require.NoError(b, s.Close())
 }
