@@ -52,6 +52,13 @@ func crashSequence(t *testing.T, seed uint64) {
 	require.NoError(t, s.Close())
 }
 
+// smallDisk makes a store frugal, but is never full.
+type smallDisk struct{ vfs.FS }
+
+func (smallDisk) Usage(string) (vfs.Usage, error) {
+	return vfs.Usage{Total: 31 * MinSegmentSize, Available: 30 * MinSegmentSize}, nil
+}
+
 // round opens the store, verifies it, and applies operations. It returns the file system after
 // a crash.
 func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
@@ -79,6 +86,9 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 		}
 		return nil
 	}}
+	if seed%4 == 0 {
+		hook.FS = smallDisk{mem}
+	}
 	cfg := catalogConfig(t, hook)
 	cfg.openSegments, cfg.minDirect = r.openSegments, 45_000
 	s, err := Open(cfg)

@@ -68,16 +68,11 @@ func TestEmptiedStoresShareASmallDisk(t *testing.T) {
 				const size = 1 << 20
 				mem := vfs.NewMem()
 				mem.SetCapacity(11 * size)
-				var stores []*Store
-				for _, dir := range []string{"a", "b", "c"} {
-					cfg := testConfig(mem)
-					cfg.Dir, cfg.SegmentSize, cfg.ReserveBytes, cfg.forwardFrom = dir, size, size, 0
-					s, err := Open(cfg)
-					require.NoError(t, err)
+				stores := openSharing(t, mem, size)
+				for _, s := range stores {
 					defer s.Close()
 					require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
 					commit(t, s, ix, entryOf(1, putRow("bucket", "stays"), nil))
-					stores = append(stores, s)
 				}
 				seq := uint64(1)
 				for range 3 {
@@ -109,11 +104,60 @@ func TestAFrugalStoreUsesTheRestOfItsSegment(t *testing.T) {
 	})
 }
 
+// Each store needs a new segment after a restart, and has no free file.
+func TestFrugalStoresRestartOnTheDiskThatTheyFilled(t *testing.T) {
+	const size = 1 << 20
+	for capacity := int64(9 * size); capacity < 12*size; capacity += size / 2 {
+		t.Run(fmt.Sprint(capacity), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfs.NewMem()
+				mem.SetCapacity(capacity)
+				stores := openSharing(t, mem, size)
+				for _, s := range stores {
+					require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
+				}
+				for i := 0; !slices.ContainsFunc(stores, isFull); i++ {
+					for _, s := range stores {
+						if !isFull(s) {
+							require.NoError(t, writeChunk(s, dt, i, 200_000))
+						}
+						synctest.Wait()
+					}
+				}
+				for _, s := range stores {
+					require.NoError(t, s.Close())
+				}
+				stores = openSharing(t, mem, size)
+				for _, s := range stores {
+					defer s.Close()
+					s.Append(nil, mark(1))
+					synctest.Wait()
+				}
+				require.False(t, slices.ContainsFunc(stores, (*Store).WaitingForSpace))
+			})
+		})
+	}
+}
+
+func isFull(s *Store) bool { return s.free.read(0) <= 0 }
+
+// openSharing opens three stores on one disk.
+func openSharing(t *testing.T, mem *vfs.Mem, segmentSize int64) (stores []*Store) {
+	for _, dir := range []string{"a", "b", "c"} {
+		cfg := testConfig(mem)
+		cfg.Dir, cfg.SegmentSize, cfg.ReserveBytes, cfg.forwardFrom = dir, segmentSize, segmentSize, 0
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		stores = append(stores, s)
+	}
+	return stores
+}
+
 // fillAndEmpty writes to all stores until one is full, and deletes what it wrote. It returns the last sequence number.
 func fillAndEmpty(t *testing.T, stores []*Store, seq uint64, chunkEvery int) uint64 {
 	var rows tablet.Rows
 	var chunks []chain.ChunkID
-	for i := 1; !slices.ContainsFunc(stores, func(s *Store) bool { return s.free.read(0) <= 0 }); i++ {
+	for i := 1; !slices.ContainsFunc(stores, isFull); i++ {
 		seq++
 		rows.Deletes, chunks = append(rows.Deletes, fmt.Append(nil, i)), append(chunks, chunkID(i))
 		for _, s := range stores {
