@@ -119,7 +119,21 @@ func purgeSelection(r *web.Request, s selection) error {
 	})
 }
 
+// undeleteWarnings returns what an undelete does besides undoing the last deletion.
+func undeleteWarnings(r *web.Request, s selection) (warnings []string) {
+	if countFolders(s.items) > 0 {
+		warnings = append(warnings, "In a folder, every deleted object that still has a version comes back, however long ago it was deleted.")
+	}
+	if versioning(r, s.Bucket) == minio.Suspended {
+		warnings = append(warnings, "Versioning is suspended. Without the permission s3:DeleteObjectVersion, a copy of each object replaces "+nullVersion+".")
+	}
+	return warnings
+}
+
 func undeleteSelection(r *web.Request, s selection) error {
+	if warnings := undeleteWarnings(r, s); len(warnings) > 0 && !r.Confirmed() {
+		return r.Confirm(web.Confirmation{Title: "Undelete " + s.title() + "?", Lost: warnings, Action: "Undelete", Back: s.URL("objects")})
+	}
 	b := &bulk{verb: "Undeleted", noun: "object", hasVersions: true}
 	var markers []entry // above the newest version of the current key
 	return b.run(r, s, func(r *web.Request, batch []entry) error {

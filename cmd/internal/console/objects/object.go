@@ -83,12 +83,15 @@ func (p objectPage) Rows(page string, stored []pair) []pair {
 	return append(slices.Clip(stored), pair{})
 }
 
+// nullVersion is what any write replaces while versioning is suspended, even if it is not the current version.
+const nullVersion = "the version that was written without versioning, if there is one"
+
 func restoreVersion(r *web.Request, o object) error {
 	back := o.Current().URL("object")
 	if !r.Confirmed() && versioning(r, o.Bucket) != minio.Enabled {
 		return r.Confirm(web.Confirmation{
 			Title: "Restore this version of " + o.Name() + "?", Text: "While versioning is suspended, you will lose:",
-			Lost: []string{"the version that was written without versioning, if there is one"}, Action: "Restore", Back: back,
+			Lost: []string{nullVersion}, Action: "Restore", Back: back,
 		})
 	}
 	if err := o.copyToCurrent(r, http.Header{}); err != nil {

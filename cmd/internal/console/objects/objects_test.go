@@ -149,6 +149,59 @@ func TestBulkActionsReportWhatWasDenied(t *testing.T) {
 	require.Equal(t, []string{"d/secret", "dd"}, f.keys(false))
 }
 
+func TestADeniedDeleteOfAnOddKeyIsReported(t *testing.T) {
+	f := start(t, true, oddKeys...)
+	b := f.SignIn(t, f.AddUser(t, "ann", `{"Effect":"Allow","Action":"s3:List*","Resource":"*"}`))
+	for i, key := range oddKeys {
+		form := []string{"object", url.QueryEscape(key), "confirmed", ""}
+		for _, page := range []string{"objects-delete", "objects-purge"} {
+			require.Equal(t, []string{"0"}, find(b.Post(at(page), form...), `Deleted (\d+) \w+\. The rest was refused`), "%s %q", page, key)
+		}
+		f.root.Post(at("objects-purge"), form...)
+		require.ElementsMatch(t, oddKeys[i+1:], f.keys(true))
+	}
+}
+
+func TestBulkActionsAnnounceWholeFolders(t *testing.T) {
+	f := start(t, true, "d/old")
+	form := []string{"object", "k"}
+	for i := range 12 {
+		form = append(form, "folder", fmt.Sprint(i, "/"))
+	}
+	for _, page := range []string{"objects-delete", "objects-purge"} {
+		require.Equal(t, []string{"everything in 2 more folders", "1 more object"}, find(f.root.Post(at(page), form...), `<li>and (.*?)</li>`))
+	}
+	f.root.Post(at("objects-delete"), "object", "d/old", "confirmed", "")
+	asked := f.root.Post(at("objects-undelete"), "folder", "d/")
+	require.Empty(t, f.keys(false))
+	f.root.Post(at("objects-undelete"), hiddenFields(asked)...)
+	require.Equal(t, []string{"d/old"}, f.keys(false))
+}
+
+func TestCopiesAskBeforeTheyReplaceAnOldVersion(t *testing.T) {
+	pages := []string{"object-metadata", "objects-undelete", "version-restore"}
+	f := start(t, false, pages...)
+	ann := f.AddUser(t, "ann", `{"Effect":"Allow","NotAction":"s3:DeleteObjectVersion","Resource":"*"}`)
+	for _, key := range pages {
+		t.Run(key, func(t *testing.T) {
+			require.NoError(t, f.S3.EnableVersioning(t.Context(), bucket))
+			newer, err := f.S3.PutObject(t.Context(), bucket, key, strings.NewReader("newer"), 5, minio.PutObjectOptions{})
+			require.NoError(t, err)
+			if key != "object-metadata" {
+				require.NoError(t, f.S3.RemoveObject(t.Context(), bucket, key, minio.RemoveObjectOptions{}))
+			}
+			require.NoError(t, f.S3.SuspendVersioning(t.Context(), bucket))
+			action, oldest := at(key, "key", key, "version", newer.VersionID), at("content", "key", key, "version", "null")
+			b := f.SignIn(t, ann)
+			asked := b.Post(action, "object", key, "etag", newer.ETag)
+			require.Equal(t, key, b.Get(oldest).Body)
+			require.Contains(t, asked.Body, "written without versioning")
+			b.Post(action, hiddenFields(asked)...)
+			require.Equal(t, "newer", b.Get(oldest).Body)
+		})
+	}
+}
+
 func TestNoRouteWorksWithoutRights(t *testing.T) {
 	f := start(t, true, "d/hidden", "k")
 	stat, err := f.S3.StatObject(t.Context(), bucket, "k", minio.StatObjectOptions{})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/minio/minio-go/v7"
+
 	"catena/cmd/internal/console/web"
 )
 
@@ -93,6 +95,12 @@ func saveMetadata(r *web.Request, o object) error {
 		default:
 			header.Set(headerOf(name), strings.TrimSpace(p.Value))
 		}
+	}
+	if !r.Confirmed() && versioning(r, o.Bucket) == minio.Suspended {
+		return r.Confirm(web.Confirmation{
+			Title: "Save the metadata of " + o.Name() + "?", Text: "Saving copies the current version. While versioning is suspended, the copy replaces:",
+			Lost: []string{nullVersion}, Action: "Save", Back: o.Current().URL("object"),
+		})
 	}
 	err := o.Current().copyToCurrent(r, header)
 	if web.Status(err) == http.StatusPreconditionFailed {

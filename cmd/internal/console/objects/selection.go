@@ -44,6 +44,15 @@ func (s selection) title() string {
 	return web.Plural(int64(len(s.items)), "item")
 }
 
+func countFolders(items []entry) (n int) {
+	for _, e := range items {
+		if e.IsFolder {
+			n++
+		}
+	}
+	return n
+}
+
 // errEnough ends a walk early.
 var errEnough = errors.New("walk ended early")
 
@@ -92,8 +101,13 @@ func (s selection) describe(r *web.Request, hasVersions bool) (lines []string, e
 		}
 		lines = append(lines, line)
 	}
-	if rest := len(s.items) - maxLines; rest > 0 {
-		lines = append(lines, "and "+web.Plural(int64(rest), "more selected item"))
+	rest := s.items[len(lines):]
+	folders := countFolders(rest)
+	if folders > 0 {
+		lines = append(lines, "and everything in "+web.Plural(int64(folders), "more folder"))
+	}
+	if len(rest) > folders {
+		lines = append(lines, "and "+web.Plural(int64(len(rest)-folders), "more object"))
 	}
 	return lines, nil
 }

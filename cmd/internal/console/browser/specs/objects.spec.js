@@ -80,6 +80,8 @@ for (const who of ["root", "user"]) {
     assert.deepEqual(await page.locator(".deleted .entry").allTextContents(), ["reports", "readme.txt"]);
     await look(page, "folder-deleted");
     await follow(button(page, "Undelete"));
+    await page.getByText("however long ago").waitFor();
+    await follow(button(page, "Undelete"));
     assert.ok((await server.s3("HEAD", `${bucket}/reports/2026.csv`)).ok);
     await page.getByLabel("Select readme.txt").press("Space");
     if (as !== root) return assert.equal(await button(page, "Delete all versions").count(), 0);
