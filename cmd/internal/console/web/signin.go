@@ -12,7 +12,7 @@ import (
 // auditTimeout is short, because the first root must be able to sign in while the cluster is down.
 const auditTimeout = 2 * time.Second
 
-var errWrongKey = Errorf(http.StatusForbidden, "The access key or the secret key is wrong, or the key is disabled.")
+var errWrongKey = Errorf(http.StatusForbidden, "The access key or the secret key is wrong, or the key is disabled or has expired.")
 
 func showSignIn(r *Request) error {
 	next := r.FormValue("next")
