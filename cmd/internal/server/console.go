@@ -21,7 +21,7 @@ func (g *gateway) consoleAreas() []web.Area {
 	return []web.Area{
 		buckets.Area(g.srv.Admin, g.srv.API.Usage), g.accessArea(), g.ssoArea(),
 		objects.Area(),
-		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History, Audit: g.audit}.Area(),
+		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History}.Area(),
 	}
 }
 
@@ -60,7 +60,7 @@ func (g *gateway) startConsole() error {
 	}
 	c, access := g.srv.Config, g.srv.Access.Load()
 	console, err := web.New(web.Config{
-		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, MasterKey: g.srv.Keys.ClusterSecret,
+		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, Audit: g.audit, MasterKey: g.srv.Keys.ClusterSecret,
 		Region: c.Region, S3Address: c.S3[0], ConsoleURL: c.ConsoleURL, S3URL: c.S3URL, Log: g.srv.Log,
 	}, g.consoleAreas()...)
 	g.srv.Console.started.Store(console)

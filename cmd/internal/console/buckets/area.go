@@ -35,11 +35,12 @@ func Area(api *admin.API, usage UsageFunc) web.Area {
 		{Pattern: "GET /cors", Handle: a.inBucket(corsForm)},
 		{Pattern: "POST /cors", Handle: a.inBucket(saveCORS), Form: a.inBucket(corsForm)},
 		{Pattern: "GET /restore", Handle: a.inBucket(restoreForm)},
-		{Pattern: "POST /restore", Handle: a.inBucket(restore), Form: a.inBucket(restoreForm)},
+		{Pattern: "POST /restore", Handle: a.inBucket(audited(restore)), Form: a.inBucket(restoreForm)},
 	}
 	for page, change := range map[string]func(bucket) error{
 		"bucket-public": setPublic, "bucket-block": setBlock, "bucket-versioning": setVersioning, "bucket-lock": setLock,
-		"bucket-quota": setQuota, "bucket-class": setClass, "bucket-delete": remove, "lifecycle-delete": deleteLifecycle, "cors-delete": deleteCORS,
+		"bucket-quota": audited(setQuota), "bucket-class": audited(setClass),
+		"bucket-delete": remove, "lifecycle-delete": deleteLifecycle, "cors-delete": deleteCORS,
 	} {
 		routes = append(routes, web.Route{Pattern: "POST /" + page, Handle: a.inBucket(change), Form: settings})
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/consoletest"
 )
@@ -72,6 +75,23 @@ func TestEachActionNeedsItsPermission(t *testing.T) {
 	manager := s.SignIn(t, s.AddUser(t, "manager", `{"Effect":"Allow","Action":"catena:*","Resource":"*"}`))
 	require.Contains(t, manager.Post(targets["bucket-quota"], anyForm...).Body, "Saved the quota")
 	require.Equal(t, http.StatusForbidden, manager.Post(targets["restore"], anyForm...).Status)
+}
+
+func TestChangesThroughTheAdminAPIAreAudited(t *testing.T) {
+	s := consoletest.Start(t, func(c *config.Config) { c.AuditLog = filepath.Join(t.TempDir(), "audit") })
+	root := s.SignIn(t, consoletest.Root)
+	root.Post("bucket-create", "name", "data", "history", "versioned")
+	for _, b := range []*consoletest.Browser{root, s.SignIn(t, s.AddUser(t, "nobody", ""))} {
+		for _, page := range []string{"bucket-quota", "bucket-class", "restore"} {
+			status := b.Post(page+"?bucket=data", anyForm...).Status
+			require.Equal(t, b != root, status == http.StatusForbidden, page)
+			line := regexp.MustCompile(fmt.Sprintf(`"operation":"Console".*"resource":"/%s".*"status":%d`, page, status))
+			require.Eventually(t, func() bool {
+				text, _ := os.ReadFile(s.Config.AuditLog)
+				return line.Match(text)
+			}, time.Minute, 10*time.Millisecond, line)
+		}
+	}
 }
 
 func TestUsersSeeOnlyWhatTheyMayList(t *testing.T) {

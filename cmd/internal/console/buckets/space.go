@@ -28,6 +28,15 @@ func (b bucket) manager() (admin.Client, error) {
 	return b.api.Direct(b.Caller()), nil
 }
 
+// audited records each attempt at a change that uses manager.
+func audited(change func(bucket) error) func(bucket) error {
+	return func(b bucket) error {
+		err := change(b)
+		b.Audit(access.ManageCluster, err)
+		return err
+	}
+}
+
 func (b bucket) space() *space {
 	api, err := b.manager()
 	if err != nil {

@@ -2,27 +2,23 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"embed"
 	"net/http"
-	"time"
 
 	"catena/cmd/internal/activity"
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
 	"catena/s3api/access"
-	"catena/s3api/audit"
 	"catena/s3api/policy"
 )
 
 //go:embed all:templates static
 var files embed.FS
 
-// Pages has what the pages need. Only Audit is optional.
+// Pages has what the pages need.
 type Pages struct {
 	API     *admin.API
 	History func(context.Context, activity.Range) (activity.Series, admin.Coverage)
-	Audit   *audit.Log
 }
 
 // Area returns the pages as a part of the console.
@@ -89,7 +85,7 @@ func (p Pages) asChange(apply handler) func(*web.Request) error {
 		if err == nil {
 			err = p.withStatus(apply)(r)
 		}
-		p.audit(r, access.ManageCluster, err)
+		r.Audit(access.ManageCluster, err)
 		return err
 	}
 }
@@ -99,27 +95,4 @@ func authorize(r *web.Request, action access.ClusterAction) error {
 		return web.Errorf(http.StatusForbidden, "You need the permission %s, but %s.", action, d.Reason)
 	}
 	return nil
-}
-
-// auditedFields are the fields of all forms.
-var auditedFields = []string{"action", "store", "node", "host", "dir", "hours", "accept-host-risk", "accept-outage", "bucket", "key", "user", "status"}
-
-func (p Pages) audit(r *web.Request, action access.ClusterAction, err error) {
-	e := &audit.Entry{
-		Time: time.Now().UTC(), RequestID: rand.Text(), Remote: r.Client.Addr.String(), Operation: "Console", Status: http.StatusOK,
-		Principal: r.User.Identity.Principal.ARN, Credential: audit.Credential{AccessKey: r.User.Principal.AccessKey},
-		Verdict: audit.NewVerdict(string(action), r.URL.Path, r.Decide(action)), Params: map[string]string{},
-	}
-	for _, name := range auditedFields {
-		if value := r.FormValue(name); value != "" {
-			e.Params[name] = value[:min(len(value), 1024)]
-		}
-	}
-	switch {
-	case web.IsDenied(err):
-		e.Status, e.Error = http.StatusForbidden, "AccessDenied"
-	case err != nil:
-		e.Status, e.Error = http.StatusConflict, "failed"
-	}
-	p.Audit.Add(e)
 }

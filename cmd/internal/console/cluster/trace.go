@@ -35,7 +35,7 @@ func (p Pages) pollTrace(r *web.Request) error {
 		return err
 	}
 	if got.Began {
-		p.audit(r, access.TraceRequests, nil)
+		r.Audit(access.TraceRequests, nil)
 	}
 	surplus := max(len(got.Requests)-traceRows, 0)
 	got.Requests, got.Skipped = got.Requests[surplus:], got.Skipped+surplus

@@ -13,6 +13,7 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/s3api/access"
+	"catena/s3api/audit"
 	"catena/s3api/edge"
 	"catena/s3api/iam"
 )
@@ -28,11 +29,12 @@ const (
 	maxAnonymousForm = 16 << 10
 )
 
-// Config configures a Console. Only the URLs are optional.
+// Config configures a Console. Only Audit and the URLs are optional.
 type Config struct {
 	Gateway    *edge.Server
 	Directory  *iam.Directory
 	Authorizer *access.Authorizer
+	Audit      *audit.Log
 	// MasterKey is the same on all nodes, so each of them accepts the cookies of the others.
 	MasterKey [32]byte
 	Region    string
