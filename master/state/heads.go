@@ -1,6 +1,10 @@
 package state
 
-import "catena/chain"
+import (
+	"slices"
+
+	"catena/chain"
+)
 
 // A member joins at the tail, so the first host of a cluster, or the first one that was restarted, would head most data chains.
 // It would receive every upload, and the other gateways would have no local head.
@@ -8,6 +12,10 @@ import "catena/chain"
 // Invariant: each rotation lowers the sum of the squares of the hosts' excess heads, so the rotations end.
 
 const spreadsHeads = "it spreads the heads over the hosts"
+
+// spreadHeadsAfter is the time without rotations after a store has returned. Each step of a rolling restart waits until the chains
+// stop changing, and the next step would undo the rotations.
+const spreadHeadsAfter = 3600 * chain.Second
 
 // headCount compares the data chains that a host heads with its part of those that it serves.
 type headCount struct{ heads, due float64 }
@@ -17,10 +25,13 @@ func (h headCount) excess() float64 { return h.heads - h.due }
 // spreadHeads makes the tails of some data chains their heads. A new epoch fails the chain's open chunks and makes its members
 // compare their lists. So a host takes part in one rotation at a time, and small differences cause none.
 func (p *planner) spreadHeads(movable []*chainView) {
-	if p.st.Feature < chain.FeatureRepair {
+	hasJustReturned := func(s *storeView) bool {
+		return s.isUp && s.health.Flaps > 0 && int64(p.obs.Now-s.health.Since) < spreadHeadsAfter
+	}
+	if p.st.Feature < chain.FeatureRepair || slices.ContainsFunc(p.stores, hasJustReturned) {
 		return
 	}
-	hostOf := func(s *storeView) int32 { return s.path[2] }
+	hostOf := func(s *storeView) int32 { return s.path[hostLevel] }
 	hosts := make([]headCount, len(p.load.domains)+1)
 	for i := range p.chains {
 		if c := &p.chains[i]; c.Config.Kind == chain.KindData {
