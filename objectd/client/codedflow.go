@@ -9,7 +9,8 @@ import (
 	"catena/objectd/internal/flow"
 )
 
-// Shards pass no head that could hold them back, so the gateway limits the coded chunks in flight.
+// Shards pass no head that could hold them back, so the gateway limits the coded chunks in flight. A chunk counts only until
+// its frames have arrived. Otherwise slow syncs would look like a slow link, and a gateway would use only a few of many disks.
 
 // codedFlow admits coded chunks.
 type codedFlow struct {
@@ -33,8 +34,11 @@ func newCodedFlow() *codedFlow {
 	return &codedFlow{began: time.Now(), gate: flow.Gate[*codedTurn]{Least: 2 * chain.MaxChunk, MaxWait: time.Hour}}
 }
 
-// AdmitCoded waits until the links have room for a coded chunk, or until ctx ends. The caller must call end after WriteCoded.
-func (c *Client) AdmitCoded(ctx context.Context, size int) (end func()) {
+// admitCoded waits until the links have room for a coded chunk, or until ctx ends. The caller must call end at least once.
+func (c *Client) admitCoded(ctx context.Context, size int) (end func()) {
+	if m := c.node.Map(); m == nil || len(m.Nodes) < 2 {
+		return func() {}
+	}
 	f, turn := c.codedFlow, &codedTurn{size: size, admitted: make(chan struct{})}
 	f.update(func(now time.Duration) { f.gate.Push(now, turn) })
 	select {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -56,6 +57,8 @@ func errNoGroup(group chain.ChainID) error {
 // WriteCoded stores p as a coded chunk, and returns when all shards are durable. It calls admit before each frame, and the
 // function that admit returns after it. After an error it discards the shards, h.ID must not be used again, and replicas may still read p.
 func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error) {
+	endTurn := c.admitCoded(ctx, len(p))
+	defer endTurn()
 	positions, ok := c.pickGroup(code)
 	if !ok {
 		return tablet.Extent{}, errNoGroup(0)
@@ -70,8 +73,14 @@ func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header,
 	}
 	h.Size = uint32(len(shards[0]))
 	e := tablet.Extent{Chain: positions[0].Chain, Chunk: h.ID, Length: uint32(len(p)), Code: code, ShardSize: h.Size, Generation: positions[0].Shard.Generation}
+	var arrived atomic.Int32
+	noteArrival := func() {
+		if int(arrived.Add(1)) == len(positions) {
+			endTurn()
+		}
+	}
 	err = eachPosition(ctx, positions, func(ctx context.Context, cfg chain.Config) error {
-		return c.writeShard(ctx, cfg, h, shards[cfg.Shard.Number], admit)
+		return c.writeShard(ctx, cfg, h, shards[cfg.Shard.Number], admit, noteArrival)
 	})
 	if err != nil {
 		c.Discard(ctx, []tablet.Extent{e})
@@ -92,7 +101,7 @@ func eachPosition(ctx context.Context, positions []chain.Config, f func(context.
 	return calls.Wait()
 }
 
-func (c *Client) writeShard(ctx context.Context, cfg chain.Config, h data.Header, shard []byte, admit func(context.Context) func()) error {
+func (c *Client) writeShard(ctx context.Context, cfg chain.Config, h data.Header, shard []byte, admit func(context.Context) func(), noteArrival func()) error {
 	w, err := c.open(ctx, cfg, h)
 	if err != nil {
 		return err
@@ -105,6 +114,7 @@ func (c *Client) writeShard(ctx context.Context, cfg chain.Config, h data.Header
 			return err
 		}
 	}
+	noteArrival()
 	_, err = w.Seal(ctx)
 	return err
 }

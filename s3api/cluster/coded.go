@@ -75,9 +75,7 @@ func (w *writer) startCoded(k *chunk, size int) error {
 
 // tryCoded writes the shards of a chunk, and reports whether it has succeeded.
 func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
-	c := w.r.c
-	defer c.cfg.AdmitCoded(ctx, k.size)()
-	began := time.Now()
+	c, began := w.r.c, time.Now()
 	for range codedAttempts {
 		extent, err := c.cfg.Coder.WriteCoded(ctx, w.r.code, w.headers.next(k.size), k.memory[:k.size], c.cfg.AdmitFrame)
 		if err == nil {

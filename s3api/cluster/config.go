@@ -35,8 +35,6 @@ type Config struct {
 	// AdmitFrame waits until an upload may send a frame, or until ctx ends. The upload calls release when the chain has
 	// accepted the frame. The default does not wait.
 	AdmitFrame func(ctx context.Context) (release func())
-	// AdmitCoded is like AdmitFrame for a whole coded chunk.
-	AdmitCoded func(ctx context.Context, size int) (release func())
 	// VersionsAllowed reports whether the cluster's feature level allows versions, object lock, settings and usage rows. It must
 	// not block. The default returns true.
 	VersionsAllowed func() bool
@@ -115,9 +113,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.AdmitFrame == nil {
 		c.AdmitFrame = func(context.Context) func() { return func() {} }
-	}
-	if c.AdmitCoded == nil {
-		c.AdmitCoded = func(context.Context, int) func() { return func() {} }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

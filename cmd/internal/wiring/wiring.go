@@ -237,7 +237,6 @@ func (s *System) newBackend(c cluster.Config, inUse *cluster.InUse) (*cluster.Cl
 	c.VersionsAllowed, c.AccountsAllowed, c.Feature, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.feature, s.Coding
 	if s.cfg.Network != nil {
 		c.HoldEvery = s.cfg.Removal.HoldFor() / 2 // a single process has inUse instead
-		c.AdmitCoded = s.Client.AdmitCoded
 	}
 	if s.Node != nil {
 		c.StoresOf, c.NearlyFull = s.Node.StoresOf, s.Node.NearlyFull

@@ -1,6 +1,7 @@
 package clustersim
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -37,8 +38,10 @@ func (f *fleetTest) putAll(n, size int) { f.putThrough(f.Processes(), n, size) }
 
 func (f *fleetTest) putThrough(processes []*Process, n, size int) {
 	f.t.Helper()
-	ctx, content := f.within(5*time.Minute), Content(1, size)
-	errs := make([]error, n)
+	ctx, cancel := context.WithCancel(f.t.Context()) // a deadline would replace the timeouts that real requests get
+	defer cancel()
+	defer time.AfterFunc(5*time.Minute, cancel).Stop()
+	content, errs := Content(1, size), make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
