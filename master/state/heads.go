@@ -54,5 +54,6 @@ func (p *planner) spreadHeads(movable []*chainView) {
 
 // mayRotate reports whether a chain is sound, and the link from its tail to its head is not known to be broken.
 func (p *planner) mayRotate(c *chainView) bool {
-	return c.isSteady && !c.Pending && len(p.obs.Complaints)+len(p.obs.Evictions) == 0
+	isAboutLink := func(k Complaint) bool { return k.Kind == chain.ReportUnreachable }
+	return c.isSteady && !c.Pending && len(p.obs.Evictions) == 0 && !slices.ContainsFunc(p.obs.Complaints, isAboutLink)
 }
