@@ -23,7 +23,8 @@ func TestEveryCommandWithAResultHasJSON(t *testing.T) {
 	walk = func(c *cobra.Command) {
 		onlyHelps := c.HasSubCommands() && !c.HasFlags()
 		if name := strings.TrimPrefix(c.CommandPath(), "catena "); !onlyHelps {
-			require.Equal(t, hasNoResult[name], c.Flags().Lookup("json") == nil, name)
+			flag := c.Flags().Lookup("json") // the hidden one of "server" is MinIO's format of the log
+			require.Equal(t, hasNoResult[name], flag == nil || flag.Hidden, name)
 		}
 		for _, sub := range c.Commands() {
 			walk(sub)
