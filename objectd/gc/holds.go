@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"catena/chain/tablet"
@@ -38,4 +39,19 @@ func (p *pass) needsSpaceOf(ctx context.Context, item *tablet.ReleaseItem) bool 
 		}
 	}
 	return size.isPartial
+}
+
+// onceValue is like sync.OnceValue, for a function that waits for the network. A wait for a mutex would stop the simulator's clock.
+func onceValue[T any](f func() T) func() T {
+	var value T
+	var hasBegun atomic.Bool
+	done := make(chan struct{})
+	return func() T {
+		if !hasBegun.Swap(true) {
+			value = f()
+			close(done)
+		}
+		<-done
+		return value
+	}
 }

@@ -106,7 +106,7 @@ func (w *Worker) Pass(ctx context.Context) (Stats, error) {
 func (p *pass) run(ctx context.Context, grace time.Duration) (Stats, error) {
 	w, now := p.w, p.w.cfg.Now()
 	p.before = now.Add(-grace).UnixMilli()
-	p.fullChains = sync.OnceValue(w.cfg.NearlyFullChains)
+	p.fullChains = onceValue(w.cfg.NearlyFullChains)
 	tablets := w.cfg.Tablets()
 	errs := make([]error, len(tablets))
 	parallel(len(tablets), parallelTablets, func(i int) { errs[i] = p.handleTablet(ctx, tablets[i]) })
