@@ -161,7 +161,8 @@ func TestChangedFilesAreNoticedDespiteTheCatalog(t *testing.T) {
 					require.NoError(t, s.Close())
 					require.NoError(t, harm(mem, paths[0], paths[1]))
 					s = open(t, mem)
-					defer s.rows.Close() // a failed store leaves Pebble's goroutines behind
+					defer s.rows.Close()  // a failed store leaves Pebble's goroutines behind
+					defer synctest.Wait() // and does not wait for its maintenance
 					use(s)
 					err := s.Close()
 					require.ErrorContains(t, err, paths[0])
