@@ -241,7 +241,7 @@ func TestAddedDataChainsGetChunks(t *testing.T) {
 		f.add(chain.AllRoles, 4)
 		require.Equal(f.t, 2*before, f.settle().DataChains)
 		require.Empty(f.t, p.Map().Pending)
-		for range 40 {
+		for range 400 { // the first chunks all go to local heads
 			require.True(f.t, f.l.write(f.within(time.Minute), p))
 		}
 		extents, err := p.extentsOf(f.within(time.Minute), f.l.Bucket())
