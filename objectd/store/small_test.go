@@ -162,6 +162,7 @@ func fillAndEmpty(t *testing.T, stores []*Store, seq uint64, chunkEvery int) uin
 		rows.Deletes, chunks = append(rows.Deletes, fmt.Append(nil, i)), append(chunks, chunkID(i))
 		for _, s := range stores {
 			commit(t, s, ix, entryOf(seq, bodyRow(fmt.Sprint(i)), chunkBytes(i, 30_000)))
+			synctest.Wait() // the entry may make the store prepare a segment, which takes the free space
 			if i%chunkEvery == 0 && s.free.read(0) > 0 {
 				require.NoError(t, writeChunk(s, dt, i, 200_000))
 			}
