@@ -2,6 +2,7 @@ package store
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -64,10 +65,10 @@ func TestClonesAndDamage(t *testing.T) {
 // A seal becomes durable while Reserve of the same id creates a segment. Reserve then succeeded, and a
 // second seal leaked the space of the first.
 func TestReserveFindsAChunkThatWasJustSealed(t *testing.T) {
-	armed, began, end := false, make(chan bool), make(chan bool)
+	var armed atomic.Bool
+	began, end := make(chan bool), make(chan bool)
 	s := open(t, &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
-		if armed && op.Kind == vfs.OpPreallocate {
-			armed = false
+		if op.Kind == vfs.OpPreallocate && strings.Contains(op.Name, ".seg") && armed.Swap(false) {
 			began <- true
 			<-end
 		}
@@ -79,7 +80,7 @@ func TestReserveFindsAChunkThatWasJustSealed(t *testing.T) {
 	require.NoError(t, s.Reserve(dt, h))
 	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(1, size), keepFrame)
 	require.NoError(t, err)
-	armed = true
+	armed.Store(true)
 	second := make(chan error, 1)
 	go func() { second <- s.Reserve(dt, h) }()
 	<-began
