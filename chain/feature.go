@@ -24,7 +24,10 @@ const (
 	FeatureRepair       = 16 // settings of repair, maintenance of hosts, and the rules for members that return
 	FeatureKeys         = 17 // access keys with a chosen id, an expiry or a policy, which older gateways would not enforce
 	FeatureCatalog      = 18 // a store lists its segments in one place, and removes chunks in batches
+	FeatureEncryption   = 19 // encrypted objects, named keys, and a root key outside the data directories
+	FeatureSecrets      = 20 // the secrets and the CA of a running cluster can be replaced
+	FeatureImport       = 21 // versions from another server, and buckets that are being migrated
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureCatalog
+	NewestFeature = FeatureImport
 )
