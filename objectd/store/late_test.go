@@ -2,6 +2,7 @@ package store
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,12 +18,12 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 	clone := data.Header{ID: chunkID(3), Key: "clone", Size: 500}
 	wantDamaged := 0
 	late := func(read func(s *Store) error, replace func(s *Store)) error {
-		block, began, end := false, make(chan bool, 1), make(chan bool)
+		var block atomic.Bool
+		began, end := make(chan bool, 1), make(chan bool)
 		fs := &vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
-			if !block || op.Kind != vfs.OpRead || !strings.HasSuffix(op.Name, ".seg") {
+			if op.Kind != vfs.OpRead || !strings.HasSuffix(op.Name, ".seg") || !block.Swap(false) {
 				return nil
 			}
-			block = false
 			began <- true
 			<-end
 			return vfs.ErrIO
@@ -31,7 +32,7 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 		require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 		require.NoError(t, writeChunk(s, dt, 1, 70_000))
 		require.NoError(t, cloneChunk(t, s, clone, 1, 100))
-		block = true
+		block.Store(true)
 		result := make(chan error, 1)
 		go func() { result <- read(s) }()
 		<-began

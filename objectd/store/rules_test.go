@@ -51,7 +51,10 @@ func TestD4CrashesDuringRecoveryKeepTheEnd(t *testing.T) {
 				seglay{inc: 2, batches: []batchlay{{first: 3, syncedTo: 2, recs: []Record{mark(3)}}}})
 			n := 0
 			var crashed *vfs.Mem
+			var mu sync.Mutex
 			hook := &vfs.Hook{FS: fs, Before: func(op vfs.Op) error {
+				mu.Lock()
+				defer mu.Unlock()
 				if op.Kind&vfs.OpMutating != 0 && crashed == nil {
 					if n == i {
 						crashed = fs.CrashClone(percent, uint64(i))
@@ -61,7 +64,9 @@ func TestD4CrashesDuringRecoveryKeepTheEnd(t *testing.T) {
 				return nil
 			}}
 			s := open(t, hook)
+			mu.Lock()
 			done := crashed == nil
+			mu.Unlock()
 			require.NoError(t, s.Close())
 			if done {
 				break

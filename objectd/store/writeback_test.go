@@ -41,6 +41,7 @@ func TestChunkIsNotAcknowledgedAfterThePoolsSyncFailed(t *testing.T) {
 	mem := vfs.NewMem()
 	cfg := testConfig(lossy(mem, func(op vfs.Op) bool {
 		switch name := filepath.Base(op.Name); {
+		case filepath.Ext(name) != ".seg": // other files are synced in the background
 		case name == bad && !failed:
 			failed = true
 			return true
