@@ -86,10 +86,16 @@ func (r *dataReplica) seal(e data.PersistSeal) {
 	if cfg := r.config(); cfg.Reader(id) == r.addr.replica {
 		seal = r.disk.st.Seal
 	}
-	if _, isRebuilt := r.rebuilt.Load(id); !isRebuilt && !r.core.IsCopying(id) {
+	if r.isFromClient(id) {
 		done = r.countWrite(int(e.Header.Size), done)
 	}
 	seal(r.key, e.Header, e.Sums, done)
+}
+
+// isFromClient reports whether a chunk that is being written is neither a copy nor a rebuilt shard.
+func (r *dataReplica) isFromClient(id chain.ChunkID) bool {
+	_, isRebuilt := r.rebuilt.Load(id)
+	return !isRebuilt && !r.core.IsCopying(id)
 }
 
 func (r *dataReplica) writeFrame(e data.WriteFrame) {
@@ -101,7 +107,7 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 	if r.core.IsCopying(e.Chunk) {
 		r.countCopied(len(e.Bytes))
 		r.disk.sched.Receive(r, r.core.TurnOf(e.Chunk), len(e.Bytes))
-	} else if _, isRebuilt := r.rebuilt.Load(e.Chunk); !isRebuilt && sums == nil {
+	} else if sums == nil && r.isFromClient(e.Chunk) {
 		r.node.load.requests.Add(1) // the seal counts the last frame, but a slow upload seals too seldom
 	}
 	if sums != nil {

@@ -39,4 +39,4 @@ func (r *dataReplica) admitFrames() {
 	}
 }
 
-func (r *dataReplica) elapsed() time.Duration { return time.Since(r.createdAt) }
+func (r *dataReplica) elapsed() time.Duration { return time.Duration(r.node.cfg.Clock.Now().Mono) }

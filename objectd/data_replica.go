@@ -41,9 +41,8 @@ type dataReplica struct {
 	// before the next item is handled.
 	local  []data.Event
 	frames frames.Recycler
-	// gate holds the events of frames that wait for the links. Its times count from createdAt.
-	gate      flow.Gate[any]
-	createdAt time.Time
+	// gate holds the events of frames that wait for the links.
+	gate flow.Gate[any]
 }
 
 // chunkRequest is a request to the machine. newEvent returns its event.
@@ -56,7 +55,7 @@ type chunkRequest struct {
 type statusRequest chan data.Status
 
 func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error) {
-	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}, gate: newFrameGate(), createdAt: time.Now()}
+	r := &dataReplica{actor: newActor(n, d, rec.Key), waiting: map[uint64]chan<- error{}, gate: newFrameGate()}
 	r.self = r
 	r.frames.Recycle = transport.PutBuffer
 	r.mayLackChunks.Store(true)

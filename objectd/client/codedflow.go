@@ -16,9 +16,8 @@ import (
 type codedFlow struct {
 	began time.Time
 
-	mu       sync.Mutex
-	gate     flow.Gate[*codedTurn]
-	inFlight int
+	mu   sync.Mutex
+	gate flow.Gate[*codedTurn]
 }
 
 // codedTurn is a chunk that waits or is in flight. codedFlow.mu guards it.
@@ -46,9 +45,9 @@ func (c *Client) admitCoded(ctx context.Context, size int) (end func()) {
 	case <-ctx.Done():
 	}
 	release := func() {
-		f.update(func(time.Duration) {
+		f.update(func(now time.Duration) {
 			if turn.isAdmitted {
-				f.inFlight -= turn.size
+				f.gate.SetInFlight(now, f.gate.InFlight()-turn.size)
 			}
 			turn.size = 0
 		})
@@ -64,12 +63,12 @@ func (f *codedFlow) update(change func(now time.Duration)) {
 	now := time.Since(f.began)
 	change(now)
 	for {
-		f.gate.SetInFlight(now, f.inFlight)
 		turn, ok := f.gate.Pop(now)
 		if !ok {
 			return
 		}
-		f.inFlight, turn.isAdmitted = f.inFlight+turn.size, true
+		f.gate.SetInFlight(now, f.gate.InFlight()+turn.size)
+		turn.isAdmitted = true
 		close(turn.admitted)
 	}
 }

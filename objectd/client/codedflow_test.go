@@ -57,7 +57,7 @@ func TestOnlySlowLinksHoldBackCodedChunks(t *testing.T) {
 				}
 				require.NoError(t, writes.Wait())
 				require.Equal(t, tc.isHeldBack, time.Since(began) > chunkTime, "took %s", time.Since(began))
-				require.Zero(t, c.codedFlow.inFlight)
+				require.Zero(t, c.codedFlow.gate.InFlight())
 			})
 		})
 	}

@@ -48,6 +48,9 @@ func (g *Gate[T]) Pop(now time.Duration) (item T, ok bool) {
 	return first.item, true
 }
 
+// InFlight returns the bytes of the last SetInFlight.
+func (g *Gate[T]) InFlight() int { return g.inFlight }
+
 // SetInFlight records the number of bytes that were sent and have not arrived.
 func (g *Gate[T]) SetInFlight(now time.Duration, bytes int) {
 	if bytes < g.inFlight || g.inFlight == 0 && bytes > 0 {
