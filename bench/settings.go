@@ -71,6 +71,8 @@ type Settings struct {
 	UnsignedPayload bool `json:"unsigned_payload"`
 	// ExpectContinue makes uploads wait for 100 Continue, like those of the aws CLI.
 	ExpectContinue bool `json:"expect_continue,omitempty"`
+	// SSE asks for SSE-S3 in each upload.
+	SSE bool `json:"sse,omitempty"`
 	// Bucket is created if it does not exist.
 	Bucket string `json:"bucket"`
 	// Keep keeps the objects after the run.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 // Object identifies an object and its content.
@@ -69,6 +70,7 @@ type s3Store struct {
 	c        minio.Core
 	bucket   string
 	unsigned bool
+	sse      encrypt.ServerSide // nil for none
 }
 
 var dial = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
@@ -99,7 +101,11 @@ func newS3Store(t Target, s Settings, dial func(ctx context.Context, network, ad
 	if err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", t.Endpoint, err)
 	}
-	return &s3Store{c: *core, bucket: s.Bucket, unsigned: s.UnsignedPayload}, nil
+	store := &s3Store{c: *core, bucket: s.Bucket, unsigned: s.UnsignedPayload}
+	if s.SSE {
+		store.sse = encrypt.NewSSE()
+	}
+	return store, nil
 }
 
 // expectContinue sends the body of a PUT only after the server has asked for it.
@@ -125,7 +131,7 @@ func (s *s3Store) RemoveBucket(ctx context.Context) error { return s.c.RemoveBuc
 
 func (s *s3Store) Put(ctx context.Context, o Object) error {
 	info, err := s.c.Client.PutObject(ctx, s.bucket, o.Key, &content{seed: o.Seed, size: o.Size}, o.Size,
-		minio.PutObjectOptions{ContentType: "application/octet-stream", DisableMultipart: true, DisableContentSha256: s.unsigned})
+		minio.PutObjectOptions{ContentType: "application/octet-stream", DisableMultipart: true, DisableContentSha256: s.unsigned, ServerSideEncryption: s.sse})
 	if err == nil && info.ETag == "" {
 		return errors.New("bench: response to PUT has no ETag")
 	}
@@ -191,7 +197,7 @@ func (s *s3Store) List(ctx context.Context, prefix, token string) (Page, error) 
 }
 
 func (s *s3Store) Multipart(ctx context.Context, o Object, partSize int64) error {
-	id, err := s.c.NewMultipartUpload(ctx, s.bucket, o.Key, minio.PutObjectOptions{ContentType: "application/octet-stream"})
+	id, err := s.c.NewMultipartUpload(ctx, s.bucket, o.Key, minio.PutObjectOptions{ContentType: "application/octet-stream", ServerSideEncryption: s.sse})
 	if err != nil {
 		return err
 	}

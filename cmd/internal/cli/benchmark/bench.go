@@ -83,6 +83,7 @@ func (b *benchFlags) addFlags(c *cobra.Command) {
 	f.IntVar(&b.set.SlowConnections, "slow-connections", 0, "number of connections that upload 4 KiB/s during the run")
 	f.BoolVar(&b.set.UnsignedPayload, "unsigned-payload", false, "do not sign request bodies")
 	f.BoolVar(&b.set.ExpectContinue, "expect-continue", false, "send the body of an upload only after 100 Continue, like the aws CLI")
+	f.BoolVar(&b.set.SSE, "sse", false, "ask the server to encrypt all objects with SSE-S3")
 	f.DurationVar(&b.set.Timeout, "timeout", b.set.Timeout, "`time` limit of one operation")
 	f.Uint64Var(&b.set.Seed, "seed", b.set.Seed, "random seed")
 	f.BoolVar(&b.set.Keep, "keep", false, "do not delete the objects afterwards")
