@@ -23,6 +23,19 @@ need() {
   fi
 }
 
+# Unpacks a package of Debian outside the repository, because installing it would start a service. It puts its programs on the PATH.
+# Usage: need_deb PACKAGE [OTHER_PROGRAM]...
+need_deb() {
+  local dir=${XDG_CACHE_HOME:-$HOME/.cache}/catena-debs/$1
+  PATH=$PATH:$dir/usr/bin
+  if ! hash "$@" 2>/dev/null; then
+    mkdir -p "$dir"
+    apt-get update -qq
+    (cd "$dir" && apt-get download -qq "$1" && dpkg -x "$1"_*.deb . && rm "$1"_*.deb)
+    hash "$@"
+  fi
+}
+
 # Installs packages of conda-forge outside the repository, and puts their programs on the PATH.
 # Usage: need_conda PACKAGE...
 need_conda() {

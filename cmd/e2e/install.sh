@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Installs the clients for the end-to-end tests into a directory outside the
 # repository, with pinned versions. Existing clients are kept.
-# The default set is "usual". "gate" has only what the gate needs, and "all" adds those that take minutes to install.
-# Usage: install.sh FOLDER [gate | usual | all]
+# The default set is "usual". "gate" has only what the gate needs, "encryption" adds OpenTofu to that,
+# and "all" adds those that take minutes to install.
+# Usage: install.sh FOLDER [gate | encryption | usual | all]
 set -euo pipefail
-dir=${1:?usage: install.sh FOLDER [gate | usual | all]}
+dir=${1:?usage: install.sh FOLDER [gate | encryption | usual | all]}
 mkdir -p "$dir/bin"
 dir=$(cd "$dir" && pwd)
 
@@ -98,7 +99,7 @@ conda() {
 # These come from the distribution. buildah and docker-compose check what deploy/ offers;
 # neither needs a daemon. Without iptables and ip, the torture of a cluster is skipped.
 programs=(strace curl jq openssl)
-[ "${2:-}" = gate ] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium
+[[ ${2:-} == @(gate|encryption) ]] || programs+=(nginx:nginx-light iptables ip:iproute2 systemd-analyze:systemd buildah docker-compose chromium
   busybox:busybox-static npm mvn:maven pgbackrest pg_ctlcluster:postgresql)
 missing=()
 for program in "${programs[@]}"; do
@@ -115,11 +116,11 @@ fi
 
 wrapper python-boto3 "$dir/venv-boto3/bin/python"
 build restic github.com/restic/restic v0.18.1 github.com/restic/restic/cmd/restic
-if [ "${2:-}" != gate ]; then
+[ "${2:-}" = gate ] || conda tofu opentofu 1.11.5
+if [[ ${2:-} != @(gate|encryption) ]]; then
   for name in chromium nginx; do
     [ -x "$dir/bin/$name" ] || ln -sf "$(command -v "$name")" "$dir/bin/$name"
   done
-  conda tofu opentofu 1.11.5
   conda caddy caddy 2.11.2
   pypi libcloud apache-libcloud==3.9.1
   node_with aws-sdk 2.1693.0
