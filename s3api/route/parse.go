@@ -193,7 +193,7 @@ const badEncoding = "It must be percent-encoded UTF-8 without NUL, with '%' sent
 
 func invalidURI(what, why string) error {
 	err := s3err.New(s3err.InvalidURI)
-	return err.WithMessage(err.Message+" "+why).With("URI", printable(what))
+	return err.WithMessage(err.Message+" "+why).With("URI", s3err.HideKeys(printable(what)))
 }
 
 // printable returns s in a form that is safe to repeat in an error: valid UTF-8 and not too long.

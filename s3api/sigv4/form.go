@@ -95,8 +95,12 @@ func requireFields(f head.Fields, names ...string) error {
 }
 
 func formMismatch(f head.Fields, accessKey, signature string) error {
+	signed := f.Get("policy")
+	if f.Has("x-amz-server-side-encryption-customer-key") { // a condition may contain the key
+		signed = "(hidden)"
+	}
 	return s3err.New(s3err.SignatureDoesNotMatch).
 		With("AWSAccessKeyId", accessKey).
-		With("StringToSign", shown(f.Get("policy"))).
+		With("StringToSign", shown(signed)).
 		With("SignatureProvided", shown(signature))
 }

@@ -322,7 +322,7 @@ func (p *signedParts) mismatch(canonical []byte, hint string) error {
 // shown returns the part of a client's input that an error repeats.
 func shown(input string) string {
 	if len(input) > maxShown {
-		return input[:maxShown] + "... (too long)"
+		input = input[:maxShown] + "... (too long)"
 	}
-	return input
+	return s3err.HideKeys(input)
 }
