@@ -22,7 +22,7 @@ var decoders = map[string]func(string) (any, error){
 	"CORSConfiguration": untyped(DecodeCORS), "LifecycleConfiguration": untyped(DecodeLifecycle),
 	"VersioningConfiguration": untyped(DecodeVersioningConfiguration), "ObjectLockConfiguration": untyped(DecodeObjectLockConfiguration),
 	"Retention": untyped(DecodeRetention), "LegalHold": untyped(DecodeLegalHold),
-	"Tagging": untyped(DecodeTagging), "TagResourceRequest": untyped(DecodeTagResource),
+	"Tagging": untyped(DecodeTagging), "TagResourceRequest": untyped(DecodeTagResource), "ServerSideEncryptionConfiguration": untyped(DecodeBucketEncryption),
 }
 
 // el returns an element with the given content.
@@ -54,6 +54,8 @@ var samples = map[string]string{
 	"LegalHold":                      el("Status", "ON"),
 	"Tagging":                        el("TagSet", oneTag),
 	"TagResourceRequest":             el("Tags", oneTag),
+
+	"ServerSideEncryptionConfiguration": el("Rule", el("ApplyServerSideEncryptionByDefault", el("SSEAlgorithm", "AES256"))),
 }
 
 func acl(grantee string) string {

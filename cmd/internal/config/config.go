@@ -127,6 +127,8 @@ type Config struct {
 	ConsoleOIDC ConsoleOIDC
 	// ObjectOwnership is the default object ownership of new buckets.
 	ObjectOwnership string
+	// EncryptAll makes SSE-S3 the default of all buckets that have none.
+	EncryptAll bool
 	// BodyTimeout is how long the body of an S3 request may stall.
 	BodyTimeout time.Duration
 	// MaxConnections bounds the connections of the S3 listener on all addresses together.
@@ -246,6 +248,7 @@ func settings() []setting {
 		{name: "console-oidc-scopes", usage: "`scope` to request besides openid, profile and email, such as groups; separate several with commas", value: func(c *Config) value { return (*list)(&c.ConsoleOIDC.Scopes) }},
 		{name: "console-oidc-name", usage: "`name` of the provider on the sign-in page", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Name) }},
 		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
+		{name: "encrypt-all", usage: "encrypt each new object with SSE-S3, unless its request or bucket asks for another encryption; set it on all gateways", value: func(c *Config) value { return (*boolean)(&c.EncryptAll) }},
 		{name: "buckets", usage: "`bucket` to create at start, or NAME:LEVEL to also set its public access to none, read, download, upload or public; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},
 		{name: "provision", form: formPath, usage: "YAML `file` with buckets, users, keys and policies to create at start", value: func(c *Config) value { return (*text)(&c.Provision) }},
 		{name: "minio-variables", choices: []string{"auto", "on", "off"}, usage: "whether \"catena server\" reads MINIO_ variables: on, off, or auto (unless a release that ignored them created the cluster)", value: func(c *Config) value { return (*text)(&c.MinIOVariables) }},
