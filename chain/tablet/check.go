@@ -110,7 +110,8 @@ func (m *Meta) check() string {
 	if len(m.Encryption) > maxBlob || len(m.ACL) > maxBlob {
 		return "encryption or ACL is too long"
 	}
-	return first(m.Lock.check(), checkCode(m.Code), checkLen(m.Owner, maxName), checkLen(m.StorageClass, maxName), checkPairs(m.Headers), checkPairs(m.User), checkPairs(m.Tags))
+	return first(m.Lock.check(), m.Envelope.check(), checkCode(m.Code),
+		checkLen(m.Owner, maxName), checkLen(m.StorageClass, maxName), checkPairs(m.Headers), checkPairs(m.User), checkPairs(m.Tags))
 }
 
 func (o *Object) check() string {
@@ -135,7 +136,7 @@ func (p *Part) check() string {
 func checkSizes(ps []PartSize) string {
 	last := uint32(0)
 	for _, p := range ps {
-		if p.Number <= last || p.Number > MaxParts || p.Size < 0 || len(p.Sum) > maxSum {
+		if p.Number <= last || p.Number > MaxParts || p.Size < 0 || len(p.Sum) > maxSum || len(p.Key) > maxSealedKey {
 			return "invalid part sizes"
 		}
 		last = p.Number
@@ -148,6 +149,10 @@ func (c *Command) checkData(l *Layout, size int64, m *Manifest, inline []byte) s
 	if l.Kind != LayoutInline && len(inline) > 0 || l.Kind != LayoutManifest && m != nil || l.Kind != LayoutExtents && len(l.Extents) > 0 {
 		return "data does not match the layout"
 	}
+	if l.Ciphertext != nil && !l.Ciphertext.fits(size) {
+		return "ciphertext does not match the size"
+	}
+	stored := l.StoredSize(size)
 	switch l.Kind {
 	case LayoutEmpty:
 		if size != 0 {
@@ -155,7 +160,7 @@ func (c *Command) checkData(l *Layout, size int64, m *Manifest, inline []byte) s
 		}
 		return ""
 	case LayoutInline:
-		if l.Blob.IsZero() || size != int64(len(inline)) || size > MaxInline {
+		if l.Blob.IsZero() || stored != int64(len(inline)) || size > MaxInline || stored > maxStoredInline {
 			return "inline data does not match the size"
 		}
 		return ""
@@ -163,12 +168,12 @@ func (c *Command) checkData(l *Layout, size int64, m *Manifest, inline []byte) s
 		if len(l.Extents) > MaxRowExtents {
 			return "too many extents for a row"
 		}
-		return c.checkExtents(l.Extents, size)
+		return c.checkExtents(l.Extents, stored)
 	case LayoutManifest:
 		if l.Blob.IsZero() || m == nil || len(m.Extents) > MaxExtents || len(m.Parts) > MaxParts {
 			return "invalid manifest"
 		}
-		return first(m.check(), c.checkExtents(m.Extents, size))
+		return first(m.check(), c.checkExtents(m.Extents, stored))
 	}
 	return fmt.Sprintf("unexpected layout %d", l.Kind)
 }

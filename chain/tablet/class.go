@@ -18,14 +18,24 @@ const (
 // Conforms reports whether the extents of a blob are stored in a code, which is zero for replication. A blob below chain.MinCoded may
 // be replicated anyway. In a copy of a multipart object with these parts, the same applies to a small last part.
 func Conforms(code chain.Code, extents []Extent, parts []PartSize) bool {
-	var left, small int64
-	for i := range extents {
-		left += int64(extents[i].Length)
+	return conforms(code, extents, parts, func(n int64) int64 { return n })
+}
+
+// Conforms is like the function Conforms, for a blob whose ciphertext is c. It is nil for an unencrypted one.
+func (c *Ciphertext) Conforms(code chain.Code, extents []Extent, parts []PartSize) bool {
+	if c == nil {
+		return Conforms(code, extents, parts)
 	}
-	if n := len(parts); left < chain.MinCoded {
+	return conforms(code, extents, parts, EncryptedSize)
+}
+
+// conforms applies chain.MinCoded to the plaintext. stored converts its sizes to those in extents.
+func conforms(code chain.Code, extents []Extent, parts []PartSize, stored func(int64) int64) bool {
+	left, small := totalLength(extents), int64(0)
+	if n := len(parts); left < stored(chain.MinCoded) {
 		small = left
 	} else if n > 0 && parts[n-1].Size < chain.MinCoded {
-		small = parts[n-1].Size
+		small = stored(parts[n-1].Size)
 	}
 	for _, e := range extents {
 		if e.Code != code && (!e.Code.IsZero() || left > small) {
@@ -39,12 +49,12 @@ func Conforms(code chain.Code, extents []Extent, parts []PartSize) bool {
 // blobConforms is Conforms for a layout with its manifest, which may be nil. parts are those in the row.
 func blobConforms(code chain.Code, l *Layout, m *Manifest, parts []PartSize) bool {
 	if m == nil {
-		return Conforms(code, l.Extents, parts)
+		return l.Ciphertext.Conforms(code, l.Extents, parts)
 	}
 	if len(m.Parts) > 0 {
 		parts = m.Parts
 	}
-	return Conforms(code, m.Extents, parts)
+	return l.Ciphertext.Conforms(code, m.Extents, parts)
 }
 
 // StorageClass returns ClassCoded if the version is stored in its code, and otherwise Meta.StorageClass.

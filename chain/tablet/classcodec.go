@@ -101,6 +101,8 @@ func (a *Convert) fields(e *enc) {
 	e.Sint(5, a.Size)
 	e.layout(6, &a.Layout)
 	e.manifest(7, a.Manifest)
+	e.envelope(8, a.Envelope)
+	e.Bytes(9, a.Bytes)
 }
 
 func (a *Convert) field(f codec.Field) error {
@@ -119,6 +121,11 @@ func (a *Convert) field(f codec.Field) error {
 		return decLayout(&a.Layout, f)
 	case 7:
 		return decManifestField(&a.Manifest, f)
+	case 8:
+		a.Envelope = &Envelope{}
+		return f.Fields(a.Envelope.field)
+	case 9:
+		return f.Raw(&a.Bytes, maxStoredInline)
 	}
 	return nil
 }

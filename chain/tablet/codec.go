@@ -17,8 +17,11 @@ const flagVersions = 1 << 0
 // flagCoded is the incompatible flag of a value that depends on erasure coding.
 const flagCoded = 1 << 1
 
+// flagEncrypted is the incompatible flag of a value that depends on encryption.
+const flagEncrypted = 1 << 2
+
 // knownIncompatible are the incompatible flags that this release supports.
-const knownIncompatible uint64 = flagVersions | flagCoded
+const knownIncompatible uint64 = flagVersions | flagCoded | flagEncrypted
 
 // enc appends the fields of a value.
 type enc struct {

@@ -2,12 +2,13 @@ package tablet
 
 import (
 	"bytes"
+	"cmp"
 
 	"catena/chain"
 )
 
-// This file changes how a version is stored. The version keeps its rev and all that a client sees, except for its storage class.
-// See "Conversion" in ../CODING.md.
+// This file changes how a version is stored. The version keeps its rev and all that a client sees, except for its storage class and
+// its encryption. See "Conversion" in ../CODING.md.
 
 type (
 	// SetCode changes the code that a version should have. It moves no bytes, but makes the version wait for conversion.
@@ -28,9 +29,13 @@ type (
 		Part uint32
 		// Size is the size of the blob.
 		Size int64
-		// Layout and Manifest are as in PutObject. If Layout is empty, the blob conforms already and stays.
+		// Layout, Manifest and Bytes are as in PutObject. If Layout is empty, the blob conforms already and stays.
 		Layout   Layout
 		Manifest *Manifest
+		Bytes    []byte
+		// Envelope is set to replace the first blob in Object.Unencrypted instead, with an encrypted one. A version that has an
+		// envelope keeps its own.
+		Envelope *Envelope
 	}
 )
 
@@ -39,12 +44,12 @@ func (*Convert) isAction() {}
 
 func (a *Convert) check(c *Command) string {
 	switch {
-	case a.Version == "" || a.Size <= 0 || a.Part > MaxParts:
+	case a.Version == "" || a.Size < 0 || a.Size == 0 && a.Envelope == nil || a.Part > MaxParts:
 		return "invalid conversion"
-	case a.Layout.Kind == LayoutEmpty:
-		return first(checkVersionID(a.Version), c.checkData(&a.Layout, 0, a.Manifest, nil))
+	case a.Layout.Kind == LayoutEmpty && a.Envelope == nil:
+		return first(checkVersionID(a.Version), c.checkData(&a.Layout, 0, a.Manifest, a.Bytes))
 	}
-	return first(checkVersionID(a.Version), c.checkData(&a.Layout, a.Size, a.Manifest, nil))
+	return first(checkVersionID(a.Version), a.Envelope.check(), c.checkData(&a.Layout, a.Size, a.Manifest, a.Bytes))
 }
 
 // readForUpdate reads the rows needed to update a version in place.
@@ -99,14 +104,21 @@ func (x *eval) convert(a *Convert) Answer {
 	switch {
 	case absent != nil:
 		return *absent
-	case v.Rev != a.Rev || v.LayoutGen != a.LayoutGen || v.Unconverted == 0:
+	case v.Rev != a.Rev || v.LayoutGen != a.LayoutGen, a.Envelope == nil && v.Unconverted == 0, a.Envelope != nil && v.Meta.IsEncrypted():
 		return Answer{Status: CompareFailed}
 	}
 	next := *v.Object
+	left := &next.Unconverted
+	if a.Envelope != nil {
+		envelope := *cmp.Or(v.Meta.Envelope, a.Envelope)
+		envelope.Unencrypted = v.Unencrypted()
+		next.Meta.Envelope, left = &envelope, &envelope.Unencrypted
+	}
 	var detail string
 	switch {
+	case next.Size == 0 && a.Size == 0: // only the envelope changes
 	case next.Layout.Kind == LayoutUpload:
-		detail = x.convertPart(a, &next)
+		detail = x.convertPart(a, &next, next.Size-*left)
 	case a.Part != 0 || a.Size != next.Size:
 		detail = "not the blob of the version"
 	default:
@@ -115,15 +127,15 @@ func (x *eval) convert(a *Convert) Answer {
 	if detail != "" {
 		return Answer{Status: RefusedInvalid, Detail: detail}
 	}
-	next.Unconverted -= a.Size
+	*left -= a.Size
 	x.changeStorage(v, &next)
 	return Answer{Status: StatusOK}
 }
 
-// convertPart converts a part of o. It returns what is wrong with the command, or "".
-func (x *eval) convertPart(a *Convert, o *Object) string {
+// convertPart converts the part of o at an offset. It returns what is wrong with the command, or "".
+func (x *eval) convertPart(a *Convert, o *Object, offset int64) string {
 	row := partKey(x.c.Bucket, x.c.Key, o.Layout.Upload, a.Part)
-	p, next := load(x, row, decPart), load(x, manifestKey(x.c.Bucket, x.c.Key, o.Layout.Upload), partsFrom(o.Size-o.Unconverted, 1))
+	p, next := load(x, row, decPart), load(x, manifestKey(x.c.Bucket, x.c.Key, o.Layout.Upload), partsFrom(offset, 1))
 	if p == nil || next == nil {
 		return "no such part"
 	}
@@ -153,6 +165,8 @@ func (x *eval) replaceBlob(a *Convert, o *Object, l *Layout) string {
 		return "wrong number of parts"
 	case !blobConforms(o.Meta.Code, result, m, parts):
 		return "the blob is not stored in the code of the version"
+	case (result.Ciphertext != nil) != (l.Ciphertext != nil || a.Envelope != nil):
+		return "the blob is not encrypted like the version"
 	case result == l:
 		return ""
 	case result.Content() == l.Content():
@@ -163,7 +177,7 @@ func (x *eval) replaceBlob(a *Convert, o *Object, l *Layout) string {
 	} else {
 		x.release(x.c.Key, &Release{Layout: *l, PartOf: o.Layout.Upload})
 	}
-	x.writeBytes(result, m, nil)
+	x.writeBytes(result, m, a.Bytes)
 	*l = *result
 	return ""
 }

@@ -316,7 +316,7 @@ func (x *eval) drop(key string, l *Layout) {
 }
 
 func (x *eval) release(key string, r *Release) {
-	r.Time = x.time
+	r.Time, r.Layout.Ciphertext = x.time, nil
 	x.put(releaseKey(x.c.Bucket, key, x.rev, x.released), encRelease(r))
 	x.released++
 }

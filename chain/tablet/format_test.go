@@ -47,7 +47,7 @@ func sampleObject() Object {
 		Rev: 300, VersionID: NullVersion, Size: 24 << 20, ETag: "000102030405060708090a0b0c0d0e0f-3", Modified: 1_700_000_000_123,
 		Checksums: []Checksum{{Algorithm: 5, Type: 2, Sum: bytes.Repeat([]byte{9}, 32), Parts: 3}, {Algorithm: 3, Type: 1, Sum: bytes.Repeat([]byte{8}, 8)}},
 		Meta:      sampleMeta(), Layout: Layout{Kind: LayoutExtents, Extents: sampleExtents(3)}, LayoutGen: 4, Parts: 3,
-		PartSizes: []PartSize{{1, 8 << 20, []byte{1}}, {2, 8 << 20, nil}, {9, 8 << 20, []byte{3}}}, Origin: []byte("origin"),
+		PartSizes: []PartSize{{1, 8 << 20, []byte{1}, nil}, {2, 8 << 20, nil, nil}, {9, 8 << 20, []byte{3}, nil}}, Origin: []byte("origin"),
 	}
 }
 
@@ -63,7 +63,7 @@ func samplePart() Part {
 }
 
 func sampleManifest() Manifest {
-	return Manifest{Parts: []PartSize{{1, 5 << 20, []byte{1, 2}}, {10000, 1, nil}}, Extents: sampleExtents(20)}
+	return Manifest{Parts: []PartSize{{1, 5 << 20, []byte{1, 2}, nil}, {10000, 1, nil, nil}}, Extents: sampleExtents(20)}
 }
 
 func sampleRecord() Record {

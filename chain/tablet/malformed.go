@@ -59,7 +59,7 @@ func (l *Layout) checkSize(what string, size int64) error {
 	if l.Kind != LayoutEmpty && l.Kind != LayoutExtents {
 		return nil
 	}
-	return checkTotal(what, totalLength(l.Extents), size)
+	return checkTotal(what, totalLength(l.Extents), l.StoredSize(size))
 }
 
 func checkTotal(what string, total, size int64) error {
@@ -82,7 +82,7 @@ func checkManifest(rows rowSource, bucket chain.BucketID, key string, l *Layout,
 		return nil
 	}
 	if m := load(rows, manifestKey(bucket, key, l.Blob), decManifest); m != nil {
-		return checkTotal(manifestRow, totalLength(m.Extents), size)
+		return checkTotal(manifestRow, totalLength(m.Extents), l.StoredSize(size))
 	}
 	return nil
 }

@@ -64,6 +64,7 @@ func partSizeSchema(v *codec.Visitor, r *PartSize) {
 	codec.Uint(v, 1, &r.Number)
 	codec.Int(v, 2, &r.Size)
 	v.Bytes(3, &r.Sum)
+	v.Bytes(4, &r.Key)
 }
 
 func listResultSchema(v *codec.Visitor, r *ListResult) {

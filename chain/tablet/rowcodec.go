@@ -13,9 +13,11 @@ const (
 	maxName  = 1024
 	maxText  = 64 << 10
 	maxPairs = 1024
-	maxSum   = 64
 	maxSums  = 8
 	maxBlob  = 64 << 10 // for reserved fields
+
+	maxPlainSum = 64
+	maxSum      = maxPlainSum + 40 // if it is sealed
 )
 
 func (e *enc) pairs(n codec.Number, ps []Pair) {
@@ -44,6 +46,7 @@ func (e *enc) meta(m *Meta) {
 	e.lock(8, &m.Lock)
 	e.String(9, m.ACL)
 	e.code(10, m.Code)
+	e.envelope(11, m.Envelope)
 }
 
 func decMeta(m *Meta, f codec.Field) error {
@@ -66,6 +69,9 @@ func decMeta(m *Meta, f codec.Field) error {
 		return f.String(&m.ACL, maxBlob)
 	case 10:
 		return decCode(&m.Code, f)
+	case 11:
+		m.Envelope = &Envelope{}
+		return f.Fields(m.Envelope.field)
 	}
 	return nil
 }
@@ -77,7 +83,7 @@ func (e *enc) checksum(n codec.Number, c *Checksum) {
 	e.msg(n, func(e *enc) {
 		e.Uint(1, uint64(c.Algorithm))
 		e.Uint(2, uint64(c.Type))
-		e.Bytes(3, c.Sum)
+		e.sum(3, c.Sum)
 		e.Uint(4, uint64(c.Parts))
 	})
 }
@@ -155,6 +161,7 @@ func (e *enc) layout(n codec.Number, l *Layout) {
 		e.ID(2, l.Blob)
 		e.ID(3, l.Upload)
 		e.extents(4, l.Extents)
+		e.ciphertext(5, l.Ciphertext)
 	})
 }
 
@@ -169,6 +176,9 @@ func decLayout(l *Layout, f codec.Field) error {
 			return f.ID(&l.Upload)
 		case 4:
 			return decExtent(&l.Extents, MaxRowExtents, f)
+		case 5:
+			l.Ciphertext = &Ciphertext{}
+			return f.Fields(l.Ciphertext.field)
 		}
 		return nil
 	})
@@ -180,7 +190,10 @@ func decLayout(l *Layout, f codec.Field) error {
 
 func (e *enc) partSizes(n codec.Number, ps []PartSize) {
 	for _, p := range ps {
-		e.msg(n, func(e *enc) { e.Uint(1, uint64(p.Number)); e.Sint(2, p.Size); e.Bytes(3, p.Sum) })
+		if len(p.Key) > 0 {
+			e.require(flagEncrypted)
+		}
+		e.msg(n, func(e *enc) { e.Uint(1, uint64(p.Number)); e.Sint(2, p.Size); e.sum(3, p.Sum); e.Bytes(4, p.Key) })
 	}
 }
 
@@ -192,6 +205,8 @@ func decPartSize(p *PartSize, f codec.Field) error {
 		return f.Size(&p.Size)
 	case 3:
 		return f.Bytes(&p.Sum, maxSum)
+	case 4:
+		return f.Bytes(&p.Key, maxSealedKey)
 	}
 	return nil
 }

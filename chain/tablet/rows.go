@@ -106,6 +106,8 @@ type Layout struct {
 	// Upload identifies the upload whose part rows contain the bytes.
 	Upload  chain.ID128
 	Extents []Extent
+	// Ciphertext is set if the blob is encrypted. An empty layout and that of an upload have none.
+	Ciphertext *Ciphertext `json:",omitempty"`
 }
 
 // HasChunks reports whether bytes of the layout may be in chunks.
@@ -149,6 +151,8 @@ type Meta struct {
 	ACL string
 	// Encryption is reserved and preserved unchanged.
 	Encryption []byte
+	// Envelope is nil unless the object is encrypted, or its encryption has begun.
+	Envelope *Envelope `json:",omitempty"`
 }
 
 // PartSize is one part of a completed multipart object.
@@ -157,6 +161,8 @@ type PartSize struct {
 	Size   int64
 	// Sum is the part's checksum in the object's algorithm. May be empty.
 	Sum []byte
+	// Key is like Ciphertext.Key, in a blob that has a stream for each part.
+	Key []byte `json:"-"`
 }
 
 // Object is a current or version row. Fields that this release does not use are preserved unchanged.

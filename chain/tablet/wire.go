@@ -268,7 +268,7 @@ func (a *PutObject) field(f codec.Field) error {
 	case 2:
 		return decManifestField(&a.Manifest, f)
 	case 3:
-		return f.Raw(&a.Bytes, MaxInline)
+		return f.Raw(&a.Bytes, maxStoredInline)
 	case 4:
 		return decCondition(&a.If, f)
 	}
@@ -331,7 +331,7 @@ func (a *PutPart) field(f codec.Field) error {
 	case 3:
 		return decManifestField(&a.Manifest, f)
 	case 4:
-		return f.Raw(&a.Bytes, MaxInline)
+		return f.Raw(&a.Bytes, maxStoredInline)
 	}
 	return nil
 }

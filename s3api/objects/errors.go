@@ -39,6 +39,12 @@ const (
 	KindNeedsUpgrade                 // the cluster's feature level is too low
 	KindDamaged                      // data of the object has no intact copy; a retry does not help
 	KindNoCode                       // the request needs a code that the cluster has not enabled
+	KindKeyRequired                  // the object or upload has SSEC, and the request has no customer key
+	KindWrongKey                     // the customer key is not that of the object or upload
+	KindKeyNotApplicable             // the request has a customer key, but the object or upload has no SSEC
+	KindKeyNotFound                  // the named key does not exist
+	KindKeyDisabled                  // the named key is disabled
+	KindKeyUnavailable               // the root key is missing, wrong or out of reach
 )
 
 var kindNames = map[Kind]string{
@@ -50,6 +56,8 @@ var kindNames = map[Kind]string{
 	KindBadSize: "bad size", KindTooManyUploads: "too many uploads", KindNoSuchVersion: "no such version",
 	KindDeleteMarker: "delete marker", KindLocked: "locked", KindNoObjectLock: "no object lock", KindBucketState: "wrong bucket state",
 	KindNeedsUpgrade: "needs upgrade", KindDamaged: "damaged", KindNoCode: "code not enabled",
+	KindKeyRequired: "customer key required", KindWrongKey: "wrong customer key", KindKeyNotApplicable: "customer key not applicable",
+	KindKeyNotFound: "encryption key not found", KindKeyDisabled: "encryption key disabled", KindKeyUnavailable: "encryption key unavailable",
 }
 
 // String returns the name of the kind.

@@ -50,6 +50,8 @@ type Meta struct {
 	Lock         Lock
 	// ACL is the text of an access.ACL.
 	ACL string
+	// Encryption is that which a write requests, or that of the stored bytes.
+	Encryption Encryption
 }
 
 // PartInfo describes a part of a completed multipart object.
@@ -161,9 +163,10 @@ type Copy struct {
 	SourceBucket, SourceKey string
 	SourceVersion           string // empty for the current one
 	Source                  SourceCondition
+	SourceCustomerKey       *CustomerKey // required if the source has SSEC
 	Bucket, Key             string
 	// ReplaceMeta uses Meta instead of the source's metadata (x-amz-metadata-directive), and ReplaceTags its tags
-	// (x-amz-tagging-directive). The lock, the ACL and the storage class are always those of Meta.
+	// (x-amz-tagging-directive). The lock, the ACL, the encryption and the storage class are always those of Meta.
 	ReplaceMeta, ReplaceTags bool
 	Meta                     Meta
 	If                       Condition
@@ -253,6 +256,7 @@ type CopyPart struct {
 	SourceBucket, SourceKey string
 	SourceVersion           string // empty for the current one
 	Source                  SourceCondition
+	SourceCustomerKey       *CustomerKey // required if the source has SSEC
 	// Offset and Length are the range. Length -1 means the whole object.
 	Offset, Length int64
 	// MaxSize is the maximum number of bytes to copy. More is KindTooLarge. 0 means no limit.
