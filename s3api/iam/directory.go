@@ -67,8 +67,8 @@ func (c Config) Validate() error {
 // and then publishing. It never takes the other two.
 type Directory struct {
 	cfg   Config
-	first *Entity // the first account, as it is without a record
-	root  *login  // the login for cfg.Root
+	first *Entity                        // the first account, as it is without a record
+	keys  atomic.Pointer[configuredKeys] // used instead of those in cfg
 
 	state      atomic.Pointer[state]
 	publishing *semaphore.Weighted // held during a refresh, and to store state
@@ -119,13 +119,8 @@ func New(cfg Config) (*Directory, error) {
 		reloading:     semaphore.NewWeighted(1),
 	}
 	d.lifetime, d.stop = context.WithCancel(context.Background())
-	s := newSnapshot(d)
-	d.root = &login{credential: cfg.Root}
-	s.initIdentity(&d.root.identity, d.first, d.first, nil, KeyLimits{})
-	d.root.credential.Cache = &d.root.signingKey
-	d.root.identity.origin = newOrigin(cfg.Root.Principal.AccessKey, cfg.Root.SecretKey, 0)
-	d.root.credential.Principal.Origin = d.root.identity.originName()
-	d.state.Store(&state{snapshot: s, began: cfg.Now()})
+	d.SetKeys(cfg.Root, cfg.MasterKey)
+	d.state.Store(&state{snapshot: newSnapshot(d), began: cfg.Now()})
 	d.registerMetrics()
 	return d, nil
 }

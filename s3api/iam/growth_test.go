@@ -30,7 +30,7 @@ func TestRepeatedChangesOfALargeUserTakeLittleSpace(t *testing.T) {
 		require.EqualValues(t, changes, b.latest().ByID(large.ID).LastVersion, "a gateway that missed entries loads the records")
 
 		began = time.Now()
-		require.NoError(t, a.Update(t.Context(), &a.root.identity, edit(large, deactivate)))
+		require.NoError(t, a.Update(t.Context(), &a.keys.Load().root.identity, edit(large, deactivate)))
 		require.Zero(t, time.Since(began), "the root does not wait for its users")
 	})
 }

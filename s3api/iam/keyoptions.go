@@ -102,7 +102,7 @@ func (tx *Tx) CreateKeyWith(owner *Entity, key Key, o KeyOptions, now time.Time)
 	if quota := tx.KeyQuota(); len(tx.AccessKeys(owner)) >= quota {
 		return Key{}, Errorf(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d.", quota)
 	}
-	stored.ID, stored.Sealed = key.ID, tx.dir.secretCipher(owner, key.ID).Seal(nil, nil, []byte(key.Secret), nil)
+	stored.ID, stored.Sealed = key.ID, tx.dir.sealSecret(owner, key.ID, []byte(key.Secret))
 	owner = owner.Clone()
 	owner.Keys = append(owner.Keys, stored)
 	return key, tx.Put(owner)
@@ -110,11 +110,10 @@ func (tx *Tx) CreateKeyWith(owner *Entity, key Key, o KeyOptions, now time.Time)
 
 // SetSecret changes the secret of a key in a cloned owner. If that differs from the old one, it ends the key's sessions and returns true.
 func (tx *Tx) SetSecret(owner *Entity, k *AccessKey, secret string) bool {
-	cipher := tx.dir.secretCipher(owner, k.ID)
-	if old, err := cipher.Open(nil, nil, k.Sealed, nil); err == nil && subtle.ConstantTimeCompare(old, []byte(secret)) == 1 {
+	if old, _, err := tx.dir.openSecret(owner, k); err == nil && subtle.ConstantTimeCompare(old, []byte(secret)) == 1 {
 		return false
 	}
-	k.Sealed = cipher.Seal(nil, nil, []byte(secret), nil)
+	k.Sealed = tx.dir.sealSecret(owner, k.ID, []byte(secret))
 	k.Epoch++
 	return true
 }

@@ -37,7 +37,7 @@ func newKey(prefix string) Key {
 
 // IsConfiguredKey reports whether an access key is the one in Config.Root.
 func (s *Snapshot) IsConfiguredKey(accessKey string) bool {
-	return accessKey == s.dir.cfg.Root.Principal.AccessKey
+	return accessKey == s.dir.keys.Load().accessKey()
 }
 
 // AccessKeys returns the keys of a user or root, including the configured key of the first root.
@@ -45,7 +45,7 @@ func (s *Snapshot) AccessKeys(owner *Entity) []AccessKey {
 	if !s.IsFirstAccount(owner.ID) {
 		return owner.Keys
 	}
-	configured := AccessKey{ID: s.dir.cfg.Root.Principal.AccessKey, Created: builtinCreated, Active: true, Generation: owner.Generation}
+	configured := AccessKey{ID: s.dir.keys.Load().accessKey(), Created: builtinCreated, Active: true, Generation: owner.Generation}
 	return append([]AccessKey{configured}, owner.Keys...)
 }
 
@@ -59,18 +59,14 @@ func (tx *Tx) CreateKey(owner *Entity, now time.Time) (Key, error) {
 	return tx.CreateKeyWith(owner, Key{}, KeyOptions{}, now)
 }
 
-func (d *Directory) secretCipher(owner *Entity, accessKey string) cipher.AEAD {
-	return d.deriveCipher("catena iam secret " + owner.recordName() + " " + accessKey)
-}
-
 func (d *Directory) tokenCipher(accessKey string) cipher.AEAD {
-	return d.deriveCipher("catena iam session " + accessKey)
+	return deriveCipher(d.keys.Load().master[0], "catena iam session "+accessKey)
 }
 
 // deriveCipher returns AES-256-GCM with a key that depends on the label. A ciphertext is therefore
 // bound to its label, and no key encrypts enough messages for random nonces to collide.
-func (d *Directory) deriveCipher(label string) cipher.AEAD {
-	key := must(hkdf.Key(sha256.New, d.cfg.MasterKey[:], nil, label, 32))
+func deriveCipher(masterKey [32]byte, label string) cipher.AEAD {
+	key := must(hkdf.Key(sha256.New, masterKey[:], nil, label, 32))
 	return must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key))))
 }
 

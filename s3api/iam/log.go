@@ -114,6 +114,9 @@ func (d *Directory) replay(ctx context.Context, seq uint64, apply func(objects.R
 
 // catchUp returns a snapshot that is at least as new as the sequence number head.
 func (d *Directory) catchUp(ctx context.Context, s *Snapshot, head uint64) (*Snapshot, error) {
+	if s.damaged > 0 && s.loadedWith != d.keys.Load() {
+		return d.load(ctx, head)
+	}
 	if head == s.seq {
 		return s, nil
 	}

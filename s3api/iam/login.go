@@ -20,6 +20,7 @@ const maxCachedBytes = 64 << 20
 type login struct {
 	// accessKey backs the strings that name the key.
 	accessKey  [20]byte
+	keys       *configuredKeys // a cached login is valid only with these
 	credential sigv4.Credential
 	signingKey sigv4.KeyCache
 	identity   Identity
@@ -76,10 +77,11 @@ func (s *Snapshot) Identify(p sigv4.Principal) (*Identity, error) {
 }
 
 func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
-	if token == "" && s.IsConfiguredKey(accessKey) {
-		return s.dir.root, nil
+	keys := s.dir.keys.Load()
+	if token == "" && accessKey == keys.accessKey() {
+		return &keys.root, nil
 	}
-	if l = s.logins.get(accessKey, token); l == nil {
+	if l = s.logins.get(accessKey, token); l == nil || l.keys != keys {
 		if token == "" {
 			l, err = s.resolveKey(accessKey)
 		} else {
@@ -88,6 +90,7 @@ func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
 		if err != nil {
 			return nil, err
 		}
+		l.keys = keys
 		l = s.logins.add(l)
 	}
 	if session := l.identity.Session; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
@@ -109,9 +112,9 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 	if owner.Disabled || !key.IsActive(account.Generation) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
-	secret, err := s.dir.secretCipher(owner, key.ID).Open(nil, nil, key.Sealed, nil)
+	secret, _, err := s.dir.openSecret(owner, &key)
 	if err != nil {
-		return nil, storeError(fmt.Errorf("decrypt secret of %s with the master key: %w", key.ID, err))
+		return nil, storeError(fmt.Errorf("decrypt secret of %s: %w", key.ID, err))
 	}
 	l := new(login)
 	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires, owner.ID, key.documents()})
@@ -172,7 +175,7 @@ func (c *loginCache) add(l *login) *login {
 	key := maphash.String(loginSeed, p.AccessKey)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if cached := c.logins[key]; cached.matches(p.AccessKey, p.Token) {
+	if cached := c.logins[key]; cached.matches(p.AccessKey, p.Token) && cached.keys == l.keys {
 		return cached
 	}
 	if c.logins == nil || c.bytes > maxCachedBytes {

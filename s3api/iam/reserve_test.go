@@ -23,7 +23,7 @@ func TestFullStoreAcceptsRevocationsButLimitsGrowth(t *testing.T) {
 	withGateways(t, func(t *testing.T, a, b *gateway) {
 		large, key := a.addUser("large")
 		other, _ := a.addUser("other")
-		user, root := a.identity(key), &a.root.identity
+		user, root := a.identity(key), &a.keys.Load().root.identity
 		change := func(caller *Identity, e *Entity, f func(*Entity)) error {
 			return a.Update(t.Context(), caller, edit(e, f))
 		}

@@ -21,6 +21,8 @@ type Snapshot struct {
 	cloneMu sync.Mutex // serializes index.Clone; concurrent reads are safe
 	index   *btree.BTreeG[indexEntry]
 	damaged int
+	// loadedWith are the keys at the last full load. Later ones may open what counts as damaged.
+	loadedWith *configuredKeys
 
 	logins loginCache
 }
@@ -52,7 +54,7 @@ func refPrefix(id, account string) string { return "ref/" + id + "/" + account +
 
 // newSnapshot returns the snapshot of a directory without records.
 func newSnapshot(d *Directory) *Snapshot {
-	s := &Snapshot{dir: d, index: btree.NewG(16, func(a, b indexEntry) bool { return a.key < b.key })}
+	s := &Snapshot{dir: d, loadedWith: d.keys.Load(), index: btree.NewG(16, func(a, b indexEntry) bool { return a.key < b.key })}
 	s.reindex(d.first, +1)
 	for _, e := range builtinPolicies {
 		s.reindex(e, +1)
@@ -63,7 +65,7 @@ func newSnapshot(d *Directory) *Snapshot {
 func (s *Snapshot) clone() *Snapshot {
 	s.cloneMu.Lock()
 	defer s.cloneMu.Unlock()
-	return &Snapshot{dir: s.dir, seq: s.seq, index: s.index.Clone(), damaged: s.damaged}
+	return &Snapshot{dir: s.dir, seq: s.seq, index: s.index.Clone(), damaged: s.damaged, loadedWith: s.loadedWith}
 }
 
 func (s *Snapshot) get(key string) indexEntry {
@@ -183,7 +185,7 @@ func (s *Snapshot) logDamage(e *Entity, err error) {
 // findLostKeys returns the ids of the keys that cannot be decrypted. It logs those that are new since old, which may be nil.
 func (s *Snapshot) findLostKeys(e, old *Entity) (ids []string) {
 	for _, k := range e.Keys {
-		_, err := s.dir.secretCipher(e, k.ID).Open(nil, nil, k.Sealed, nil)
+		_, _, err := s.dir.openSecret(e, &k)
 		if err == nil {
 			continue
 		}
