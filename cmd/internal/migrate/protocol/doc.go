@@ -1,0 +1,2 @@
+// Package protocol has the messages between a migration and a gateway. ../importer/DESIGN.md describes them.
+package protocol
