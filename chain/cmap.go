@@ -77,6 +77,9 @@ type Map struct {
 	Feature uint32         `json:"feature"`
 	Coding  Coding         `json:"coding,omitzero"`
 	Repair  RepairSettings `json:"repair,omitzero"`
+	Trust   Trust          `json:"trust,omitzero"`
+	// Keys identifies the root's keys and the cluster secret. The masters do not interpret it. It needs FeatureSecrets.
+	Keys string `json:"keys,omitempty"`
 	// Nodes is empty until the cluster has a network.
 	Nodes  []Node             `json:"nodes,omitempty"`
 	Stores []Store            `json:"stores"`

@@ -48,6 +48,8 @@ type Node struct {
 	Voter bool `json:"voter,omitempty"`
 	// Intent applies to all its stores as well. Only operators change it.
 	Intent Intent `json:"intent,omitempty"`
+	// Trust does not come from heartbeats either.
+	Trust NodeTrust `json:"trust,omitzero"`
 }
 
 // Node returns the record of a node, or nil if the map has none.

@@ -79,7 +79,7 @@ func (c *Config) remoteNode(addr raft.ServerAddress) chain.NodeID {
 
 // serveHeartbeat records a heartbeat. A node speaks only for itself and its own stores.
 func (s *Server) serveHeartbeat(_ context.Context, from transport.Peer, h Heartbeat) (Ack, error) {
-	h.Node.ID, h.Node.Roles, h.Node.Voter, h.Node.Intent = from.Node, from.Roles, false, ""
+	h.Node.ID, h.Node.Roles, h.Node.Voter, h.Node.Intent, h.Node.Trust = from.Node, from.Roles, false, "", chain.NodeTrust{}
 	if err := h.checkTexts(); err != nil {
 		return Ack{}, err
 	}
@@ -216,13 +216,16 @@ func (s *Server) leaderAck(v *voter, node chain.NodeID) *LeaderAck {
 }
 
 // serveOrder carries out an order if this process has the leader. A node that only has stores lacks the
-// root keys, so it may only ask for the status.
+// root keys, so it may only ask for the status and report its credentials.
 func (s *Server) serveOrder(ctx context.Context, from transport.Peer, o Order) (Outcome, error) {
-	if !o.isStatus() && !from.Roles.HasAny(chain.RoleMaster|chain.RoleGateway) {
+	if !o.isStatus() && !o.isReportOf(from.Node) && !from.Roles.HasAny(chain.RoleMaster|chain.RoleGateway) {
 		return Outcome{Refused: "a node with only the role objectd cannot give orders"}, nil
 	}
 	if !s.Leads() {
 		return Outcome{NotLeader: true}, nil
+	}
+	if st := s.newest(); st != nil && st.Node(from.Node) != nil && st.Node(from.Node).Trust.Locked { // its connections may not be closed yet
+		return Outcome{Refused: "this node is locked out"}, nil
 	}
 	out, err := s.Execute(ctx, o)
 	if refused, ok := errors.AsType[*state.RefusedError](err); ok {

@@ -235,7 +235,7 @@ func (dr *driver) nodeRecords(st *state.State, servers []raft.Server) []chain.No
 	}
 	for _, n := range newer {
 		if i := slices.IndexFunc(records, func(r chain.Node) bool { return r.ID == n.ID }); i >= 0 {
-			n.Intent = records[i].Intent
+			n.Intent, n.Trust = records[i].Intent, records[i].Trust
 			records[i] = n
 		} else if !slices.Contains(st.RemovedNodes, n.ID) {
 			records = append(records, n)

@@ -35,6 +35,8 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Repair, err = s.setRepair(ctx, o.Repair)
 	case o.Maintain != nil:
 		out.Maintenance, err = s.maintain(ctx, *o.Maintain)
+	case o.Trust != nil:
+		out.Version, err = s.changeTrust(ctx, o.Trust)
 	default:
 		out.Status = new(s.Status())
 	}

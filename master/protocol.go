@@ -94,11 +94,12 @@ type Order struct {
 	Force         *Force `json:"force,omitempty"`
 	Upgrade       bool   `json:"upgrade,omitempty"`
 	// Preview only returns the forecast after a proposal. Apply also carries it out.
-	Preview  *state.Proposal   `json:"preview,omitempty"`
-	Apply    *state.Proposal   `json:"apply,omitempty"`
-	Coding   *CodingOrder      `json:"coding,omitempty"`
-	Repair   *state.SetRepair  `json:"repair,omitempty"`
-	Maintain *MaintenanceOrder `json:"maintain,omitempty"`
+	Preview  *state.Proposal    `json:"preview,omitempty"`
+	Apply    *state.Proposal    `json:"apply,omitempty"`
+	Coding   *CodingOrder       `json:"coding,omitempty"`
+	Repair   *state.SetRepair   `json:"repair,omitempty"`
+	Maintain *MaintenanceOrder  `json:"maintain,omitempty"`
+	Trust    *state.ChangeTrust `json:"trust,omitempty"`
 
 	// Without is state.SetFeature.Without, for Upgrade.
 	Without []chain.NodeID `json:"without,omitempty"`
@@ -123,6 +124,8 @@ type Outcome struct {
 	// Repair is Status.Repair after the change.
 	Repair      *chain.RepairSettings `json:"repair,omitempty"`
 	Maintenance *MaintenanceOutcome   `json:"maintenance,omitempty"`
+	// Version is that of a map with the change of Trust.
+	Version uint64 `json:"version,omitempty"`
 	// From and To are the feature levels before and after an upgrade.
 	From uint32 `json:"from,omitempty"`
 	To   uint32 `json:"to,omitempty"`

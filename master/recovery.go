@@ -98,6 +98,7 @@ func (s *Server) Backup() *state.State {
 	}
 	st = st.Clone()
 	st.Ops = nil
+	st.Trust.Gossip = chain.GossipKey{} // a backup does not encrypt the state
 	return st
 }
 

@@ -136,6 +136,9 @@ func (e *Endpoint) handshakeTLS(c *tls.Conn, sock *socket, cfg *tls.Config) (*se
 	}
 	state := c.ConnectionState()
 	s := &session{Conn: c, socket: sock, protocol: state.NegotiatedProtocol, now: cfg.Time}
+	if len(state.PeerCertificates) > 0 {
+		sock.verified.Store(&state) // before Identify, so that either it or Reverify sees a revocation
+	}
 	s.peer, s.identifyErr = e.cfg.Security.Identify(state)
 	for _, cert := range state.PeerCertificates {
 		if s.notAfter.IsZero() || cert.NotAfter.Before(s.notAfter) {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"cmp"
+	"crypto/tls"
 	"maps"
 	"net"
 	"net/netip"
@@ -30,6 +31,8 @@ type socket struct {
 	// handshake is nil except during the TLS handshake of an accepted socket.
 	handshake *handshake
 	closed    chan struct{} // closed by Close, under set.mu
+	// verified is the result of a handshake in which the peer has shown a certificate.
+	verified atomic.Pointer[tls.ConnectionState]
 
 	// writeMu guards batch and orders the writes. TLS also writes while it reads, such as an alert.
 	writeMu sync.Mutex
@@ -113,6 +116,20 @@ func (t *socketSet) close() {
 	t.mu.Unlock()
 	for _, s := range all {
 		s.Close()
+	}
+}
+
+// Reverify closes the connections and streams of the peers that Security.Identify no longer accepts.
+func (e *Endpoint) Reverify() {
+	e.sockets.mu.Lock()
+	all := slices.Collect(maps.Keys(e.sockets.all))
+	e.sockets.mu.Unlock()
+	for _, s := range all {
+		if state := s.verified.Load(); state != nil {
+			if _, err := e.cfg.Security.Identify(*state); err != nil {
+				s.Close()
+			}
+		}
 	}
 }
 

@@ -56,6 +56,10 @@ func (c *Client) serveMap(ctx context.Context, from transport.Peer, r mapRequest
 	switch u := c.journal.since(r.After); {
 	case c.withholds(ctx, u.to, from):
 		return nil, ErrRemovalWithheld
+	case u.to.Trust.Gossip.Key != nil && u.to.ShutsOut(from.Node):
+		public := *u.to
+		public.Trust.Gossip = chain.GossipKey{}
+		return mapcodec.Encode(nil, &public), nil
 	case r.Format < mapcodec.Format:
 		return u.asJSON()
 	case !r.Whole && len(u.changes) > 0:

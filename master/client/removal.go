@@ -21,13 +21,25 @@ func (c *Client) withholds(ctx context.Context, m *chain.Map, from transport.Pee
 	if m == nil || !from.Roles.HasAny(chain.RoleStore) || !slices.Contains(m.RemovedNodes, from.Node) {
 		return false
 	}
+	return c.WithholdsRemovals(ctx)
+}
+
+// WithholdsRemovals reports whether removed nodes must keep their stores for now.
+func (c *Client) WithholdsRemovals(ctx context.Context) bool {
 	st, err := Operator{Masters: c.cfg.Masters, Client: c}.Status(ctx)
 	return err != nil || !st.HasAllCopies()
 }
 
 // noteRefusal records whether a master has withheld this node's removal.
 func (c *Client) noteRefusal(err error) {
-	if isRemote(err, ErrRemovalWithheld) && !c.removalWithheld.Swap(true) {
+	if isRemote(err, ErrRemovalWithheld) {
+		c.NoteRemovalWithheld()
+	}
+}
+
+// NoteRemovalWithheld records that this node was removed, but must keep its stores for now.
+func (c *Client) NoteRemovalWithheld() {
+	if !c.removalWithheld.Swap(true) {
 		c.cfg.Logger.Warn("this node was removed, but keeps its files until all chains are complete; see `catena status` on another node")
 	}
 }

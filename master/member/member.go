@@ -1,7 +1,9 @@
 package member
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -31,11 +33,12 @@ const (
 
 // Member is this node's membership in the cluster.
 type Member struct {
-	cfg    Config
-	self   chain.NodeID
-	serf   *serf.Serf
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	cfg     Config
+	self    chain.NodeID
+	serf    *serf.Serf
+	keyring *memberlist.Keyring
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
 
 	// The fields below belong to the goroutine of run.
 
@@ -67,6 +70,7 @@ func Start(cfg Config) (*Member, error) {
 		results: make(chan joinResult),
 	}
 	network, events := newNetwork(m.cfg), make(chan serf.Event, 256)
+	m.keyring, _ = memberlist.NewKeyring(nil, m.cfg.Key[:]) // the key has a valid size
 	var err error
 	if m.serf, err = serf.Create(m.serfConfig(network, events)); err != nil {
 		_ = network.Shutdown() // the first error matters
@@ -82,7 +86,7 @@ func (m *Member) serfConfig(network *network, events chan<- serf.Event) *serf.Co
 	logger := log.New(debugWriter{m.cfg.Logger}, "", 0)
 	list := memberlist.DefaultLANConfig()
 	list.Transport, list.Logger = network, logger
-	list.SecretKey = m.cfg.Key[:]
+	list.Keyring = m.keyring
 	list.RequireNodeNames = true
 	list.EnableCompression = false // it allocates 64 KiB for each probe of a few dozen bytes
 	list.PushPullInterval = syncInterval
@@ -96,6 +100,15 @@ func (m *Member) serfConfig(network *network, events chan<- serf.Event) *serf.Co
 	c.DisableCoordinates = true
 	c.EnableNameConflictResolution = false // the loser of a conflict would shut down
 	return c
+}
+
+// SetKey replaces Config.Key. Messages under any other key are dropped from now on. Calls must not overlap.
+func (m *Member) SetKey(key []byte) error {
+	old := m.keyring.GetPrimaryKey()
+	if bytes.Equal(old, key) {
+		return nil
+	}
+	return errors.Join(m.keyring.AddKey(key), m.keyring.UseKey(key), m.keyring.RemoveKey(old))
 }
 
 // Close stops Serf. It does not announce that, so the other nodes suspect this one.

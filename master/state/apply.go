@@ -123,6 +123,10 @@ func (st *State) executeGrowth(cmd Command) error {
 	case cmd.Repair != nil:
 		cmd.Repair.applyTo(&st.Repair)
 		return nil
+	case st.Feature < chain.FeatureSecrets:
+		return ErrNeedsUpgrade
+	case cmd.Trust != nil:
+		return st.changeTrust(cmd.Trust)
 	}
 	return errors.New("empty command")
 }

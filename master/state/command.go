@@ -73,6 +73,9 @@ type Command struct {
 	// These need chain.FeatureRepair.
 	Repair   *SetRepair   `json:"set_repair,omitempty"`
 	Maintain *Maintenance `json:"maintain,omitempty"`
+
+	// Trust needs chain.FeatureSecrets.
+	Trust *ChangeTrust `json:"change_trust,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -289,7 +292,7 @@ func (c *Command) validate() error {
 		c.Init != nil, c.AddStore != nil, c.SetStore != nil, c.Replace != nil, c.Change != nil, c.Factor != nil, c.Feature != nil,
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
-		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil, c.Maintain != nil,
+		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil, c.Maintain != nil, c.Trust != nil,
 	} {
 		if set {
 			n++
@@ -300,6 +303,9 @@ func (c *Command) validate() error {
 	}
 	if c.Change != nil && !c.Change.Kind.known() {
 		return fmt.Errorf("state: unknown change %q", c.Change.Kind)
+	}
+	if c.Trust != nil && !c.Trust.Kind.known() {
+		return fmt.Errorf("state: unknown change of trust %q", c.Trust.Kind)
 	}
 	return nil
 }

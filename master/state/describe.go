@@ -59,6 +59,8 @@ func (c Command) String() string {
 		return fmt.Sprintf("chain %d: pass the upper keys of its tablet to the new chain %d", c.FinishSplit.Chain, c.FinishSplit.Child.Chain)
 	case c.Maintain != nil:
 		return fmt.Sprintf("hold off the replacement of host %s for %d s", c.Maintain.Host, c.Maintain.ForMs/1000)
+	case c.Trust != nil:
+		return c.Trust.String()
 	case c.Repair != nil:
 		return "change the settings of repair"
 	case c.HandBack != nil:

@@ -46,7 +46,7 @@ func (st *State) setNode(n *chain.Node) error {
 		return fmt.Errorf("node %s supports feature level %d, but the cluster uses %d", n.ID, n.Feature, st.Feature)
 	case i >= 0:
 		next := *n
-		next.Intent = st.Nodes[i].Intent
+		next.Intent, next.Trust = st.Nodes[i].Intent, st.Nodes[i].Trust
 		st.Nodes[i] = next
 	case len(st.Nodes) >= maxNodes:
 		return fmt.Errorf("the cluster has %d nodes already", maxNodes)

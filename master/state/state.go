@@ -58,6 +58,11 @@ type State struct {
 	// Maintenance has at most one period for each host, which may have expired. The list is immutable.
 	Maintenance []Maintenance `json:"maintenance,omitempty"`
 
+	// These need chain.FeatureSecrets.
+
+	Trust chain.Trust `json:"trust,omitzero"`
+	Keys  string      `json:"keys,omitempty"`
+
 	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
 	storeIndexes map[chain.StoreID]int
 }
@@ -217,6 +222,8 @@ func (st *State) Map() *chain.Map {
 		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
 	m.Coding, m.Repair = st.Coding, st.Repair
+	m.Trust, m.Keys = st.Trust, st.Keys
+	m.Trust.RevokedSecrets, m.Trust.Gossip.Key = slices.Clone(st.Trust.RevokedSecrets), bytes.Clone(st.Trust.Gossip.Key)
 	m.Coding.Codes = slices.Clone(st.Coding.Codes)
 	for _, s := range st.Stores {
 		m.Stores = append(m.Stores, s.Store)

@@ -39,13 +39,13 @@ const (
 	quietGreetings = 10
 )
 
-// Config configures Open. All fields but Keys are required.
+// Config configures Open. All fields are required.
 type Config struct {
 	Settings config.Config
 	// Identity must be formed.
 	Identity *identity.Set
-	// Keys is zero on a node without the root keys.
-	Keys    keys.Keys
+	// Keys returns zero on a node without the root keys.
+	Keys    func() keys.Keys
 	Log     *slog.Logger
 	Metrics prometheus.Registerer
 	// Fail is called if the listener fails.
@@ -111,7 +111,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 		return err
 	}
 	if HasKeys(n.Self.Roles) {
-		n.gossipKey = n.cfg.Keys.GossipKey()
+		n.gossipKey = n.cfg.Keys().GossipKey()
 		return nil
 	}
 	n.gossipKey, err = loadGossipKey(set.FS(), set.Dirs())
@@ -197,7 +197,7 @@ func (n *Node) welcome(m *chain.Map, roles chain.Roles) ([]byte, error) {
 	if err := n.cfg.Identity.Share(); err != nil {
 		return nil, err
 	}
-	return encodeWelcome(m, n.cfg.Keys, roles)
+	return encodeWelcome(m, n.cfg.Keys(), roles)
 }
 
 // greet exchanges addresses with a seed. It tries until the seed responds, and logs only one failure.
