@@ -2,12 +2,15 @@ package config
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/input"
+	"catena/cmd/internal/rootkey"
 	"catena/master/state"
 	"catena/s3api/access"
+	"catena/s3api/kms"
 	bucketsettings "catena/s3api/settings"
 )
 
@@ -79,6 +82,9 @@ type Config struct {
 	SecretKey string
 	// AccessKeyFile and SecretKeyFile name files with the keys.
 	AccessKeyFile, SecretKeyFile string
+	// RootKey names the outside root keys. KMSCache is how long a gateway uses a named key without asking them again.
+	RootKey  rootkey.Settings
+	KMSCache time.Duration
 	// Buckets are created at start if they do not exist. Each is NAME or NAME:LEVEL: see anonymous.Level.
 	Buckets []string
 	// Provision is the path of a file with buckets, users, keys and policies to create at start.
@@ -171,6 +177,7 @@ func Default() Config {
 		BodyMemory:     256 << 20,
 		ResponseMemory: 128 << 20,
 
+		KMSCache:          kms.DefaultCacheTime,
 		AccessGrace:       bucketsettings.DefaultGrace,
 		ObjectOwnership:   string(access.BucketOwnerEnforced),
 		QuarantineGrace:   24 * time.Hour,
@@ -198,7 +205,7 @@ type setting struct {
 
 // settings returns all settings, in the order of the help and of Print.
 func settings() []setting {
-	return []setting{
+	return slices.Concat([]setting{
 		{name: "dirs", form: formPath, noFlag: true, usage: "data directories, one store each (the arguments of `catena server`; separated by commas in the environment)", value: func(c *Config) value { return (*list)(&c.Dirs) }},
 		{name: stateDirName, form: formPath, usage: "`directory` where this host records its disks, to recognize one that is not mounted; below ~/.local/state for users other than root and its owner", value: func(c *Config) value { return (*text)(&c.StateDir) }},
 		{name: "s3", form: formListener, usage: "`address` of the S3 listener; separate several with commas", value: func(c *Config) value { return (*list)(&c.S3) }},
@@ -235,6 +242,8 @@ func settings() []setting {
 		{name: "secret-key", noFlag: true, secret: true, usage: "secret key; replaces the stored one", value: func(c *Config) value { return (*text)(&c.SecretKey) }},
 		{name: "access-key-file", form: formPath, usage: "`file` with the access key", value: func(c *Config) value { return (*text)(&c.AccessKeyFile) }},
 		{name: "secret-key-file", form: formPath, usage: "`file` with the secret key", value: func(c *Config) value { return (*text)(&c.SecretKeyFile) }},
+	}, rootKeySettings(), []setting{
+		{name: "kms-cache", usage: "`time` to keep using encryption keys while Vault is unreachable or refuses them", value: func(c *Config) value { return (*duration)(&c.KMSCache) }},
 		{name: "audit-log", form: formPath, usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
 		{name: "access-grace", usage: "`time` to keep using keys and policies while the system tablet is unreachable; requests then get 503", value: func(c *Config) value { return (*duration)(&c.AccessGrace) }},
 		{name: "oidc-issuer", usage: "`URL` of the one OpenID Connect provider of the first account that needs a token or a private CA, such as Kubernetes", value: func(c *Config) value { return (*text)(&c.OIDCIssuer) }},
@@ -271,5 +280,5 @@ func settings() []setting {
 		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return (*size)(&c.BodyMemory) }},
 		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return (*size)(&c.ResponseMemory) }},
 		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers; by default the stores share an eighth of the memory, but at least 32MiB each", value: func(c *Config) value { return (*size)(&c.IndexCache) }},
-	}
+	})
 }

@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// Paths of the requests about encryption.
+const (
+	PathKMS     = "/v1/kms"
+	PathEncrypt = "/v1/buckets/encrypt"
+)
+
+// Values of KMSRequest.Action.
+const (
+	KMSList   = "list"
+	KMSCreate = "create"
+	// KMSEnsure is like KMSCreate, but accepts a key that exists.
+	KMSEnsure  = "ensure"
+	KMSRotate  = "rotate"
+	KMSDisable = "disable"
+	KMSEnable  = "enable"
+	// KMSStatus makes all nodes try their root keys. KMSRewrap first makes them seal everything again with the configured one.
+	KMSStatus = "status"
+	KMSRewrap = "rewrap"
+)
+
+// KMSRequest is the body of POST /v1/kms.
+type KMSRequest struct {
+	Action string `json:"action"`
+	// Account is a name or an id. The default is all accounts for KMSList, and otherwise the first.
+	Account string `json:"account,omitempty"`
+	// Name is the name or the ARN of a key.
+	Name string `json:"name,omitempty"`
+	// With SkipAbsent, KMSRewrap does not wait for nodes that are down. With AcceptDataLoss, it gives up a lost root key.
+	SkipAbsent     bool `json:"skip_absent,omitempty"`
+	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
+}
+
+// KMSResponse has the keys that were listed or changed, or Status for KMSStatus and KMSRewrap.
+type KMSResponse struct {
+	Keys   []KMSKey    `json:"keys"`
+	Status *Encryption `json:"status,omitempty"`
+}
+
+// KMSKey describes a named key.
+type KMSKey struct {
+	// Account is the name, or the id of an account that was removed.
+	Account  string    `json:"account"`
+	Name     string    `json:"name"`
+	ARN      string    `json:"arn"`
+	Versions int       `json:"versions"`
+	Created  time.Time `json:"created"`
+	Rotated  time.Time `json:"rotated,omitzero"`
+	Disabled bool      `json:"disabled"`
+}
+
+// Encryption describes the cluster's root key.
+type Encryption struct {
+	// RootKey is local:FINGERPRINT, file:FINGERPRINT or vault:NAME. Where describes its place for people.
+	RootKey string `json:"root_key"`
+	Where   string `json:"where"`
+	Outside bool   `json:"outside"`
+	Keys    int    `json:"named_keys"`
+	// Pending counts the records that have yet to move to RootKey. Lost counts the versions whose root key was given up.
+	Pending int `json:"pending,omitempty"`
+	Lost    int `json:"lost_versions,omitempty"`
+	// Problems has a line for each node that cannot use the keys. Notes describe a change of the root key that is not complete.
+	Problems []string `json:"problems,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
+}
+
+// Values of EncryptRequest.Action.
+const (
+	StartEncrypt = "start"
+	ShowEncrypt  = "show"
+	StopEncrypt  = "stop"
+)
+
+// EncryptRequest is the body of POST /v1/buckets/encrypt. StartEncrypt sets the bucket's default encryption, and begins to encrypt
+// its plain versions in the background.
+type EncryptRequest struct {
+	Action string `json:"action"`
+	Bucket string `json:"bucket"`
+	// Key is a named key of the bucket's owner, for SSE-KMS. Without it the bucket's default applies, or else SSE-S3.
+	Key string `json:"key,omitempty"`
+}
+
+// EncryptJob is the state of a bucket's background encryption. Started is zero if there is none.
+type EncryptJob struct {
+	// Key is empty for SSE-S3.
+	Key      string    `json:"key,omitempty"`
+	Started  time.Time `json:"started,omitzero"`
+	Finished time.Time `json:"finished,omitzero"`
+	// Total counts the versions at the start.
+	Total     Tally  `json:"total"`
+	Checked   Tally  `json:"checked"`
+	Encrypted int64  `json:"encrypted"`
+	Failed    int64  `json:"failed"`
+	Error     string `json:"error,omitempty"`
+}
+
+// KMS manages named keys and the root key.
+func (c Client) KMS(ctx context.Context, in KMSRequest) (out KMSResponse, err error) {
+	err = c.call(ctx, http.MethodPost, PathKMS, in, &out)
+	return out, err
+}
+
+// Encrypt starts, shows or stops the background encryption of a bucket.
+func (c Client) Encrypt(ctx context.Context, in EncryptRequest) (out EncryptJob, err error) {
+	err = c.call(ctx, http.MethodPost, PathEncrypt, in, &out)
+	return out, err
+}

@@ -1,0 +1,117 @@
+package rootkey
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"catena/s3api/kms"
+)
+
+// Settings say where the outside root keys are. With the zero value there are none.
+type Settings struct {
+	// Key is the text of a key file.
+	Key, KeyFile string
+	// OldKeyFile and Vault.OldKey are keys from which the cluster moves away.
+	OldKeyFile string
+	Vault      VaultSettings
+}
+
+// Validate returns an error if the settings contradict each other. It reads no file.
+func (s Settings) Validate() error {
+	given := slices.DeleteFunc([]string{s.Key, s.KeyFile, s.Vault.Key}, func(v string) bool { return v == "" })
+	if len(given) > 1 {
+		return errors.New("kms-key-file: give only one of kms-key, kms-key-file and kms-vault-key; an earlier key belongs in kms-old-key-file or kms-vault-old-key")
+	}
+	if s.Key != "" {
+		if _, _, err := parseKey(s.Key); err != nil {
+			return fmt.Errorf("kms-key: %w", err)
+		}
+	}
+	return s.Vault.validate()
+}
+
+// Set has the outside root keys of a node. The zero value has none. It is safe for concurrent use.
+type Set struct {
+	current, old []kms.Root // current has at most one
+	name         string
+}
+
+// Load returns the keys that the settings name. It fails for malformed settings and key files. It does not contact Vault, and
+// accepts a file that cannot be read yet, because a node must start without its key.
+func Load(s Settings) (set Set, err error) {
+	if err := s.Validate(); err != nil {
+		return Set{}, err
+	}
+	switch {
+	case s.Key != "":
+		name, secret, _ := parseKey(s.Key) // validated
+		set.name, set.current = name, []kms.Root{kms.StaticRoot(fileKind, secret)}
+	case s.KeyFile != "":
+		f, name, err := openFile(s.KeyFile)
+		if err != nil {
+			return Set{}, fmt.Errorf("kms-key-file: %w", err)
+		}
+		set.name, set.current = name, []kms.Root{f}
+	case s.Vault.Key != "":
+		set.current = []kms.Root{transit{s.Vault, s.Vault.Key}}
+	}
+	if s.OldKeyFile != "" {
+		f, _, err := openFile(s.OldKeyFile)
+		if err != nil {
+			return Set{}, fmt.Errorf("kms-old-key-file: %w", err)
+		}
+		set.old = append(set.old, f)
+	}
+	if s.Vault.OldKey != "" {
+		set.old = append(set.old, transit{s.Vault, s.Vault.OldKey})
+	}
+	return set, nil
+}
+
+// IsOutside reports whether new secrets are to be sealed by an outside key.
+func (s Set) IsOutside() bool { return len(s.current) > 0 }
+
+// KeyName returns the NAME of a key in the form NAME:KEY, or "".
+func (s Set) KeyName() string { return s.name }
+
+// Roots returns the value for kms.Config.Roots. The current cluster secret comes first.
+func (s Set) Roots(clusterSecrets ...[32]byte) []kms.Root {
+	roots := slices.Clone(s.current)
+	for _, secret := range clusterSecrets {
+		roots = append(roots, kms.LocalRoot(secret))
+	}
+	return append(roots, s.old...)
+}
+
+// Seal returns the id of the current key, a newline, and the ciphertext. It has checked that Open succeeds. It requires IsOutside.
+func (s Set) Seal(ctx context.Context, plain []byte) ([]byte, error) {
+	root := s.current[0]
+	sealed, err := root.Seal(ctx, plain)
+	if err == nil {
+		_, err = root.Open(ctx, sealed)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("root key %s: %w", root.ID(), err)
+	}
+	return append([]byte(root.ID()+"\n"), sealed...), nil
+}
+
+// Open decrypts the result of Seal with the current key or an old one. An error never means that sealed is damaged, and a later call may succeed.
+func (s Set) Open(ctx context.Context, sealed []byte) ([]byte, error) {
+	id, ciphertext, _ := bytes.Cut(sealed, []byte("\n"))
+	root, err := kms.FindRoot(s.Roots(), string(id))
+	if err != nil {
+		if bytes.HasPrefix(id, []byte(vaultKind)) {
+			return nil, fmt.Errorf("%w: set kms-vault-address, kms-vault-key and a token, or kms-vault-old-key if you are replacing it", err)
+		}
+		return nil, fmt.Errorf("%w: set kms-key-file, or kms-old-key-file if you are replacing it", err)
+	}
+	plain, err := root.Open(ctx, ciphertext)
+	if err != nil {
+		return nil, fmt.Errorf("root key %s: %w", id, err)
+	}
+	return plain, nil
+}
