@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/provision/bucketspec"
@@ -38,7 +36,7 @@ var ErrStopped = errors.New("stopped before the end of the file")
 // run is one call of Apply.
 type run struct {
 	Applier
-	iam users.Client
+	iam users.Remote
 	// planned has the policies that were missing, and failed those that could not be applied.
 	planned, failed []string
 	errs            []error
@@ -47,8 +45,7 @@ type run struct {
 
 // Apply applies a file. If the cluster refuses an entry, it continues with the others. Any other error ends it, with ErrStopped.
 func (a Applier) Apply(ctx context.Context, f File) error {
-	r := &run{Applier: a}
-	r.iam = users.Client{Send: r.send, CanonicalID: r.canonicalID}
+	r := &run{Applier: a, iam: users.Connect(a.Call, a.Account)}
 	for _, w := range f.warnings {
 		a.Warn(w)
 	}
@@ -96,7 +93,7 @@ func (r *run) step(kind, name string, apply func(changeFunc) error) bool {
 		return nil
 	}
 	err := apply(change)
-	for try := 1; try < raceAttempts && hasCode(err, "EntityAlreadyExists", "NoSuchEntity", "LimitExceeded", "ConcurrentModification"); try++ {
+	for try := 1; try < raceAttempts && users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "LimitExceeded", "ConcurrentModification"); try++ {
 		err = apply(change)
 	}
 	if refusal, ok := errors.AsType[*admin.Refusal](err); ok {
@@ -108,12 +105,6 @@ func (r *run) step(kind, name string, apply func(changeFunc) error) bool {
 		r.errs = append(r.errs, fmt.Errorf("%s %s: %w", kind, name, err))
 	}
 	return err == nil
-}
-
-// hasCode reports whether err is a refusal with one of IAM's error codes.
-func hasCode(err error, codes ...string) bool {
-	refusal, ok := errors.AsType[*admin.Refusal](err)
-	return ok && slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(refusal.Reason, code+":") })
 }
 
 func refuse(format string, args ...any) error {
@@ -132,31 +123,4 @@ func (a Applier) Bucket(ctx context.Context, b bucketspec.Spec, exists *bool) er
 		}
 		return err
 	})
-}
-
-// send implements users.Client.Send.
-func (r *run) send(ctx context.Context, action string, params map[string]string) (xml string, err error) {
-	err = r.Call(ctx, func(ctx context.Context, c admin.Client) error {
-		out, err := c.IAM(ctx, admin.IAMRequest{Account: r.Account, Action: action, Params: params})
-		xml = out.XML
-		return err
-	})
-	return xml, err
-}
-
-// canonicalID implements users.Client.CanonicalID.
-func (r *run) canonicalID(ctx context.Context) (string, error) {
-	account, err := r.account(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: r.Account})
-	return account.Canonical, err
-}
-
-func (r *run) account(ctx context.Context, in admin.AccountsRequest) (account admin.Account, err error) {
-	err = r.Call(ctx, func(ctx context.Context, c admin.Client) error {
-		out, err := c.Accounts(ctx, in)
-		if len(out.Accounts) > 0 {
-			account = out.Accounts[0]
-		}
-		return err
-	})
-	return account, err
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/users"
 )
 
@@ -52,8 +51,11 @@ func (r *run) user(ctx context.Context, u user, change changeFunc) error {
 	}
 	id := users.Identity{Kind: users.User, Name: u.name}
 	stored, err := r.iam.Show(ctx, id)
-	if hasCode(err, "NoSuchEntity") {
-		err = change("create", func() error { _, err := r.send(ctx, "CreateUser", map[string]string{"UserName": u.name}); return err })
+	if users.HasCode(err, "NoSuchEntity") {
+		err = change("create", func() error {
+			_, err := r.iam.Send(ctx, "CreateUser", map[string]string{"UserName": u.name})
+			return err
+		})
 	}
 	if stored.Disabled {
 		r.Warn(id.String() + " is disabled, and stays so")
@@ -111,7 +113,7 @@ func missingBuckets(stored users.Details, preset string, wanted []string) ([]str
 // key never sends a status, so it cannot undo a revocation, not even a concurrent one.
 func (r *run) key(ctx context.Context, owner string, k users.KeySpec, change changeFunc) error {
 	all, err := r.iam.Keys(ctx, owner)
-	if err != nil && !hasCode(err, "NoSuchEntity") { // a dry run has not created the user
+	if err != nil && !users.HasCode(err, "NoSuchEntity") { // a dry run has not created the user
 		return err
 	}
 	i := slices.IndexFunc(all, func(stored users.Key) bool { return stored.ID == k.ID })
@@ -132,10 +134,10 @@ func (r *run) createKey(ctx context.Context, owner string, k users.KeySpec, chan
 		r.Warn("key " + k.ID + " has expired, and is not created")
 		return nil
 	}
-	switch other, err := r.account(ctx, admin.AccountsRequest{Action: admin.FindKey, AccessKey: k.ID}); {
-	case err == nil: // with this code the step starts again, in case another applier has just created the key
-		return refuse("EntityAlreadyExists: The access key belongs to %s.", other.KeyOwner)
-	case !hasCode(err, "NoSuchEntity"):
+	switch other, err := r.iam.KeyOwner(ctx, k.ID); {
+	case other != "": // with this code the step starts again, in case another applier has just created the key
+		return refuse("EntityAlreadyExists: The access key belongs to %s.", other)
+	case err != nil:
 		return err
 	}
 	return change("create for user "+owner, func() error { _, err := r.iam.CreateKey(ctx, owner, k); return err })

@@ -24,6 +24,7 @@ type result struct {
 	IsTruncated bool
 	Marker      string
 	Changed     bool
+	Tags        []struct{ Key, Value string } `xml:"Tags>member"`
 
 	User, Group, Role entity
 	Users             []entity `xml:"Users>member"`

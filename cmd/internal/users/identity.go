@@ -126,6 +126,17 @@ func (c Client) Find(ctx context.Context, id Identity) (Entry, error) {
 	return cmp.Or(r.User, r.Group, r.Role).entry(), err
 }
 
+// Tag returns the value of a user's tag, or "".
+func (c Client) Tag(ctx context.Context, user, key string) (string, error) {
+	r, err := c.call(ctx, "ListUserTags", params{"UserName": user})
+	for _, tag := range r.Tags {
+		if tag.Key == key {
+			return tag.Value, nil
+		}
+	}
+	return "", err
+}
+
 // Details describes a user, who has keys and groups, or a group, which has members.
 type Details struct {
 	Entry

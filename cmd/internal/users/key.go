@@ -73,6 +73,15 @@ func (c Client) UpdateKey(ctx context.Context, owner string, spec KeySpec, dryRu
 	return r.Changed, err
 }
 
+// ReplaceKey is like UpdateKey, but also removes the options that spec lacks, and sets the status in the same transaction.
+func (c Client) ReplaceKey(ctx context.Context, owner string, spec KeySpec, enabled bool) error {
+	p := params{"Expiration": "", "KeyPolicy": "", "KeyName": "", "Description": "", "Status": "Inactive"}
+	if maps.Copy(p, spec.params(owner)); enabled {
+		p["Status"] = "Active"
+	}
+	return c.change(ctx, "UpdateAccessKey", p)
+}
+
 // Keys returns the keys of a user or of Root.
 func (c Client) Keys(ctx context.Context, owner string) ([]Key, error) {
 	r, err := c.call(ctx, "ListAccessKeys", withOwner(owner, params{}))
