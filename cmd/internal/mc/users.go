@@ -23,7 +23,7 @@ func addUser(c *call) (any, error) {
 		return nil, err
 	}
 	if isNew { // the user works without this policy, so the caller need not be allowed to add it
-		err := c.on(user, "PutUserPolicy", "PolicyName", "minio-own-keys", "PolicyDocument", dialect.OwnKeys)
+		err := c.on(user, "PutUserPolicy", "PolicyName", dialect.OwnKeysName, "PolicyDocument", dialect.OwnKeys)
 		if err != nil && !s3err.Is(err, s3err.AccessDenied) {
 			return nil, err
 		}

@@ -14,6 +14,9 @@ func Canned() map[string]string {
 	}
 }
 
+// OwnKeysName is the name of OwnKeys among the inline policies of a user.
+const OwnKeysName = "minio-own-keys"
+
 // OwnKeys is an identity policy with the rights that all users of MinIO have: to describe themselves, and to add, list and remove their
 // service accounts. It needs no translation.
 const OwnKeys = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +

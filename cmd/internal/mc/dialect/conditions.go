@@ -3,6 +3,7 @@ package dialect
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +11,16 @@ import (
 
 // conditions has values by operator and key.
 type conditions map[string]map[string]json.RawMessage
+
+// with returns a copy with one more condition.
+func (c conditions) with(operator, key string, values ...string) conditions {
+	out := conditions{}
+	maps.Copy(out, c)
+	out[operator] = map[string]json.RawMessage{}
+	maps.Copy(out[operator], c[operator])
+	out[operator][key], _ = json.Marshal(values) // strings can be encoded
+	return out
+}
 
 // commonKeys have the same values in both stores. Others, such as aws:groups and those of jwt:, are absent here or spelled differently.
 var commonKeys = strings.Fields(`aws:currenttime aws:epochtime aws:referer aws:securetransport aws:sourceip aws:useragent aws:username
@@ -43,7 +54,7 @@ func (s statement) checkKeys() error {
 	}
 	for _, key := range slices.Sorted(slices.Values(keys)) {
 		if name, _, _ := strings.Cut(strings.ToLower(key), "/"); !slices.Contains(commonKeys, name) {
-			return fmt.Errorf("the key %.100q has other values here than at MinIO, or none, so the policy could allow more", key)
+			return fmt.Errorf("the key %.100q has other values here than at MinIO or Amazon, or none, so the policy could allow more", key)
 		}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -140,15 +139,8 @@ func (s statement) translate() (parts []statement, err error) {
 	part := func(actions []string, c conditions) statement {
 		return statement{Sid: s.Sid, Effect: s.Effect, Action: actions, Resource: []string{"*"}, Condition: c}
 	}
-	if actions := s.s3Actions(); len(actions) > 0 {
-		p := part(actions, s.Condition)
-		var notErr error
-		p.Resource, err = translateResources(s.Resource, !s.denies())
-		p.NotResource, notErr = translateResources(s.NotResource, s.denies())
-		if err := cmp.Or(err, notErr); err != nil {
-			return nil, err
-		}
-		parts = p.tieACLsToBuckets()
+	if parts, err = s.translateS3(); err != nil {
+		return nil, err
 	}
 	if patterns := s.patternsFor("admin"); len(patterns) > 0 {
 		parts = append(parts, part([]string{"iam:*", "catena:*"}, s.adminCondition(patterns)))
@@ -158,6 +150,21 @@ func (s statement) translate() (parts []statement, err error) {
 		parts = append(parts, part(patterns, s.Condition))
 	}
 	return parts, nil
+}
+
+// translateS3 returns the statements for the S3 actions of s.
+func (s statement) translateS3() ([]statement, error) {
+	p := statement{Sid: s.Sid, Effect: s.Effect, Action: s.s3Actions(), Condition: s.Condition}
+	if len(p.Action) == 0 {
+		return nil, nil
+	}
+	var err, notErr error
+	p.Resource, err = translateResources(s.Resource, !s.denies())
+	p.NotResource, notErr = translateResources(s.NotResource, s.denies())
+	if err := cmp.Or(err, notErr); err != nil {
+		return nil, err
+	}
+	return p.tieACLsToBuckets(), nil
 }
 
 // patternsFor returns the actions of a service that has no resources. An Allow must name the service, and have no exceptions.
@@ -182,12 +189,7 @@ func (s statement) adminCondition(patterns []string) conditions {
 	if s.denies() {
 		operator += "IfExists"
 	}
-	c := conditions{}
-	maps.Copy(c, s.Condition)
-	c[operator] = map[string]json.RawMessage{}
-	maps.Copy(c[operator], s.Condition[operator])
-	c[operator][ActionKey], _ = json.Marshal(patterns) // strings can be encoded
-	return c
+	return s.Condition.with(operator, ActionKey, patterns...)
 }
 
 // translateResources accounts for MinIO's name of a bucket, which ends in a slash. So BUCKET/* also matches the bucket itself.
