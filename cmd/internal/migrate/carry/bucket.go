@@ -1,0 +1,303 @@
+package carry
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"catena/cmd/internal/mc/dialect"
+	"catena/cmd/internal/migrate/progress"
+	"catena/s3api/s3xml"
+)
+
+// parallelReads is how many settings of a bucket are read at once.
+const parallelReads = 5
+
+// value is a store's answer about a setting. Its zero value means "not set".
+type value struct {
+	isUnsupported, isDenied bool
+	doc                     *element
+	policy                  string
+}
+
+// parse returns an error for every response that does not clearly state the setting or its absence.
+func (s *setting) parse(res response) (value, error) {
+	doc := &element{}
+	isXML := res.isOK() && xml.Unmarshal(res.body, doc) == nil
+	switch {
+	case res.isDenied():
+		return value{isDenied: true}, nil
+	case slices.Contains([]string{"NotImplemented", "MethodNotAllowed", "UnsupportedArgument"}, res.Code):
+		return value{isUnsupported: true}, nil
+	case isXML && doc.name() == "ListBucketResult": // the store has ignored the query
+		return value{isUnsupported: true}, nil
+	case res.status == http.StatusNotFound && s.notSet != "" && strings.HasPrefix(res.Code, s.notSet), res.status == http.StatusNoContent:
+		return value{}, nil
+	case s.root == "" && res.isOK() && json.Valid(res.body):
+		return value{policy: dialect.Sorted(string(res.body))}, nil
+	case s.root != "" && isXML && strings.Contains(doc.name(), s.root):
+		return value{doc: doc}, nil
+	}
+	return value{}, res.err()
+}
+
+func (e Endpoint) readSettings(ctx context.Context, bucket string, all []*setting) (map[*setting]*value, error) {
+	req, err := e.locate(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	values := map[*setting]*value{}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelReads)
+	for _, s := range all {
+		v := &value{}
+		values[s] = v
+		group.Go(func() error {
+			res, err := e.do(ctx, req.withQuery(s.query))
+			if err == nil {
+				*v, err = s.parse(res)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+			return nil
+		})
+	}
+	return values, group.Wait()
+}
+
+// bucketRun is one call of Bucket.
+type bucketRun struct {
+	*Carrier
+	Result
+	mode         Mode
+	bucket       string
+	from         product
+	source, here map[*setting]*value
+	// failed has the settings that have not arrived at all.
+	failed []*setting
+}
+
+// Bucket carries the settings of a bucket.
+func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result, err error) {
+	r := &bucketRun{Carrier: c, mode: mode, bucket: name}
+	if r.from, err = c.identify(ctx); err != nil {
+		return Result{}, err
+	}
+	if r.source, err = c.cfg.Source.readSettings(ctx, name, slices.Concat(carried, lacking)); err != nil {
+		return Result{}, fmt.Errorf("read the settings of %s at the source: %w", name, err)
+	}
+	if err := r.readTarget(ctx); err != nil {
+		return Result{}, fmt.Errorf("read the settings of %s here: %w", name, err)
+	}
+	for _, s := range carried {
+		if err := r.carry(ctx, s); err != nil {
+			return r.Result, fmt.Errorf("set the %s of %s: %w", s.name, name, err)
+		}
+	}
+	for _, s := range lacking {
+		if v := r.source[s]; v.isDenied {
+			r.leave(s.name, deniedAtSource)
+		} else if v.doc != nil && v.doc.hasEffect() {
+			r.leave(s.name, "Catena does not have this feature")
+		}
+	}
+	if err := r.carryQuota(ctx); err != nil {
+		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
+	}
+	r.compareRegions(ctx)
+	return r.Result, nil
+}
+
+const deniedAtSource = "the source does not let this key read it"
+
+func (r *bucketRun) readTarget(ctx context.Context) (err error) {
+	exists := true
+	if r.mode == Plan {
+		if exists, err = r.cfg.Target.Client.BucketExists(ctx, r.bucket); err != nil && minio.ToErrorResponse(err).Code != "AccessDenied" {
+			return err
+		}
+	}
+	if exists {
+		r.here, err = r.cfg.Target.readSettings(ctx, r.bucket, carried)
+		return err
+	}
+	r.here = map[*setting]*value{}
+	for _, s := range carried {
+		r.here[s] = &value{}
+	}
+	return nil
+}
+
+func (r *bucketRun) leave(name, reason string) {
+	r.Leftovers = append(r.Leftovers, progress.Leftover{Bucket: r.bucket, Kind: "setting", Name: name, Reason: reason})
+}
+
+func (r *bucketRun) fail(s *setting, reason string) {
+	r.failed = append(r.failed, s)
+	r.leave(s.name, reason)
+}
+
+func (r *bucketRun) changed(name string, isSet bool) {
+	verb := "remove"
+	if isSet {
+		verb = "set"
+	}
+	r.Changes = append(r.Changes, fmt.Sprintf("bucket %s: %s the %s", r.bucket, verb, name))
+}
+
+// wanted returns the document that a setting should have here, or nil.
+func (r *bucketRun) wanted(s *setting) (doc []byte) {
+	var err error
+	switch v := r.source[s]; {
+	case v.policy != "":
+		doc, err = r.convertPolicy(v.policy)
+	case v.doc != nil:
+		doc, err = s.convert(v.doc, func(reason string) { r.leave(s.name, reason) })
+	case s == ownership && r.source[acl].normalize(acl) != nil:
+		doc = s3xml.OwnershipControls("ObjectWriter").AppendXML(nil)
+	}
+	for _, other := range s.needs {
+		if doc != nil && slices.Contains(r.failed, other) {
+			err = fmt.Errorf("it is not safe without the %s", other.name)
+		}
+	}
+	if err != nil {
+		r.fail(s, reasonOf(err))
+		return nil
+	}
+	return doc
+}
+
+func (r *bucketRun) convertPolicy(text string) ([]byte, error) {
+	convert := dialect.AdoptForBucket
+	if r.from == minIO {
+		convert = dialect.TranslateForBucket
+	}
+	text, err := convert(text, r.bucket)
+	if text == "" {
+		return nil, err
+	}
+	return []byte(dialect.Sorted(text)), err
+}
+
+// normalize returns a valid value in the form of a converter's result.
+func (v *value) normalize(s *setting) (doc []byte) {
+	if v.doc != nil {
+		doc, _ = s.convert(v.doc, func(string) {})
+	}
+	return append(doc, v.policy...)
+}
+
+func (r *bucketRun) carry(ctx context.Context, s *setting) error {
+	if r.source[s].isDenied {
+		r.fail(s, deniedAtSource)
+		return nil
+	}
+	want, has := r.wanted(s), r.here[s].normalize(s)
+	switch {
+	case want == nil && r.source[s].isUnsupported:
+		return nil
+	case r.here[s].isDenied:
+		// The setting does not count as failed, or each pass would remove the policy that the previous one has set.
+		r.leave(s.name, "it cannot be compared, because the bucket's policy denies this connection to Catena")
+		return nil
+	case bytes.Equal(want, has):
+		return nil
+	case want != nil:
+		refusal, err := r.write(ctx, s, want)
+		if refusal == nil {
+			return err
+		}
+		r.fail(s, "Catena refuses it: "+refusal.Error())
+	}
+	return r.clear(ctx, s, has)
+}
+
+// clear removes a setting that the source no longer has in this form.
+func (r *bucketRun) clear(ctx context.Context, s *setting, has []byte) error {
+	switch {
+	case has == nil, s == ownership, s == accessBlock && slices.Contains(r.failed, s):
+	case s == encryption:
+		r.note("Bucket %s keeps the default encryption that it has here.", r.bucket)
+	case s != versioning && s != objectLock:
+		return errors.Join(r.write(ctx, s, nil))
+	case !slices.Contains(r.failed, s):
+		r.fail(s, "the bucket has it only here, and it cannot be removed")
+	}
+	return nil
+}
+
+// write stores a document, or removes the setting if that is nil.
+func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
+	if r.mode != Apply {
+		r.changed(s.name, doc != nil)
+		return nil, nil
+	}
+	req, err := r.cfg.Target.locate(ctx, r.bucket)
+	if err != nil {
+		return nil, err
+	}
+	switch req.method, req.body = http.MethodPut, doc; {
+	case s == acl:
+		req.body = withOwner(doc, r.here[acl])
+	case s == encryption:
+		if err := r.ensureDefaultKey(ctx, doc); isRefusal(err) {
+			return err, nil
+		} else if err != nil {
+			return nil, err
+		}
+	case doc == nil:
+		req.method = http.MethodDelete
+	}
+	switch res, err := r.cfg.Target.do(ctx, req.withQuery(s.query)); {
+	case err != nil:
+		return nil, err
+	case !res.isOK():
+		return res.err(), nil
+	}
+	r.changed(s.name, doc != nil)
+	return nil, nil
+}
+
+// withOwner completes a result of convertACL with the owner of the current ACL.
+func withOwner(doc []byte, current *value) []byte {
+	x, _ := s3xml.DecodeAccessControlPolicy(bytes.NewReader(doc)) // nil has no grants, and the gateway refuses an invalid one
+	if current.doc != nil {
+		x.Owner.ID = current.doc.find("Owner", "ID").Text
+	}
+	x.Grants = append(x.Grants, s3xml.Grant{Permission: "FULL_CONTROL", ID: x.Owner.ID})
+	return x.AppendXML(nil)
+}
+
+// compareRegions only advises, so it ignores failures. Catena accepts signatures for any region.
+func (r *bucketRun) compareRegions(ctx context.Context) {
+	there, here := r.cfg.Source.region(ctx, r.bucket), r.cfg.Target.region(ctx, r.bucket)
+	if there != "" && there != here && (here != "" || there != defaultRegion) {
+		r.note("The source has the region %.64q. If clients check it, start Catena with the same --region.", there)
+	}
+}
+
+const defaultRegion = "us-east-1"
+
+// region returns "" if the server does not tell it. The client would return the region with which it was configured.
+func (e Endpoint) region(ctx context.Context, bucket string) (region string) {
+	req, err := e.locate(ctx, bucket)
+	if err != nil {
+		return ""
+	}
+	if res, err := e.do(ctx, req.withQuery("location")); err != nil || !res.isOK() || xml.Unmarshal(res.body, &region) != nil {
+		return ""
+	}
+	return cmp.Or(strings.TrimSpace(region), defaultRegion)
+}

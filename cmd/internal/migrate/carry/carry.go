@@ -1,0 +1,58 @@
+package carry
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/migrate/progress"
+)
+
+// Config names the two stores. All fields are required.
+type Config struct {
+	// Target has the keys of the first root.
+	Source, Target Endpoint
+	// Admin runs a request against the target's admin API.
+	Admin func(context.Context, func(context.Context, admin.Client) error) error
+}
+
+// Mode selects what a call does with the differences that it finds.
+type Mode int
+
+const (
+	// Plan reports them. The bucket need not exist here.
+	Plan Mode = iota
+	// Apply removes them. It must not be used for a finished bucket.
+	Apply
+	// Compare reports them.
+	Compare
+)
+
+// Result is the outcome of a call. It has no secret.
+type Result struct {
+	// Changes has a phrase for each write that Apply has made, or would make.
+	Changes   []string
+	Leftovers []progress.Leftover
+	// Notes are for the operator, and do not keep a migration from finishing.
+	Notes []string
+}
+
+func (r *Result) note(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+// Carrier serves one migration. It is safe for concurrent use.
+type Carrier struct {
+	cfg     Config
+	product atomic.Pointer[product]
+	keys    sync.Map // has the named keys that exist here
+
+	// turn is held during Identities, and guards applied.
+	turn    chan struct{}
+	applied *appliedExport
+}
+
+// New returns a carrier. It sends no request.
+func New(cfg Config) *Carrier { return &Carrier{cfg: cfg, turn: make(chan struct{}, 1)} }

@@ -1,0 +1,70 @@
+package carry
+
+import (
+	"bytes"
+	"context"
+	"regexp"
+
+	"catena/cmd/internal/admin"
+	"catena/s3api/kms"
+	"catena/s3api/s3xml"
+)
+
+// keyPrefix matches what precedes the name in a key's ARN at Amazon or MinIO, or in an alias.
+var keyPrefix = regexp.MustCompile(`^(arn:aws[\w-]*:kms:([^:]*:[^:]*:(key/)?)?)?(alias/)?`)
+
+// keyName returns the name here of a source's KMS key, or "" for the default key.
+func keyName(id string) (string, error) {
+	name := keyPrefix.ReplaceAllString(id, "")
+	if name == "" || name == kms.DefaultKey {
+		return "", nil
+	}
+	return name, kms.CheckName(name)
+}
+
+// EnsureKey creates a named key like that of an SSE-KMS object, and returns its name, or "" for the default key. If that can never
+// succeed, the error is an *admin.Refusal.
+func (c *Carrier) EnsureKey(ctx context.Context, id string) (string, error) {
+	name, err := keyName(id)
+	if err != nil {
+		return "", &admin.Refusal{Reason: err.Error()}
+	}
+	if _, ok := c.keys.Load(name); ok || name == "" {
+		return name, nil
+	}
+	err = c.cfg.Admin(ctx, func(ctx context.Context, client admin.Client) error {
+		_, err := client.KMS(ctx, admin.KMSRequest{Action: admin.KMSEnsure, Name: name})
+		return err
+	})
+	if err == nil {
+		c.keys.Store(name, true)
+	}
+	return name, err
+}
+
+func convertEncryption(doc *element, omit func(string)) ([]byte, error) {
+	if len(doc.values()) == 0 {
+		return nil, nil
+	}
+	if algorithm := doc.find("Rule", "ApplyServerSideEncryptionByDefault", "SSEAlgorithm"); algorithm.Text == "aws:kms:dsse" {
+		algorithm.Text = "aws:kms"
+		omit("Catena encrypts with one layer instead of two")
+	}
+	x, err := s3xml.DecodeBucketEncryption(doc.encode())
+	if err == nil {
+		x.KeyID, err = keyName(x.KeyID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return x.AppendXML(nil), nil
+}
+
+// ensureDefaultKey creates the key that a result of convertEncryption names.
+func (c *Carrier) ensureDefaultKey(ctx context.Context, doc []byte) error {
+	x, err := s3xml.DecodeBucketEncryption(bytes.NewReader(doc))
+	if err == nil {
+		_, err = c.EnsureKey(ctx, x.KeyID)
+	}
+	return err
+}

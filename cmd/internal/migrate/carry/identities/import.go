@@ -1,0 +1,233 @@
+package identities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/users"
+)
+
+// Config describes an import.
+type Config struct {
+	Admin func(context.Context, func(context.Context, admin.Client) error) error
+	// Source is the host and port of the server.
+	Source string
+	// Roots has the access keys that may be the name of its root. The export does not tell that from a deleted user.
+	Roots []string
+	// HasPlugin is set if the server asks another service instead of its policies.
+	HasPlugin bool
+	// Finished is when the last finished bucket of the source was opened, or zero.
+	Finished time.Time
+	Now      time.Time
+	DryRun   bool
+}
+
+// standing is the relation of an identity here to the source.
+type standing int
+
+const (
+	absent   standing = iota
+	followed          // imported, and not yet in use
+	inUse             // imported before a bucket was finished
+	local             // not from this source
+)
+
+// task has the writes for one identity.
+type task struct {
+	kind, name string
+	steps      []step
+	// needs has earlier tasks. If one has a problem, this task is skipped.
+	needs []*task
+	// problem is why the identity does not arrive.
+	problem string
+	// undo is optional, and runs if a step is refused.
+	undo write
+}
+
+// step has no text if it only guards other steps.
+type step struct {
+	text string
+	do   write
+}
+
+type write func(context.Context) error
+
+func (t *task) add(text string, do write) *task {
+	t.steps = append(t.steps, step{text, do})
+	return t
+}
+
+// refuse keeps the first problem.
+func (t *task) refuse(format string, args ...any) {
+	if t.problem == "" {
+		t.problem = fmt.Sprintf(format, args...)
+	}
+}
+
+// checkNeeds passes on the problem of an earlier task.
+func (t *task) checkNeeds() {
+	for _, n := range t.needs {
+		if n.problem != "" {
+			t.refuse("its %s %q cannot move", n.kind, n.name)
+		}
+	}
+}
+
+// protect refuses to change an identity that the import does not own.
+func (t *task) protect(s standing) {
+	if (s == inUse || s == local) && len(t.steps) > 0 {
+		t.refuse("it exists here in another form, and is not changed (the first change would be: %s)", t.steps[0].text)
+	}
+}
+
+func (t *task) hasWork() bool {
+	return t.problem == "" && (len(t.steps) > 0 || slices.ContainsFunc(t.needs, (*task).hasWork))
+}
+
+// The phases of an import, in the order in which they run.
+const (
+	revoking = iota
+	writing
+	enabling
+	cleaning
+	phases
+)
+
+// planner reads the account, and collects the tasks.
+type planner struct {
+	Config
+	export   *Export
+	iam      users.Remote
+	tasks    [phases][]*task
+	policies map[string]managedPolicy
+	groups   map[string]*task
+	// obsolete has the imported policies that the source has removed.
+	obsolete []users.Entry
+}
+
+func newPlanner(cfg Config, e *Export) *planner {
+	cfg.Source = strings.NewReplacer("[", "", "]", "", "%", "").Replace(strings.ToLower(cfg.Source)) // not valid in a tag
+	return &planner{Config: cfg, export: e, iam: users.Connect(cfg.Admin, ""), policies: map[string]managedPolicy{}, groups: map[string]*task{}}
+}
+
+// Import returns a phrase for each write, and what cannot move.
+func Import(ctx context.Context, cfg Config, e *Export) (changes []string, leftovers []progress.Leftover, err error) {
+	p := newPlanner(cfg, e)
+	for _, plan := range []func(context.Context) error{p.planPolicies, p.planGroups, p.planUsers, p.planRoot} {
+		if err := plan(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	p.listExternal()
+	for phase, tasks := range p.tasks {
+		for _, t := range tasks {
+			if t.checkNeeds(); phase == enabling && t.problem != "" { // the user is listed already
+				continue
+			}
+			done, err := t.run(ctx, cfg.DryRun)
+			if changes = append(changes, done...); err != nil {
+				return changes, leftovers, fmt.Errorf("%s %s: %w", t.kind, t.name, err)
+			}
+			if t.problem != "" && phase == revoking { // later tasks rely on it
+				return changes, leftovers, fmt.Errorf("%s %s: %s", t.kind, t.name, t.problem)
+			}
+			if t.problem != "" {
+				leftovers = append(leftovers, progress.Leftover{Kind: t.kind, Name: t.name, Reason: t.problem})
+			}
+		}
+	}
+	return changes, leftovers, nil
+}
+
+// run turns a refusal into the task's problem.
+func (t *task) run(ctx context.Context, dryRun bool) (changes []string, err error) {
+	if t.problem != "" {
+		return nil, nil
+	}
+	for _, s := range t.steps {
+		if !dryRun {
+			if err = s.do(ctx); err != nil {
+				break
+			}
+		}
+		if s.text != "" {
+			changes = append(changes, fmt.Sprintf("%s %s: %s", t.kind, t.name, s.text))
+		}
+	}
+	refusal, ok := errors.AsType[*admin.Refusal](err)
+	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
+		return changes, err
+	}
+	if t.refuse("Catena refuses it: %s", refusal.Reason); t.undo != nil {
+		return changes, t.undo(ctx)
+	}
+	return changes, nil
+}
+
+func (p *planner) newTask(phase int, kind, name string, needs ...*task) *task {
+	t := &task{kind: kind, name: name, needs: needs}
+	p.tasks[phase] = append(p.tasks[phase], t)
+	return t
+}
+
+// call returns a write that executes an action of IAM. The parameters are pairs of name and value.
+func (p *planner) call(action string, pairs ...string) write {
+	params := map[string]string{}
+	for pair := range slices.Chunk(pairs, 2) {
+		params[pair[0]] = pair[1]
+	}
+	return func(ctx context.Context) error {
+		_, err := p.iam.Send(ctx, action, params)
+		return err
+	}
+}
+
+func (p *planner) standingOf(isMarked bool, created time.Time) standing {
+	switch {
+	case !isMarked:
+		return local
+	case created.After(p.Finished):
+		return followed
+	}
+	return inUse
+}
+
+// listExternal lists what belongs to an identity provider.
+func (p *planner) listExternal() {
+	e := p.export
+	list := func(all map[string]mapping, isBuiltIn func(string) bool) {
+		for _, name := range sortedKeys(all) {
+			if !isBuiltIn(name) && all[name].Policy != "" {
+				p.newTask(cleaning, "policy mapping", name).refuse("it gives %.200q to an identity of LDAP or OpenID", all[name].Policy)
+			}
+		}
+	}
+	isUser := func(name string) bool { return has(e.users, name) || slices.Contains(p.Roots, name) }
+	list(e.userPolicies, isUser)
+	list(e.stsPolicies, isUser)
+	list(e.groupPolicies, func(name string) bool { return has(e.groups, name) })
+	for _, name := range e.unknownFiles {
+		p.newTask(cleaning, "part of the IAM export", name).refuse("Catena does not know it")
+	}
+}
+
+// MissingUsers returns those of the names that no user has here. It uses only cfg.Admin.
+func MissingUsers(ctx context.Context, cfg Config, names []string) ([]string, error) {
+	all, err := users.Connect(cfg.Admin, "").List(ctx, users.User)
+	here := index(all)
+	return slices.DeleteFunc(names, func(name string) bool { return has(here, name) }), err
+}
+
+func has[V any](m map[string]V, key string) bool {
+	_, ok := m[key]
+	return ok
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,0 +1,126 @@
+package identities
+
+import (
+	"context"
+	"slices"
+
+	"catena/cmd/internal/mc/dialect"
+	"catena/cmd/internal/users"
+)
+
+func (p *planner) planUsers(ctx context.Context) error {
+	all, err := p.iam.List(ctx, users.User)
+	if err != nil {
+		return err
+	}
+	here, checkName := index(all), nameChecker(all, validUser)
+	keys, groups := p.keysByUser(), map[string][]string{}
+	for _, group := range sortedKeys(p.export.groups) {
+		for _, member := range p.export.groups[group].Members {
+			groups[member] = append(groups[member], group)
+		}
+	}
+	for _, name := range sortedKeys(p.export.users) {
+		u := owner{task: p.newTask(writing, "user", name), user: name}
+		if checkName(u.task); has(here, name) {
+			if u.standing, err = p.standingOfUser(ctx, here[name]); err != nil {
+				return err
+			}
+			if u.stored, err = p.iam.Show(ctx, u.id()); err != nil {
+				return err
+			}
+		}
+		p.planRights(u, groups[name])
+		p.planStatus(u)
+		if err := p.planKeys(ctx, u, keys[name]); err != nil {
+			return err
+		}
+	}
+	for _, e := range all {
+		if !has(p.export.users, e.Name) {
+			if err := p.planRemoval(ctx, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// owner is a user or the root, as it is here.
+type owner struct {
+	*task
+	user     string // or users.Root
+	standing standing
+	stored   users.Details
+}
+
+func (o owner) id() users.Identity { return users.Identity{Kind: users.User, Name: o.user} }
+
+func (p *planner) standingOfUser(ctx context.Context, e users.Entry) (standing, error) {
+	source, err := p.iam.Tag(ctx, e.Name, sourceTag)
+	return p.standingOf(source == p.Source, e.Created), err
+}
+
+func (p *planner) planRights(u owner, groups []string) {
+	if p.HasPlugin {
+		u.refuse(decidedByPlugin)
+	}
+	if len(groups) > maxGroups {
+		u.refuse("it is in more than %d groups", maxGroups)
+	}
+	if u.standing == absent {
+		u.add("create", p.call("CreateUser", "UserName", u.name, "Tags.member.1.Key", sourceTag, "Tags.member.1.Value", p.Source))
+	}
+	isOwnKeys := func(i users.InlinePolicy) bool { return i.Name == dialect.OwnKeysName }
+	if u.standing <= followed && !slices.ContainsFunc(u.stored.Inline, isOwnKeys) {
+		u.add("", p.call("PutUserPolicy", "UserName", u.name, "PolicyName", dialect.OwnKeysName, "PolicyDocument", dialect.OwnKeys))
+	}
+	p.planAttachments(u.task, users.User, p.export.userPolicies[u.name], u.stored.Attached)
+	for _, group := range without(u.stored.Groups, groups) {
+		u.add("leave the group "+group, p.call("RemoveUserFromGroup", "UserName", u.name, "GroupName", group))
+	}
+	for _, group := range without(groups, u.stored.Groups) {
+		u.add("join the group "+group, p.call("AddUserToGroup", "UserName", u.name, "GroupName", group))
+	}
+	for _, group := range groups {
+		u.needs = append(u.needs, p.groups[group])
+	}
+	u.checkNeeds()
+	u.protect(u.standing)
+}
+
+const decidedByPlugin = "a plugin decides its rights at the source, so its policies could allow more"
+
+// planStatus keeps a user disabled while its rights are incomplete. A new user has no key until then.
+func (p *planner) planStatus(u owner) {
+	disable, enable := p.setDisabled(u.id(), true), p.setDisabled(u.id(), false)
+	switch want, is := isEnabled(p.export.users[u.name].Status), !u.stored.Disabled; {
+	case u.standing == absent && !want:
+		u.add("disable", disable)
+	case u.standing == absent:
+	case is && (!want && u.standing != local || u.problem != "" && u.standing == followed):
+		p.newTask(revoking, u.kind, u.name).add("disable", disable)
+	case u.standing != followed && want != is:
+		u.refuse("it exists here with another status, and is not changed")
+	case u.standing != followed:
+	case is && u.hasWork():
+		p.newTask(revoking, u.kind, u.name).add("", disable)
+		p.newTask(enabling, u.kind, u.name, u.task).add("", enable)
+	case want && !is:
+		p.newTask(enabling, u.kind, u.name, u.task).add("enable", enable)
+	}
+}
+
+// planRemoval handles a user that the source does not have.
+func (p *planner) planRemoval(ctx context.Context, e users.Entry) error {
+	id := users.Identity{Kind: users.User, Name: e.Name}
+	switch s, err := p.standingOfUser(ctx, e); {
+	case err != nil:
+		return err
+	case s == followed:
+		p.newTask(revoking, "user", e.Name).add("remove", func(ctx context.Context) error { return p.iam.Remove(ctx, id) })
+	case s == inUse && !e.Disabled:
+		p.newTask(revoking, "user", e.Name).add("disable", p.setDisabled(id, true))
+	}
+	return nil
+}
