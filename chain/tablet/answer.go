@@ -62,6 +62,12 @@ const (
 	IsDeleteMarker Status = 31
 	// NotDue means that an Expiry is not due yet by the clocks of the head and its successor (clock.go).
 	NotDue Status = 32
+	// WrongWriter means that the bucket's migration does not admit the command's Run.
+	WrongWriter Status = 33
+	// AlreadyImported means that the version exists, so the import has changed nothing.
+	AlreadyImported Status = 34
+	// NoVersioning means that an import has a version id or is a delete marker, but the bucket has never had versioning.
+	NoVersioning Status = 35
 )
 
 var statusNames = map[Status]string{
@@ -70,6 +76,7 @@ var statusNames = map[Status]string{
 	PreconditionFailed: "precondition failed", NoSuchUpload: "no such upload", PartChanged: "part changed", NotEmpty: "not empty",
 	NewerBucket: "newer bucket row", CompareFailed: "compare failed", SizeDiffers: "size differs", TooManyUploads: "too many uploads",
 	RefusedEntryFull: "entry full", Locked: "locked", NoObjectLock: "no object lock", IsDeleteMarker: "delete marker", NotDue: "not due",
+	WrongWriter: "wrong writer", AlreadyImported: "already imported", NoVersioning: "no versioning",
 }
 
 // String returns a description of the status.

@@ -15,7 +15,7 @@ func (c *Command) check() string {
 	if c.ObservedTime < 0 || c.Stamp < 0 || c.Clock < 0 {
 		return "negative time"
 	}
-	return first(checkLen(c.Account, maxName), c.checkAction())
+	return first(checkLen(c.Account, maxName), c.checkAction(), c.checkImport())
 }
 
 func (c *Command) checkAction() string {
@@ -123,7 +123,7 @@ func (o *Object) check() string {
 			return "checksum is too long"
 		}
 	}
-	return first(checkLen(o.ETag, maxName), o.Meta.check(), checkSizes(o.PartSizes))
+	return first(checkLen(o.ETag, maxName), checkLen(o.Foreign.ContentETag, maxName), o.Meta.check(), checkSizes(o.PartSizes))
 }
 
 func (p *Part) check() string {
@@ -284,12 +284,12 @@ func (a *SetRecord) check() string {
 	if r.ID.IsZero() || r.State != RecordActive && r.State != RecordDeleting || r.Generation <= a.Old.Generation || len(r.Settings) > maxBlob {
 		return "invalid record"
 	}
-	return first(checkLen(r.Owner, maxName), checkLen(r.Region, maxName), r.Lock.check(r.Versioning), r.Coding.check())
+	return first(checkLen(r.Owner, maxName), checkLen(r.Region, maxName), r.Lock.check(r.Versioning), r.Coding.check(), r.Migration.check())
 }
 
 func (a *SetBucket) check(c *Command) string {
 	if c.Bucket.IsZero() || a.Row.Generation == 0 || len(a.Row.Settings) > maxBlob {
 		return "invalid bucket row"
 	}
-	return first(checkLen(c.Key, MaxKey), a.Row.Lock.check(a.Row.Versioning))
+	return first(checkLen(c.Key, MaxKey), a.Row.Lock.check(a.Row.Versioning), a.Row.Migration.check())
 }

@@ -20,8 +20,11 @@ const flagCoded = 1 << 1
 // flagEncrypted is the incompatible flag of a value that depends on encryption.
 const flagEncrypted = 1 << 2
 
+// flagImport is the incompatible flag of a value that depends on migrations.
+const flagImport = 1 << 3
+
 // knownIncompatible are the incompatible flags that this release supports.
-const knownIncompatible uint64 = flagVersions | flagCoded | flagEncrypted
+const knownIncompatible uint64 = flagVersions | flagCoded | flagEncrypted | flagImport
 
 // enc appends the fields of a value.
 type enc struct {

@@ -49,7 +49,10 @@ type Command struct {
 	Clock int64
 	// Account is the owner of the delete markers that the command adds.
 	Account string
-	Action  Action
+	// Run is the Migration.Run that sends the command, or 0. With it, PutObject and Complete import their Object: it keeps its
+	// VersionID, Modified and lock, and may be a delete marker.
+	Run    uint64 `json:",omitempty"`
+	Action Action
 }
 
 // Owner returns the key by which the command is routed.
@@ -151,6 +154,8 @@ type (
 		Bypass bool
 		// ACL replaces the ACL unless it is empty. The status is then CompareFailed unless the version belongs to IfOwner.
 		ACL, IfOwner string
+		// MakeNewest only gives the version a new rev, above all others of its key. It needs Command.Run.
+		MakeNewest bool `json:",omitempty"`
 	}
 	// CountUsage counts more rows of the bucket for AskUsage. The answer's Existed reports whether all are counted.
 	// Command.Key is any key in the intended range.

@@ -28,14 +28,16 @@ func (x *eval) setRecord(a *SetRecord) Answer {
 	return Answer{Status: StatusOK, Record: &r}
 }
 
-// mayBecome reports whether next keeps what cannot be turned off: versions and object lock.
+// mayBecome reports whether next keeps what cannot be turned off: versions, object lock and the end of a migration.
 func (r *Record) mayBecome(next *Record) bool {
-	return (r.Versioning == Unversioned || next.Versioning != Unversioned) && (!r.Lock.Enabled || next.Lock.Enabled)
+	return (r.Versioning == Unversioned || next.Versioning != Unversioned) && (!r.Lock.Enabled || next.Lock.Enabled) && r.Migration.mayBecome(next.Migration)
 }
 
 func (x *eval) setSetting(a *SetSetting) Answer {
 	if rec := load(x, recordKey(x.c.Key), decRecord); rec == nil || rec.ID != a.Bucket {
 		return Answer{Status: NotFound}
+	} else if x.c.Run != 0 && x.c.Run != rec.Migration.Run {
+		return Answer{Status: WrongWriter}
 	}
 	key := settingKey(x.c.Key, a.Name)
 	var rev uint64

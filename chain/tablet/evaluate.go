@@ -205,6 +205,9 @@ func (x *eval) checkBucket() (Answer, bool) {
 	if row == nil || row.Closed || row.Generation != x.c.BucketGen {
 		return Answer{Status: RefusedBucket, Bucket: row}, false
 	}
+	if !row.Migration.admitsCommand(x.c) {
+		return Answer{Status: WrongWriter}, false
+	}
 	x.bucket = row
 	return Answer{}, true
 }

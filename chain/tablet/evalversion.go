@@ -49,7 +49,7 @@ func (x *eval) unlink(key string, v version) {
 
 // destroy removes a version with its bytes, unless it is protected. All removals of versions go through it.
 func (x *eval) destroy(key string, v version, bypass bool) Status {
-	if v.Meta.Lock.Protects(x.timeFor(v.Meta.Lock.Retention), bypass) {
+	if x.lockOf(v, bypass).Protects(x.timeFor(v.Meta.Lock.Retention), bypass) {
 		return Locked
 	}
 	x.unlink(key, v)
@@ -88,6 +88,9 @@ func (x *eval) write(o *Object, old *Object) Answer {
 	if o.Meta.Lock != (Lock{}) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
+	if x.c.Run != 0 {
+		return x.importVersion(o)
+	}
 	id, s := x.supersede(x.c.Key, old)
 	if s != StatusOK {
 		return Answer{Status: s}
@@ -102,6 +105,43 @@ func (x *eval) write(o *Object, old *Object) Answer {
 	}
 	x.link(x.c.Key, version{o, true})
 	return Answer{Status: StatusOK, Rev: o.Rev, Modified: o.Modified, VersionID: o.VersionID, Existed: old != nil}
+}
+
+// importVersion is write for a version of another store. It replaces a different version with the same id.
+func (x *eval) importVersion(o *Object) Answer {
+	if x.bucket.Versioning == Unversioned && (o.VersionID != NullVersion || o.DeleteMarker) {
+		return Answer{Status: NoVersioning}
+	}
+	if old := findVersion(x, x.c.Bucket, x.c.Key, o.VersionID); old.Object != nil {
+		if isSameImport(old.Object, o) {
+			return Answer{Status: AlreadyImported, Rev: old.Rev, Modified: old.Modified, VersionID: old.VersionID, Existed: true}
+		}
+		if s := x.destroy(x.c.Key, old, false); s != StatusOK {
+			return Answer{Status: s}
+		}
+	}
+	return x.linkNewest(o)
+}
+
+// makeNewest moves a version above the others of its key.
+func (x *eval) makeNewest(id string) Answer {
+	v := findVersion(x, x.c.Bucket, x.c.Key, id)
+	if v.Object == nil {
+		return Answer{Status: NotFound}
+	}
+	x.unlink(x.c.Key, v)
+	return x.linkNewest(v.Object)
+}
+
+// linkNewest writes o as the newest version of the command's key. No other version may have its id.
+func (x *eval) linkNewest(o *Object) Answer {
+	if old := x.current(x.c.Key); old != nil {
+		x.unlink(x.c.Key, version{old, true})
+		x.link(x.c.Key, version{old, false})
+	}
+	o.Rev = x.rev
+	x.link(x.c.Key, version{o, !o.DeleteMarker})
+	return Answer{Status: StatusOK, Rev: o.Rev, Modified: o.Modified, VersionID: o.VersionID}
 }
 
 // deleteKey evaluates one delete. If the status is not OK, nothing has changed.
@@ -229,6 +269,9 @@ func (x *eval) changeStorage(v version, next *Object) {
 
 // updateObject changes the tags or the lock of a version in place.
 func (x *eval) updateObject(a *UpdateObject) Answer {
+	if a.MakeNewest {
+		return x.makeNewest(a.Version)
+	}
 	if (a.Retention != nil || a.Hold != HoldUnset) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
@@ -249,7 +292,7 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	if a.Retention != nil {
 		v.Meta.Lock.Retention = *a.Retention
 	}
-	if a.Hold != HoldUnset {
+	if a.Hold != HoldUnset || x.c.Run != 0 && a.Retention != nil { // a migration replaces the whole lock
 		v.Meta.Lock.Hold = a.Hold
 	}
 	v.Updates++

@@ -94,6 +94,7 @@ func (x *gatherer) readFor(c *Command) {
 	}
 	switch a := c.Action.(type) {
 	case *PutObject:
+		x.readForImport(c, &a.Object)
 		x.readForWrite(c.Bucket, c.Key)
 	case *DeleteObject:
 		x.readForDeletes(c.Bucket, []DeleteKey{a.asDeleteKey(c.Key)})
@@ -114,6 +115,7 @@ func (x *gatherer) readFor(c *Command) {
 		x.get(uploadKey(c.Bucket, c.Key, a.Upload))
 		x.get(partKey(c.Bucket, c.Key, a.Upload, a.Part.Number))
 	case *Complete:
+		x.readForImport(c, &a.Object)
 		x.readForComplete(c, a)
 	case *Abort:
 		x.get(uploadKey(c.Bucket, c.Key, a.Upload))

@@ -148,6 +148,9 @@ func (x *queryRun) newestVersionRow(key string) (o *Object) {
 	return o
 }
 
+// rowsPerKeyBytes is how many bytes of rows count as one of MaxPageKeys.
+const rowsPerKeyBytes = 2
+
 // versions answers AskVersions. A page is atomic, like one of AskList.
 func (x *queryRun) versions(a AskVersions) {
 	out := &VersionsResult{}
@@ -167,9 +170,18 @@ func (x *queryRun) versions(a AskVersions) {
 			var err error
 			it.Object, it.VersionID, err = dec.decodeVersion(row.value)
 			x.fail(err)
+			if x.bucket.Migration.State != NoMigration {
+				it.Position = positionOf(dec.last.Rev)
+			}
 		}
 		if out.More = !left.take(it.Key); out.More {
 			return
+		}
+		if a.Rows && !grouped {
+			var err error
+			it.Row, err = decObject(row.value)
+			x.fail(err)
+			left.bytes -= len(row.value) / rowsPerKeyBytes
 		}
 		out.Items = append(out.Items, it)
 		if out.More = steps.spend(); out.More {
@@ -182,7 +194,7 @@ func (x *queryRun) versions(a AskVersions) {
 // version of a key, it also returns that key.
 //
 // A client that deletes what it lists names a version that is gone. Its id still encodes the position, except for the null
-// version. Then the page starts at the newest version of the key: it may repeat versions, but skips none.
+// version and in a migrated bucket. Then the page starts at the newest version of the key: it may repeat versions, but skips none.
 func (x *queryRun) resumeVersions(a AskVersions, out *VersionsResult) (h *history, within string) {
 	_, grouped := commonPrefix(a.Prefix, a.Delimiter, max(a.AfterKey, a.Prefix))
 	if a.AfterVersion == "" || a.AfterKey < a.Prefix || grouped {
@@ -193,7 +205,7 @@ func (x *queryRun) resumeVersions(a AskVersions, out *VersionsResult) (h *histor
 	if !x.v.Tablet.Contains(x.owner(a.AfterKey)) {
 		return h, ""
 	}
-	rev := revOf(a.AfterVersion)
+	rev := x.revOfMissing(a.AfterVersion)
 	if v := findVersion(x, x.q.Bucket, a.AfterKey, a.AfterVersion); v.Object != nil {
 		rev = v.Rev
 	}

@@ -91,6 +91,8 @@ type (
 		AfterVersion string
 		Max          int
 		MaxSteps     int
+		// Rows requests VersionItem.Row. It needs chain.FeatureImport.
+		Rows bool
 	}
 	// AskUsage requests what the bucket contains in this tablet, in Result.Usage. The status is NotFound until CountUsage has
 	// counted all rows.
@@ -263,6 +265,10 @@ type VersionItem struct {
 	Object    *ListedObject
 	VersionID string
 	IsLatest  bool
+	// Position is set in a migrated bucket. Unlike VersionID, it works as AfterVersion even if the version is gone.
+	Position string
+	// Row is the whole row, if the query asks for it.
+	Row *Object
 }
 
 // VersionsResult is a page of versions. If More is set, the next page starts after the last item. Done is as in ListResult.

@@ -67,6 +67,7 @@ func askVersionsSchema(v *codec.Visitor, a *AskVersions) {
 	v.String(4, &a.AfterVersion)
 	codec.Int(v, 5, &a.Max)
 	codec.Int(v, 6, &a.MaxSteps)
+	v.Bool(7, &a.Rows)
 }
 
 func askSettingSchema(v *codec.Visitor, a *AskSetting) { v.String(1, &a.Name) }

@@ -106,6 +106,8 @@ func versionItemSchema(v *codec.Visitor, r *VersionItem) {
 	codec.Optional(v, 2, &r.Object, listedObjectSchema)
 	v.String(3, &r.VersionID)
 	v.Bool(4, &r.IsLatest)
+	v.String(5, &r.Position)
+	codec.Optional(v, 6, &r.Row, func(v *codec.Visitor, o *Object) { visitObject(v, 1, o) })
 }
 
 func uploadsResultSchema(v *codec.Visitor, r *UploadsResult) {

@@ -194,8 +194,9 @@ type Object struct {
 	// PartSizes contains the parts if there are at most MaxRowParts. Otherwise they are in the
 	// manifest.
 	PartSizes []PartSize
-	// Origin is reserved for migration.
-	Origin []byte
+	// Origin is reserved.
+	Origin  []byte
+	Foreign Foreign `json:",omitzero"`
 }
 
 // Upload is the row of a multipart upload that has not been completed.
@@ -254,6 +255,8 @@ type BucketRow struct {
 	Lock       BucketLock
 	// Settings is reserved for the quota share, and preserved unchanged.
 	Settings []byte
+	// Migration has only the state and the run.
+	Migration Migration `json:",omitzero"`
 }
 
 // RecordState is the state of a bucket's system record.
@@ -278,12 +281,16 @@ type Record struct {
 	Lock       BucketLock
 	Settings   []byte
 	// Only gateways evaluate Coding. A change takes a new generation, so that they notice it.
-	Coding BucketCoding
+	Coding    BucketCoding
+	Migration Migration `json:",omitzero"`
 }
 
 // Row returns the bucket row for this record's generation.
 func (r *Record) Row() BucketRow {
-	return BucketRow{Generation: r.Generation, Closed: r.State == RecordDeleting, Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings}
+	return BucketRow{
+		Generation: r.Generation, Closed: r.State == RecordDeleting, Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings,
+		Migration: Migration{State: r.Migration.State, Run: r.Migration.Run},
+	}
 }
 
 // Version returns the value that a compare-and-set compares.

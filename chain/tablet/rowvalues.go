@@ -30,6 +30,7 @@ func (o *Object) fields(e *enc) {
 	e.Uint(14, o.Updates)
 	e.requireCodedIf(o.Unconverted != 0)
 	e.Sint(15, o.Unconverted)
+	e.foreign(16, &o.Foreign)
 }
 
 func (o *Object) field(f codec.Field) error {
@@ -64,6 +65,8 @@ func (o *Object) field(f codec.Field) error {
 		return f.Uint(&o.Updates)
 	case 15:
 		return f.Size(&o.Unconverted)
+	case 16:
+		return f.Fields(o.Foreign.field)
 	}
 	return nil
 }
@@ -201,6 +204,7 @@ func (r *BucketRow) fields(e *enc) {
 	e.versioning(3, r.Versioning)
 	e.Bytes(4, r.Settings)
 	e.bucketLock(5, &r.Lock)
+	e.migration(6, &r.Migration)
 }
 
 func (r *BucketRow) field(f codec.Field) error {
@@ -215,6 +219,8 @@ func (r *BucketRow) field(f codec.Field) error {
 		return f.Bytes(&r.Settings, maxBlob)
 	case 5:
 		return f.Fields(r.Lock.field)
+	case 6:
+		return f.Fields(r.Migration.field)
 	}
 	return nil
 }
@@ -241,6 +247,7 @@ func (r *Record) fields(e *enc) {
 	e.Bytes(8, r.Settings)
 	e.bucketLock(9, &r.Lock)
 	e.bucketCoding(10, r.Coding)
+	e.migration(11, &r.Migration)
 }
 
 func (r *Record) field(f codec.Field) error {
@@ -265,6 +272,8 @@ func (r *Record) field(f codec.Field) error {
 		return f.Fields(r.Lock.field)
 	case 10:
 		return f.Fields(r.Coding.field)
+	case 11:
+		return f.Fields(r.Migration.field)
 	}
 	return nil
 }

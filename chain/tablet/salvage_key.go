@@ -111,7 +111,11 @@ func (x *keySalvage) addDeleteMarker() {
 		return
 	}
 	rev := v.Rev + 1 // at most that of the lost version
-	marker := &Object{Rev: rev, VersionID: newVersionID(rev, chain.OpID{}), DeleteMarker: true, Modified: x.NowMs, Meta: Meta{Owner: v.Meta.Owner}}
+	var op chain.OpID
+	for x.ids[newVersionID(rev, op)] { // a marker from the salvage of another cluster was imported
+		op[len(op)-1]++
+	}
+	marker := &Object{Rev: rev, VersionID: newVersionID(rev, op), DeleteMarker: true, Modified: x.NowMs, Meta: Meta{Owner: v.Meta.Owner}}
 	x.put(versionKey(x.bucket, x.key, rev), encObject(marker))
 	x.result.Incomplete = true
 }
@@ -147,7 +151,7 @@ func (x *keySalvage) contentRows(o *Object) (rows [][]byte, ok bool) {
 		sums.Write(p.MD5[:])
 		rows, areCertain = append(rows, partRows...), areCertain && x.IsCertain(row)
 	}
-	return rows, areCertain || o.ETag == MultipartETag(sums.Sum(nil), len(m.Parts))
+	return rows, areCertain || o.ContentETag() == MultipartETag(sums.Sum(nil), len(m.Parts))
 }
 
 // completePart returns a part and all its rows, or nil if one is missing.

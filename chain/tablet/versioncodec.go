@@ -241,6 +241,7 @@ func (a *UpdateObject) fields(e *enc) {
 	e.Bool(6, a.Bypass)
 	e.String(7, a.ACL)
 	e.String(8, a.IfOwner)
+	e.Bool(9, a.MakeNewest)
 }
 
 func (a *UpdateObject) field(f codec.Field) error {
@@ -262,6 +263,8 @@ func (a *UpdateObject) field(f codec.Field) error {
 		return f.String(&a.ACL, maxBlob)
 	case 8:
 		return f.String(&a.IfOwner, maxName)
+	case 9:
+		return f.Bool(&a.MakeNewest)
 	}
 	return nil
 }

@@ -47,6 +47,7 @@ func EncodeCommand(c *Command) []byte {
 	e.Bool(10, c.Versioned)
 	e.Sint(11, c.Clock)
 	e.String(12, c.Account)
+	e.run(13, c.Run)
 	e.action(c.Action)
 	return e.value()
 }
@@ -230,6 +231,8 @@ func DecodeCommand(b []byte) (*Command, error) {
 			return f.Sint(&c.Clock)
 		case 12:
 			return f.String(&c.Account, maxName)
+		case 13:
+			return f.Uint(&c.Run)
 		}
 		return c.decAction(f)
 	})
