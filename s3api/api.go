@@ -130,6 +130,10 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.PutPublicAccessBlock:          a.putPublicAccessBlock,
 		route.DeletePublicAccessBlock:       a.deletePublicAccessBlock,
 
+		route.GetBucketEncryption:    a.getBucketEncryption,
+		route.PutBucketEncryption:    a.putBucketEncryption,
+		route.DeleteBucketEncryption: a.deleteBucketEncryption,
+
 		route.GetBucketCors:    a.getCORS,
 		route.PutBucketCors:    a.putCORS,
 		route.DeleteBucketCors: a.deleteCORS,
@@ -160,6 +164,10 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 		return nil, permit.Conceal(ctx, err)
 	}
 	if err := a.checkHost(ctx, req); err != nil {
+		return nil, err
+	}
+	ctx, err := withCustomerKey(ctx, req)
+	if err != nil {
 		return nil, err
 	}
 	if claim := a.beginClaim(req); claim != nil {

@@ -61,6 +61,9 @@ func (a *API) getAttributes(ctx context.Context, req *edge.Request) (*edge.Respo
 	if err != nil {
 		return nil, err
 	}
+	if err := requireCustomerKey(ctx, info.Meta.Encryption); err != nil {
+		return nil, backendError(req, err)
+	}
 	doc := document(at, &info)
 	if at.parts && info.Parts > 0 {
 		doc.Parts = objectParts(&info, parts, after, limit)

@@ -20,7 +20,7 @@ func (a *API) completeUpload(ctx context.Context, req *edge.Request) (*edge.Resp
 	up, err := a.backend.Upload(ctx, req.Bucket, req.Key, req.UploadID)
 	repeat := objects.KindOf(err) == objects.KindNoSuchUpload // may be completed already; Complete checks that
 	if err != nil && !repeat {
-		return nil, backendError(req, err)
+		return nil, uploadKeyError(req, err)
 	}
 	if !repeat {
 		if err := checkChecksums(req, up, &c); err != nil {
@@ -29,7 +29,7 @@ func (a *API) completeUpload(ctx context.Context, req *edge.Request) (*edge.Resp
 	}
 	info, err := a.backend.Complete(ctx, c)
 	if err != nil {
-		return nil, backendError(req, err)
+		return nil, uploadKeyError(req, err)
 	}
 	if repeat {
 		if err := checkRepeatedChecksum(req, info, len(c.Parts)); err != nil {
@@ -38,7 +38,8 @@ func (a *API) completeUpload(ctx context.Context, req *edge.Request) (*edge.Resp
 	}
 	doc := &s3xml.CompleteMultipartUpload{Location: location(req), Bucket: req.Bucket, Key: req.Key,
 		ETag: info.ETag, Checksum: info.Checksum}
-	return setWrittenVersion(a.setExpiration(edge.XML(200, doc.AppendXML(nil)), req, &info), &info), nil
+	r := a.setEncryption(edge.XML(200, doc.AppendXML(nil)), req, info.Meta.Encryption)
+	return setWrittenVersion(a.setExpiration(r, req, &info), &info), nil
 }
 
 // location returns the URL of the object as the client addressed it.

@@ -11,6 +11,7 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/iam"
 	"catena/s3api/iam/webid"
+	"catena/s3api/kms"
 	"catena/s3api/objects"
 )
 
@@ -31,6 +32,10 @@ type Config struct {
 	Region string
 	// Ownership is the object ownership of new buckets, unless their request names one. Default access.BucketOwnerEnforced.
 	Ownership access.Ownership
+	// EncryptAll makes SSE-S3 the default of all buckets that have none.
+	EncryptAll bool
+	// Keys is optional. PutBucketEncryption uses it to refuse a missing or disabled key.
+	Keys *kms.Keyring
 	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
 	Grace time.Duration
 	// ReleaseGrace is how long deleted chunks keep their space. Quotas limit what is written within that time. The default is no limit.

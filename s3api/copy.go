@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"catena/s3api/edge"
+	"catena/s3api/internal/sse"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
@@ -17,10 +18,14 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 	if err := a.copyTagsAndLock(req, &c); err != nil {
 		return nil, err
 	}
+	if c.Meta.Encryption, err = a.encryptionOf(req); err != nil {
+		return nil, err
+	}
 	c.SourceBucket, c.SourceKey, c.SourceVersion = permitOf(req).Source()
 	c.Turn = a.copyTurn(req)
-	// As at Amazon, any storage class counts as a change, even the one that the object has.
-	changes := c.ReplaceMeta || c.Meta.Headers.WebsiteRedirect != "" || req.Header.Get(classHeader) != ""
+	// As at Amazon, any storage class or encryption counts as a change, even the one that the object has.
+	changes := c.ReplaceMeta || c.Meta.Headers.WebsiteRedirect != "" || req.Header.Get(classHeader) != "" ||
+		c.Meta.Encryption.Mode != objects.Unencrypted || c.SourceCustomerKey != nil
 	if !changes && c.SourceVersion == "" && c.SourceBucket == req.Bucket && c.SourceKey == req.Key {
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "This copy request is illegal because it is trying to copy an object to itself "+
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
@@ -31,7 +36,7 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 	}
 	doc := &s3xml.CopyObject{ETag: info.ETag, LastModified: info.Modified, Checksum: info.Checksum}
 	r := setIfNotEmpty(a.setExpiration(edge.XML(200, doc.AppendXML(nil)), req, &info), sourceVersionHeader, info.SourceVersion)
-	return setWrittenVersion(r, &info), nil
+	return setWrittenVersion(a.setEncryption(r, req, info.Meta.Encryption), &info), nil
 }
 
 // copyTagsAndLock parses the tags and the lock of a copy. They do not depend on the metadata directive.
@@ -45,7 +50,7 @@ func (a *API) copyTagsAndLock(req *edge.Request, c *objects.Copy) (err error) {
 	return err
 }
 
-// copyOf parses a copy request except for its source, tags and lock.
+// copyOf parses a copy request except for its source, tags, lock and encryption.
 func copyOf(req *edge.Request) (c objects.Copy, err error) {
 	c = objects.Copy{Bucket: req.Bucket, Key: req.Key, Owner: permitOf(req).NewOwner(), MaxSize: maxCopySource}
 	const directive = "x-amz-metadata-directive"
@@ -66,6 +71,9 @@ func copyOf(req *edge.Request) (c objects.Copy, err error) {
 		return c, err
 	}
 	if c.Source, err = sourceCondition(req); err != nil {
+		return c, err
+	}
+	if c.SourceCustomerKey, err = sse.SourceKey(req.Header); err != nil {
 		return c, err
 	}
 	c.Algorithm, err = namedAlgorithm(req)

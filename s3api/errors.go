@@ -65,7 +65,7 @@ func errorOf(req *edge.Request, e *objects.Error) *s3err.Error {
 		return invalidRange(req)
 	case objects.KindTooLarge:
 		return tooLarge(req)
-	case objects.KindUnavailable:
+	case objects.KindUnavailable, objects.KindKeyUnavailable:
 		if e.Detail != "" {
 			return s3err.NewMessage(s3err.ServiceUnavailable, "Service is unable to handle request: "+e.Detail+".")
 		}
@@ -101,7 +101,7 @@ func versionError(req *edge.Request, e *objects.Error) *s3err.Error {
 		return s3err.NewMessage(s3err.NotImplemented, "This cluster still has the data format of an earlier release, which lacks this feature. "+
 			"Its operator must update all servers and then run `catena upgrade`.")
 	}
-	return uploadError(e)
+	return keyError(e)
 }
 
 // uploadError maps the errors that only multipart uploads can have.

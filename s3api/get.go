@@ -21,7 +21,7 @@ func (a *API) headObject(ctx context.Context, req *edge.Request) (*edge.Response
 	if err != nil {
 		return nil, err
 	}
-	r, s, err := describe(ctx, req, &info, parts)
+	r, s, err := a.describe(ctx, req, &info, parts)
 	if err != nil || r.Status == 304 {
 		return r, err
 	}
@@ -82,7 +82,7 @@ func (a *API) getObject(ctx context.Context, req *edge.Request) (*edge.Response,
 		return nil, err
 	}
 	info := obj.Info()
-	r, s, err := describe(ctx, req, &info, parts)
+	r, s, err := a.describe(ctx, req, &info, parts)
 	end() // the list of parts is no longer needed
 	if err == nil && r.Status != 304 {
 		a.setExpiration(r, req, &info)
@@ -121,7 +121,10 @@ func (a *API) awaitParts(ctx context.Context, req *edge.Request) (end func(), er
 
 // describe returns the response to GET and HEAD without its body. It uses parts only if the request
 // has a partNumber.
-func describe(ctx context.Context, req *edge.Request, info *objects.Info, parts iter.Seq[objects.PartInfo]) (*edge.Response, span, error) {
+func (a *API) describe(ctx context.Context, req *edge.Request, info *objects.Info, parts iter.Seq[objects.PartInfo]) (*edge.Response, span, error) {
+	if err := requireCustomerKey(ctx, info.Meta.Encryption); err != nil {
+		return nil, span{}, backendError(req, err)
+	}
 	notModified, err := checkRead(req, info)
 	if err != nil {
 		return nil, span{}, err
@@ -137,6 +140,7 @@ func describe(ctx context.Context, req *edge.Request, info *objects.Info, parts 
 	}
 	r.Set("Accept-Ranges", "bytes")
 	setMeta(r, permitOf(req).Redact(ctx, info.Meta))
+	a.setEncryption(r, req, info.Meta.Encryption)
 	if s.partial {
 		r.Status = 206
 		r.Set("Content-Range", s.contentRange(info.Size))

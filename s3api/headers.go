@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"catena/s3api/edge"
+	"catena/s3api/internal/sse"
 	"catena/s3api/s3err"
 )
 
@@ -13,13 +14,13 @@ import (
 func checkHeaders(req *edge.Request) (err error) {
 	req.Header.WithPrefix("x-amz-", func(name, value string) {
 		if err == nil && !strings.HasPrefix(name, "x-amz-meta-") {
-			err = checkHeader(name, value)
+			err = checkHeader(req, name, value)
 		}
 	})
 	return err
 }
 
-func checkHeader(name, value string) error {
+func checkHeader(req *edge.Request, name, value string) error {
 	switch name {
 	case classHeader:
 		return checkStorageClass(value)
@@ -31,10 +32,12 @@ func checkHeader(name, value string) error {
 		return checkValue(name, value, []string{"COPY", "REPLACE"}, nil)
 	case lockModeHeader, retainUntilHeader, legalHoldHeader:
 		return nil
-	case "x-amz-server-side-encryption":
-		return checkEncryption(value)
-	case "x-amz-server-side-encryption-bucket-key-enabled":
-		return checkValue(name, strings.ToLower(value), []string{"false"}, []string{"true"})
+	case sse.Header, sse.KeyIDHeader, sse.ContextHeader, sse.CustomerAlgorithmHeader, sse.CustomerMD5Header, sse.SourceAlgorithmHeader, sse.SourceMD5Header:
+		return nil
+	case sse.CustomerKeyHeader, sse.SourceKeyHeader:
+		return requireSecureConnection(req)
+	case sse.BucketKeyHeader:
+		return checkValue(name, strings.ToLower(value), []string{"true", "false"}, nil)
 	case "x-amz-write-offset-bytes", "x-amz-snowball-auto-extract":
 		return unimplementedHeader(name)
 	}
@@ -84,12 +87,4 @@ func storageClassOf(req *edge.Request) string {
 		return class
 	}
 	return ""
-}
-
-func checkEncryption(value string) error {
-	switch value {
-	case "AES256", "aws:kms", "aws:kms:dsse", "aws:fsx":
-		return unimplementedHeader("x-amz-server-side-encryption")
-	}
-	return s3err.New(s3err.InvalidEncryptionAlgorithmError).With("ArgumentValue", value)
 }

@@ -26,6 +26,9 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 		return m, err
 	}
 	m.Owner, m.ACL = permitOf(req).NewOwner(), string(permitOf(req).ACL())
+	if m.Encryption, err = a.encryptionOf(req); err != nil {
+		return m, err
+	}
 	if m.Tags, err = parseTagHeader(req); err != nil {
 		return m, err
 	}
@@ -33,7 +36,7 @@ func (a *API) metaOf(req *edge.Request) (objects.Meta, error) {
 	return m, err
 }
 
-// headerMeta is like metaOf, but leaves out owner, ACL, tags and lock.
+// headerMeta is like metaOf, but leaves out owner, ACL, encryption, tags and lock.
 func headerMeta(req *edge.Request) (objects.Meta, error) {
 	m := objects.Meta{
 		StorageClass: storageClassOf(req),

@@ -7,6 +7,7 @@ import (
 
 	"catena/s3api/checksum"
 	"catena/s3api/edge"
+	"catena/s3api/internal/sse"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
@@ -33,7 +34,7 @@ func (a *API) createUpload(ctx context.Context, req *edge.Request) (*edge.Respon
 		r.Set("x-amz-checksum-algorithm", algorithm.String())
 		r.Set("x-amz-checksum-type", typ.String())
 	}
-	return r, nil
+	return a.setEncryption(r, req, up.Meta.Encryption), nil
 }
 
 func (a *API) abortUpload(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -44,9 +45,9 @@ func (a *API) abortUpload(ctx context.Context, req *edge.Request) (*edge.Respons
 }
 
 func (a *API) uploadPart(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	up, err := a.backend.Upload(ctx, req.Bucket, req.Key, req.UploadID)
+	up, err := a.uploadForPart(ctx, req)
 	if err != nil {
-		return nil, backendError(req, err)
+		return nil, err
 	}
 	if err := checkLockedBody(req, up.Meta.Lock); err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func (a *API) uploadPart(ctx context.Context, req *edge.Request) (*edge.Response
 		sum = body.sent.Checksum
 	}
 	setChecksum(r, sum, "")
-	return r, nil
+	return a.setEncryption(r, req, up.Meta.Encryption), nil
 }
 
 // partAlgorithm returns the checksum algorithm to store for a part. sent is the one that the
@@ -92,16 +93,25 @@ func (a *API) uploadPartCopy(ctx context.Context, req *edge.Request) (*edge.Resp
 	if err != nil {
 		return nil, err
 	}
+	sourceKey, err := sse.SourceKey(req.Header)
+	if err != nil {
+		return nil, err
+	}
+	up, err := a.uploadForPart(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	bucket, key, version := permitOf(req).Source()
 	part, err := a.backend.CopyPart(ctx, objects.CopyPart{
 		PutPart:      objects.PutPart{Bucket: req.Bucket, Key: req.Key, UploadID: req.UploadID, Number: req.PartNumber},
-		SourceBucket: bucket, SourceKey: key, SourceVersion: version, Source: cond,
+		SourceBucket: bucket, SourceKey: key, SourceVersion: version, Source: cond, SourceCustomerKey: sourceKey,
 		Offset: off, Length: n, MaxSize: maxCopySource, Turn: a.copyTurn(req)})
 	if err != nil {
 		return nil, backendError(req, err)
 	}
 	doc := &s3xml.CopyPart{ETag: part.ETag, LastModified: part.Modified, Checksum: part.Checksum}
-	return setIfNotEmpty(edge.XML(200, doc.AppendXML(nil)), sourceVersionHeader, part.SourceVersion), nil
+	r := a.setEncryption(edge.XML(200, doc.AppendXML(nil)), req, up.Meta.Encryption)
+	return setIfNotEmpty(r, sourceVersionHeader, part.SourceVersion), nil
 }
 
 func (a *API) listParts(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -117,7 +127,7 @@ func (a *API) listParts(ctx context.Context, req *edge.Request) (*edge.Response,
 			Bucket: req.Bucket, Key: req.Key, UploadID: req.UploadID, After: after, Max: req.MaxKeys})
 	}
 	if err != nil {
-		return nil, backendError(req, err)
+		return nil, uploadKeyError(req, err)
 	}
 	up := page.Upload
 	owner := a.ownerElement(req, up.Meta.Owner)

@@ -29,7 +29,6 @@ func (a *API) notSet() map[route.Operation]edge.Handler {
 		route.GetBucketLogging:                   empty("BucketLoggingStatus"),
 		route.GetBucketNotificationConfiguration: empty("NotificationConfiguration"),
 		route.GetBucketAccelerateConfiguration:   empty("AccelerateConfiguration"),
-		route.GetBucketEncryption:                absent(s3err.ServerSideEncryptionConfigurationNotFoundError),
 		route.GetBucketReplication:               absent(s3err.ReplicationConfigurationNotFoundError),
 		route.GetBucketWebsite:                   absent(s3err.NoSuchWebsiteConfiguration),
 	}

@@ -159,22 +159,19 @@ func TestMetadata(t *testing.T) {
 
 func TestHeadersThatAreNotBuilt(t *testing.T) {
 	for header, code := range map[[2]string]s3err.Code{
-		{"x-amz-storage-class", "STANDARD"}:                                            "",
-		{"x-amz-storage-class", "GLACIER"}:                                             s3err.NotImplemented,
-		{"x-amz-storage-class", "standard"}:                                            s3err.InvalidStorageClass,
-		{"x-amz-server-side-encryption", "AES256"}:                                     s3err.NotImplemented,
-		{"x-amz-server-side-encryption", "ROT13"}:                                      s3err.InvalidEncryptionAlgorithmError,
-		{"x-amz-server-side-encryption-customer-key", "x"}:                             s3err.NotImplemented,
-		{"x-amz-copy-source-server-side-encryption-customer-key", "x"}:                 s3err.NotImplemented,
-		{"x-amz-server-side-encryption-bucket-key-enabled", "false"}:                   "",
-		{"x-amz-object-lock-unknown", "ON"}:                                            s3err.NotImplemented,
-		{"x-amz-write-offset-bytes", "0"}:                                              s3err.NotImplemented,
-		{"x-amz-meta-x-amz-grant-read", "harmless"}:                                    "",
-		{"x-amz-request-payer", "requester"}:                                           "",
-		{"x-amz-bypass-governance-retention", "true"}:                                  "",
-		{"x-catena-principal", "root"}:                                                 "",
-		{"x-amz-snowball-auto-extract", "true"}:                                        s3err.NotImplemented,
-		{"x-amz-server-side-encryption-aws-kms-key-id", "arn:aws:kms:us-east-1:1:k/2"}: s3err.NotImplemented,
+		{"x-amz-storage-class", "STANDARD"}:                          "",
+		{"x-amz-storage-class", "GLACIER"}:                           s3err.NotImplemented,
+		{"x-amz-storage-class", "standard"}:                          s3err.InvalidStorageClass,
+		{"x-amz-server-side-encryption-unknown", "x"}:                s3err.NotImplemented,
+		{"x-amz-copy-source-server-side-encryption-unknown", "x"}:    s3err.NotImplemented,
+		{"x-amz-server-side-encryption-bucket-key-enabled", "false"}: "",
+		{"x-amz-object-lock-unknown", "ON"}:                          s3err.NotImplemented,
+		{"x-amz-write-offset-bytes", "0"}:                            s3err.NotImplemented,
+		{"x-amz-meta-x-amz-grant-read", "harmless"}:                  "",
+		{"x-amz-request-payer", "requester"}:                         "",
+		{"x-amz-bypass-governance-retention", "true"}:                "",
+		{"x-catena-principal", "root"}:                               "",
+		{"x-amz-snowball-auto-extract", "true"}:                      s3err.NotImplemented,
 	} {
 		err := checkHeaders(request(header[0], header[1]))
 		if code == "" {

@@ -105,6 +105,8 @@ var actions = map[route.Operation]action{
 	route.PutBucketCors:                      {name: "s3:PutBucketCORS"},
 	route.DeleteBucketCors:                   {name: "s3:PutBucketCORS"},
 	route.GetBucketEncryption:                {name: "s3:GetEncryptionConfiguration"},
+	route.PutBucketEncryption:                {name: "s3:PutEncryptionConfiguration"},
+	route.DeleteBucketEncryption:             {name: "s3:PutEncryptionConfiguration"},
 	route.GetBucketReplication:               {name: "s3:GetReplicationConfiguration"},
 	route.GetBucketWebsite:                   {name: "s3:GetBucketWebsite"},
 	route.GetBucketLogging:                   {name: "s3:GetBucketLogging"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain"
 	"catena/s3api/edge"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -129,10 +130,14 @@ func (a *Authorizer) tryEdit(ctx context.Context, name string, edit func(*Settin
 	if err != nil {
 		return err
 	}
+	put := objects.PutSetting{Bucket: name, Name: objects.AccessSetting, Value: value, Compare: true, IfRev: b.rev}
+	if s.Encryption != b.Encryption { // gateways of earlier releases would ignore it
+		put.NeedsFeature = chain.FeatureEncryption
+	}
 	// The Guard must decide on settings that are at least as new as b. A concurrent read may have cached older ones.
 	a.Forget(name)
 	defer a.Forget(name)
-	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: name, Name: objects.AccessSetting, Value: value, Compare: true, IfRev: b.rev})
+	return a.cfg.Backend.PutSetting(ctx, put)
 }
 
 // encodeSettings does not escape HTML. That could make a policy six times as large, and a full store would refuse its bucket's revocations.

@@ -42,6 +42,8 @@ type Settings struct {
 	ACL       ACL                      `json:"acl,omitempty"`
 	Ownership Ownership                `json:"ownership"`
 	Block     *s3xml.PublicAccessBlock `json:"block,omitempty"`
+	// Encryption is here because every write has these settings at hand, and fails if they cannot be read.
+	Encryption s3xml.BucketEncryption `json:"encryption,omitzero"`
 }
 
 const settingsVersion = 1

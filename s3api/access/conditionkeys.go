@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/s3api/edge"
+	"catena/s3api/internal/sse"
 	"catena/s3api/objects"
 	"catena/s3api/policy"
 	"catena/s3api/route"
@@ -62,6 +63,8 @@ func (e *evaluation) s3Values(name string) []string {
 		return single(e.aclHeader(name))
 	case strings.HasPrefix(name, "object-lock-"):
 		return lockValues(name, e.newLock(), e.p.start)
+	case name == sse.Header, name == sse.KeyIDHeader, name == sse.CustomerAlgorithmHeader:
+		return e.encryptionValues(name)
 	case name == "x-amz-copy-source" && e.p.source != nil:
 		return single(e.p.source.name + "/" + e.p.source.key)
 	case name == "locationconstraint" && req.Op == route.CreateBucket:
@@ -97,8 +100,7 @@ func parameterValues(name string, req *edge.Request) []string {
 		return optional(header, hasHeader && op == route.CopyObject)
 	case "x-amz-object-ownership":
 		return optional(header, hasHeader && op == route.CreateBucket)
-	case "x-amz-storage-class", "x-amz-website-redirect-location", "x-amz-server-side-encryption",
-		"x-amz-server-side-encryption-aws-kms-key-id", "x-amz-server-side-encryption-customer-algorithm":
+	case "x-amz-storage-class", "x-amz-website-redirect-location":
 		return optional(header, hasHeader && createsObject(op))
 	}
 	return nil

@@ -172,7 +172,7 @@ func (e *evaluation) object(r *resource) *objects.Meta {
 		return r.object
 	}
 	defer e.pauseTurn()()
-	info, err := e.p.a.cfg.Backend.Head(objects.WithGuard(e.ctx, nil), r.name, r.key, r.version)
+	info, err := e.p.a.cfg.Backend.Head(e.lookupContext(), r.name, r.key, r.version)
 	switch {
 	case err == nil:
 		r.isLoaded, r.object = true, &info.Meta
@@ -182,6 +182,11 @@ func (e *evaluation) object(r *resource) *objects.Meta {
 		e.err = err
 	}
 	return r.object
+}
+
+// lookupContext returns the context for reading a row. It has no customer key, which may be that of another object.
+func (e *evaluation) lookupContext() context.Context {
+	return objects.WithCustomerKey(objects.WithGuard(e.ctx, nil), nil)
 }
 
 func isMissingObject(err error) bool {
@@ -200,7 +205,7 @@ func (e *evaluation) upload() *objects.Meta {
 			return noUpload
 		}
 		defer e.pauseTurn()()
-		up, err := p.a.cfg.Backend.Upload(objects.WithGuard(e.ctx, nil), p.req.Bucket, p.req.Key, p.req.UploadID)
+		up, err := p.a.cfg.Backend.Upload(e.lookupContext(), p.req.Bucket, p.req.Key, p.req.UploadID)
 		switch kind := objects.KindOf(err); {
 		case err == nil:
 			p.upload = &up.Meta

@@ -37,7 +37,7 @@ func (p *Permit) CheckWrite(ctx context.Context, bucket string, id objects.Bucke
 	if p.owner != "" && p.owner != p.target.bucket.newOwner(p.req.Principal.ID, p.acl) {
 		return s3err.New(s3err.ServiceUnavailable).WithCause(errOtherOwner)
 	}
-	return nil
+	return p.checkEncryption()
 }
 
 // refresh reauthorizes the request if the caller's permissions or a bucket's settings have changed.
@@ -112,8 +112,11 @@ func (p *Permit) CheckObject(ctx context.Context, bucket, key string, m objects.
 	defer p.mu.Unlock()
 	// The source of a copy is always kept. A later reauthorization must see the version that is copied.
 	r := cmp.Or(p.source, &p.target)
-	if r.name != bucket || r.key != key || !r.isLoaded && r != p.source {
+	if r.name != bucket || r.key != key {
 		return nil
+	}
+	if err := p.checkDecryption(ctx, r, m.Encryption); err != nil || !r.isLoaded && r != p.source {
+		return err
 	}
 	if len(m.Tags) > 0 && p.copiesTags() {
 		p.require(&p.target, putNewTags)

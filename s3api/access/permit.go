@@ -42,6 +42,8 @@ type Permit struct {
 	dropsACL bool
 	// owner is the result of NewOwner, once the handler has asked for it.
 	owner string
+	// encryptedFor is the bucket that NewEncryption has used, or nil.
+	encryptedFor *Bucket
 	// steps is the work of the evaluations since the last reauthorization, and earlierSteps that of the others.
 	steps, earlierSteps int
 	turn                turn
@@ -51,6 +53,9 @@ type Permit struct {
 	// sentTags and aclHeaders are computed on first use, because a policy can ask for them thousands of times.
 	sentTags   []objects.Tag
 	aclHeaders map[string]string
+	// keyID is computed likewise, for the bucket keyIDFor.
+	keyID    []string
+	keyIDFor *Bucket
 	// outcome is the check that refused the request, or else the first one.
 	outcome outcome
 	// perKey holds the outcomes for the keys of a DeleteObjects, but only maxDeniedKeys of the deniedKeys.

@@ -329,7 +329,7 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 func takesBody(op route.Operation) bool {
 	switch op {
 	case route.PutObject, route.UploadPart, route.CompleteMultipartUpload, route.DeleteObjects, route.CreateBucket,
-		route.PostObject, route.PutBucketCors, route.Extension,
+		route.PostObject, route.PutBucketCors, route.PutBucketEncryption, route.Extension,
 		route.PutBucketAcl, route.PutObjectAcl, route.PutBucketPolicy, route.PutBucketOwnershipControls, route.PutPublicAccessBlock,
 		route.PutBucketVersioning, route.PutBucketTagging, route.PutObjectTagging, route.TagResource,
 		route.PutObjectLockConfiguration, route.PutObjectRetention, route.PutObjectLegalHold, route.PutBucketLifecycleConfiguration:

@@ -83,9 +83,9 @@ const (
 	GetBucketLifecycleConfiguration
 	PutBucketLifecycleConfiguration
 	DeleteBucketLifecycle
+	GetBucketEncryption
 
 	// The NotSet operations.
-	GetBucketEncryption
 	GetBucketReplication
 	GetBucketWebsite
 	GetBucketLogging
@@ -93,9 +93,11 @@ const (
 	GetBucketAccelerateConfiguration
 	GetBucketRequestPayment
 
-	// The Unimplemented operations.
+	// These are implemented, but must keep their numbers.
 	PutBucketEncryption
 	DeleteBucketEncryption
+
+	// The Unimplemented operations.
 	PutBucketReplication
 	DeleteBucketReplication
 	PutBucketWebsite
@@ -154,9 +156,9 @@ func Operations() []Operation {
 
 // Support returns how this store supports the operation.
 func (op Operation) Support() Support {
-	const firstNotSet, firstUnimplemented = GetBucketEncryption, PutBucketEncryption
+	const firstNotSet, firstUnimplemented = GetBucketReplication, PutBucketReplication
 	switch {
-	case op == Extension:
+	case op == PutBucketEncryption, op == DeleteBucketEncryption, op == Extension:
 	case op == None || op >= firstUnimplemented:
 		return Unimplemented
 	case op >= firstNotSet:

@@ -50,6 +50,8 @@ const (
 	InvalidToken                                   Code = "InvalidToken"
 	InvalidURI                                     Code = "InvalidURI"
 	KeyTooLongError                                Code = "KeyTooLongError"
+	KMSDisabled                                    Code = "KMS.DisabledException"
+	KMSNotFound                                    Code = "KMS.NotFoundException"
 	MalformedACLError                              Code = "MalformedACLError"
 	MalformedPolicy                                Code = "MalformedPolicy"
 	MalformedPOSTRequest                           Code = "MalformedPOSTRequest"

@@ -58,7 +58,7 @@ func TestTableHasEveryCode(t *testing.T) {
 	source, err := os.ReadFile("codes.go")
 	require.NoError(t, err)
 	var codes, rows []string
-	for _, m := range regexp.MustCompile(`Code = "(\w+)"`).FindAllStringSubmatch(string(source), -1) {
+	for _, m := range regexp.MustCompile(`Code = "([\w.]+)"`).FindAllStringSubmatch(string(source), -1) {
 		codes = append(codes, m[1])
 	}
 	for _, d := range descriptions {

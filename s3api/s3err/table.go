@@ -70,6 +70,8 @@ var descriptions = [...]description{
 	{InvalidTag, 400, "The tag provided was not a valid tag."},
 	{InvalidToken, 400, "The provided token is malformed or otherwise invalid."},
 	{InvalidURI, 400, "Couldn't parse the specified URI."},
+	{KMSDisabled, 400, "The KMS key is disabled."},
+	{KMSNotFound, 400, "The KMS key does not exist."},
 	{KeyTooLongError, 400, "Your key is too long"},
 	{MalformedACLError, 400, "The XML you provided was not well-formed or did not validate against our published schema"},
 	{MalformedPOSTRequest, 400, "The body of your POST request is not well-formed multipart/form-data."},

@@ -65,6 +65,8 @@ func areas() []area {
 		{"CORSRules", testCORSRules}, {"Preflight", testPreflight}, {"CORSHeaders", testCORSHeaders},
 		{"Forms", testForms}, {"FormResponses", testFormResponses}, {"RefusedForms", testRefusedForms},
 		{"EmptyHeaders", testEmptyHeaders}, {"LockVariants", testLockVariants}, {"UploadMarkers", testUploadMarkers},
+		{"EncryptedWrites", testEncryptedWrites}, {"EncryptedCopies", testEncryptedCopies}, {"CustomerKeys", testCustomerKeys},
+		{"RefusedEncryption", testRefusedEncryption}, {"KeysInErrors", testKeysInErrors}, {"BucketEncryption", testBucketEncryption},
 		{"MinioClient", testMinioClient}, {"Random", testRandom},
 	}
 }

@@ -47,28 +47,26 @@ func testUnimplemented(t *testing.T, s *suite) {
 	b := s.bucket(t)
 	s.put(t, b, "k", "stays")
 	body := []byte("<Configuration/>")
-	for _, sub := range []string{"encryption", "replication", "website", "logging",
+	for _, sub := range []string{"replication", "website", "logging",
 		"notification", "accelerate", "requestPayment"} {
 		s.fails(t, call{method: "PUT", bucket: b, query: sub, body: body}, 501, "NotImplemented")
 	}
-	for _, sub := range []string{"encryption", "replication", "website"} {
+	for _, sub := range []string{"replication", "website"} {
 		s.fails(t, call{method: "DELETE", bucket: b, query: sub}, 501, "NotImplemented")
 	}
 	s.fails(t, call{method: "PUT", bucket: b, key: "k", query: "acl", body: body}, 400, "MalformedACLError")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "restore", body: body}, 501, "NotImplemented")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "select&select-type=2", body: body}, 501, "NotImplemented")
 	for _, header := range [][]string{
-		{"x-amz-server-side-encryption", "AES256"}, {"x-amz-server-side-encryption", "aws:kms"},
-		{"x-amz-server-side-encryption-customer-algorithm", "AES256"},
-		{"x-amz-storage-class", "GLACIER"}, {"x-amz-write-offset-bytes", "5"},
+		{sseHeader, "aws:kms:dsse"}, {"x-amz-storage-class", "GLACIER"}, {"x-amz-write-offset-bytes", "5"},
 	} {
 		s.fails(t, call{method: "PUT", bucket: b, key: "k", body: []byte("new"), header: h(header...)}, 501, "NotImplemented")
 		s.fails(t, call{method: "POST", bucket: b, key: "k", query: "uploads", header: h(header...)}, 501, "NotImplemented")
 		s.fails(t, copyCall(b, "k2", b+"/k", header...), 501, "NotImplemented")
 	}
 	for header, code := range map[[2]string]string{
-		{"x-amz-server-side-encryption", "foo"}: "InvalidEncryptionAlgorithmError", {"x-amz-storage-class", "FOO"}: "InvalidStorageClass",
-		{"x-amz-acl", "foo"}: "InvalidArgument", {"x-amz-grant-read", "id=x"}: "InvalidArgument", {"x-amz-acl", "public-read"}: "AccessControlListNotSupported",
+		{"x-amz-storage-class", "FOO"}: "InvalidStorageClass",
+		{"x-amz-acl", "foo"}:           "InvalidArgument", {"x-amz-grant-read", "id=x"}: "InvalidArgument", {"x-amz-acl", "public-read"}: "AccessControlListNotSupported",
 	} {
 		s.fails(t, call{method: "PUT", bucket: b, key: "k", body: []byte("new"), header: h(header[0], header[1])}, 400, code)
 	}

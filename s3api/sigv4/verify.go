@@ -285,6 +285,11 @@ func (p *signedParts) unsignedHeaders(fields head.Fields, q route.Query) (names 
 		switch name {
 		case "x-amz-content-sha256", "x-amz-date": // their values are signed in other places
 		case "x-amz-cf-id", "x-amz-user-agent": // they have no effect; CloudFront adds the first
+		case "x-amz-server-side-encryption-customer-key", "x-amz-server-side-encryption-customer-key-md5":
+			if p.presigned { // as at Amazon, a URL need only sign the algorithm, without which the key is refused
+				return
+			}
+			fallthrough
 		default:
 			if !p.signs(name) {
 				names = append(names, name)

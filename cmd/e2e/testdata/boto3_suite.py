@@ -144,7 +144,7 @@ fails(404, "NoSuchCORSConfiguration", s3.get_bucket_cors, Bucket=bucket)
 fails(404, "NoSuchBucketPolicy", s3.get_bucket_policy, Bucket=bucket)
 check("Status" not in s3.get_bucket_versioning(Bucket=bucket), "versioning is not set")
 check(s3.get_bucket_acl(Bucket=bucket)["Grants"][0]["Permission"] == "FULL_CONTROL", "owner has full control")
-fails(501, "NotImplemented", s3.put_object, Bucket=bucket, Key="sse", Body=b"x", ServerSideEncryption="AES256")
+fails(501, "NotImplemented", s3.put_object, Bucket=bucket, Key="sse", Body=b"x", ServerSideEncryption="aws:kms:dsse")
 
 # delete: many at once, waiters
 r = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": k} for k in keys + ["never-there"]]})
