@@ -33,12 +33,14 @@ func (h *headers) next(size int) data.Header {
 // blob is a stored body that no row refers to yet.
 type blob struct {
 	id      chain.BlobID
-	size    int64
+	size    int64 // of the plaintext
 	stamp   int64 // 0 if there are no chunks
 	bytes   []byte
 	extents []tablet.Extent
 	// written is the number of bytes in chunks that are not clones.
 	written int64
+	// ciphertext is nil unless the stored bytes are encrypted.
+	ciphertext *tablet.Ciphertext
 }
 
 // layout returns the layout for the row, and the manifest if one is needed. parts are the parts
@@ -52,11 +54,11 @@ func (b *blob) layout(parts []tablet.PartSize) (tablet.Layout, *tablet.Manifest)
 	case b.size == 0:
 		return tablet.Layout{}, nil
 	case len(b.extents) == 0:
-		return tablet.Layout{Kind: tablet.LayoutInline, Blob: b.id}, nil
+		return tablet.Layout{Kind: tablet.LayoutInline, Blob: b.id, Ciphertext: b.ciphertext}, nil
 	case len(b.extents) <= tablet.MaxRowExtents && manifest.Parts == nil:
-		return tablet.Layout{Kind: tablet.LayoutExtents, Extents: b.extents}, nil
+		return tablet.Layout{Kind: tablet.LayoutExtents, Extents: b.extents, Ciphertext: b.ciphertext}, nil
 	}
-	return tablet.Layout{Kind: tablet.LayoutManifest, Blob: b.id}, manifest
+	return tablet.Layout{Kind: tablet.LayoutManifest, Blob: b.id, Ciphertext: b.ciphertext}, manifest
 }
 
 // budget limits the bytes held in memory by all requests.
@@ -95,14 +97,13 @@ var (
 	errNotHeld  = errors.New("chunk failed and its bytes are not held for a retry")
 )
 
-// store reads a body to its end, and stores it inline or in chunks. size is -1 if it is unknown.
-// After an error, nothing remains that a row could refer to.
-func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Reader, size int64) (*blob, error) {
+// storeAsIs is like store for bytes that have their stored form already. For ciphertext, the caller must call blob.describe.
+func (r *request) storeAsIs(ctx context.Context, bucket chain.BucketID, body io.Reader, size int64, form storedForm) (*blob, error) {
 	id, err := r.c.newID()
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}
-	inline, release := int64(r.c.cfg.Inline), func(int64) {}
+	inline, release := form.storedSize(int64(r.c.cfg.Inline)), func(int64) {}
 	if b, ok := body.(objects.Retainer); ok && (size < 0 || size > inline) {
 		release = b.Retain()
 	}
@@ -132,7 +133,8 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 		}
 		return &blob{id: id, size: size, bytes: b}, nil
 	}
-	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: max(size, 0), Chunks: max(size, 0)}); err != nil {
+	known := form.plainSize(max(size, 0))
+	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: known, Chunks: known}); err != nil {
 		return nil, err
 	}
 	stamp, err := r.stamp(ctx, bucket) // only chunks need one
@@ -141,7 +143,7 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 	}
 	w := &writer{
 		r: r, ctx: ctx, headers: &headers{blob: id, bucket: bucket, key: r.key, stamp: stamp},
-		slots: make(chan struct{}, r.c.cfg.Inflight), release: release,
+		slots: make(chan struct{}, r.c.cfg.Inflight), release: release, form: form,
 	}
 	return w.copy(body, size)
 }
@@ -181,6 +183,7 @@ type writer struct {
 	r       *request
 	ctx     context.Context
 	headers *headers
+	form    storedForm
 	slots   chan struct{}
 	chunks  []*chunk
 	wg      sync.WaitGroup
@@ -272,7 +275,7 @@ func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet
 	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
 	if err == nil {
 		_, isPart := act.(*tablet.PutPart)
-		err = quota.FromContext(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: int64(len(b.bytes)), IsPart: isPart})
+		err = quota.FromContext(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: min(int64(len(b.bytes)), b.size), IsPart: isPart})
 	}
 	if err != nil {
 		r.discard(ctx, b)

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 )
 
@@ -25,12 +26,14 @@ type bucketRef struct {
 	// keepsVersions reports whether versioning is enabled, so that no write replaces a version.
 	keepsVersions bool
 	coding        tablet.BucketCoding
+	// account is the id of the owner's account, to which its named keys belong.
+	account string
 }
 
 func refOf(r *tablet.Record) bucketRef {
 	return bucketRef{
 		id: r.ID, gen: r.Generation, versioned: r.Versioning != tablet.Unversioned, locking: r.Lock.Enabled,
-		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding,
+		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding, account: iam.AccountID(r.Owner),
 	}
 }
 

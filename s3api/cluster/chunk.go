@@ -30,7 +30,7 @@ func (w *writer) start(k *chunk, size int) error {
 		w.drop(k)
 		return w.r.errNoGroup()
 	}
-	if err := quota.FromContext(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
+	if err := quota.FromContext(w.ctx).Reserve(w.ctx, w.form.plainSize(int64(size))); err != nil {
 		w.drop(k)
 		return err
 	}

@@ -18,8 +18,10 @@ func (r *request) chooseCode(ref bucketRef, class string) {
 	r.class, r.code = class, ref.coding.CodeFor(class, r.c.cfg.Coding())
 }
 
-// classify records the chosen code in the metadata of the request's command.
-func (r *request) classify(m *tablet.Meta) { m.Code, r.classified = r.code, m }
+// classify records the chosen code and the keys in the metadata of the request's command.
+func (r *request) classify(m *tablet.Meta) {
+	m.Code, m.Envelope, r.classified = r.code, r.keys.row(), m
+}
 
 // reclassify updates that code after the cached record has proved stale. If the chunks have a different code, they are converted later.
 func (r *request) reclassify(ref bucketRef) {

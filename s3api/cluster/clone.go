@@ -31,45 +31,31 @@ func (f *fragment) size() int64 {
 }
 
 // fragments returns the pieces of a range in order. It may stop when it has found more than most.
-func (s *source) fragments(ctx context.Context, off, n int64, most int) ([]fragment, error) {
-	var all []fragment
-	row := s.row
-	switch row.Object.Layout.Kind {
-	case tablet.LayoutInline:
-		all = append(all, fragment{bytes: row.Bytes})
-	case tablet.LayoutExtents, tablet.LayoutManifest:
-		all = extentFragments(nil, row.Extents)
-	case tablet.LayoutUpload:
-		return s.partFragments(ctx, off, n, most)
-	}
-	return cut(all, off, n), nil
-}
-
-// partFragments reads only the parts that contain the range: an object can have 10,000 of them.
-func (s *source) partFragments(ctx context.Context, off, n int64, most int) (all []fragment, err error) {
+// It reads only the parts that contain the range: an object can have 10,000 of them.
+func (s *source) fragments(ctx context.Context, off, n int64, most int) (all []fragment, err error) {
 	walk := partsOf(s.r, s.ref, s.row, off)
 	for n > 0 && len(all) <= most {
 		part, skip, err := walk.part(ctx)
 		if err != nil {
 			return nil, err
 		}
-		whole := extentFragments(nil, part.Extents)
-		if part.Part.Layout.Kind == tablet.LayoutInline {
-			whole = []fragment{{bytes: part.Bytes}}
-		}
 		take := min(part.Part.Size-skip, n)
-		all = append(all, cut(whole, skip, take)...)
+		all = append(all, cut(blobFragments(part), skip, take)...)
 		walk.advance(take)
 		n -= take
 	}
 	return all, nil
 }
 
-func extentFragments(to []fragment, es []tablet.Extent) []fragment {
-	for _, e := range es {
-		to = append(to, fragment{extent: e})
+// blobFragments returns the stored bytes of a blob.
+func blobFragments(b *tablet.PartResult) (all []fragment) {
+	if b.Part.Layout.Kind == tablet.LayoutInline {
+		return []fragment{{bytes: b.Bytes}}
 	}
-	return to
+	for _, e := range b.Extents {
+		all = append(all, fragment{extent: e})
+	}
+	return all
 }
 
 // cut returns the fragments of the bytes [off, off+n).
@@ -112,27 +98,29 @@ func (c *Cluster) maxPieces(n int64) int {
 }
 
 // copyRange creates a blob from a range of the source. It clones chunks, and writes bytes only if they
-// fit inline, if there are too many pieces, if the range cuts a chunk, or if their code forbids it (mayClone). The caller has called
-// awaitClones.
+// fit inline, if there are too many pieces, if the range cuts a chunk, or if their code or their key forbids it (planClone). It sets
+// the keys of parts. The caller has called awaitClones.
 //
 // A joiner cannot share overlapping parts of a chunk. With clones of these, a new disk could need any multiple of the
 // space of the one that it replaces.
 func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *source, off, n int64, parts []tablet.PartSize) (*blob, error) {
 	defer s.turn.end()
-	if n > int64(r.c.cfg.Inline) {
-		most := r.c.maxPieces(n)
-		frags, err := s.fragments(ctx, off, n, most)
-		if err != nil {
-			return nil, err
-		}
-		if len(frags) <= most && !slices.ContainsFunc(frags, func(f fragment) bool { return f.isPartial }) && r.mayClone(frags, n, parts) {
-			b, err := r.clone(ctx, bucket, s, frags, n)
-			if err == nil && r.mayBeConverted(b, parts) {
+	plan, err := r.planClone(ctx, s, off, n, parts)
+	if err != nil {
+		return nil, err
+	}
+	if plan != nil {
+		switch b, err := r.clone(ctx, bucket, s, plan.frags, n); {
+		case err == nil:
+			if b.describe(n, plan.ciphertext); r.mayBeConverted(b, parts) {
 				b.written = n // no quota limits the conversion, so the copy pays for it
 			}
-			if !errors.Is(err, errCodedClone) {
-				return b, err
+			for i := range parts {
+				parts[i].Key = plan.partKeys[parts[i].Number]
 			}
+			return b, nil
+		case !errors.Is(err, errCodedClone):
+			return nil, err
 		}
 	}
 	body, err := s.bytes(ctx, off, n)
@@ -145,7 +133,8 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 
 // mayClone reports whether clones of the fragments would suit a blob of the request, with these parts. Replicated ones also suit a
 // coded blob while its bytes would have to be replicated anyway.
-func (r *request) mayClone(frags []fragment, size int64, parts []tablet.PartSize) bool {
+func (r *request) mayClone(plan *clonePlan, size int64, parts []tablet.PartSize) bool {
+	frags := plan.frags
 	extents := make([]tablet.Extent, len(frags))
 	for i := range frags {
 		e := frags[i].extent
@@ -154,14 +143,14 @@ func (r *request) mayClone(frags []fragment, size int64, parts []tablet.PartSize
 		}
 		extents[i] = tablet.Extent{Code: e.Code, Length: uint32(frags[i].size())}
 	}
-	return tablet.Conforms(r.code, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
+	return plan.ciphertext.Conforms(r.code, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
 }
 
 // mayBeConverted reports whether a cloned blob waits for conversion, or whether a lifecycle rule could convert it.
 // The bucket's current rules do not matter, because the client can add one after the copy.
 func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
 	mayTransition := r.code.IsZero() && b.size >= chain.MinCoded && !r.c.cfg.Coding().IsZero()
-	return mayTransition || !tablet.Conforms(r.code, b.extents, parts)
+	return mayTransition || !b.ciphertext.Conforms(r.code, b.extents, parts)
 }
 
 // errCodedClone is the cause of a failed clone of a coded chunk. That needs all positions of its group, but a read needs only K. So

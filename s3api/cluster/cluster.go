@@ -87,6 +87,9 @@ type request struct {
 	// class is the storage class that the request names, if any. classified is the metadata in its command whose code depends on that.
 	class      string
 	classified *tablet.Meta
+	// keys belong to the version or upload that it reads or writes. part is the number of the part that it writes, or 0.
+	keys *objectKeys
+	part uint32
 	// addOnly makes its commands fail unless versioning is enabled in the generation that executes them.
 	addOnly bool
 	// reading tracks the read that the method object begins. Its caller must end it.

@@ -33,7 +33,7 @@ const codedAttempts = 3
 
 // shouldCode reports whether the next chunk is to be coded, in a body of at least this size.
 func (w *writer) shouldCode(bodySize int64) bool {
-	return !w.r.code.IsZero() && bodySize >= chain.MinCoded && w.r.c.cfg.Coder.CanCode(w.r.code)
+	return !w.r.code.IsZero() && w.form.plainSize(bodySize) >= chain.MinCoded && w.r.c.cfg.Coder.CanCode(w.r.code)
 }
 
 // If the budget is exhausted, a coded chunk waits for memory, because a replicated one has to be written again later. Stalled clients
@@ -60,7 +60,7 @@ func (w *writer) awaitMemory(n int64) bool {
 
 // startCoded is like start for a chunk that has all its bytes. It opens nothing: seal writes the shards.
 func (w *writer) startCoded(k *chunk, size int) error {
-	if err := quota.FromContext(w.ctx).Reserve(w.ctx, int64(size)); err != nil {
+	if err := quota.FromContext(w.ctx).Reserve(w.ctx, w.form.plainSize(int64(size))); err != nil {
 		w.dropUnsent(k)
 		return err
 	}

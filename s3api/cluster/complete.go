@@ -98,6 +98,14 @@ func (r *request) completedInfo(act *tablet.Complete, a tablet.Answer) objects.I
 
 // completion checks the parts that the client listed, and returns the command.
 func (r *request) completion(ctx context.Context, id chain.ID128, res *tablet.Result, q objects.Complete) (*tablet.Complete, error) {
+	if err := r.openDigests(ctx, res.Upload.Meta.Envelope); err != nil {
+		return nil, err
+	}
+	// Clients need to repeat their key only if they ask for a checksum. Otherwise the object gets none.
+	mayLackKey := modeOf(r.keys.row()) == objects.SSEC && res.Upload.Algorithm == 0 && q.Checksum.IsZero()
+	if err := r.keys.usable(); err != nil && !mayLackKey {
+		return nil, err
+	}
 	parts, err := r.listedParts(ctx, res, q)
 	if err != nil {
 		return nil, err
@@ -120,15 +128,15 @@ func (r *request) completion(ctx context.Context, id chain.ID128, res *tablet.Re
 	if err != nil {
 		return nil, err
 	}
-	act.Object.Checksums = checksumsToRow(sum)
+	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(sum))
 	if !q.Checksum.IsZero() && !q.Checksum.SameSum(sum) {
 		return nil, r.fail(objects.KindBadChecksum, "", nil)
 	}
 	return act, nil
 }
 
-// listedParts returns the parts that the client listed. It checks for errors in the same order as
-// S3.
+// listedParts returns the parts that the client listed, with their checksums unsealed. It checks for errors in the same
+// order as S3.
 func (r *request) listedParts(ctx context.Context, res *tablet.Result, q objects.Complete) ([]*tablet.Part, error) {
 	have := partsByNumber(res.Parts)
 	var parts []*tablet.Part
@@ -141,7 +149,9 @@ func (r *request) listedParts(ctx context.Context, res *tablet.Result, q objects
 		last = n.Number
 		found, ok := have[uint32(n.Number)]
 		p := found.Part
-		if !ok || hex.EncodeToString(p.MD5[:]) != n.ETag || !n.Checksum.IsZero() && !n.Checksum.SameSum(checksumOfRow(&p.Checksum)) {
+		sum := r.keys.openChecksum(p.Checksum)
+		p.Checksum = checksumToRow(sum)
+		if !ok || hex.EncodeToString(p.MD5[:]) != n.ETag || !n.Checksum.IsZero() && r.keys.usable() == nil && !n.Checksum.SameSum(sum) {
 			return nil, r.fail(objects.KindInvalidPart, detail, nil)
 		}
 		if found.Damaged {

@@ -22,6 +22,9 @@ func (r *request) repeatedCompletion(ctx context.Context, id chain.ID128, q obje
 	case err != nil || row.Object.Layout.Kind != tablet.LayoutUpload || row.Object.Layout.Upload != id:
 		return objects.Info{}, noUpload
 	}
+	if err := r.openDigests(ctx, row.Object.Meta.Envelope); err != nil {
+		return objects.Info{}, err
+	}
 	parts, err := r.partList(ctx, ref, row)
 	if err != nil {
 		return objects.Info{}, err
@@ -43,7 +46,7 @@ func (r *request) sameCompletion(o *tablet.Object, parts tablet.PartList, q obje
 	for _, n := range q.Parts {
 		sum, err := hex.DecodeString(n.ETag)
 		p, _ := parts.Next()
-		have := partChecksum(o, &p)
+		have := r.keys.partChecksum(o, &p)
 		otherSum := !n.Checksum.IsZero() && !have.IsZero() && !n.Checksum.SameSum(have)
 		if err != nil || len(sum) != md5.Size || uint32(n.Number) != p.Number || otherSum {
 			return r.fail(objects.KindInvalidPart, fmt.Sprintf("part %d", n.Number), nil)
@@ -56,7 +59,7 @@ func (r *request) sameCompletion(o *tablet.Object, parts tablet.PartList, q obje
 	case q.Size >= 0 && q.Size != o.Size:
 		return r.fail(objects.KindBadSize, "", nil)
 	}
-	if have := objectChecksum(o); !q.Checksum.IsZero() && !have.IsZero() && !q.Checksum.SameSum(have) {
+	if have := r.keys.objectChecksum(o); !q.Checksum.IsZero() && !have.IsZero() && !q.Checksum.SameSum(have) {
 		return r.fail(objects.KindBadChecksum, "", nil)
 	}
 	return nil

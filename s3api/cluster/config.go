@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/s3api/kms"
 )
 
 // Config configures a Cluster. Zero fields get the defaults.
@@ -42,6 +43,8 @@ type Config struct {
 	AccountsAllowed func() bool
 	// Feature returns the cluster's feature level. It must not block. The default returns chain.NewestFeature.
 	Feature func() uint32
+	// Keys returns the named keys, which may keep their records in this Cluster. The default returns nil, so only SSE-C works.
+	Keys func() *kms.Keyring
 	// InUse tracks what requests may still use, so that the removal of chunks can wait for them.
 	InUse *InUse
 	// HoldEvery is the interval at which a long read holds its content at the tablet's tail. If it is 0, reads send no holds.
@@ -113,6 +116,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.AdmitFrame == nil {
 		c.AdmitFrame = func(context.Context) func() { return func() {} }
+	}
+	if c.Keys == nil {
+		c.Keys = func() *kms.Keyring { return nil }
 	}
 	if c.InUse == nil {
 		c.InUse = &InUse{}

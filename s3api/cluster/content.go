@@ -5,7 +5,6 @@ import (
 	"io"
 	"time"
 
-	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/stage"
 )
@@ -17,17 +16,12 @@ type content interface {
 	read(ctx context.Context, max int64, mem *buffer) ([]byte, error)
 }
 
-// contentOf returns the content of an object, starting at an offset.
-func contentOf(r *request, ref bucketRef, row *tablet.ObjectResult, off int64) content {
-	switch row.Object.Layout.Kind {
-	case tablet.LayoutInline:
-		return inlineAt(row.Bytes, off)
-	case tablet.LayoutExtents, tablet.LayoutManifest:
-		return &extentContent{c: r.c, extents: row.Extents, skip: off}
-	case tablet.LayoutUpload:
-		return partsOf(r, ref, row, off)
+// storedContent returns the stored bytes of a blob, starting at an offset.
+func (c *Cluster) storedContent(b *tablet.PartResult, off int64) content {
+	if b.Part.Layout.Kind == tablet.LayoutInline {
+		return inlineAt(b.Bytes, off)
 	}
-	return &extentContent{c: r.c}
+	return &extentContent{c: c, extents: b.Extents, skip: off, isExact: b.Part.Layout.Ciphertext != nil}
 }
 
 // inlineContent reads bytes that are stored in the row.
@@ -52,6 +46,8 @@ type extentContent struct {
 	c       *Cluster
 	extents []tablet.Extent
 	skip    int64
+	// isExact is set if the caller needs all bytes that it asks for. A shorter piece would only cause another read.
+	isExact bool
 }
 
 func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
@@ -63,7 +59,7 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 		return nil, io.ErrUnexpectedEOF
 	}
 	e := p.extents[0]
-	n := pieceSize(&e, p.skip, min(max, int64(p.c.cfg.ReadPiece)))
+	n := p.pieceSize(&e, max)
 	own := mem.take(int(n))
 	began := time.Now()
 	b, err := p.c.chunks.Read(ctx, e, own, uint32(p.skip))
@@ -78,35 +74,43 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 	return b, nil
 }
 
-// pieceSize returns how many bytes to read at an offset of an extent, at most limit. They come from one chunk or shard.
-func pieceSize(e *tablet.Extent, off, limit int64) int64 {
-	at, left := int64(e.Offset)+off, int64(e.Length)-off
+// pieceSize returns how many bytes to read next from an extent, at most limit. They come from one chunk or shard.
+func (p *extentContent) pieceSize(e *tablet.Extent, limit int64) int64 {
+	at, left := int64(e.Offset)+p.skip, int64(e.Length)-p.skip
 	if shard := int64(e.ShardSize); shard > 0 {
 		at %= shard
 		left = min(left, shard-at)
 	}
-	n := min(limit, left)
+	if p.isExact {
+		return min(limit, left)
+	}
+	n := min(limit, left, int64(p.c.cfg.ReadPiece))
 	if rest := (at + n) % smallPiece; rest < n && n < left {
 		n -= rest // otherwise the store would read that block twice
 	}
 	return n
 }
 
-// partContent reads the parts of a completed upload. Part rows that were not returned with the
+// partContent reads the blobs of an object. Part rows that were not returned with the
 // object are fetched in batches. So a short read costs little, even if the object has 10,000 parts.
 type partContent struct {
-	r      *request
-	ref    bucketRef
-	upload chain.ID128
-	pos    int64 // of the next byte in the object
+	r   *request
+	ref bucketRef
+	row *tablet.ObjectResult
+	pos int64 // of the next byte in the object
 	// batch has the last fetched parts that may contain pos. The first one is at start.
 	batch []tablet.PartResult
 	start int64
 	cur   content // the rest of the current part; nil if there is none
 }
 
+// partsOf returns the content of an object, starting at an offset. An object that has a single blob appears as the part 0.
 func partsOf(r *request, ref bucketRef, row *tablet.ObjectResult, off int64) *partContent {
-	return &partContent{r: r, ref: ref, upload: row.Object.Layout.Upload, pos: off, batch: row.Resolved}
+	p := &partContent{r: r, ref: ref, row: row, pos: off, batch: row.Resolved}
+	if o := &row.Object; o.Layout.Kind != tablet.LayoutUpload {
+		p.batch = []tablet.PartResult{{Part: tablet.Part{Size: o.Size, Layout: o.Layout}, Bytes: row.Bytes, Extents: row.Extents}}
+	}
+	return p
 }
 
 func (p *partContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
@@ -123,10 +127,10 @@ func (p *partContent) read(ctx context.Context, max int64, mem *buffer) ([]byte,
 }
 
 func (p *partContent) open(part *tablet.PartResult, skip int64) content {
-	if part.Part.Layout.Kind == tablet.LayoutInline {
-		return inlineAt(part.Bytes, skip)
+	if part.Part.Layout.Ciphertext == nil {
+		return p.r.c.storedContent(part, skip)
 	}
-	return &extentContent{c: p.r.c, extents: part.Extents, skip: skip}
+	return &decryptedContent{r: p.r, blob: part, streams: streamsOf(&part.Part, p.row.Parts), pos: skip}
 }
 
 // advance moves pos, at most to the end of the current part.
@@ -139,7 +143,7 @@ func (p *partContent) advance(n int64) {
 // part returns the part that has the byte at pos, and the offset of that byte in the part.
 func (p *partContent) part(ctx context.Context) (*tablet.PartResult, int64, error) {
 	if !p.skipParts() {
-		res, _, err := p.r.queryIn(ctx, p.ref, tablet.Query{Key: p.r.key, Ask: tablet.AskParts{Upload: p.upload, Offset: p.pos}})
+		res, _, err := p.r.queryIn(ctx, p.ref, tablet.Query{Key: p.r.key, Ask: tablet.AskParts{Upload: p.row.Object.Layout.Upload, Offset: p.pos}})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -147,6 +151,10 @@ func (p *partContent) part(ctx context.Context) (*tablet.PartResult, int64, erro
 		if !p.skipParts() {
 			return nil, 0, errRowGone
 		}
+	}
+	// The part may have been encrypted since the object's row was read. Its ciphertext must never pass for plaintext.
+	if o := &p.row.Object; (p.batch[0].Part.Layout.Ciphertext != nil) != (p.start < o.Size-o.Unencrypted()) {
+		return nil, 0, errRowGone
 	}
 	return &p.batch[0], p.pos - p.start, nil
 }

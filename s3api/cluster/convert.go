@@ -9,6 +9,7 @@ import (
 	"hash"
 	"io"
 
+	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
 )
@@ -21,6 +22,8 @@ var (
 	ErrNoGroup = errors.New("no coding group takes chunks")
 	// ErrSuperseded means that the version was removed, or that another request has changed how it is stored.
 	ErrSuperseded = errors.New("the version has changed")
+	// ErrEncrypted means that the version is encrypted already.
+	ErrEncrypted = errors.New("the version is encrypted already")
 )
 
 func (r *request) errNoGroup() error { return r.fail(objects.KindUnavailable, "", ErrNoGroup) }
@@ -45,10 +48,42 @@ func (c *Cluster) Unconverted(ctx context.Context, bucket, firstKey string, from
 // Convert stores the next blob of a version in the code that the version should have. It reports whether that was the last one.
 // It calls pace with the number of bytes that it has just read, and ends if pace fails.
 func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVersion, pace func(n int) error) (done bool, err error) {
-	src, err := c.source(ctx, bucket, v.Key, v.VersionID, objects.SourceCondition{}, nil)
+	return c.changeStorage(ctx, bucket, v.Key, v.VersionID, func(src *source) (bool, error) {
+		return c.request("convert", bucket, v.Key).convert(ctx, src, pace)
+	})
+}
+
+// Encrypt is like Convert, but encrypts the next blob of a version with SSE-S3 or SSE-KMS. The version keeps its ETag and checksums
+// as they are stored. If its encryption has begun, it also keeps that key.
+func (c *Cluster) Encrypt(ctx context.Context, bucket, key, version string, e objects.Encryption, pace func(n int) error) (done bool, err error) {
+	return c.changeStorage(ctx, bucket, key, version, func(src *source) (bool, error) {
+		return c.request("encrypt", bucket, key).encrypt(ctx, src, e, pace)
+	})
+}
+
+// CheckEncryption returns the error that Encrypt would return for an unusable key.
+func (c *Cluster) CheckEncryption(ctx context.Context, bucket string, e objects.Encryption) error {
+	r := c.request("encrypt", bucket, "")
+	rec, err := r.activeRecord(ctx)
+	if err != nil {
+		return err
+	}
+	return r.newServerKeys(ctx, refOf(rec), e)
+}
+
+func (r *request) newServerKeys(ctx context.Context, ref bucketRef, e objects.Encryption) error {
+	if e.Mode != objects.SSES3 && e.Mode != objects.SSEKMS {
+		return r.fail(objects.KindKeyNotApplicable, "existing objects can get only SSE-S3 or SSE-KMS", nil)
+	}
+	return r.newKeys(ctx, ref, e)
+}
+
+// changeStorage reads a version and calls step.
+func (c *Cluster) changeStorage(ctx context.Context, bucket, key, version string, step func(*source) (bool, error)) (done bool, err error) {
+	src, err := c.source(ctx, bucket, key, version, objects.SourceCondition{}, nil)
 	if err == nil {
 		defer src.end()
-		done, err = c.request("convert", bucket, v.Key).convert(ctx, src, pace)
+		done, err = step(src)
 	}
 	switch kind := objects.KindOf(err); {
 	case kind == objects.KindNoSuchVersion, kind == objects.KindDeleteMarker, kind == objects.KindNoSuchBucket,
@@ -60,84 +95,137 @@ func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVers
 
 // oldBlob is the blob that a conversion replaces.
 type oldBlob struct {
-	// offset is its position in the object. number is its part number, or 0 if it is the whole object.
+	// offset is its position in the object.
 	offset, size int64
-	number       uint32
-	extents      []tablet.Extent
+	row          *tablet.PartResult
 	// parts are those of a copied multipart object. etag is computed from them, or else it is the MD5 of the blob.
 	parts []tablet.PartSize
 	etag  string
 }
 
-// nextBlob returns the first blob that may not be stored in the code of the source.
-func (s *source) nextBlob(ctx context.Context) (*oldBlob, error) {
-	o := &s.row.Object
-	if o.Layout.Kind != tablet.LayoutUpload {
-		parts, err := s.parts(ctx, true)
-		return &oldBlob{size: o.Size, extents: s.row.Extents, parts: parts, etag: o.ETag}, err
-	}
-	offset := o.Size - o.Unconverted
+// blobAt returns the blob that begins at an offset of the source.
+func (s *source) blobAt(ctx context.Context, offset int64) (*oldBlob, error) {
 	p, _, err := partsOf(s.r, s.ref, s.row, offset).part(ctx)
 	if err != nil {
 		return nil, s.r.readError(err)
 	}
-	return &oldBlob{offset: offset, size: p.Part.Size, number: p.Part.Number, extents: p.Extents, etag: hex.EncodeToString(p.Part.MD5[:])}, nil
+	old := &oldBlob{offset: offset, size: p.Part.Size, row: p, etag: hex.EncodeToString(p.Part.MD5[:])}
+	if o := &s.row.Object; o.Layout.Kind != tablet.LayoutUpload {
+		old.etag = o.ETag
+		old.parts, err = s.parts(ctx)
+	}
+	return old, err
 }
 
 func (r *request) convert(ctx context.Context, src *source, pace func(int) error) (done bool, err error) {
-	o := &src.row.Object
-	if o.Unconverted == 0 {
+	left := src.row.Object.Unconverted
+	if left == 0 {
 		return false, r.fail(objects.KindConflict, "", ErrSuperseded)
 	}
-	old, err := src.nextBlob(ctx)
+	return r.replaceBlob(ctx, src, left, pace)
+}
+
+func (r *request) encrypt(ctx context.Context, src *source, e objects.Encryption, pace func(int) error) (done bool, err error) {
+	o := &src.row.Object
+	switch {
+	case o.Meta.IsEncrypted():
+		err = r.fail(objects.KindConflict, "", ErrEncrypted)
+	case o.Meta.Envelope != nil:
+		err = r.requireKeys(ctx, o.Meta.Envelope, nil)
+	default:
+		err = r.newServerKeys(ctx, src.ref, e)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case o.Size == 0:
+		return true, r.commitConversion(ctx, src, &tablet.Convert{}, &blob{})
+	}
+	return r.replaceBlob(ctx, src, o.Unencrypted(), pace)
+}
+
+// replaceBlob converts the first blob in the last left bytes of the source. If the request has keys, it also encrypts it.
+func (r *request) replaceBlob(ctx context.Context, src *source, left int64, pace func(int) error) (done bool, err error) {
+	old, err := src.blobAt(ctx, src.row.Object.Size-left)
 	if err != nil {
 		return false, err
 	}
-	act := &tablet.Convert{Version: o.VersionID, Rev: o.Rev, LayoutGen: o.LayoutGen, Part: old.number, Size: old.size}
-	b := &blob{}
-	if !tablet.Conforms(o.Meta.Code, old.extents, old.parts) {
+	r.code, r.part = src.row.Object.Meta.Code, old.row.Part.Number
+	act, b := &tablet.Convert{Part: r.part, Size: old.size}, &blob{}
+	if r.keys != nil || !old.row.Part.Layout.Ciphertext.Conforms(r.code, old.row.Extents, old.parts) {
 		if b, err = r.rewrite(ctx, src, old, pace); err != nil {
 			return false, err
 		}
 		act.Layout, act.Manifest = b.layout(old.parts)
 	}
+	if err := r.commitConversion(ctx, src, act, b); err != nil {
+		return false, err
+	}
+	return left == old.size, nil
+}
+
+func (r *request) commitConversion(ctx context.Context, src *source, act *tablet.Convert, b *blob) error {
+	o := &src.row.Object
+	act.Version, act.Rev, act.LayoutGen, act.Envelope, act.Bytes = o.VersionID, o.Rev, o.LayoutGen, r.keys.row(), b.bytes
 	switch a, err := r.commit(ctx, src.ref, b, act); {
 	case err != nil:
-		return false, err
+		return err
 	case a.Status == tablet.NotFound, a.Status == tablet.IsDeleteMarker, a.Status == tablet.CompareFailed:
-		return false, r.fail(objects.KindConflict, "", ErrSuperseded)
+		return r.fail(objects.KindConflict, "", ErrSuperseded)
 	default:
-		return o.Unconverted == old.size, r.statusError(a.Status, objects.Condition{})
+		return r.statusError(a.Status, objects.Condition{})
 	}
 }
 
-// rewrite stores the bytes of a blob in the code of its version, and verifies them against its ETag.
+// rewrite stores the bytes of a blob in the code of its version, and verifies them. It moves ciphertext without a key.
 func (r *request) rewrite(ctx context.Context, src *source, old *oldBlob, pace func(int) error) (*blob, error) {
-	r.code = src.row.Object.Meta.Code
-	if r.mustCode = !r.code.IsZero(); r.mustCode && !r.c.cfg.Coder.CanCode(r.code) {
+	if r.mustCode = !r.code.IsZero() && old.size >= chain.MinCoded; r.mustCode && !r.c.cfg.Coder.CanCode(r.code) {
 		return nil, r.errNoGroup()
 	}
-	body, err := src.bytes(ctx, old.offset, old.size)
+	if old.row.Part.Layout.Ciphertext != nil {
+		return r.storeAgain(ctx, src.ref.id, src.r, old.row, pace)
+	}
+	b, got, err := r.storeHashed(ctx, src.ref.id, src, old, pace)
 	if err != nil {
 		return nil, err
 	}
-	defer body.Close()
-	read := &etagReader{from: body, pace: pace, parts: old.parts, part: md5.New(), sums: md5.New()}
-	b, err := r.store(ctx, src.ref.id, read, old.size)
-	if err != nil {
-		return nil, err
-	}
-	if got := read.etag(); got != old.etag {
+	if got != old.etag {
 		r.discard(ctx, b)
 		return nil, r.fail(objects.KindDamaged, "", fmt.Errorf("the %d bytes at %d have the ETag %s, want %s", old.size, old.offset, got, old.etag))
 	}
 	return b, nil
 }
 
+// storeHashed stores a range of the source, and returns the ETag of its plaintext.
+func (r *request) storeHashed(ctx context.Context, bucket chain.BucketID, src *source, old *oldBlob, pace func(int) error) (*blob, string, error) {
+	body, err := src.bytes(ctx, old.offset, old.size)
+	if err != nil {
+		return nil, "", err
+	}
+	defer body.Close()
+	read := &etagReader{from: pacedReader{body, pace}, parts: old.parts, part: md5.New(), sums: md5.New()}
+	b, err := r.store(ctx, bucket, read, old.size)
+	return b, read.etag(), err
+}
+
+// pacedReader calls pace after each read.
+type pacedReader struct {
+	from io.Reader
+	pace func(int) error
+}
+
+// Read implements io.Reader.
+func (r pacedReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	if err == nil {
+		err = r.pace(n)
+	}
+	return n, err
+}
+
 // etagReader computes the ETag of the bytes that it reads.
 type etagReader struct {
 	from io.Reader
-	pace func(int) error
 	// parts is empty for a single body. sums covers parts[:next], and part has hashed inPart bytes of parts[next].
 	parts      []tablet.PartSize
 	next       int
@@ -158,9 +246,6 @@ func (e *etagReader) Read(p []byte) (int, error) {
 	}
 	e.part.Write(p)
 	e.inPart += int64(len(p))
-	if err == nil {
-		err = e.pace(n)
-	}
 	return n, err
 }
 

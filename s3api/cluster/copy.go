@@ -129,6 +129,9 @@ func (c *Cluster) Copy(ctx context.Context, q objects.Copy) (objects.Info, error
 
 func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (objects.Info, error) {
 	defer src.end()
+	if err := src.r.requireKeys(ctx, src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
+		return objects.Info{}, err
+	}
 	if q.MaxSize > 0 && src.row.Object.Size > q.MaxSize {
 		return objects.Info{}, src.r.fail(objects.KindTooLarge, "", nil)
 	}
@@ -145,18 +148,39 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
 		return objects.Info{}, err
 	}
+	if err := r.newKeys(ctx, ref, q.Meta.Encryption); err != nil {
+		return objects.Info{}, err
+	}
 	r.chooseCode(ref, q.Meta.StorageClass)
 	act, parts, err := r.copyRow(ctx, src, q)
 	if err != nil {
 		return objects.Info{}, err
 	}
 	r.classify(&act.Object.Meta)
-	b, err := r.copyRange(ctx, ref.id, src, 0, src.row.Object.Size, parts)
+	b, etag, err := r.copyContent(ctx, ref.id, src, parts)
 	if err != nil {
 		return objects.Info{}, err
 	}
+	act.Object.ETag = etag
 	setContent(act, b, parts)
 	return r.put(ctx, ref, b, act, q.If)
+}
+
+// copyContent copies all bytes of the source, and returns the ETag of the copy. That is the source's, unless either hides its digests.
+func (r *request) copyContent(ctx context.Context, bucket chain.BucketID, src *source, parts []tablet.PartSize) (*blob, string, error) {
+	o := &src.row.Object
+	etag := o.ETag
+	switch {
+	case r.keys.hidesDigests():
+		sum := r.keys.key.HideDigest([]byte(etag))
+		if etag = hex.EncodeToString(sum[:]); len(parts) > 0 {
+			etag = tablet.MultipartETag(sum[:], len(parts))
+		}
+	case src.r.keys.hidesDigests():
+		return r.storeHashed(ctx, bucket, src, &oldBlob{size: o.Size, parts: parts}, func(int) error { return nil })
+	}
+	b, err := r.copyRange(ctx, bucket, src, 0, o.Size, parts)
+	return b, etag, err
 }
 
 // setContent makes a blob the content of a copied object. Its parts are in the row unless the manifest has them.
@@ -168,25 +192,31 @@ func setContent(act *tablet.PutObject, b *blob, parts []tablet.PartSize) {
 	}
 }
 
-// copyRow returns the row of a copy without its layout, and the parts of the copy. The copy has the
-// same bytes, and therefore the same ETag, parts and checksum.
+// copyRow returns the row of a copy without its layout and ETag, and the parts of the copy. The copy has the
+// same bytes, and therefore the same parts and checksum.
 func (r *request) copyRow(ctx context.Context, src *source, q objects.Copy) (*tablet.PutObject, []tablet.PartSize, error) {
 	o := src.row.Object
 	act := &tablet.PutObject{If: conditionToRow(q.If), Object: tablet.Object{
-		VersionID: tablet.NullVersion, Size: o.Size, ETag: o.ETag, Checksums: o.Checksums, Meta: copiedMeta(o.Meta, &q), Parts: o.Parts,
+		VersionID: tablet.NullVersion, Size: o.Size, Meta: copiedMeta(o.Meta, &q), Parts: o.Parts,
 	}}
-	otherSum := q.Algorithm != checksum.None && q.Algorithm != objectChecksum(&o).Algorithm
+	sum := src.r.keys.objectChecksum(&o)
+	otherSum := q.Algorithm != checksum.None && q.Algorithm != sum.Algorithm
 	if otherSum {
-		_, sum, err := src.digest(ctx, 0, o.Size, q.Algorithm)
-		if err != nil {
+		var err error
+		if _, sum, err = src.digest(ctx, 0, o.Size, q.Algorithm); err != nil {
 			return nil, nil, err
 		}
-		act.Object.Checksums = checksumsToRow(sum)
 	}
+	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(sum))
 	if err := src.awaitClones(ctx, o.Size); err != nil {
 		return nil, nil, err
 	}
-	parts, err := src.parts(ctx, !otherSum)
+	parts, err := src.parts(ctx)
+	for i, p := range parts {
+		if parts[i] = (tablet.PartSize{Number: p.Number, Size: p.Size}); !otherSum {
+			parts[i].Sum = r.keys.sealChecksum(src.r.keys.partChecksum(&o, &p)).Sum
+		}
+	}
 	return act, parts, err
 }
 
@@ -205,19 +235,10 @@ func copiedMeta(source tablet.Meta, q *objects.Copy) tablet.Meta {
 	return m
 }
 
-// parts returns the sizes of all parts of the source, and their checksums on request.
-func (s *source) parts(ctx context.Context, withSums bool) ([]tablet.PartSize, error) {
+// parts returns all parts of the source as they are stored.
+func (s *source) parts(ctx context.Context) ([]tablet.PartSize, error) {
 	list, err := s.r.partList(ctx, s.ref, s.row)
-	if err != nil {
-		return nil, err
-	}
-	parts := slices.Collect(list.All())
-	for i := range parts {
-		if !withSums {
-			parts[i].Sum = nil
-		}
-	}
-	return parts, nil
+	return slices.Collect(list.All()), err
 }
 
 // CopyPart implements objects.Backend.
@@ -247,6 +268,12 @@ func (c *Cluster) CopyPart(ctx context.Context, q objects.CopyPart) (objects.Par
 
 func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, up *tablet.Upload, src *source, q objects.CopyPart) (objects.Part, error) {
 	defer src.end()
+	if err := r.beginPart(ctx, up, q.Number); err != nil {
+		return objects.Part{}, err
+	}
+	if err := src.r.requireKeys(ctx, src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
+		return objects.Part{}, err
+	}
 	size := src.row.Object.Size
 	n := q.Length
 	if n < 0 {
@@ -279,7 +306,6 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 	if err := src.awaitClones(ctx, n); err != nil {
 		return objects.Part{}, err
 	}
-	r.code = up.Meta.Code
 	b, err := r.copyRange(ctx, ref.id, src, q.Offset, n, nil)
 	if err != nil {
 		return objects.Part{}, err
@@ -291,12 +317,12 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 // only for a whole object that was not uploaded in parts and has the wanted checksum.
 func (s *source) knownDigests(off, n int64, want checksum.Algorithm) (d objects.Digests, ok bool) {
 	o := &s.row.Object
-	d.Size, d.Checksum = n, objectChecksum(o)
+	d.Size, d.Checksum = n, s.r.keys.objectChecksum(o)
 	if off != 0 || n != o.Size || o.Parts != 0 || d.Checksum.Algorithm != want || d.Checksum.Type == checksum.Composite {
 		return d, false
 	}
 	sum, err := hex.DecodeString(o.ETag)
-	if err != nil || len(sum) != md5.Size {
+	if err != nil || len(sum) != md5.Size || s.r.keys.hidesDigests() {
 		return d, false
 	}
 	copy(d.MD5[:], sum)

@@ -24,6 +24,9 @@ func (c *Cluster) Head(ctx context.Context, bucket, key, version string) (object
 	r.version = version
 	defer r.reading.end()
 	res, _, err := r.object(ctx, tablet.AskObject{})
+	if err == nil {
+		err = r.openDigests(ctx, res.Object.Meta.Envelope)
+	}
 	if err != nil {
 		return objects.Info{}, err
 	}
@@ -62,6 +65,9 @@ func (c *Cluster) Get(ctx context.Context, bucket, key, version string) (objects
 	if lacksBytes { // the request may need only the metadata
 		res, ref, err = r.object(ctx, tablet.AskObject{})
 	}
+	if err == nil {
+		err = r.openKeys(ctx, res.Object.Meta.Envelope, objects.CustomerKeyOf(ctx))
+	}
 	if err != nil {
 		r.reading.end()
 		return nil, err
@@ -85,14 +91,14 @@ func (o *object) Info() objects.Info {
 
 // Parts implements objects.Object.
 func (o *object) Parts(ctx context.Context) (iter.Seq[objects.PartInfo], error) {
-	row := o.row
+	row, keys := o.row, o.req.keys
 	sizes, err := o.partSizes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return func(yield func(objects.PartInfo) bool) {
 		for p := range sizes {
-			if !yield(objects.PartInfo{Number: int(p.Number), Size: p.Size, Checksum: partChecksum(&row.Object, &p)}) {
+			if !yield(objects.PartInfo{Number: int(p.Number), Size: p.Size, Checksum: keys.partChecksum(&row.Object, &p)}) {
 				return
 			}
 		}
@@ -144,7 +150,14 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	if err := o.loadBytes(ctx); err != nil {
 		return nil, err
 	}
-	if b := o.row.Bytes; off+n <= int64(len(b)) {
+	if err := o.req.keys.usable(); err != nil {
+		return nil, err
+	}
+	b, err := o.inlineBytes()
+	if err != nil {
+		return nil, err
+	}
+	if off+n <= int64(len(b)) {
 		return inlineReader{bytes.NewBuffer(b[off : off+n])}, nil
 	}
 	if err := o.probeDamaged(ctx, off, n); err != nil {
@@ -152,7 +165,7 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	rd := &reader{o: o, ctx: ctx, cancel: cancel, pos: off, left: n, ahead: make(chan piece, 1)}
-	rd.content = contentOf(o.req, o.ref, o.row, off)
+	rd.content = partsOf(o.req, o.ref, o.row, off)
 	if n > 0 {
 		if err := rd.advance(); err != nil {
 			rd.Close()
@@ -235,17 +248,25 @@ func (r *reader) start() {
 	go func() { r.ahead <- r.fetch(ctx, charged) }()
 }
 
-// charge charges a large piece to the budget and returns its size. It returns 0 for a slow
+// charge charges a large piece to the budget and returns the charge. It returns 0 for a slow
 // client, or if the budget is exhausted.
 func (r *reader) charge() int64 {
 	n := min(r.left, int64(r.o.req.c.cfg.ReadPiece))
 	if r.taken == 0 {
 		n = min(n, firstPiece)
 	}
-	if r.slow || !r.o.req.c.reads.take(n) {
+	if n *= r.memoryPerByte(); r.slow || !r.o.req.c.reads.take(n) {
 		return 0
 	}
 	return n
+}
+
+// memoryPerByte accounts for the ciphertext, which a fetch holds beside the plaintext.
+func (r *reader) memoryPerByte() int64 {
+	if r.o.req.keys != nil {
+		return 2
+	}
+	return 1
 }
 
 // release releases the memory of a piece.
@@ -284,7 +305,7 @@ func (r *reader) advance() error {
 // fetch reads a piece of the charged size, or a small one if charged is 0.
 func (r *reader) fetch(ctx context.Context, charged int64) piece {
 	p := piece{charged: charged, mem: buffer{from: &r.o.req.c.buffers}}
-	p.bytes, p.err = r.read(ctx, max(charged, min(r.left, smallPiece, int64(r.o.req.c.cfg.ReadPiece))), &p.mem)
+	p.bytes, p.err = r.read(ctx, max(charged/r.memoryPerByte(), min(r.left, smallPiece, int64(r.o.req.c.cfg.ReadPiece))), &p.mem)
 	if unused := charged - int64(len(p.bytes)); unused > 0 {
 		r.o.req.c.reads.give(unused)
 		p.charged -= unused
@@ -339,8 +360,16 @@ func (r *reader) reread(ctx context.Context, cause error) error {
 		return r.o.req.dataMissing(errors.Join(errDangling, cause))
 	}
 	r.o.row, r.o.ref = row, ref
-	r.content = contentOf(r.o.req, ref, row, r.pos)
-	return nil
+	r.content = partsOf(r.o.req, ref, row, r.pos)
+	return r.o.openLateKeys(ctx)
+}
+
+// openLateKeys opens the keys of a version whose encryption began after it was opened.
+func (o *object) openLateKeys(ctx context.Context) error {
+	if o.req.keys != nil {
+		return nil
+	}
+	return o.req.openKeys(ctx, o.row.Object.Meta.Envelope, nil)
 }
 
 func (r *request) readError(err error) error {

@@ -7,7 +7,8 @@ import (
 	"catena/chain/tablet"
 )
 
-// Place is a range of an object's bytes. They are in the body row Row or, if that is nil, in Extent.
+// Place is a range of an object's bytes. They are in the body row Row or, if that is nil, in Extent. If they are encrypted, a
+// package can extend into the next place.
 type Place struct {
 	Offset, Size int64
 	Extent       tablet.Extent
@@ -59,9 +60,6 @@ func (o *object) rowKey(ctx context.Context) ([]byte, error) {
 func (o *object) eachPlace(ctx context.Context, off int64, visit func(Place) bool) error {
 	obj := &o.row.Object
 	parts := partsOf(o.req, o.ref, o.row, off)
-	if obj.Layout.Kind != tablet.LayoutUpload {
-		parts.batch = []tablet.PartResult{{Part: tablet.Part{Size: obj.Size, Layout: obj.Layout}, Extents: o.row.Extents}}
-	}
 	for parts.pos < obj.Size {
 		part, skip, err := parts.part(ctx)
 		if err != nil {
@@ -82,9 +80,11 @@ func (o *object) placesOf(part *tablet.PartResult, off int64) (places []Place) {
 	if l := &part.Part.Layout; l.Kind == tablet.LayoutInline {
 		return []Place{{Offset: off, Size: part.Part.Size, Row: l.BodyRowKey(o.ref.id, o.req.key)}}
 	}
+	var stored, from int64
 	for _, e := range part.Extents {
-		places = append(places, Place{Offset: off, Size: int64(e.Length), Extent: e})
-		off += int64(e.Length)
+		stored += int64(e.Length)
+		to := min(formOf(part.Part.Layout.Ciphertext).plainSize(stored), part.Part.Size)
+		places, from = append(places, Place{Offset: off + from, Size: to - from, Extent: e}), to
 	}
 	return places
 }

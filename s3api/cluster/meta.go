@@ -61,7 +61,7 @@ func tagsOfRow(pairs []tablet.Pair) (tags []objects.Tag) {
 }
 
 func metaOfRow(m *tablet.Meta) objects.Meta {
-	out := objects.Meta{Owner: m.Owner, Tags: tagsOfRow(m.Tags), Lock: lockOfRow(m.Lock), ACL: m.ACL}
+	out := objects.Meta{Owner: m.Owner, Tags: tagsOfRow(m.Tags), Lock: lockOfRow(m.Lock), ACL: m.ACL, Encryption: encryptionOfRow(m)}
 	for _, p := range m.Headers {
 		for _, f := range headerFields(&out.Headers) {
 			if f.name == p.Name {
@@ -131,20 +131,20 @@ func checksumOfRow(c *tablet.Checksum) checksum.Value {
 }
 
 // objectChecksum returns the checksum of an object, or zero if it has none.
-func objectChecksum(o *tablet.Object) checksum.Value {
+func (k *objectKeys) objectChecksum(o *tablet.Object) checksum.Value {
 	if len(o.Checksums) == 0 {
 		return checksum.Value{}
 	}
-	return checksumOfRow(&o.Checksums[0])
+	return k.openChecksum(o.Checksums[0])
 }
 
 // partChecksum returns the checksum of a part of an object, or zero if it has none. Its algorithm is
 // that of the object's checksum.
-func partChecksum(o *tablet.Object, p *tablet.PartSize) checksum.Value {
+func (k *objectKeys) partChecksum(o *tablet.Object, p *tablet.PartSize) checksum.Value {
 	if len(o.Checksums) == 0 {
 		return checksum.Value{}
 	}
-	return checksumOfRow(&tablet.Checksum{Algorithm: o.Checksums[0].Algorithm, Type: uint8(checksum.FullObject), Sum: p.Sum})
+	return k.openChecksum(tablet.Checksum{Algorithm: o.Checksums[0].Algorithm, Type: uint8(checksum.FullObject), Sum: p.Sum})
 }
 
 func millis(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
@@ -153,7 +153,7 @@ func millis(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
 func (r *request) info(o *tablet.Object) objects.Info {
 	info := objects.Info{
 		Bucket: r.bucket, Key: r.key, VersionID: o.VersionID, Versioned: r.versioned, Size: o.Size, ETag: o.ETag, Modified: millis(o.Modified),
-		Meta: metaOfRow(&o.Meta), Checksum: objectChecksum(o), Parts: int(o.Parts),
+		Meta: metaOfRow(&o.Meta), Checksum: r.keys.objectChecksum(o), Parts: int(o.Parts),
 	}
 	info.Meta.StorageClass = o.StorageClass()
 	return info

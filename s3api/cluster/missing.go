@@ -71,7 +71,7 @@ func (o *object) loadBytes(ctx context.Context) error {
 		return o.req.fail(objects.KindUnavailable, "", errReplaced)
 	}
 	o.row, o.lacksBytes = row, false
-	return nil
+	return o.openLateKeys(ctx)
 }
 
 // probeDamaged reads the parts of a range that the tail has marked as damaged, or whose group lacks too many positions. Once a response
@@ -100,7 +100,7 @@ func (o *object) probeDamaged(ctx context.Context, off, n int64) error {
 // probePlace reads and discards a range of a chunk.
 func (o *object) probePlace(ctx context.Context, p *Place, from, to int64) error {
 	rd := &reader{o: o, pos: p.Offset + from, left: to - from}
-	rd.content = contentOf(o.req, o.ref, o.row, rd.pos)
+	rd.content = partsOf(o.req, o.ref, o.row, rd.pos)
 	for rd.left > 0 {
 		piece := rd.fetch(ctx, 0)
 		err := piece.err
@@ -120,7 +120,7 @@ func (r *request) probePart(ctx context.Context, p *tablet.Part) error {
 	}
 	content, mem := extentContent{c: r.c, extents: p.Layout.Extents}, buffer{from: &r.c.buffers}
 	defer mem.release()
-	for left := p.Size; left > 0; {
+	for left := p.Layout.StoredSize(p.Size); left > 0; {
 		b, err := content.read(ctx, smallPiece, &mem) // small, because this memory is not charged
 		if chain.IsRefusal(err, chain.RefusedDamaged) || chain.IsRefusal(err, chain.RefusedGone) {
 			return invalid

@@ -22,9 +22,9 @@ func uploadOfRow(bucket, key string, id chain.ID128, u *tablet.Upload) objects.U
 	return up
 }
 
-func partOfRow(p *tablet.Part) objects.Part {
+func (r *request) partOfRow(p *tablet.Part) objects.Part {
 	return objects.Part{
-		Number: int(p.Number), Size: p.Size, ETag: hex.EncodeToString(p.MD5[:]), Modified: millis(p.Modified), Checksum: checksumOfRow(&p.Checksum),
+		Number: int(p.Number), Size: p.Size, ETag: hex.EncodeToString(p.MD5[:]), Modified: millis(p.Modified), Checksum: r.keys.openChecksum(p.Checksum),
 	}
 }
 
@@ -58,6 +58,9 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 		if err := r.requireUpgrade(); err != nil {
 			return objects.Upload{}, err
 		}
+	}
+	if err := r.newKeys(ctx, ref, u.Meta.Encryption); err != nil {
+		return objects.Upload{}, err
 	}
 	if err := quota.FromContext(ctx).Charge(ctx, quota.Write{}); err != nil {
 		return objects.Upload{}, err
@@ -97,6 +100,9 @@ func (c *Cluster) Upload(ctx context.Context, bucket, key, uploadID string) (obj
 		return objects.Upload{}, err
 	}
 	res, _, err := r.upload(ctx, id, 0, 0)
+	if key := objects.CustomerKeyOf(ctx); err == nil && key != nil {
+		err = r.openKeys(ctx, res.Upload.Meta.Envelope, key)
+	}
 	if err != nil {
 		return objects.Upload{}, err
 	}
@@ -115,7 +121,9 @@ func (c *Cluster) PutPart(ctx context.Context, p objects.PutPart, body objects.B
 	if res, ref, err = r.upload(ctx, id, 0, 0); err != nil {
 		return objects.Part{}, err
 	}
-	r.code = res.Upload.Meta.Code
+	if err := r.beginPart(ctx, res.Upload, p.Number); err != nil {
+		return objects.Part{}, err
+	}
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Part{}, err
@@ -123,19 +131,29 @@ func (c *Cluster) PutPart(ctx context.Context, p objects.PutPart, body objects.B
 	return r.putPart(ctx, ref, id, p.Number, b, digests)
 }
 
+// beginPart makes the request store its bytes as an upload requires.
+func (r *request) beginPart(ctx context.Context, up *tablet.Upload, number int) error {
+	r.code, r.part = up.Meta.Code, uint32(number)
+	return r.requireKeys(ctx, up.Meta.Envelope, objects.CustomerKeyOf(ctx))
+}
+
 // putPart sends the command for a part whose bytes are stored.
 func (r *request) putPart(ctx context.Context, ref bucketRef, id chain.ID128, number int, b *blob, d objects.Digests) (objects.Part, error) {
-	act := &tablet.PutPart{
-		Upload: id, Bytes: b.bytes,
-		Part: tablet.Part{Number: uint32(number), Blob: b.id, Size: b.size, MD5: d.MD5, Checksum: checksumToRow(d.Checksum)},
-	}
+	row := tablet.Part{Number: uint32(number), MD5: r.keys.storedMD5(d.MD5), Checksum: checksumToRow(r.keys.sealChecksum(d.Checksum))}
+	return r.putPartRow(ctx, ref, id, row, b)
+}
+
+// putPartRow is like putPart, for a row that has the number and the stored digests.
+func (r *request) putPartRow(ctx context.Context, ref bucketRef, id chain.ID128, row tablet.Part, b *blob) (objects.Part, error) {
+	row.Blob, row.Size = b.id, b.size
+	act := &tablet.PutPart{Upload: id, Part: row, Bytes: b.bytes}
 	act.Part.Layout, act.Manifest = b.layout(nil)
 	a, err := r.commit(ctx, ref, b, act)
 	if err != nil {
 		return objects.Part{}, err
 	}
 	act.Part.Modified = a.Modified
-	return partOfRow(&act.Part), r.statusError(a.Status, objects.Condition{})
+	return r.partOfRow(&act.Part), r.statusError(a.Status, objects.Condition{})
 }
 
 // Abort implements objects.Backend.
@@ -160,12 +178,15 @@ func (c *Cluster) ListParts(ctx context.Context, l objects.ListParts) (objects.P
 		return objects.PartPage{}, err
 	}
 	res, _, err := r.upload(ctx, id, uint32(min(max(l.After, 0), tablet.MaxParts)), l.Max)
+	if err == nil {
+		err = r.openDigests(ctx, res.Upload.Meta.Envelope)
+	}
 	if err != nil {
 		return objects.PartPage{}, err
 	}
 	page := objects.PartPage{Upload: uploadOfRow(l.Bucket, l.Key, id, res.Upload)}
 	for i := range res.Parts {
-		page.Parts = append(page.Parts, partOfRow(&res.Parts[i].Part))
+		page.Parts = append(page.Parts, r.partOfRow(&res.Parts[i].Part))
 	}
 	if n := len(page.Parts); res.More && n > 0 {
 		page.Next = page.Parts[n-1].Number

@@ -25,15 +25,19 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	if ref, err = r.precheck(ctx, ref, p.If, p.Token, body.Size()); err != nil {
 		return objects.Info{}, err
 	}
+	if err := r.newKeys(ctx, ref, p.Meta.Encryption); err != nil {
+		return objects.Info{}, err
+	}
 	r.chooseCode(ref, p.Meta.StorageClass)
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Info{}, err
 	}
+	etag := r.keys.storedMD5(digests.MD5)
 	act := &tablet.PutObject{
 		Object: tablet.Object{
-			VersionID: tablet.NullVersion, Size: b.size, ETag: hex.EncodeToString(digests.MD5[:]),
-			Checksums: checksumsToRow(digests.Checksum), Meta: metaToRow(p.Meta),
+			VersionID: tablet.NullVersion, Size: b.size, ETag: hex.EncodeToString(etag[:]),
+			Checksums: checksumsToRow(r.keys.sealChecksum(digests.Checksum)), Meta: metaToRow(p.Meta),
 		},
 		Bytes: b.bytes, If: conditionToRow(p.If),
 	}
@@ -85,7 +89,23 @@ func (r *request) put(ctx context.Context, ref bucketRef, b *blob, act *tablet.P
 	}
 	o := act.Object
 	o.Rev, o.Modified, o.VersionID = a.Rev, a.Modified, a.VersionID
-	return r.writtenInfo(o), nil
+	if a.Recorded && !r.opID.IsZero() && r.keys.hidesDigests() {
+		o.ETag, err = r.recordedETag(ctx, ref, &o)
+	}
+	return r.writtenInfo(o), err
+}
+
+// recordedETag returns the ETag that an earlier attempt of the client has stored, with another object key. If that version is
+// gone, no ETag matches it any more.
+func (r *request) recordedETag(ctx context.Context, ref bucketRef, o *tablet.Object) (string, error) {
+	res, _, err := r.queryIn(ctx, ref, tablet.Query{Key: r.key, Ask: tablet.AskObject{Version: o.VersionID}})
+	if err != nil {
+		return "", r.fail(objects.KindUnknown, "", err)
+	}
+	if res.Object != nil && res.Object.Object.Rev == o.Rev {
+		return res.Object.Object.ETag, nil
+	}
+	return o.ETag, nil
 }
 
 // receive stores a body and verifies it. No row may refer to the body before receive has returned
@@ -111,6 +131,8 @@ func (r *request) receive(ctx context.Context, bucket chain.BucketID, body objec
 // of its own first attempt. It also depends on the body, because a request with another body is no
 // repeat. The command is then always marked as a repeat. A refused repeat has an unknown outcome, so
 // idempotentID first makes sure that the tablet's time is recent.
+//
+// Op rows do not reveal the MD5 of an encrypted body, because neither the token nor a customer's key is stored.
 func (r *request) idempotentID(ctx context.Context, ref bucketRef, p objects.Put, body *objects.Digests) (id chain.OpID, err error) {
 	if p.Token == "" || p.If == (objects.Condition{}) {
 		return id, nil
@@ -118,7 +140,11 @@ func (r *request) idempotentID(ctx context.Context, ref bucketRef, p objects.Put
 	if err := r.refreshTime(ctx, ref.id); err != nil {
 		return id, err
 	}
-	sum := sha256.Sum256([]byte(p.Token + "\x00" + string(ref.id[:]) + string(body.MD5[:]) + r.key))
+	text := []byte(p.Token + "\x00" + string(ref.id[:]) + string(body.MD5[:]) + r.key)
+	if key := p.Meta.Encryption.CustomerKey; key != nil {
+		text = append(text, key[:]...)
+	}
+	sum := sha256.Sum256(text)
 	copy(id[:], sum[:])
 	return id, nil
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
 
 	"catena/chain"
@@ -13,7 +15,7 @@ import (
 
 // Revive writes a version again, and shares its chunks. Unlike Copy, it keeps the layout and code of the source. So it needs no limit
 // on size or pieces: the result has as many as the source. If it is interrupted in a multipart object, the next call for the
-// same version continues after the finished parts.
+// same version continues after the finished parts. It keeps the encryption too, and needs no key.
 func (c *Cluster) Revive(ctx context.Context, q objects.Revive) error {
 	r := c.request("revive", cmp.Or(q.Into, q.Bucket), q.Key)
 	r.addOnly = q.Into == ""
@@ -48,7 +50,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	if q.Into != "" {
 		o.Modified = from.Modified
 	}
-	parts, err := src.parts(ctx, true)
+	parts, err := src.parts(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,7 +60,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	if ref, err = r.precheck(ctx, ref, q.If, "", o.Size); err != nil {
 		return err
 	}
-	b, err := r.share(ctx, ref.id, src.r, src.row.Bytes, src.row.Extents, o.Size)
+	b, err := r.share(ctx, ref.id, src.r, &partsOf(src.r, src.ref, src.row, 0).batch[0])
 	if err != nil {
 		return err
 	}
@@ -69,29 +71,49 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 	return err
 }
 
-// share returns a new blob with the content of another one, which has either inline bytes or extents. from has read them.
-func (r *request) share(ctx context.Context, bucket chain.BucketID, from *request, inline []byte, extents []tablet.Extent, size int64) (*blob, error) {
-	if len(extents) > 0 {
-		b, err := r.clone(ctx, bucket, &source{r: r}, extentFragments(nil, extents), size)
-		if !errors.Is(err, errCodedClone) {
-			return b, err
+// share returns a new blob with the stored bytes of another one, which from has read.
+func (r *request) share(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult) (*blob, error) {
+	size, c := old.Part.Size, old.Part.Layout.Ciphertext
+	if len(old.Extents) == 0 {
+		id, err := r.c.newID()
+		if err != nil {
+			return nil, r.fail(objects.KindInternal, "", err)
 		}
-		body := &extentReader{ctx: ctx, r: from, content: extentContent{c: r.c, extents: extents}, left: size, mem: buffer{from: &r.c.buffers}}
-		defer body.mem.release()
-		return r.store(ctx, bucket, body, size)
+		return &blob{id: id, size: size, bytes: old.Bytes, ciphertext: c}, nil
 	}
-	id, err := r.c.newID()
+	b, err := r.clone(ctx, bucket, &source{r: r}, blobFragments(old), size)
+	if errors.Is(err, errCodedClone) {
+		return r.storeAgain(ctx, bucket, from, old, func(int) error { return nil })
+	}
+	if err == nil {
+		b.describe(size, c)
+	}
+	return b, err
+}
+
+// storeAgain is like share, but writes the bytes. It verifies ciphertext against its CRC. pace is as in Convert.
+func (r *request) storeAgain(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult, pace func(int) error) (*blob, error) {
+	c, stored := old.Part.Layout.Ciphertext, old.Part.Layout.StoredSize(old.Part.Size)
+	body := &extentReader{ctx: ctx, r: from, content: r.c.storedContent(old, 0), left: stored, mem: buffer{from: &r.c.buffers}}
+	defer body.mem.release()
+	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	b, err := r.storeAsIs(ctx, bucket, pacedReader{io.TeeReader(body, crc), pace}, stored, formOf(c))
 	if err != nil {
-		return nil, r.fail(objects.KindInternal, "", err)
+		return nil, err
 	}
-	return &blob{id: id, size: size, bytes: inline}, nil
+	if c != nil && crc.Sum32() != c.CRC {
+		r.discard(ctx, b)
+		return nil, from.dataMissing(fmt.Errorf("the ciphertext of part %d has the CRC %08x, want %08x", old.Part.Number, crc.Sum32(), c.CRC))
+	}
+	b.describe(old.Part.Size, c)
+	return b, nil
 }
 
 // extentReader reads extents without their row. If one is gone, the caller must read the row again.
 type extentReader struct {
 	ctx     context.Context
 	r       *request
-	content extentContent
+	content content
 	left    int64
 	mem     buffer
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
+	"reflect"
 
 	"golang.org/x/sync/errgroup"
 
@@ -112,9 +113,9 @@ func (u *revivedUpload) open(ctx context.Context) (map[uint32]tablet.PartResult,
 	}
 	copy(id[markStart:], u.mark())
 	row := tablet.Upload{Meta: u.object.Meta}
-	if sum := objectChecksum(&u.object); len(u.parts[0].Sum) > 0 {
+	if sums := u.object.Checksums; len(sums) > 0 && len(u.parts[0].Sum) > 0 {
 		// An object keeps the checksums of its parts only if its upload names their algorithm.
-		row.Algorithm, row.ChecksumType = uint8(sum.Algorithm), uint8(sum.Type)
+		row.Algorithm, row.ChecksumType = sums[0].Algorithm, sums[0].Type
 	}
 	a, err := u.r.command(ctx, u.ref, 0, &tablet.CreateUpload{ID: id, Upload: row})
 	if err != nil {
@@ -136,7 +137,7 @@ func (u *revivedUpload) cloneParts(ctx context.Context, have map[uint32]tablet.P
 			return nil, cmp.Or(g.Wait(), err)
 		}
 		named[i].Number = p.Number
-		if old, ok := have[p.Number]; ok && old.Part.MD5 == from.Part.MD5 && bytes.Equal(old.Part.Checksum.Sum, from.Part.Checksum.Sum) {
+		if old, ok := have[p.Number]; ok && isCloneOf(&old.Part, &from.Part) {
 			named[i].Blob = old.Part.Blob
 			continue
 		}
@@ -148,10 +149,18 @@ func (u *revivedUpload) cloneParts(ctx context.Context, have map[uint32]tablet.P
 	return named, g.Wait()
 }
 
+// isCloneOf reports whether a part that an earlier call has left still equals its source, which may have been encrypted since.
+func isCloneOf(p, from *tablet.Part) bool {
+	return p.MD5 == from.MD5 && bytes.Equal(p.Checksum.Sum, from.Checksum.Sum) && reflect.DeepEqual(p.Layout.Ciphertext, from.Layout.Ciphertext)
+}
+
 // sourcePart returns the next part of the source, which is p. The walk finds parts by their bytes, so it cannot find an empty one.
 func (u *revivedUpload) sourcePart(ctx context.Context, walk *partContent, p tablet.PartSize) (*tablet.PartResult, error) {
 	if p.Size == 0 {
-		sum := tablet.Checksum{Algorithm: uint8(partChecksum(&u.object, &p).Algorithm), Type: uint8(checksum.FullObject), Sum: p.Sum}
+		var sum tablet.Checksum
+		if sums := u.object.Checksums; len(sums) > 0 && len(p.Sum) > 0 {
+			sum = tablet.Checksum{Algorithm: sums[0].Algorithm, Type: uint8(checksum.FullObject), Sum: p.Sum}
+		}
 		return &tablet.PartResult{Part: tablet.Part{Number: p.Number, MD5: md5.Sum(nil), Checksum: sum}}, nil
 	}
 	part, _, err := walk.part(ctx)
@@ -170,10 +179,10 @@ func (u *revivedUpload) clonePart(ctx context.Context, from *tablet.PartResult) 
 	r := u.r.c.request(u.r.op, u.r.bucket, u.r.key) // a request is not safe for concurrent use
 	r.code = u.object.Meta.Code
 	p := &from.Part
-	b, err := r.share(ctx, u.ref.id, u.src.r, from.Bytes, from.Extents, p.Size)
+	b, err := r.share(ctx, u.ref.id, u.src.r, from)
 	if err != nil {
 		return chain.ID128{}, err
 	}
-	_, err = r.putPart(ctx, u.ref, u.id, int(p.Number), b, objects.Digests{Size: p.Size, MD5: p.MD5, Checksum: checksumOfRow(&p.Checksum)})
+	_, err = r.putPartRow(ctx, u.ref, u.id, tablet.Part{Number: p.Number, MD5: p.MD5, Checksum: p.Checksum}, b)
 	return b.id, err
 }

@@ -51,7 +51,7 @@ type Backend interface {
 	// the same bytes, and therefore the ETag, parts and checksum of its source. If another
 	// algorithm is requested, Copy reads the bytes to compute a FULL_OBJECT checksum, and the
 	// parts have none. Errors of KindNoSuchBucket and KindNoSuchKey about the source contain the
-	// source's name.
+	// source's name. The ETag differs if the encryption of either object hides digests.
 	Copy(ctx context.Context, r Copy) (Info, error)
 	List(ctx context.Context, r List) (Page, error)
 	ListVersions(ctx context.Context, r ListVersions) (VersionPage, error)

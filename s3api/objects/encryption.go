@@ -24,8 +24,8 @@ func (m EncryptionMode) HidesDigests() bool { return m == SSEKMS || m == SSEC }
 // Encryption describes how an object is encrypted. A Backend applies no default of the bucket.
 type Encryption struct {
 	Mode EncryptionMode
-	// KeyName and Account identify the named key of SSEKMS. In a write, they default to the default key and to the bucket's
-	// owner. The caller decides who may use the key.
+	// KeyName and Account, an id of 12 digits, identify the named key of SSEKMS. In a write, they default to the default key and to the
+	// bucket's owner. The caller decides who may use the key.
 	KeyName, Account string
 	// Context is the encryption context of SSEKMS, as the client sent it.
 	Context string

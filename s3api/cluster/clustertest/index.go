@@ -13,6 +13,7 @@ import (
 	"catena/chain/tablet"
 	"catena/chain/tablet/tablettest"
 	"catena/s3api/cluster"
+	"catena/s3api/kms"
 )
 
 // Config configures a Memory. Zero fields get the defaults.
@@ -42,6 +43,9 @@ const (
 // Memory implements tablets and data chains in memory. Set its hooks before use. They are called
 // without locks held.
 type Memory struct {
+	// Keys has the named keys of the backend that NewBackend returned.
+	Keys *kms.Keyring
+
 	cfg Config
 	// Fate decides about each try of a command. Optional.
 	Fate func(tablet.Command) Fate
@@ -91,7 +95,7 @@ func New(cfg Config) *Memory {
 // NewBackend returns a backend on a new Memory.
 func NewBackend(cfg Config, opts ...func(*cluster.Config)) (*cluster.Cluster, *Memory) {
 	m := New(cfg)
-	c := cluster.Config{Index: m, Chunks: m, Coder: m, Now: m.cfg.Now}
+	c := cluster.Config{Index: m, Chunks: m, Coder: m, Now: m.cfg.Now, Keys: func() *kms.Keyring { return m.Keys }}
 	for _, o := range opts {
 		o(&c)
 	}
@@ -99,6 +103,8 @@ func NewBackend(cfg Config, opts ...func(*cluster.Config)) (*cluster.Cluster, *M
 	if err != nil {
 		panic(err) // an error in the test
 	}
+	roots := []kms.Root{kms.LocalRoot([32]byte{1})}
+	m.Keys = kms.New(kms.Config{Records: b, Roots: func() []kms.Root { return roots }})
 	return b, m
 }
 

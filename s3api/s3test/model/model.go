@@ -218,30 +218,35 @@ func check(c objects.Condition, o *object, bucket, key string) error {
 }
 
 // Head implements objects.Backend.
-func (m *Model) Head(_ context.Context, bucket, key, version string) (objects.Info, error) {
+func (m *Model) Head(ctx context.Context, bucket, key, version string) (objects.Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b, o, err := m.object(bucket, key, version)
 	if err != nil {
 		return objects.Info{}, err
 	}
-	return b.info(o), nil
+	return readInfo(ctx, b.info(o), o)
 }
 
 // Get implements objects.Backend. Later writes do not affect an open object.
-func (m *Model) Get(_ context.Context, bucket, key, version string) (objects.Object, error) {
+func (m *Model) Get(ctx context.Context, bucket, key, version string) (objects.Object, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b, o, err := m.object(bucket, key, version)
 	if err != nil {
 		return nil, err
 	}
-	return opened{o, b.info(o)}, nil
+	info, err := readInfo(ctx, b.info(o), o)
+	if err != nil {
+		return nil, err
+	}
+	return opened{o, info, objects.CustomerKeyOf(ctx)}, nil
 }
 
 type opened struct {
 	o    *object
 	info objects.Info
+	key  *objects.CustomerKey
 }
 
 func (r opened) Info() objects.Info { return r.info }
@@ -254,6 +259,9 @@ func (r opened) Parts(context.Context) (iter.Seq[objects.PartInfo], error) {
 func (r opened) Range(_ context.Context, off, n int64) (io.ReadCloser, error) {
 	if off < 0 || n < 0 || off+n > int64(len(r.o.data)) {
 		return nil, fail(objects.KindInvalidRange, r.o.info.Bucket, r.o.info.Key, "")
+	}
+	if err := requireKey(r.o.info.Meta, r.key); err != nil {
+		return nil, err
 	}
 	return io.NopCloser(strings.NewReader(string(r.o.data[off : off+n]))), nil
 }
@@ -288,6 +296,9 @@ func (m *Model) Copy(_ context.Context, r objects.Copy) (objects.Info, error) {
 	if !r.Source.Holds(src.info.ETag, src.info.Modified) {
 		return objects.Info{}, fail(objects.KindPrecondition, r.SourceBucket, r.SourceKey, "")
 	}
+	if err := requireKey(src.info.Meta, r.SourceCustomerKey); err != nil {
+		return objects.Info{}, err
+	}
 	if r.MaxSize > 0 && src.info.Size > r.MaxSize {
 		return objects.Info{}, fail(objects.KindTooLarge, r.SourceBucket, r.SourceKey, "")
 	}
@@ -308,7 +319,7 @@ func (m *Model) Copy(_ context.Context, r objects.Copy) (objects.Info, error) {
 		dst.info.Meta.Tags = r.Meta.Tags
 	}
 	dst.info.Meta = cloneMeta(dst.info.Meta)
-	dst.info.Meta.Owner, dst.info.Meta.ACL = r.Owner, r.Meta.ACL
+	dst.info.Meta.Owner, dst.info.Meta.ACL, dst.info.Meta.Encryption = r.Owner, r.Meta.ACL, r.Meta.Encryption
 	if r.Algorithm != checksum.None && r.Algorithm != src.info.Checksum.Algorithm {
 		dst.info.Checksum = sum(r.Algorithm, src.data)
 		dst.parts = slices.Clone(src.parts)

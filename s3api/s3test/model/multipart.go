@@ -55,18 +55,18 @@ func (m *Model) CreateUpload(_ context.Context, r objects.CreateUpload) (objects
 	u := &upload{parts: map[int]*part{}, Upload: objects.Upload{Bucket: r.Bucket, Key: r.Key, ID: fmt.Sprintf("%032x", m.uploads),
 		Initiated: m.now(), Meta: cloneMeta(r.Meta), Algorithm: r.Algorithm, ChecksumType: r.ChecksumType}}
 	b.uploads[u.ID] = u
-	return u.Upload, nil
+	return u.shown(), nil
 }
 
 // Upload implements objects.Backend.
-func (m *Model) Upload(_ context.Context, bucket, key, id string) (objects.Upload, error) {
+func (m *Model) Upload(ctx context.Context, bucket, key, id string) (objects.Upload, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, u, err := m.upload(bucket, key, id)
 	if err != nil {
 		return objects.Upload{}, err
 	}
-	return u.Upload, nil
+	return u.shown(), checkKey(u.Meta, objects.CustomerKeyOf(ctx))
 }
 
 // PutPart implements objects.Backend.
@@ -80,12 +80,15 @@ func (m *Model) PutPart(ctx context.Context, r objects.PutPart, body objects.Bod
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.storePart(r, &part{data: data, Part: objects.Part{Size: d.Size, ETag: hex.EncodeToString(d.MD5[:]), Checksum: d.Checksum}})
+	return m.storePart(ctx, r, &part{data: data, Part: objects.Part{Size: d.Size, ETag: hex.EncodeToString(d.MD5[:]), Checksum: d.Checksum}})
 }
 
-func (m *Model) storePart(r objects.PutPart, p *part) (objects.Part, error) {
+func (m *Model) storePart(ctx context.Context, r objects.PutPart, p *part) (objects.Part, error) {
 	_, u, err := m.upload(r.Bucket, r.Key, r.UploadID)
 	if err != nil {
+		return objects.Part{}, err
+	}
+	if err := requireKey(u.Meta, objects.CustomerKeyOf(ctx)); err != nil {
 		return objects.Part{}, err
 	}
 	p.Number, p.Modified = r.Number, m.now()
@@ -94,7 +97,7 @@ func (m *Model) storePart(r objects.PutPart, p *part) (objects.Part, error) {
 }
 
 // CopyPart implements objects.Backend.
-func (m *Model) CopyPart(_ context.Context, r objects.CopyPart) (objects.Part, error) {
+func (m *Model) CopyPart(ctx context.Context, r objects.CopyPart) (objects.Part, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, u, err := m.upload(r.Bucket, r.Key, r.UploadID)
@@ -108,6 +111,9 @@ func (m *Model) CopyPart(_ context.Context, r objects.CopyPart) (objects.Part, e
 	if !r.Source.Holds(src.info.ETag, src.info.Modified) {
 		return objects.Part{}, fail(objects.KindPrecondition, r.SourceBucket, r.SourceKey, "")
 	}
+	if err := requireKey(src.info.Meta, r.SourceCustomerKey); err != nil {
+		return objects.Part{}, err
+	}
 	if r.Length < 0 {
 		r.Length = src.info.Size
 	}
@@ -118,13 +124,13 @@ func (m *Model) CopyPart(_ context.Context, r objects.CopyPart) (objects.Part, e
 		return objects.Part{}, fail(objects.KindTooLarge, r.SourceBucket, r.SourceKey, "")
 	}
 	data := src.data[r.Offset : r.Offset+r.Length]
-	p, err := m.storePart(r.PutPart, &part{data: data, Part: objects.Part{Size: r.Length, ETag: etagOf(data), Checksum: sum(u.Algorithm, data)}})
+	p, err := m.storePart(ctx, r.PutPart, &part{data: data, Part: objects.Part{Size: r.Length, ETag: etagOf(data), Checksum: sum(u.Algorithm, data)}})
 	p.SourceVersion = from.shownID(src)
 	return p, err
 }
 
 // Complete implements objects.Backend.
-func (m *Model) Complete(_ context.Context, r objects.Complete) (objects.Info, error) {
+func (m *Model) Complete(ctx context.Context, r objects.Complete) (objects.Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b, u, err := m.upload(r.Bucket, r.Key, r.UploadID)
@@ -139,6 +145,11 @@ func (m *Model) Complete(_ context.Context, r objects.Complete) (objects.Info, e
 		}
 		return objects.Info{}, err
 	}
+	key := objects.CustomerKeyOf(ctx)
+	keyErr := requireKey(u.Meta, key)
+	if keyErr != nil && (key != nil || u.Algorithm != checksum.None || !r.Checksum.IsZero()) {
+		return objects.Info{}, keyErr
+	}
 	parts, err := listedParts(u, r)
 	if err != nil {
 		return objects.Info{}, err
@@ -149,6 +160,9 @@ func (m *Model) Complete(_ context.Context, r objects.Complete) (objects.Info, e
 	o, err := assemble(u, parts, r)
 	if err != nil {
 		return objects.Info{}, err
+	}
+	if keyErr != nil {
+		o.info.Checksum = checksum.Value{}
 	}
 	delete(b.uploads, r.UploadID)
 	return m.store(b, r.Key, o), nil
@@ -246,14 +260,17 @@ func (m *Model) Abort(_ context.Context, bucket, key, id string) error {
 }
 
 // ListParts implements objects.Backend.
-func (m *Model) ListParts(_ context.Context, r objects.ListParts) (objects.PartPage, error) {
+func (m *Model) ListParts(ctx context.Context, r objects.ListParts) (objects.PartPage, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, u, err := m.upload(r.Bucket, r.Key, r.UploadID)
 	if err != nil {
 		return objects.PartPage{}, err
 	}
-	page := objects.PartPage{Upload: u.Upload}
+	if err := checkKey(u.Meta, objects.CustomerKeyOf(ctx)); err != nil {
+		return objects.PartPage{}, err
+	}
+	page := objects.PartPage{Upload: u.shown()}
 	for _, n := range slices.Sorted(maps.Keys(u.parts)) {
 		if n <= r.After {
 			continue

@@ -53,6 +53,7 @@ func (b *bucket) remove(key, id string) {
 func (b *bucket) info(o *object) objects.Info {
 	info := o.info
 	info.Versioned = b.Versioning != objects.Unversioned
+	info.Meta.Encryption.CustomerKey = nil
 	return info
 }
 
