@@ -53,7 +53,8 @@ func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.Obj
 		r.holdContent(ref.id, &res.Object.Object.Layout)
 	}
 	m := &res.Object.Object.Meta
-	return res.Object, ref, objects.GuardOf(ctx).CheckObject(ctx, r.bucket, r.key, objects.Meta{Owner: m.Owner, ACL: m.ACL, Tags: tagsOfRow(m.Tags)})
+	guarded := objects.Meta{Owner: m.Owner, ACL: m.ACL, Tags: tagsOfRow(m.Tags), Encryption: encryptionOfRow(m)}
+	return res.Object, ref, objects.GuardOf(ctx).CheckObject(ctx, r.bucket, r.key, guarded)
 }
 
 // Get implements objects.Backend.

@@ -115,6 +115,26 @@ func (c *Cluster) Setting(ctx context.Context, bucket, name string) (objects.Set
 	return s, objects.GuardOf(ctx).CheckRead(ctx, bucket, res.Record.ID)
 }
 
+// SettingRevs returns the Rev of a setting for each bucket that has it.
+func (c *Cluster) SettingRevs(ctx context.Context, name string) (map[string]uint64, error) {
+	r, revs := c.request("list settings", "", ""), map[string]uint64{}
+	for ask := (tablet.AskRecords{Setting: name, Max: tablet.MaxPage}); ; {
+		res, err := r.read(ctx, tablet.Query{Key: recordName(""), Ask: ask})
+		if err == nil {
+			err = r.statusError(res.Status, objects.Condition{})
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, rec := range res.Records.Records {
+			revs[rec.Name] = rec.SettingRev
+		}
+		if ask.After = res.Records.Next; !res.Records.More {
+			return revs, nil
+		}
+	}
+}
+
 // PutSetting implements objects.Backend.
 func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 	r := c.request("put setting", p.Bucket, "")

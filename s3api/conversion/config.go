@@ -37,7 +37,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Every = cmp.Or(c.Every, 3*time.Second)
-	c.BytesPerSecond = cmp.Or(c.BytesPerSecond, 32<<20)
+	c.BytesPerSecond = cmp.Or(c.BytesPerSecond, defaultRate)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -2,4 +2,6 @@
 // the steps, and chain/CODING.md the rules.
 //
 // A worker keeps no durable state, because the rows record what is left. So it can be killed at any time.
+//
+// An Encrypter uses the same steps to encrypt the versions of a bucket. Its job is a setting of the bucket, with a cursor.
 package conversion

@@ -24,8 +24,7 @@ type Worker struct {
 	lastServed map[string]string
 	// backoffs has the versions whose last conversion failed.
 	backoffs map[versionID]backoff
-	// nextRead is the earliest time at which Config.BytesPerSecond allows another read.
-	nextRead time.Time
+	pacer    pacer
 	counters counters
 }
 
@@ -63,6 +62,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	w := &Worker{cfg: cfg.withDefaults(), backoffs: map[versionID]backoff{}}
+	w.pacer.bytesPerSecond = w.cfg.BytesPerSecond
 	if cfg.Registry != nil {
 		w.counters.register(cfg.Registry)
 	}
@@ -205,25 +205,13 @@ func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 
 // convertBlob calls Backend.Convert within the rate limit.
 func (w *Worker) convertBlob(ctx context.Context, v versionID) (done bool, err error) {
-	if err := w.pace(ctx, stepBytes); err != nil {
+	if err := w.pacer.wait(ctx, stepBytes); err != nil {
 		return false, err
 	}
 	return w.cfg.Backend.Convert(ctx, v.bucket, v.NamedVersion, func(n int) error {
 		w.counters.bytes.Add(int64(n))
-		return w.pace(ctx, n)
+		return w.pacer.wait(ctx, n)
 	})
-}
-
-// maxCredit limits the unused time that the rate limit carries over. Without any credit, every late timer would lower the rate.
-const maxCredit = 10 * time.Millisecond
-
-// pace waits until n more bytes are within the rate.
-func (w *Worker) pace(ctx context.Context, n int) error {
-	if earliest := time.Now().Add(-maxCredit); w.nextRead.Before(earliest) {
-		w.nextRead = earliest
-	}
-	w.nextRead = w.nextRead.Add(time.Duration(n) * time.Second / time.Duration(w.cfg.BytesPerSecond))
-	return sleep(ctx, time.Until(w.nextRead))
 }
 
 func (w *Worker) fail(ctx context.Context, err error) {

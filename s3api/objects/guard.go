@@ -15,7 +15,7 @@ type BucketID = chain.BucketID
 type Guard interface {
 	// CheckRead is called with the bucket that has answered a query, before the answer is used.
 	CheckRead(ctx context.Context, bucket string, id BucketID) error
-	// CheckObject is called with the Owner, ACL and Tags of a version that was read, before it is used.
+	// CheckObject is called with the Owner, ACL, Tags and Encryption of a version that was read, before it is used.
 	CheckObject(ctx context.Context, bucket, key string, m Meta) error
 	// CheckWrite is called before a change is sent to a bucket. The body has arrived by then.
 	CheckWrite(ctx context.Context, bucket string, id BucketID) error

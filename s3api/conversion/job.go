@@ -1,0 +1,123 @@
+package conversion
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"catena/chain"
+	"catena/s3api/objects"
+)
+
+// EncryptionStore stores jobs and encrypts versions. cluster.Cluster implements it, and documents the methods.
+type EncryptionStore interface {
+	Setting(ctx context.Context, bucket, name string) (objects.Setting, error)
+	PutSetting(ctx context.Context, r objects.PutSetting) error
+	SettingRevs(ctx context.Context, name string) (map[string]uint64, error)
+	Usage(ctx context.Context, bucket string) (objects.Usage, error)
+	ListVersions(ctx context.Context, r objects.ListVersions) (objects.VersionPage, error)
+	CheckEncryption(ctx context.Context, bucket string, e objects.Encryption) error
+	Encrypt(ctx context.Context, bucket, key, version string, e objects.Encryption, pace func(n int) error) (done bool, err error)
+}
+
+// EncryptionJob is one pass that encrypts the unencrypted versions of a bucket. It is stored as JSON, so fields must keep their names.
+type EncryptionJob struct {
+	Mode    objects.EncryptionMode `json:"mode"`
+	KeyName string                 `json:"key_name,omitempty"`
+	// Started is zero if there is no job, and Finished while it runs.
+	Started  time.Time `json:"started,omitzero"`
+	Finished time.Time `json:"finished,omitzero"`
+	// Versions and Bytes are what the bucket had at the start, without delete markers.
+	Versions int64 `json:"versions"`
+	Bytes    int64 `json:"bytes"`
+	// Checked and CheckedBytes count the versions that the pass has finished with.
+	Checked      int64 `json:"checked"`
+	CheckedBytes int64 `json:"checked_bytes"`
+	// Encrypted counts those that it has encrypted. It can miss some after an interruption.
+	Encrypted int64 `json:"encrypted"`
+	// Failed counts those that it could not read, and that stay unencrypted. The log names them.
+	Failed int64 `json:"failed"`
+	// Error is what holds the job up. It keeps trying.
+	Error string `json:"error,omitempty"`
+}
+
+// jobSetting is the name of the bucket setting that holds a storedJob.
+const jobSetting = "encryption-job"
+
+type storedJob struct {
+	EncryptionJob
+	ID string `json:"id"`
+	// Worker identifies the Encrypter that stored the job last, if any.
+	Worker string `json:"worker,omitempty"`
+	// AfterKey and AfterVersion are the cursor.
+	AfterKey     []byte `json:"after_key,omitempty"`
+	AfterVersion string `json:"after_version,omitempty"`
+
+	// rev is the Rev of the setting from which the job was loaded.
+	rev uint64
+}
+
+func (j *EncryptionJob) isRunning() bool { return !j.Started.IsZero() && j.Finished.IsZero() }
+
+func (j *EncryptionJob) encryption() objects.Encryption {
+	return objects.Encryption{Mode: j.Mode, KeyName: j.KeyName}
+}
+
+// StartEncryption stores a job for an Encrypter, with the mode and key name of e. The key is one of the bucket's owner. A running job with the
+// same key continues, and any other is replaced. Set the bucket's default first, because the pass can miss later writes.
+func StartEncryption(ctx context.Context, s EncryptionStore, bucket string, e objects.Encryption) (EncryptionJob, error) {
+	job := EncryptionJob{Mode: e.Mode, KeyName: e.KeyName, Started: time.Now().UTC().Truncate(time.Second)}
+	if err := s.CheckEncryption(ctx, bucket, job.encryption()); err != nil {
+		return EncryptionJob{}, err
+	}
+	u, err := s.Usage(ctx, bucket)
+	if err != nil {
+		return EncryptionJob{}, err
+	}
+	job.Versions, job.Bytes = u.Objects+u.Versions, u.Bytes+u.VersionBytes
+	err = objects.RetryConflicts(func() error {
+		old, err := loadJob(ctx, s, bucket)
+		if err != nil || old.isRunning() && old.encryption() == job.encryption() {
+			job = old.EncryptionJob
+			return err
+		}
+		return saveJob(ctx, s, bucket, storedJob{EncryptionJob: job, ID: rand.Text(), rev: old.rev})
+	})
+	return job, err
+}
+
+// EncryptionProgress returns the last job of a bucket.
+func EncryptionProgress(ctx context.Context, s EncryptionStore, bucket string) (EncryptionJob, error) {
+	j, err := loadJob(ctx, s, bucket)
+	return j.EncryptionJob, err
+}
+
+// StopEncryption removes the job of a bucket. Its work ends within seconds. All versions stay readable, also one that is partly encrypted.
+func StopEncryption(ctx context.Context, s EncryptionStore, bucket string) error {
+	return s.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: jobSetting})
+}
+
+func loadJob(ctx context.Context, s EncryptionStore, bucket string) (storedJob, error) {
+	setting, err := s.Setting(ctx, bucket, jobSetting)
+	j := storedJob{rev: setting.Rev}
+	if err != nil || setting.Rev == 0 {
+		return j, err
+	}
+	if err := json.Unmarshal(setting.Value, &j); err != nil {
+		return j, fmt.Errorf("conversion: decode setting %s of bucket %s: %w", jobSetting, bucket, err)
+	}
+	return j, nil
+}
+
+// saveJob fails with KindConflict unless the setting has j.rev.
+func saveJob(ctx context.Context, s EncryptionStore, bucket string, j storedJob) error {
+	value, err := json.Marshal(j)
+	if err != nil {
+		return err
+	}
+	return s.PutSetting(ctx, objects.PutSetting{
+		Bucket: bucket, Name: jobSetting, Value: value, Compare: true, IfRev: j.rev, NeedsFeature: chain.FeatureEncryption,
+	})
+}
