@@ -78,16 +78,22 @@ func (s *System) isReferenced(h data.Header) (bool, error) {
 	return len(res.Unreferenced) == 0, err
 }
 
-// StartRemoval starts the workers for removal, expiry and conversion, if this process has stores.
+// StartRemoval starts the workers for removal, expiry and conversion, if this process has stores. A gateway starts background encryption.
 func (s *System) StartRemoval() {
-	if s.Removal == nil {
-		return
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
-	workers.Go(func() { s.Removal.Run(ctx) })
-	workers.Go(func() { s.Expiry.Run(ctx) })
-	workers.Go(func() { s.Conversion.Run(ctx) })
+	if s.Removal != nil {
+		workers.Go(func() { s.Removal.Run(ctx) })
+		workers.Go(func() { s.Expiry.Run(ctx) })
+		workers.Go(func() { s.Conversion.Run(ctx) })
+	}
+	if s.Backend != nil && s.cfg.Backend.Keys != nil {
+		e := conversion.NewEncrypter(conversion.EncrypterConfig{
+			Store: s.Backend, BytesPerSecond: s.cfg.Conversion.BytesPerSecond, Logger: s.cfg.Logger,
+			Allowed: func() bool { return s.feature() >= chain.FeatureEncryption },
+		})
+		workers.Go(func() { e.Run(ctx) })
+	}
 	s.stopRemoval = func() { cancel(); workers.Wait() }
 }
 
