@@ -94,6 +94,8 @@ var entries = map[route.Operation]entry{
 	route.DeleteBucketCors: {"s3:PutBucketCORS", "204", ""},
 
 	route.GetBucketEncryption:                {"s3:GetEncryptionConfiguration", "404 ServerSideEncryptionConfigurationNotFoundError", ""},
+	route.PutBucketEncryption:                {"s3:PutEncryptionConfiguration", "200", defaultEncryption("AES256", "")},
+	route.DeleteBucketEncryption:             {"s3:PutEncryptionConfiguration", "204", ""},
 	route.GetBucketReplication:               {"s3:GetReplicationConfiguration", "404 ReplicationConfigurationNotFoundError", ""},
 	route.GetBucketWebsite:                   {"s3:GetBucketWebsite", "404 NoSuchWebsiteConfiguration", ""},
 	route.GetBucketLogging:                   {"s3:GetBucketLogging", "200", ""},
