@@ -31,6 +31,7 @@ type fakeCluster struct {
 	admin.Repairer
 	admin.Disks
 	admin.Backups
+	admin.Keyring
 	admin.Buckets
 	admin.BucketSetup
 	admin.Access

@@ -44,6 +44,7 @@ type Cluster interface {
 	Repairer
 	Disks
 	Backups
+	Keyring
 	Buckets
 	BucketSetup
 	Access
@@ -62,12 +63,14 @@ type Refusal struct{ Reason string }
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
-// APIConfig configures an API. All fields but OnRejection are required.
+// APIConfig configures an API. All fields but AwaitKeys and OnRejection are required.
 type APIConfig struct {
 	Cluster     Cluster
 	Credentials sigv4.CredentialStore
 	Now         func() time.Time
 	Log         *slog.Logger
+	// AwaitKeys returns why Credentials cannot be used yet.
+	AwaitKeys func(context.Context) error
 	// OnRejection is called for each request that fails authentication.
 	OnRejection func(Rejection)
 }
@@ -158,6 +161,13 @@ func (a *API) authenticate(r *http.Request) (access string, body []byte, err err
 }
 
 func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
+	if a.cfg.AwaitKeys != nil {
+		if err := a.cfg.AwaitKeys(ctx); errors.Is(err, ErrUnavailable) {
+			return nil, err
+		} else if err != nil {
+			return nil, fail(http.StatusServiceUnavailable, "keys_unavailable", "this server cannot use its keys: %v", err)
+		}
+	}
 	access, body, err := a.authenticate(r)
 	if err != nil {
 		a.reportRejection(r, a.problemOf(err))

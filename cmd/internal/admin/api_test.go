@@ -31,6 +31,7 @@ type fakeCluster struct {
 	Planner
 	Repairer
 	Backups
+	Keyring
 	Access
 	Tracer
 	BucketSetup

@@ -47,6 +47,8 @@ func (a *API) endpoints() []endpoint {
 		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
 		{PathAddStore, []string{"POST"}, a.addStore, one()},
 		{PathBackup, []string{"POST"}, a.backup, one()},
+		{PathKeys, []string{"GET"}, a.keys, make(chan struct{}, 4)},
+		{PathReplaceKeys, []string{"POST"}, a.replaceKeys, one()},
 		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
 		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
 		{PathApplyBucket, []string{"POST"}, a.applyBucket, make(chan struct{}, 4)},

@@ -26,6 +26,8 @@ type Backup struct {
 	Created time.Time
 	State   *state.State
 	Keys    keys.Keys
+	// RootKey is the id of the outside root key that sealed the server's keys file, or "". The backup does not need that key.
+	RootKey string
 	// HasNetwork is set if the server had one. CA is nil if it had none, or ran with --insecure-dev.
 	HasNetwork bool
 	CA         *pki.CA
@@ -36,6 +38,7 @@ type publicPart struct {
 	Created    time.Time `json:"created"`
 	State      string    `json:"state"`
 	HasNetwork bool      `json:"network,omitempty"`
+	RootKey    string    `json:"root_key,omitempty"`
 	AccessKey  string    `json:"access_key,omitempty"`
 }
 
@@ -48,7 +51,7 @@ type secretPart struct {
 // Encode returns the content of the file, in which the passphrase encrypts Keys and CA.
 func (b *Backup) Encode(passphrase string) ([]byte, error) {
 	snapshot, errState := b.State.EncodeSnapshot()
-	p := publicPart{Created: b.Created, State: string(snapshot), HasNetwork: b.HasNetwork}
+	p := publicPart{Created: b.Created, State: string(snapshot), HasNetwork: b.HasNetwork, RootKey: b.RootKey}
 	if passphrase == b.Keys.Secret {
 		p.AccessKey = b.Keys.Access
 	}
@@ -129,7 +132,7 @@ func (f *File) withSecrets(secret []byte) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Backup{Created: f.public.Created, State: f.State, Keys: k, HasNetwork: f.public.HasNetwork, CA: s.CA}, nil
+	return &Backup{Created: f.public.Created, State: f.State, Keys: k, RootKey: f.public.RootKey, HasNetwork: f.public.HasNetwork, CA: s.CA}, nil
 }
 
 // decodeJSON hides the error of json.Unmarshal, which may quote a secret.

@@ -42,7 +42,7 @@ const AdminHelp = "\n\n" +
 
 func AddAdminFlags(c *cobra.Command, env Env) *AdminFlags {
 	f := &AdminFlags{Env: env}
-	f.settings = AddSettings(c, env, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")
+	f.settings = AddKeySettings(c, env, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")
 	c.Flags().StringVar(&f.Dir, "dir", "", "data `directory` with the keys (and, with --tls-self-signed, the certificate)")
 	c.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificates to trust; implies https")
 	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a response")
@@ -91,6 +91,9 @@ func (f *AdminFlags) newClient() (admin.Client, error) {
 		k, err := keys.ReadNewest(dirs)
 		if err != nil {
 			return admin.Client{}, err
+		}
+		if k, err = OpenKeys(context.Background(), k, l.RootKey); err != nil {
+			return admin.Client{}, fmt.Errorf("%w\nOr omit --dir, and set CATENA_ACCESS_KEY and CATENA_SECRET_KEY", err)
 		}
 		c.Access, c.Secret = k.Access, k.Secret
 	}

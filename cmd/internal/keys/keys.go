@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"catena/cmd/internal/dirfile"
@@ -29,8 +30,6 @@ const (
 
 // edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables, and stores any valid pair.
 const edition = 1
-
-func fileKind() dirfile.Kind { return dirfile.Kind{Name: "keys", Version: 1} }
 
 // Pair is an access key with its secret key.
 type Pair struct{ Access, Secret string }
@@ -96,12 +95,14 @@ type Keys struct {
 	Pair
 	// Counter rises with each change. It is never 0 on disk.
 	Counter uint64
-	// ClusterSecret is the master key, which is the same on all nodes. Other secrets are derived from it,
-	// for example the key of continuation tokens.
+	// ClusterSecret is the master key, which is the same on all nodes. Other secrets are derived from it.
 	ClusterSecret [32]byte
 	// Edition is that of the release that created ClusterSecret. A cluster keeps its defaults where a later edition changes them.
 	Edition int
-	// firstAccount is set if ClusterSecret has replaced a lost one.
+	History
+	// envelope is set if the keys are stored and sent sealed.
+	envelope *envelope
+	// firstAccount is set if ClusterSecret has replaced another.
 	firstAccount string
 	// more has the unknown fields of a later release, which a rewrite preserves.
 	more map[string]json.RawMessage
@@ -114,8 +115,10 @@ func (k Keys) FirstAccount() string {
 	return cmp.Or(k.firstAccount, hex.EncodeToString(sum[:]))
 }
 
-// equal reports whether both have the same keys and cluster secret. It ignores the counter.
-func (k Keys) equal(o Keys) bool { return k.Pair == o.Pair && k.ClusterSecret == o.ClusterSecret }
+// equal reports whether both have the same keys and cluster secret, as far as locked ones show that. It ignores the counter.
+func (k Keys) equal(o Keys) bool {
+	return k.Pair == o.Pair && k.Generation == o.Generation && k.secretIDs()[0] == o.secretIDs()[0]
+}
 
 // newClusterSecret returns a random secret.
 func newClusterSecret() (s [32]byte) {
@@ -146,11 +149,18 @@ type fields struct {
 	ClusterSecret string `json:"node_secret"`
 	FirstAccount  string `json:"first_account,omitempty"`
 	Edition       int    `json:"edition,omitempty"`
+	History
 }
 
-// Marshal returns the body of a keys file. It contains the secrets.
+// Marshal returns the body of a keys file. It contains the secrets in plaintext unless the keys are sealed.
 func (k Keys) Marshal() ([]byte, error) {
-	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount, k.Edition})
+	if k.envelope != nil {
+		e := *k.envelope
+		e.Counter = k.Counter
+		b, err := json.Marshal(e)
+		return append(b, '\n'), err
+	}
+	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount, k.Edition, k.History})
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +182,13 @@ func Unmarshal(body []byte) (Keys, error) {
 	if json.Unmarshal(body, &f) != nil || json.Unmarshal(body, &more) != nil {
 		return Keys{}, fmt.Errorf("%w: invalid JSON", dirfile.ErrDamaged)
 	}
-	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, Edition: f.Edition, firstAccount: f.FirstAccount, more: more}
+	if more["sealed"] != nil {
+		return unmarshalSealed(body)
+	}
+	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, Edition: f.Edition, History: f.History, firstAccount: f.FirstAccount, more: more}
 	secret, err := hex.DecodeString(f.ClusterSecret)
-	if err != nil || len(secret) != len(k.ClusterSecret) {
+	isMalformed := func(s []byte) bool { return len(s) != len(k.ClusterSecret) }
+	if err != nil || isMalformed(secret) || slices.ContainsFunc(k.Former, isMalformed) {
 		return Keys{}, fmt.Errorf("%w: malformed cluster secret", dirfile.ErrDamaged)
 	}
 	copy(k.ClusterSecret[:], secret)
@@ -184,7 +198,10 @@ func Unmarshal(body []byte) (Keys, error) {
 	if err := k.Validate(); err != nil {
 		return Keys{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)
 	}
-	for _, name := range []string{"counter", "access_key", "secret_key", "node_secret", "first_account", "edition"} {
+	for _, name := range []string{
+		"counter", "access_key", "secret_key", "node_secret", "first_account", "edition",
+		"generation", "pair_replaced", "secret_replaced", "former_secrets", "retired_pairs", "salt",
+	} {
 		delete(k.more, name)
 	}
 	return k, nil

@@ -15,10 +15,11 @@ import (
 // OldFileName is the name of a replaced keys file that may have the only copy of a master key.
 const OldFileName = "keys.old"
 
-// AreLost reports whether no DIR has a readable keys file of its cluster. A file of a newer release is not lost.
-func AreLost(n Node, fsys dirfile.FS, dirs []string) bool {
-	_, err := Resolve(n, n.read(fsys, dirs), Pair{}, false, nil)
-	return errors.Is(err, ErrNoKeys)
+// Need reports whether the DIRs need the keys of a backup: they have no readable keys file of their cluster, or a superseded
+// one. A sealed file, or one of a newer release, is not lost.
+func Need(n Node, fsys dirfile.FS, dirs []string, saved Keys) bool {
+	d, err := Resolve(n, n.read(fsys, dirs), Pair{}, false, nil)
+	return errors.Is(err, ErrNoKeys) || err == nil && saved.Supersedes(d.Keys)
 }
 
 // NewReplacement returns keys with a new master key for an existing node. given may be zero.
@@ -49,10 +50,10 @@ func replaceFile(fsys dirfile.FS, dir string, k Keys) error {
 	return Write(fsys, dir, k)
 }
 
-// update is like Write, but keeps a readable file that has another master key.
+// update is like Write, but keeps a readable file with a master key that k lacks.
 func update(fsys dirfile.FS, dir string, k Keys) error {
 	old := Read(fsys, []string{dir})[0]
-	if old.Err == nil && old.Keys.ClusterSecret != k.ClusterSecret {
+	if old.Err == nil && !k.HasSecretOf(old.Keys) {
 		return replaceFile(fsys, dir, k)
 	}
 	return Write(fsys, dir, k)

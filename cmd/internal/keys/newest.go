@@ -8,7 +8,7 @@ import (
 	"catena/cmd/internal/dirfile"
 )
 
-// ReadNewest returns the newest keys in the data directories.
+// ReadNewest returns the newest keys in the data directories. They may be locked.
 func ReadNewest(dirs []string) (Keys, error) {
 	found := Read(dirfile.OS{}, dirs)
 	d, err := Resolve(Node{}, found, Pair{}, false, nil)
@@ -25,4 +25,5 @@ func ReadNewest(dirs []string) (Keys, error) {
 	return Keys{}, errors.Join(errs...)
 }
 
-const MasterKeyLoss = "all sessions and access keys stop working, except for the first root's pair; buckets, objects, accounts, users and policies remain"
+const MasterKeyLoss = "all sessions and access keys stop working, except for the first root's pair; objects that were encrypted without an outside root key become unreadable; " +
+	"buckets, other objects, accounts, users and policies remain"

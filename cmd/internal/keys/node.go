@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/rootkey"
 )
 
 // Node has the parts of a node's identity record that decide between keys files.
@@ -12,6 +13,8 @@ type Node struct {
 	// FirstAccount is empty if it is not recorded.
 	FirstAccount string
 	Generation   uint64
+	// Root seals the keys of a new cluster.
+	Root rootkey.Set
 }
 
 var errForeign = errors.New("the keys have another first account, so they belong to another cluster")

@@ -1,9 +1,11 @@
 package keys
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"catena/cmd/internal/dirfile"
 )
@@ -30,8 +32,9 @@ const (
 
 // Decision has the keys to use, and where to write them.
 type Decision struct {
-	Keys   Keys
-	Source Source
+	// Keys and Next may be locked. Next is zero unless a replacement was interrupted.
+	Keys, Next Keys
+	Source     Source
 	// Write has the DIRs with other keys or none.
 	Write []string
 	// Notes are messages for the log, without secrets.
@@ -69,12 +72,12 @@ func Resolve(n Node, found []Found, given Pair, fresh bool, made func() Keys) (D
 		if !given.IsZero() {
 			d.Keys.Pair, d.Source = given, Given
 		}
-	case !given.IsZero() && given != best.Pair:
-		if best.Edition == 0 && !given.fitsEdition0() {
-			return Decision{}, errors.New("the release that created this cluster cannot read an access key with + or @, or a secret key with a space: choose others")
+	case best.Contradicts(given):
+		var err error
+		if d.Keys, err = n.Override(best, given); err != nil {
+			return Decision{}, err
 		}
-		d.Keys.Pair, d.Source = given, Replaced
-		d.Keys.Counter = max(best.Counter+1, n.Counter())
+		d.Source = Replaced
 		d.Notes = append(d.Notes, fmt.Sprintf("replacing the stored keys (access key %s) with those from the environment (access key %s)", best.Access, given.Access))
 	}
 	for _, f := range found {
@@ -88,19 +91,28 @@ func Resolve(n Node, found []Found, given Pair, fresh bool, made func() Keys) (D
 	return d, nil
 }
 
+// Override returns open keys with the pair from the settings of a cluster's only node, unsealed.
+func (n Node) Override(k Keys, given Pair) (Keys, error) {
+	if k.Edition == 0 && !given.fitsEdition0() {
+		return Keys{}, errors.New("the release that created this cluster cannot read an access key with + or @, or a secret key with a space: choose others")
+	}
+	k.Pair, k.Counter = given, max(k.Counter+1, n.Counter())
+	return k.Unsealed(), nil
+}
+
 // outdatedNote returns the message about a file that differs from the newest one.
 func outdatedNote(f Found, newest Keys) string {
 	note := fmt.Sprintf("replacing the outdated keys file in directory %s (access key %s)", f.Dir, f.Keys.Access)
-	if f.Keys.ClusterSecret != newest.ClusterSecret {
+	if !newest.HasSecretOf(f.Keys) {
 		note += ": it has another master key, and is kept as " + OldFileName + "; to go back to that key, see docs/access.md#a-lost-master-key"
 	}
 	return note
 }
 
-// highest returns the keys with the highest counter. It breaks ties by content.
+// highest returns the keys that supersede the others, or else those with the highest counter. It breaks ties by content.
 func highest(found []Found) (best Keys, ok bool) {
 	for _, f := range found {
-		if f.Err != nil {
+		if f.Err != nil || slices.ContainsFunc(found, func(o Found) bool { return o.Err == nil && o.Keys.Supersedes(f.Keys) }) {
 			continue
 		}
 		k := f.Keys
@@ -111,20 +123,6 @@ func highest(found []Found) (best Keys, ok bool) {
 	return best, ok
 }
 
-// Read reads the keys file of every DIR.
-func Read(fsys dirfile.FS, dirs []string) []Found {
-	out := make([]Found, len(dirs))
-	for i, dir := range dirs {
-		out[i].Dir = dir
-		_, body, err := dirfile.Read(fsys, dir, FileName, fileKind())
-		if err == nil {
-			out[i].Keys, err = Unmarshal(body)
-		}
-		out[i].Err = err
-	}
-	return out
-}
-
 // Load decides which keys to use and writes them to the DIRs that lack them. The DIRs must be
 // locked, and fsys must check that they still are, like identity.Set.FS. On a fresh node, every
 // write must succeed. Otherwise, one DIR with the keys is enough.
@@ -132,9 +130,14 @@ func Load(n Node, fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decis
 	d, err := Resolve(n, n.read(fsys, dirs), given, fresh, func() Keys {
 		return Keys{Pair: NewPair(), ClusterSecret: newClusterSecret(), Edition: edition}
 	})
+	if err == nil && fresh && !d.Keys.IsLocked() {
+		d.Keys, err = d.Keys.Seal(context.Background(), n.Root)
+		d.Write = dirs
+	}
 	if err != nil {
 		return Decision{}, err
 	}
+	d.Next = readNext(fsys, dirs, d.Keys)
 	failed := 0
 	for _, dir := range d.Write {
 		if err := update(fsys, dir, d.Keys); err != nil {
@@ -149,16 +152,4 @@ func Load(n Node, fsys dirfile.FS, dirs []string, given Pair, fresh bool) (Decis
 		return Decision{}, errors.New("cannot store keys in any directory")
 	}
 	return d, nil
-}
-
-// IsLost reports whether the keys file of a DIR is missing or damaged.
-func IsLost(fsys dirfile.FS, dir string) bool { return dirfile.IsLost(fsys, dir, FileName, fileKind()) }
-
-// Write writes the keys file of a DIR. fsys must be as for Load.
-func Write(fsys dirfile.FS, dir string, k Keys) error {
-	body, err := k.Marshal()
-	if err != nil {
-		return err
-	}
-	return dirfile.Write(fsys, dir, FileName, fileKind(), body, 0o600)
 }

@@ -18,7 +18,11 @@ func (o *Operator) Backup(context.Context) (_ []byte, err error) {
 	if srv.Masters == nil || !srv.Masters.HasVoter() {
 		return nil, &admin.Refusal{Reason: "this node has no voter, so it lacks the masters' state: ask a node that `catena status` lists under masters"}
 	}
-	b := backup.Backup{Created: time.Now().UTC().Truncate(time.Second), State: srv.Masters.Backup(), Keys: srv.Keys, HasNetwork: srv.Network != nil}
+	if srv.Keys.IsOutdated() {
+		return nil, &admin.Refusal{Reason: "this node lacks the cluster's newest keys: ask another one, or see `catena secrets`"}
+	}
+	k := srv.Keys.Current()
+	b := backup.Backup{Created: time.Now().UTC().Truncate(time.Second), State: srv.Masters.Backup(), Keys: k.Unsealed(), RootKey: k.SealedBy(), HasNetwork: srv.Network != nil}
 	if b.State == nil {
 		return nil, admin.ErrUnavailable
 	}
@@ -27,7 +31,7 @@ func (o *Operator) Backup(context.Context) (_ []byte, err error) {
 			return nil, &admin.Refusal{Reason: "this node has just become a voter, and lacks the CA key: try again in a moment, or ask another one"}
 		}
 	}
-	return b.Encode(srv.Keys.Secret)
+	return b.Encode(k.Secret)
 }
 
 // GiveUp implements admin.Cluster.

@@ -10,7 +10,7 @@ import (
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/keyring"
 	"catena/cmd/internal/network"
 	"catena/cmd/internal/status"
 	"catena/cmd/internal/wiring"
@@ -34,7 +34,7 @@ type Server struct {
 	Local    Local
 	Config   config.Config
 	Identity *identity.Set
-	Keys     keys.Keys
+	Keys     *keyring.Ring
 	// Network is nil without --listen and --join.
 	Network *network.Node
 	// Access points to nil until the gateway has started.

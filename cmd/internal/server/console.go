@@ -54,13 +54,14 @@ func addConsole(cfg *serverConfig) http.Handler {
 	return cfg.Console
 }
 
+// startConsole creates the console for the current keys. It replaces an earlier one.
 func (g *gateway) startConsole() error {
 	if g.srv.Console == nil {
 		return nil
 	}
 	c, access := g.srv.Config, g.srv.Access.Load()
 	console, err := web.New(web.Config{
-		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, Audit: g.audit, MasterKey: g.srv.Keys.ClusterSecret,
+		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, Audit: g.audit, MasterKey: g.srv.Keys.Current().ClusterSecret,
 		Region: c.Region, S3Address: c.S3[0], ConsoleURL: c.ConsoleURL, S3URL: c.S3URL, Log: g.srv.Log,
 	}, g.consoleAreas()...)
 	g.srv.Console.started.Store(console)

@@ -8,7 +8,7 @@ import (
 )
 
 func (g *gateway) accessArea() web.Area {
-	k := g.srv.Keys
+	k := g.srv.Keys.Current()
 	return access.Area(access.Config{API: g.srv.Admin, SSO: g.srv.Config.ConsoleOIDC, SSOAccount: iam.AccountID(k.FirstAccount()), RootKey: k.Access})
 }
 

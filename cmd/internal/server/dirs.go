@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/network"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/status"
 	"catena/cmd/internal/tlsconf"
 	"catena/master"
@@ -86,12 +87,16 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *netw
 			return k, err
 		}
 	}
+	node := KeysNode(rec)
+	if node.Root, err = rootkey.Load(c.RootKey); err != nil {
+		return k, err
+	}
 	switch {
 	case !network.HasKeys(c.Roles):
 	case rec.Shared:
-		k, err = keys.LoadShared(KeysNode(rec), set.FS(), set.Dirs(), c.Pair())
+		k, err = keys.LoadShared(node, set.FS(), set.Dirs())
 	default:
-		k, err = loadOwnKeys(log, set, c.Pair(), o.NewMasterKey)
+		k, err = loadOwnKeys(log, set, node, c.Pair(), o.NewMasterKey)
 	}
 	if err != nil {
 		return k, err
@@ -134,5 +139,5 @@ func otherFiles() []string {
 
 // ChecksummedFiles returns the files that package dirfile writes, with a checksum. Each is named after its dirfile.Kind.
 func ChecksummedFiles() []string {
-	return slices.Concat([]string{keys.FileName}, network.FileNames(), backup.FileNames())
+	return slices.Concat([]string{keys.FileName, keys.NextFileName}, network.FileNames(), backup.FileNames())
 }

@@ -11,7 +11,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
 	"catena/cmd/internal/network"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/status"
@@ -150,7 +149,7 @@ func (srv *server) addDir(ctx context.Context, a identity.Addition) (chain.Store
 // fillDir populates a new directory with the small files that startup writes to every directory.
 func (srv *server) fillDir(dir string) error {
 	if network.HasKeys(srv.Config.Roles) {
-		if err := keys.Write(srv.Identity.FS(), dir, srv.Keys); err != nil {
+		if err := srv.Keys.CopyTo(dir); err != nil {
 			return err
 		}
 	}

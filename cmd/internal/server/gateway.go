@@ -38,6 +38,9 @@ func (srv *server) addGateway() {
 }
 
 func (g *gateway) start(ctx context.Context) error {
+	if err := g.srv.awaitKeys(ctx); err != nil {
+		return err
+	}
 	if err := g.srv.WaitMap(ctx); err != nil {
 		return err
 	}
@@ -48,12 +51,12 @@ func (g *gateway) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	directory, err := g.startDirectory()
+	directory, err := g.newDirectory()
 	if err != nil {
 		return err
 	}
 	api, err := s3api.New(s3api.Config{
-		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: g.srv.Keys.ClusterSecret[:],
+		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer,
 	})
@@ -68,6 +71,7 @@ func (g *gateway) start(ctx context.Context) error {
 	if err := g.startConsole(); err != nil {
 		return err
 	}
+	g.runDirectory(directory)
 	return g.listen()
 }
 

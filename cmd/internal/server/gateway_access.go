@@ -14,21 +14,22 @@ import (
 	"catena/s3api/iam"
 )
 
-// startDirectory creates the directory of users, and keeps it up to date until the gateway stops.
-func (g *gateway) startDirectory() (*iam.Directory, error) {
-	k := g.srv.Keys
-	d, err := iam.New(iam.Config{
+// newDirectory returns the directory of users. It needs runDirectory.
+func (g *gateway) newDirectory() (*iam.Directory, error) {
+	k := g.srv.Keys.Current()
+	return iam.New(iam.Config{
 		Records: g.srv.Backend, MasterKey: k.ClusterSecret, Root: NewRootCredential(k)[k.Access],
 		Grace: g.srv.Config.AccessGrace, Logger: g.srv.Log, Registerer: g.srv.Metrics,
 		KeyOptionsAllowed: func() bool { return g.srv.Map().Feature >= chain.FeatureKeys },
 	})
-	if err != nil {
-		return nil, err
-	}
+}
+
+// runDirectory keeps the directory and the console up to date until the gateway stops.
+func (g *gateway) runDirectory(d *iam.Directory) {
+	stopKeys := g.followKeys(d) // first, because the records may need earlier secrets
 	ctx, cancel := context.WithCancel(context.Background())
-	g.stopDirectory = cancel
+	g.stopDirectory = func() { cancel(); stopKeys() }
 	go d.Run(ctx)
-	return d, nil
 }
 
 // openAuditLog sets g.audit if the settings ask for one.

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 
+	"catena/chain"
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 )
@@ -19,8 +21,7 @@ const firstAccountLoss = "this release has not served from these directories yet
 	"its root can use the existing buckets by name, but ListBuckets omits them"
 
 // loadOwnKeys returns the keys of a node without peers. It replaces a lost master key only if acceptLoss is set.
-func loadOwnKeys(log *slog.Logger, set *identity.Set, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
-	node := KeysNode(set.Record())
+func loadOwnKeys(log *slog.Logger, set *identity.Set, node keys.Node, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
 	k, err := keys.Load(node, set.FS(), set.Dirs(), given, set.Plan().Fresh)
 	if !errors.Is(err, keys.ErrNoKeys) {
 		return k, err
@@ -31,7 +32,13 @@ func loadOwnKeys(log *slog.Logger, set *identity.Set, given keys.Pair, acceptLos
 	if !acceptLoss {
 		return k, fmt.Errorf("%w\n%s", err, lostKeysAdvice)
 	}
-	if err := keys.Replace(set.FS(), set.Dirs(), keys.NewReplacement(node, given)); err != nil {
+	made := keys.NewReplacement(node, given)
+	if set.Record().FeatureLevel() >= chain.FeatureEncryption {
+		if made, err = made.Seal(context.Background(), node.Root); err != nil {
+			return k, err
+		}
+	}
+	if err := keys.Replace(set.FS(), set.Dirs(), made); err != nil {
 		return k, err
 	}
 	log.Warn("created a new master key: "+keys.MasterKeyLoss+". `catena keys DIR` prints that pair. "+
@@ -64,7 +71,7 @@ func RestoreKeys(set *identity.Set, k keys.Keys) error {
 // CheckMasterKey returns an error with advice if the directories have another master key than a backup.
 func CheckMasterKey(dirs []string, saved keys.Keys) error {
 	k, err := keys.ReadNewest(dirs)
-	if err != nil || k.ClusterSecret == saved.ClusterSecret {
+	if err != nil || k.HasSecretOf(saved) {
 		return err
 	}
 	return errors.New("the backup has another master key than the directories\n" +

@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"catena/chain"
-	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/network"
 )
@@ -24,7 +23,7 @@ func (srv *server) addListener() {
 		Name: "network",
 		Start: func(ctx context.Context) (err error) {
 			srv.network, err = network.Open(ctx, network.Config{
-				Settings: srv.Config, Identity: srv.Identity, Keys: func() keys.Keys { return srv.Keys }, Log: srv.Log, Metrics: srv.Metrics, Fail: srv.Group.Fail,
+				Settings: srv.Config, Identity: srv.Identity, Keys: srv.Keys.Current, Log: srv.Log, Metrics: srv.Metrics, Fail: srv.Group.Fail,
 			})
 			return err
 		},

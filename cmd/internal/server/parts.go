@@ -49,6 +49,9 @@ func addServer(cfg serverConfig) {
 	}
 	cfg.Group.Add(lifecycle.Part{Name: "masters", Start: srv.startMasters, Stop: func(context.Context) error { return srv.StopMasters() }})
 	srv.addFeatureMark()
+	if network.HasKeys(cfg.Config.Roles) {
+		srv.addKeys()
+	}
 	if !cfg.Config.Coded.IsZero() {
 		srv.addCodedCheck()
 	}
@@ -335,6 +338,11 @@ func (srv *server) ready(ctx context.Context) error {
 	}
 	if srv.Config.Roles == chain.RoleStore && !srv.awaitsDisks() {
 		return nil // it must not wait for chains, which a new cluster creates only when more stores have joined
+	}
+	if network.HasKeys(srv.Config.Roles) {
+		if err := srv.Keys.Err(); err != nil {
+			return err
+		}
 	}
 	if err := srv.Ready(ctx); err != nil {
 		return err

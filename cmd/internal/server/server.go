@@ -24,6 +24,7 @@ import (
 	"catena/cmd/internal/buildinfo"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keyring"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/logging"
@@ -31,6 +32,7 @@ import (
 	"catena/cmd/internal/operator"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/provision"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/tlsconf"
 )
 
@@ -39,7 +41,9 @@ type serverConfig struct {
 	Config config.Config
 	// Identity has the locked data directories and the record of all stores.
 	Identity *identity.Set
-	Keys     keys.Keys
+	Keys     *keyring.Ring
+	// RootKeys has the outside root keys, if any.
+	RootKeys rootkey.Set
 	// StoreFiles bounds the open files of each store; 0 means the store's default.
 	StoreFiles int
 	// TLS is for the S3 listeners; nil for plain HTTP.
@@ -88,7 +92,8 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 		log.Warn(w)
 	}
 	declared, err := readProvision(l.Config)
-	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config), err); err != nil {
+	root, errRoot := rootkey.Load(l.RootKey)
+	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config), err, errRoot); err != nil {
 		return err
 	}
 	if _, err := divideFiles(l.Config, len(l.Dirs)); err != nil { // before any directory is created
@@ -118,8 +123,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	l.MaxConnections = files.connections
 	ctx, shutdown := context.WithCancelCause(ctx)
 	defer shutdown(nil)
+	ring := newRing(log, set, k, l.Pair(), root)
 	err = addParts(serverConfig{
-		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: k.Keys, Log: log, LogQueue: p.LogQueue, Group: group,
+		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: ring, RootKeys: root, Log: log, LogQueue: p.LogQueue, Group: group,
 		API: &operator.Operator{}, Provision: declared, Readiness: ready, Shutdown: shutdown,
 	}, p.Metrics)
 	if err != nil {
@@ -132,6 +138,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 			if err := set.RecordStart(); err != nil {
 				log.Warn("cannot record this start: a later one may not notice that directories were restored from older copies", "err", err)
 			}
+			k.Keys = ring.Current()
 			announce(p.Terminal, log, l.Config, set, k)
 		},
 	})
@@ -204,7 +211,7 @@ func newAdminAPI(cfg serverConfig) (http.Handler, error) {
 		return admin.WithoutKeys(), nil
 	}
 	return admin.NewAPI(admin.APIConfig{
-		Cluster: cfg.API, Credentials: NewRootCredential(cfg.Keys), Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
+		Cluster: cfg.API, Credentials: rootCredential{cfg.Keys}, AwaitKeys: cfg.Keys.Settle, Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
 	})
 }
 

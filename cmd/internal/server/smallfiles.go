@@ -121,7 +121,7 @@ func (srv *server) smallFiles(u identity.Use) []smallFile {
 	if !network.HasKeys(srv.Config.Roles) {
 		return files
 	}
-	return append(files, smallFile{u.Path, keys.FileName, func() bool { return keys.IsLost(set.FS(), u.Path) }, func() error { return keys.Write(set.FS(), u.Path, srv.Keys) }})
+	return append(files, smallFile{u.Path, keys.FileName, func() bool { return keys.IsLost(set.FS(), u.Path) }, func() error { return srv.Keys.CopyTo(u.Path) }})
 }
 
 // watchSmallFile restores a file until its directory fails, and for the last time when stop is closed. Before that, it

@@ -19,7 +19,8 @@ import (
 
 const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the root's\n" +
 	"keys, the cluster's master key, and the key of its CA. The file has NO OBJECTS, buckets or users. Keep it on another machine.\n" +
-	"An old backup is good enough, because a restore asks the nodes what has changed since.\n\n" +
+	"An old backup is good enough, because a restore asks the nodes what has changed since. But make a new one\n" +
+	"whenever `catena secrets replace` says so. The file never has an outside root key.\n\n" +
 	"The keys in the file are encrypted. The passphrase is the root's current secret key, unless you give --passphrase-file.\n" +
 	"A restore NEEDS THE PASSPHRASE. Keep it apart from the file: together they give access to all data.\n\n" +
 	"The server must run a voter of the masters; `catena status` shows which do.\n" +

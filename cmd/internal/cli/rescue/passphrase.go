@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,25 +36,26 @@ func readPassphrase(path string) ([]string, error) {
 }
 
 // passphrases returns the one from --passphrase-file, or else the secret keys of the settings, environment and directories.
-func (r *restoreRequest) passphrases(env cli.Env) ([]string, error) {
+func (r *restoreRequest) passphrases(ctx context.Context, env cli.Env) ([]string, error) {
 	if r.passphraseFile != "" {
 		return readPassphrase(r.passphraseFile)
 	}
 	all := []string{r.settings.SecretKey, env.Environ.Get("AWS_SECRET_ACCESS_KEY")}
 	for _, found := range keys.Read(dirfile.OS{}, r.settings.Dirs) {
-		all = append(all, found.Keys.Secret)
+		k, _ := cli.OpenKeys(ctx, found.Keys, r.settings.RootKey) // zero after an error, and another candidate may fit
+		all = append(all, k.Secret)
 	}
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(s string) bool { return s == "" }), nil
 }
 
 // openBackup reads and decrypts the backup.
-func (r *restoreRequest) openBackup(env cli.Env) (*backup.Backup, error) {
+func (r *restoreRequest) openBackup(ctx context.Context, env cli.Env) (*backup.Backup, error) {
 	f, err := readBackup(r.file)
 	if err != nil {
 		return nil, err
 	}
-	candidates, err := r.passphrases(env)
+	candidates, err := r.passphrases(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +70,9 @@ func (r *restoreRequest) openBackup(env cli.Env) (*backup.Backup, error) {
 	if f.AccessKey != "" {
 		advice = fmt.Sprintf("Give the secret key that access key %.128q had at the time of the backup, in AWS_SECRET_ACCESS_KEY or with --passphrase-file. "+
 			"`catena keys DIR` prints the current one on any server, master or gateway that is left", f.AccessKey)
+	}
+	if k, _ := keys.ReadNewest(r.settings.Dirs); k.IsLocked() && f.AccessKey == k.Access {
+		advice += ". The keys in the directories are sealed, and need the server's kms settings"
 	}
 	return nil, fmt.Errorf("cannot open %s, a backup of cluster %s: %w. Nothing was changed.\n%s", r.file, f.State.Cluster, err, advice)
 }

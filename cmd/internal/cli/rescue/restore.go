@@ -20,6 +20,7 @@ import (
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/server"
 	"catena/master"
 )
@@ -30,6 +31,7 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
 	"If the directories that are left missed the last start, add --older-state, both here and to the next start.\n\n" +
 	"If no directory has a readable file keys, the command restores that file with the master key, even if the masters work.\n" +
+	"It also replaces keys that are older than the backup's, but never newer ones. With an outside root key, it needs the kms settings.\n" +
 	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
 	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
 	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
@@ -45,6 +47,8 @@ type restoreRequest struct {
 	asServer bool
 	// hasStateDirFlag is set if the command line has --state-dir, which the start needs too.
 	hasStateDirFlag bool
+	// unsealed allows keys in plaintext although the cluster has had an outside root key.
+	unsealed bool
 	// passphraseFile is optional.
 	passphraseFile string
 }
@@ -61,9 +65,10 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 			return nil
 		},
 	}
-	s := cli.AddSettings(c, env, "state-dir")
+	s := cli.AddKeySettings(c, env, "state-dir")
 	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
 	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
+	c.Flags().BoolVar(&r.unsealed, "unsealed", false, "write the keys in plaintext, because the outside root key is lost")
 	addRestoreOverrides(c, &r.overrides)
 	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -137,7 +142,7 @@ type restoreResult struct {
 func (r restoreResult) print(w io.Writer) {
 	source := fmt.Sprintf("cluster %s from the backup of %s", r.Cluster, r.Created.Format(time.RFC3339))
 	if r.Keys {
-		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again.\n", source)
+		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again, unless another node has the new one.\n", source)
 	}
 	if r.Masters {
 		fmt.Fprintf(w, "prepared the restore of %s\nAfter the restore, use `catena node remove` for each old master that will not return.\n", source)
@@ -148,7 +153,7 @@ func (r restoreResult) print(w io.Writer) {
 }
 
 func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResult, err error) {
-	b, err := r.openBackup(env)
+	b, err := r.openBackup(ctx, env)
 	if err != nil {
 		return out, err
 	}
@@ -161,10 +166,15 @@ func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResul
 	if err != nil {
 		return out, err
 	}
-	lacksKeys := exists && keys.AreLost(server.KeysNode(before), dirfile.OS{}, r.settings.Dirs)
+	lacksKeys := exists && keys.Need(server.KeysNode(before), dirfile.OS{}, r.settings.Dirs, b.Keys)
 	if leader != nil && !lacksKeys {
 		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
 			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
+	}
+	if lacksKeys || !before.Formed {
+		if err := r.sealKeys(ctx, b, before); err != nil {
+			return out, err
+		}
 	}
 	cfg.Probe, cfg.Restoring = env.Probe, cfg.Restoring && leader == nil
 	set, err := identity.Open(cfg)
@@ -173,16 +183,30 @@ func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResul
 	}
 	defer set.Close()
 	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: r.startCommand(b, set.Record())}
-	out.Keys, out.Masters = findLosses(set, before, leader != nil)
+	out.Keys, out.Masters = findLosses(set, before, b.Keys, leader != nil)
 	return out, out.install(b, set)
 }
 
+// sealKeys seals the keys of a backup before they reach a directory. rec is the record of the directories, or zero.
+func (r *restoreRequest) sealKeys(ctx context.Context, b *backup.Backup, rec identity.Record) error {
+	root, err := rootkey.Load(r.settings.RootKey)
+	switch {
+	case err != nil || r.unsealed || max(b.State.Feature, rec.FeatureLevel()) < chain.FeatureEncryption:
+		return err
+	case b.RootKey != "" && !root.IsOutside():
+		return fmt.Errorf("the cluster seals its keys with the outside root key %s, so nothing was changed: "+
+			"give this command the server's kms settings, or --unsealed if that key is lost for good", b.RootKey)
+	}
+	b.Keys, err = b.Keys.Seal(ctx, root)
+	return err
+}
+
 // findLosses reports what the directories need from a backup. before is their record from before they were opened.
-func findLosses(set *identity.Set, before identity.Record, hasLeader bool) (lostKeys, lostMasters bool) {
+func findLosses(set *identity.Set, before identity.Record, saved keys.Keys, hasLeader bool) (lostKeys, lostMasters bool) {
 	if !before.Formed {
 		return false, true
 	}
-	lostKeys = keys.AreLost(server.KeysNode(before), set.FS(), set.Dirs())
+	lostKeys = keys.Need(server.KeysNode(before), set.FS(), set.Dirs(), saved)
 	if before.Shared {
 		// The masters may lack a leader only because this node cannot start without its keys.
 		return lostKeys, !hasLeader && !lostKeys

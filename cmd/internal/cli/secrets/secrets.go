@@ -11,7 +11,7 @@ import (
 )
 
 // kinds has a subcommand of `catena secrets replace` for each kind of secret.
-var kinds = []func(cli.Env) *cobra.Command{}
+var kinds = []func(cli.Env) *cobra.Command{rootKeysCommand, clusterSecretCommand}
 
 // section is a part of the output of `catena secrets`.
 type section struct {
@@ -20,7 +20,7 @@ type section struct {
 	fetch func(context.Context, admin.Client) (value any, text string, err error)
 }
 
-var sections = []section{}
+var sections = []section{{"keys", keysSection}}
 
 // Command returns `catena secrets`.
 func Command(env cli.Env) *cobra.Command {

@@ -13,11 +13,12 @@ import (
 
 func KeysCommand(env cli.Env) *cobra.Command {
 	var out *cli.Output
+	var settings *cli.Settings
 	c := &cobra.Command{
 		Use: "keys DIR...", Short: "Print the root's access key and secret key from a data directory",
 		Long: "Print the keys as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
-			"The server may be running.",
-		RunE: func(_ *cobra.Command, args []string) error {
+			"The server may be running. If it has an outside root key, this command needs the same kms settings.",
+		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.Usage(errors.New("keys: name a data directory; see catena keys --help"))
 			}
@@ -32,6 +33,15 @@ func KeysCommand(env cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if k.IsLocked() { // otherwise no mistake in the settings may stand in the way
+				l, err := settings.Load(args)
+				if err != nil {
+					return cli.Usage(err)
+				}
+				if k, err = cli.OpenKeys(c.Context(), k, l.RootKey); err != nil {
+					return err
+				}
+			}
 			if out.AsJSON {
 				return cli.PrintJSON(env.Stdout, map[string]string{"access_key": k.Access, "secret_key": k.Secret})
 			}
@@ -39,6 +49,6 @@ func KeysCommand(env cli.Env) *cobra.Command {
 			return nil
 		},
 	}
-	out = cli.AddOutput(c, env)
+	settings, out = cli.AddKeySettings(c, env), cli.AddOutput(c, env)
 	return c
 }

@@ -1,0 +1,165 @@
+package secrets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/input"
+	"catena/cmd/internal/keys"
+	"catena/cmd/internal/phrase"
+)
+
+// This file has the commands for the content of the keys file.
+
+const replaceKeysHelp = "\nMost voters of the masters must run. Masters and gateways that are down get the new keys when they return, so use\n" +
+	"`catena node lock` for a stolen host first. The command is safe to repeat. Make a new backup afterwards."
+
+// replacedKeys is the result of both commands.
+type replacedKeys struct {
+	admin.Keys
+	SecretKey   string `json:"secret_key,omitempty"`
+	NeedsBackup bool   `json:"needs_backup"`
+}
+
+func rootKeysCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "root-keys", Short: "Replace the root's access key and secret key, and print the new ones", Args: cli.NoArgs,
+		Long: "Replace the root's access key and secret key, and print the new ones as shell commands. The old pair stops working, with its\n" +
+			"sessions and presigned URLs. The request has the new secret key, so run the command on a server's host or use TLS." + replaceKeysHelp + cli.AdminHelp,
+	}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	c.Flags().String("new-access-key-file", "", "`file` with the new access key (default: a random one)")
+	c.Flags().String("new-secret-key-file", "", "`file` with the new secret key (default: a random one)")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		pair, err := chosenPair(c)
+		if err != nil {
+			return cli.Usage(err)
+		}
+		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			state, err := replacePair(ctx, cl, pair)
+			if err != nil {
+				return err
+			}
+			if !out.AsJSON {
+				fmt.Fprint(env.Stderr, phrase.Printable("replaced the root's keys\n"+keysTable(state)+
+					"Make a new backup now, with `catena backup`. Earlier ones have the old pair, whose secret key is their default passphrase.\n", "\n"))
+			}
+			return out.Print(replacedKeys{state, pair.Secret, true}, cli.ExportKeys(pair.Access, pair.Secret))
+		})
+	}
+	return c
+}
+
+// chosenPair returns the keys in the files that the flags name, and random ones for the others.
+func chosenPair(c *cobra.Command) (keys.Pair, error) {
+	pair := keys.NewPair()
+	for flag, key := range map[string]*string{"new-access-key-file": &pair.Access, "new-secret-key-file": &pair.Secret} {
+		if !c.Flags().Changed(flag) {
+			continue
+		}
+		text, err := input.ReadText(c.Flag(flag).Value.String())
+		if err != nil {
+			return pair, fmt.Errorf("%s: %w", flag, err)
+		}
+		*key = strings.TrimSpace(text)
+	}
+	return pair, pair.Validate()
+}
+
+// replacePair also succeeds if the pair is in force although the response was lost, in this run or an earlier one.
+func replacePair(ctx context.Context, cl admin.Client, pair keys.Pair) (admin.Keys, error) {
+	state, err := cl.ReplaceKeys(ctx, admin.ReplaceKeysRequest{AccessKey: pair.Access, SecretKey: pair.Secret})
+	if _, isRefused := errors.AsType[*admin.Refusal](err); err == nil || isRefused {
+		return state, err
+	}
+	cl.Access, cl.Secret = pair.Access, pair.Secret
+	if state, err := cl.Keys(ctx); err == nil {
+		return state, nil
+	}
+	return state, fmt.Errorf("%w\nAn interrupted replacement may still take effect. While a server runs, `catena keys DIR` prints the pair in force", err)
+}
+
+func clusterSecretCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "cluster-secret", Short: "Replace the secret that seals users' keys, sessions and named keys", Args: cli.NoArgs,
+		Long: "Replace the cluster secret, also called the master key. Users' secret keys and named encryption keys are sealed again, and\n" +
+			"keep working. All sessions and sign-ins to the console end. No object is rewritten." + replaceKeysHelp + cli.AdminHelp,
+	}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	wait := c.Flags().Duration("wait", time.Minute, "how long to wait until a gateway has sealed all records again")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		var state admin.Keys
+		err := flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+			state, err = cl.ReplaceKeys(ctx, admin.ReplaceKeysRequest{ClusterSecret: true})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if !state.Resealed && *wait > 0 {
+			err = flags.Retry(c.Context(), *wait, func(ctx context.Context, cl admin.Client) error {
+				latest, err := cl.Keys(ctx)
+				if err != nil {
+					return err
+				}
+				if state = latest; !state.Resealed {
+					return errors.New(notResealed)
+				}
+				return nil
+			})
+		}
+		return errors.Join(err, out.Print(replacedKeys{Keys: state, NeedsBackup: true}, "replaced the cluster secret; all sessions have ended\n"+keysTable(state)+
+			"Make a new backup now, with `catena backup`. Earlier ones lack the new secret, so they cannot open what it seals.\n"))
+	}
+	return c
+}
+
+const notResealed = "some records may still be sealed with an earlier cluster secret; a running gateway seals them again by itself"
+
+func keysSection(ctx context.Context, cl admin.Client) (any, string, error) {
+	state, err := cl.Keys(ctx)
+	when := func(t time.Time) string {
+		if t.IsZero() {
+			return "never replaced"
+		}
+		return "replaced " + t.Format(time.RFC3339)
+	}
+	return state, fmt.Sprintf("root's keys: access key %s, %s\ncluster secret: %s\n%s",
+		state.AccessKey, when(state.RootKeysReplaced), when(state.ClusterSecretReplaced), keysTable(state)), err
+}
+
+// keysTable describes the keys of each node, and what is left to do.
+func keysTable(state admin.Keys) string {
+	rows := [][]string{{"HOST", "NODE", "KEYS", "SEALED BY"}}
+	var notes strings.Builder
+	for _, n := range state.Nodes {
+		condition, sealer := "current", cmp.Or(n.SealedBy, "not sealed")
+		switch {
+		case !n.Responds:
+			condition, sealer, n.Error = "unknown", "", "no response; it gets the current keys when it returns, unless you lock it out: "+n.Error
+		case n.Locked:
+			condition = "LOCKED"
+		case n.Generation < state.Generation:
+			condition = "OUTDATED"
+		}
+		rows = append(rows, []string{n.Host, fmt.Sprintf("%.8s", n.ID), condition, sealer})
+		if n.Error != "" {
+			fmt.Fprintf(&notes, "host %s: %s\n", n.Host, n.Error)
+		}
+		if n.HasOldPair {
+			fmt.Fprintf(&notes, "host %s: its settings have a replaced pair, which it ignores; remove or update it\n", n.Host)
+		}
+	}
+	if !state.Resealed {
+		notes.WriteString(notResealed + "\n")
+	}
+	return phrase.FormatTable("  ", rows) + notes.String()
+}
