@@ -14,7 +14,7 @@ imagePullSecrets: []
 fullnameOverride: ""
 clusterDomain: cluster.local
 
-# The root's keys. If none are given, the first installation creates them. A cluster cannot change them.
+# The root's keys. If none are given, the first installation creates them. To change them in a cluster, see docs/secrets.md.
 auth:
   accessKey: ""
   secretKey: ""

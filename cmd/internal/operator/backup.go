@@ -19,7 +19,7 @@ func (o *Operator) Backup(context.Context) (_ []byte, err error) {
 		return nil, &admin.Refusal{Reason: "this node has no voter, so it lacks the masters' state: ask a node that `catena status` lists under masters"}
 	}
 	if srv.Keys.IsOutdated() {
-		return nil, &admin.Refusal{Reason: "this node lacks the cluster's newest keys: ask another one, or see `catena secrets`"}
+		return nil, &admin.Refusal{Reason: "this node lacks the cluster's newest keys: ask another one, or see docs/secrets.md#lost-keys"}
 	}
 	k := srv.Keys.Current()
 	b := backup.Backup{Created: time.Now().UTC().Truncate(time.Second), State: srv.Masters.Backup(), Keys: k.Unsealed(), RootKey: k.SealedBy(), HasNetwork: srv.Network != nil}
