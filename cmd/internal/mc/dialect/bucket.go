@@ -12,6 +12,8 @@ import (
 	"catena/s3api/policy"
 )
 
+const principalTypeKey = "aws:PrincipalType"
+
 // publishing has the actions that `mc anonymous` writes.
 var publishing = strings.Fields(`s3:AbortMultipartUpload s3:DeleteObject s3:GetBucketLocation s3:GetObject s3:ListBucket
 	s3:ListBucketMultipartUploads s3:ListMultipartUploadParts s3:PutObject`)
@@ -132,10 +134,12 @@ func (s statement) translateForUnsigned() ([]statement, error) {
 	s.Condition = s.Condition.with("StringEquals", principalTypeKey, "Anonymous")
 	parts, err := s.translateS3()
 	for i := range parts {
-		// A bucket's policy cannot have the actions that only MinIO knows.
-		parts[i].Action = slices.DeleteFunc(parts[i].Action, func(a string) bool { return !policy.IsBucketAction(a) && !policy.IsObjectAction(a) })
+		parts[i].Action = slices.DeleteFunc(parts[i].Action, isOnlyMinIOs)
 	}
 	return slices.DeleteFunc(parts, func(p statement) bool { return len(p.Action)+len(p.NotAction) == 0 }), err
 }
 
-const principalTypeKey = "aws:PrincipalType"
+// isOnlyMinIOs reports whether an action names no request that a bucket's policy decides here.
+func isOnlyMinIOs(action string) bool {
+	return !strings.ContainsAny(action, "*?") && !policy.IsBucketAction(action) && !policy.IsObjectAction(action)
+}

@@ -100,6 +100,9 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if err := r.readTarget(ctx); err != nil {
 		return Result{}, fmt.Errorf("read the settings of %s here: %w", name, err)
 	}
+	if err := r.dropCoding(ctx); err != nil {
+		return Result{}, err
+	}
 	for _, s := range carried {
 		if err := r.carry(ctx, s); err != nil {
 			return r.Result, fmt.Errorf("set the %s of %s: %w", s.name, name, err)
@@ -240,10 +243,23 @@ func (r *bucketRun) clear(ctx context.Context, s *setting, has []byte) error {
 
 // write stores a document, or removes the setting if that is nil.
 func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
-	if r.mode != Apply {
-		r.changed(s.name, doc != nil)
-		return nil, nil
+	id := [...]string{r.bucket, s.query, string(doc)}
+	if r.mode == Apply {
+		if refusal, err = r.send(ctx, s, doc); refusal != nil {
+			r.refusals.Store(id, refusal)
+		} else {
+			r.refusals.Delete(id)
+		}
+	} else if earlier, ok := r.refusals.Load(id); ok {
+		refusal = earlier.(error)
 	}
+	if refusal == nil && err == nil {
+		r.changed(s.name, doc != nil)
+	}
+	return refusal, err
+}
+
+func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
 	req, err := r.cfg.Target.locate(ctx, r.bucket)
 	if err != nil {
 		return nil, err
@@ -266,7 +282,6 @@ func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (refusal,
 	case !res.isOK():
 		return res.err(), nil
 	}
-	r.changed(s.name, doc != nil)
 	return nil, nil
 }
 

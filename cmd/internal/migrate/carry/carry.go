@@ -48,11 +48,16 @@ type Carrier struct {
 	cfg     Config
 	product atomic.Pointer[product]
 	keys    sync.Map // has the named keys that exist here
+	// refusals has Catena's error for each document that Apply could not store. Otherwise Compare would take it for a pending change.
+	refusals sync.Map
 
-	// turn is held during Identities, and guards applied.
-	turn    chan struct{}
-	applied *appliedExport
+	// turn is held during Identities, and guards the fields below.
+	turn        chan struct{}
+	applied     *appliedExport
+	iamRefusals map[string]string
 }
 
 // New returns a carrier. It sends no request.
-func New(cfg Config) *Carrier { return &Carrier{cfg: cfg, turn: make(chan struct{}, 1)} }
+func New(cfg Config) *Carrier {
+	return &Carrier{cfg: cfg, turn: make(chan struct{}, 1), iamRefusals: map[string]string{}}
+}

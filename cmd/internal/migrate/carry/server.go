@@ -54,7 +54,7 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 	case minIO:
 		err = r.carry(ctx, mode, identities.Config{
 			Admin: c.cfg.Admin, Source: c.cfg.Source.Client.EndpointURL().Host, Finished: finished, Now: time.Now(), DryRun: mode != Apply,
-			Roots: []string{theirs.AccessKeyID, ours.AccessKeyID},
+			Roots: []string{theirs.AccessKeyID, ours.AccessKeyID}, Refusals: c.iamRefusals,
 		}, theirs.AccessKeyID == ours.AccessKeyID && theirs.SecretAccessKey == ours.SecretAccessKey)
 	}
 	return Result{r.Changes, slices.Clone(r.Leftovers), slices.Clone(r.Notes)}, err
@@ -106,7 +106,7 @@ func (r *serverRun) carry(ctx context.Context, mode Mode, cfg identities.Config,
 	if r.Changes, r.Leftovers = changes, append(r.Leftovers, leftovers...); err != nil {
 		return fmt.Errorf("import the identities: %w", err)
 	}
-	if len(changes) == 0 {
+	if len(changes) == 0 && mode == Apply {
 		r.applied = &appliedExport{*export, r.Result}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package carry
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,6 +38,10 @@ var (
 		name: "default encryption", query: "encryption", root: "Encryption", notSet: "ServerSideEncryptionConfigurationNotFoundError",
 		convert: convertEncryption,
 	}
+	lifecycleRules = &setting{
+		name: "lifecycle rules", query: "lifecycle", root: "Lifecycle", notSet: "NoSuchLifecycleConfiguration",
+		convert: convertLifecycle, needs: []*setting{versioning, objectLock},
+	}
 	accessBlock = &setting{
 		name: "public access block", query: "publicAccessBlock", root: "PublicAccessBlock", notSet: "NoSuchPublicAccessBlockConfiguration",
 		convert: recode(s3xml.DecodePublicAccessBlock),
@@ -53,11 +56,7 @@ var (
 
 // carried has the settings that Catena has, each after those that it needs.
 var carried = []*setting{
-	versioning, objectLock, encryption,
-	{
-		name: "lifecycle rules", query: "lifecycle", root: "Lifecycle", notSet: "NoSuchLifecycleConfiguration",
-		convert: convertLifecycle, needs: []*setting{versioning, objectLock},
-	},
+	versioning, objectLock, encryption, lifecycleRules,
 	{name: "CORS rules", query: "cors", root: "CORS", notSet: "NoSuchCORSConfiguration", convert: recode(decodeCORS)},
 	{name: "tags", query: "tagging", root: "Tagging", notSet: "NoSuchTagSet", convert: convertTags},
 	accessBlock, ownership, bucketPolicy, acl,
@@ -132,43 +131,6 @@ func convertTags(doc *element, omit func(string)) ([]byte, error) {
 	}
 	slices.SortFunc(tags, func(a, b s3xml.Tag) int { return strings.Compare(a.Key, b.Key) })
 	return s3xml.Tagging(tags).AppendXML(nil), nil
-}
-
-// convertLifecycle may drop actions from a rule, but never a condition. A rule with any other unknown part is omitted whole.
-func convertLifecycle(doc *element, omit func(string)) ([]byte, error) {
-	doc.remove(func(e *element) bool { return e.name() == "ExpiryUpdatedAt" }) // a timestamp of MinIO
-	doc.XMLName.Local = "LifecycleConfiguration"
-	var out s3xml.Lifecycle
-	for i, rule := range doc.Children {
-		if rule.name() != "Rule" {
-			return nil, fmt.Errorf("the unknown element %.64s could limit the rules", rule.name())
-		}
-		id := cmp.Or(rule.find("ID").Text, fmt.Sprint("unnamed-", i+1))
-		omitPart := func(reason string) { omit(fmt.Sprintf("rule %.255q %s", id, reason)) }
-		dropped := slices.Concat(rule.remove(isForeignAction), rule.find("Expiration").remove(isForeignAction))
-		omitAll(dropped, omitPart, "loses its action %s")
-		switch one, err := s3xml.DecodeLifecycle((&element{XMLName: doc.XMLName, Children: []*element{rule}}).encode()); {
-		case err != nil:
-			omitPart("is omitted: " + reasonOf(err))
-		default:
-			one.Rules[0].ID = id
-			out.Rules = append(out.Rules, one.Rules[0])
-		}
-	}
-	if out.Rules == nil {
-		return nil, nil
-	}
-	return out.AppendXML(nil), nil
-}
-
-func isForeignAction(e *element) bool {
-	switch e.name() {
-	case "Transition", "NoncurrentVersionTransition":
-		return e.find("StorageClass").Text != "STANDARD_IA"
-	case "DelMarkerExpiration", "ExpiredObjectAllVersions", "AllVersionsExpiration":
-		return true
-	}
-	return false
 }
 
 // convertACL returns only the grants to groups. The owner has other ids on the two sides.

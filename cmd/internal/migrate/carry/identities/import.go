@@ -27,6 +27,8 @@ type Config struct {
 	Finished time.Time
 	Now      time.Time
 	DryRun   bool
+	// Refusals is kept between imports. A dry run takes from it the writes that Catena has refused, which it cannot foresee.
+	Refusals map[string]string
 }
 
 // standing is the relation of an identity here to the source.
@@ -47,7 +49,7 @@ type task struct {
 	needs []*task
 	// problem is why the identity does not arrive.
 	problem string
-	// undo is optional, and runs if a step is refused.
+	// undo is optional, and removes the identity if a step is refused.
 	undo write
 }
 
@@ -131,7 +133,7 @@ func Import(ctx context.Context, cfg Config, e *Export) (changes []string, lefto
 			if t.checkNeeds(); phase == enabling && t.problem != "" { // the user is listed already
 				continue
 			}
-			done, err := t.run(ctx, cfg.DryRun)
+			done, err := p.run(ctx, t)
 			if changes = append(changes, done...); err != nil {
 				return changes, leftovers, fmt.Errorf("%s %s: %w", t.kind, t.name, err)
 			}
@@ -147,26 +149,32 @@ func Import(ctx context.Context, cfg Config, e *Export) (changes []string, lefto
 }
 
 // run turns a refusal into the task's problem.
-func (t *task) run(ctx context.Context, dryRun bool) (changes []string, err error) {
+func (p *planner) run(ctx context.Context, t *task) (changes []string, err error) {
 	if t.problem != "" {
 		return nil, nil
 	}
+	var change string
 	for _, s := range t.steps {
-		if !dryRun {
-			if err = s.do(ctx); err != nil {
-				break
-			}
+		if change = fmt.Sprintf("%s %s: %s", t.kind, t.name, s.text); p.DryRun {
+			t.problem = p.Refusals[change]
+		} else {
+			delete(p.Refusals, change)
+			err = s.do(ctx)
+		}
+		if err != nil || t.problem != "" {
+			break
 		}
 		if s.text != "" {
-			changes = append(changes, fmt.Sprintf("%s %s: %s", t.kind, t.name, s.text))
+			changes = append(changes, change)
 		}
 	}
 	refusal, ok := errors.AsType[*admin.Refusal](err)
 	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
 		return changes, err
 	}
-	if t.refuse("Catena refuses it: %s", refusal.Reason); t.undo != nil {
-		return changes, t.undo(ctx)
+	t.refuse("Catena refuses the change: %s", refusal.Reason)
+	if p.Refusals[change] = t.problem; t.undo != nil {
+		return append(changes, t.kind+" "+t.name+": remove"), t.undo(ctx)
 	}
 	return changes, nil
 }

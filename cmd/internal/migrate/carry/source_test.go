@@ -1,0 +1,158 @@
+package carry
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/mc/sealed"
+)
+
+type object = map[string]any
+
+// fixture has a real Catena with the bucket "data", and a source that exists only as a transport.
+type fixture struct {
+	*Carrier
+	t    *testing.T
+	here *consoletest.Server
+
+	server, config string
+	// answers has responses by subresource or admin route. One that begins with a number has that status.
+	answers map[string]string
+	// export has the files of the IAM export.
+	export map[string]object
+	// onAdmin is called before each request to Catena's admin API.
+	onAdmin func() error
+}
+
+func newFixture(t *testing.T, server string) *fixture {
+	f := &fixture{t: t, here: consoletest.Start(t), server: server, export: map[string]object{}, onAdmin: func() error { return nil }}
+	f.answers = map[string]string{"get-bucket-quota": "{}", "tier": "null"}
+	for name := range strings.FieldsSeq("policies users groups svcaccts user_mappings group_mappings stsuser_mappings") {
+		f.export[name] = object{}
+	}
+	source, err := minio.New("source.test", &minio.Options{Creds: credentials.NewStaticV4("root", secretOf("root"), ""), Region: "us-east-1", Transport: f})
+	require.NoError(t, err)
+	transport := &http.Transport{}
+	t.Cleanup(transport.CloseIdleConnections)
+	f.Carrier = New(Config{Endpoint{source, f}, Endpoint{f.here.S3, transport}, func(ctx context.Context, call func(context.Context, admin.Client) error) error {
+		if err := f.onAdmin(); err != nil {
+			return err
+		}
+		return call(ctx, f.here.Admin)
+	}})
+	require.NoError(t, f.here.S3.MakeBucket(t.Context(), "data", minio.MakeBucketOptions{}))
+	return f
+}
+
+func secretOf(id string) string { return id + "-SECRET-1" }
+
+func failure(status int, code string) string {
+	return fmt.Sprintf("%d <Error><Code>%s</Code></Error>", status, code)
+}
+
+func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
+	assert.Equal(f.t, http.MethodGet, r.Method)
+	name, isAdmin := strings.CutPrefix(r.URL.Path, adminPath)
+	if !isAdmin {
+		name = strings.TrimSuffix(r.URL.RawQuery, "=")
+	}
+	w, answer := httptest.NewRecorder(), f.answer(name)
+	w.Header().Set("Server", f.server)
+	var status int
+	if answer == "cut" {
+		return nil, errors.New("connection reset")
+	} else if _, err := fmt.Sscanf(answer, "%3d ", &status); err == nil && (name != "config" || f.answers[name] != "") {
+		w.WriteHeader(status)
+		answer = answer[4:]
+	}
+	_, _ = w.WriteString(answer)
+	return w.Result(), nil
+}
+
+func (f *fixture) answer(name string) string {
+	if answer, ok := f.answers[name]; ok {
+		return answer
+	}
+	switch i := slices.IndexFunc(carried, func(s *setting) bool { return s.query == name }); {
+	case name == "export-iam":
+		return string(archive(f.t, f.export))
+	case name == "config":
+		body, err := sealed.Seal(secretOf("root"), []byte(f.config))
+		assert.NoError(f.t, err)
+		return string(body)
+	case i < 0:
+		return failure(501, "NotImplemented")
+	case carried[i].notSet == "":
+		return "<" + carried[i].root + "/>"
+	default:
+		return failure(404, carried[i].notSet)
+	}
+}
+
+func archive(t testing.TB, files map[string]object) []byte {
+	var b bytes.Buffer
+	z := zip.NewWriter(&b)
+	for name, content := range files {
+		w, err := z.CreateHeader(&zip.FileHeader{Name: "iam-assets/" + name + ".json"})
+		require.NoError(t, err)
+		require.NoError(t, json.NewEncoder(w).Encode(content))
+	}
+	require.NoError(t, z.Close())
+	return b.Bytes()
+}
+
+// converge requires that a plan foretells the result, that nothing differs afterwards, and that exactly the named things are left.
+func (f *fixture) converge(run func(Mode) (Result, error), left ...string) Result {
+	f.t.Helper()
+	var results []Result
+	for _, mode := range []Mode{Plan, Apply, Compare, Apply} {
+		r, err := run(mode)
+		require.NoError(f.t, err)
+		require.NotContains(f.t, fmt.Sprint(r), "SECRET")
+		var names []string
+		for _, l := range r.Leftovers {
+			names = append(names, strings.TrimPrefix(l.Kind+" "+l.Name, "setting "))
+		}
+		require.ElementsMatch(f.t, left, names, "call %d: %v", len(results), r.Leftovers)
+		results = append(results, r)
+	}
+	require.Equal(f.t, results[0].Changes, results[1].Changes)
+	require.Empty(f.t, slices.Concat(results[2].Changes, results[3].Changes))
+	return results[1]
+}
+
+// send makes a request such as "GET /data" to Catena. Without keys it is anonymous.
+func (f *fixture) send(id, secret, line string) response {
+	c, err := minio.New(f.here.Config.S3[0], &minio.Options{Creds: credentials.NewStaticV4(id, secret, "")})
+	require.NoError(f.t, err)
+	method, path, _ := strings.Cut(line, " ")
+	e := Endpoint{c, f.cfg.Target.Transport}
+	res, err := e.doOnce(f.t.Context(), request{method: method, url: e.get(path).url, region: "us-east-1", isUnsigned: id == ""})
+	require.NoError(f.t, err)
+	return res
+}
+
+// policyOf returns a policy with statements such as "Allow s3:* data/*", each with optional further members.
+func policyOf(statements ...string) json.RawMessage {
+	for i, s := range statements {
+		w := append(strings.Fields(s), "")
+		statements[i] = fmt.Sprintf(`{"Effect":%q,"Action":[%q],"Resource":["arn:aws:s3:::%s"]%s}`, w[0], w[1], w[2], w[3])
+	}
+	return json.RawMessage(`{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`)
+}
