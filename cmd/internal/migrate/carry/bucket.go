@@ -118,6 +118,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if err := r.carryQuota(ctx); err != nil {
 		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
 	}
+	r.checkPublicKMS()
 	r.compareRegions(ctx)
 	return r.Result, nil
 }

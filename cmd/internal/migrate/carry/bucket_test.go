@@ -79,7 +79,7 @@ func TestSettingsFollowTheSource(t *testing.T) {
 }
 
 func TestDefaultEncryptionGetsItsKey(t *testing.T) {
-	f := newFixture(t, "AmazonS3")
+	f := newFixture(t, "MinIO")
 	for id, name := range map[string]string{
 		"k1": "k1", "arn:aws:kms:k2": "k2", "arn:aws:kms:eu-west-1:111122223333:key/k3": "k3", "alias/k4": "k4", "alias/aws/s3": "aws:kms",
 	} {
@@ -89,6 +89,8 @@ func TestDefaultEncryptionGetsItsKey(t *testing.T) {
 		require.Contains(t, f.stored("encryption"), ">"+name+"<")
 		require.True(t, f.send(consoletest.Root.Access, consoletest.Root.Secret, "PUT /data/k").isOK())
 	}
+	f.answers["policy"] = samples["policy"]
+	f.converge(f.bucket, "anonymous downloads")
 	delete(f.answers, "encryption")
 	require.Contains(t, fmt.Sprint(f.converge(f.bucket).Notes), "keeps the default encryption")
 }

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"regexp"
+	"slices"
 
 	"catena/cmd/internal/admin"
 	"catena/s3api/kms"
+	"catena/s3api/policy"
 	"catena/s3api/s3xml"
 )
 
@@ -67,4 +69,16 @@ func (c *Carrier) ensureDefaultKey(ctx context.Context, doc []byte) error {
 		_, err = c.EnsureKey(ctx, x.KeyID)
 	}
 	return err
+}
+
+// checkPublicKMS lists a public bucket of MinIO whose objects Catena, like Amazon, serves only to signed requests.
+func (r *bucketRun) checkPublicKMS() {
+	doc := r.source[encryption].doc
+	if r.from != minIO || doc == nil || !slices.Contains(doc.values(), "aws:kms") {
+		return
+	}
+	text, _ := r.convertPolicy(r.source[bucketPolicy].policy) // an error is listed with the policy
+	if p, err := policy.Parse(string(text), policy.BucketPolicy); err == nil && p.CanAllowAnonymous("s3:GetObject") {
+		r.leave("anonymous downloads", "here only signed requests can read objects with SSE-KMS; public ones need SSE-S3")
+	}
 }
