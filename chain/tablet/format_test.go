@@ -155,7 +155,7 @@ func goldens() (out []goldenLine) {
 	add("lookup key", lookupKey(tid(5), key, NullVersion))
 	add("usage key", usageKey(tid(5)))
 	add("setting key", settingKey("bucket/name", "tags"))
-	return slices.Concat(out, flaggedGoldens(), codedGoldens())
+	return slices.Concat(out, flaggedGoldens(), codedGoldens(), encryptedGoldens())
 }
 
 // codedGoldens returns a sample of each value that a release without erasure coding must refuse. Each has one reason for that.
@@ -184,6 +184,20 @@ func codedGoldens() []goldenLine {
 	}
 }
 
+// encryptedGoldens returns a sample of each value that a release without encryption must refuse.
+func encryptedGoldens() []goldenLine {
+	envelope := &Envelope{Mode: 2, Account: "a", KeyName: "n", Context: "c", BucketKey: true, Key: []byte("k"), Unencrypted: 3}
+	layout := Layout{Kind: LayoutInline, Blob: tid(1), Ciphertext: &Ciphertext{Size: 33, CRC: 4, Key: []byte("d")}}
+	return []goldenLine{
+		{"encrypted object", encObject(&Object{Meta: Meta{Envelope: envelope}})},
+		{"encrypted upload", encUpload(&Upload{Meta: Meta{Envelope: envelope}})},
+		{"encrypted part", encPart(&Part{Size: 1, Layout: layout})},
+		{"manifest with data keys", encManifest(&Manifest{Parts: []PartSize{{Number: 1, Size: 1, Key: []byte("d")}}})},
+		{"manifest with a sealed checksum", encManifest(&Manifest{Parts: []PartSize{{Number: 1, Sum: make([]byte, maxSum)}}})},
+		{"command to encrypt", EncodeCommand(sampleCommand(&Convert{Version: NullVersion, Size: 1, Layout: layout, Bytes: []byte("b"), Envelope: envelope}))},
+	}
+}
+
 // flaggedGoldens returns a sample of each value that a release without versions must refuse.
 func flaggedGoldens() []goldenLine {
 	lock := Lock{Retention: Retention{Mode: Compliance, Until: 1_800_000_000_000}, Hold: HoldOn}
@@ -206,7 +220,7 @@ func flaggedGoldens() []goldenLine {
 
 func TestValuesNeedOnlyTheFeaturesThatTheyUse(t *testing.T) {
 	needed := map[string]uint32{}
-	for level, samples := range map[uint32][]goldenLine{chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens()} {
+	for level, samples := range map[uint32][]goldenLine{chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens(), chain.FeatureEncryption: encryptedGoldens()} {
 		for _, g := range samples {
 			needed[g.name] = level
 		}

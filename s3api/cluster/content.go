@@ -21,7 +21,7 @@ func (c *Cluster) storedContent(b *tablet.PartResult, off int64) content {
 	if b.Part.Layout.Kind == tablet.LayoutInline {
 		return inlineAt(b.Bytes, off)
 	}
-	return &extentContent{c: c, extents: b.Extents, skip: off, isExact: b.Part.Layout.Ciphertext != nil}
+	return &extentContent{c: c, extents: b.Extents, skip: off, isCiphertext: b.Part.Layout.Ciphertext != nil}
 }
 
 // inlineContent reads bytes that are stored in the row.
@@ -46,8 +46,9 @@ type extentContent struct {
 	c       *Cluster
 	extents []tablet.Extent
 	skip    int64
-	// isExact is set if the caller needs all bytes that it asks for. A shorter piece would only cause another read.
-	isExact bool
+	// isCiphertext widens pieces to whole blocks, which stores read without a copy. Packages do not end with blocks, so a shorter
+	// piece would only cause another read.
+	isCiphertext bool
 }
 
 func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
@@ -59,10 +60,10 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 		return nil, io.ErrUnexpectedEOF
 	}
 	e := p.extents[0]
-	n := p.pieceSize(&e, max)
-	own := mem.take(int(n))
+	from, to := p.nextPiece(&e, max)
+	own := mem.take(int(to - from))
 	began := time.Now()
-	b, err := p.c.chunks.Read(ctx, e, own, uint32(p.skip))
+	b, err := p.c.chunks.Read(ctx, e, own, uint32(from))
 	stage.Record(ctx, stage.DataRead, began)
 	if err != nil || &b[0] != &own[0] {
 		mem.abandon()
@@ -70,26 +71,29 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	p.skip += n
+	b = b[p.skip-from : min(to, p.skip+max)-from]
+	p.skip += int64(len(b))
 	return b, nil
 }
 
-// pieceSize returns how many bytes to read next from an extent, at most limit. They come from one chunk or shard.
-func (p *extentContent) pieceSize(e *tablet.Extent, limit int64) int64 {
+// nextPiece returns the range of an extent to read for up to limit bytes. It lies in one chunk or shard.
+func (p *extentContent) nextPiece(e *tablet.Extent, limit int64) (from, to int64) {
 	at, left := int64(e.Offset)+p.skip, int64(e.Length)-p.skip
 	if shard := int64(e.ShardSize); shard > 0 {
 		at %= shard
 		left = min(left, shard-at)
 	}
-	if p.isExact {
-		return min(limit, left)
+	if p.isCiphertext {
+		return max(p.skip-at%smallPiece, 0), p.skip + min(roundUp(at+limit, smallPiece)-at, left)
 	}
 	n := min(limit, left, int64(p.c.cfg.ReadPiece))
 	if rest := (at + n) % smallPiece; rest < n && n < left {
 		n -= rest // otherwise the store would read that block twice
 	}
-	return n
+	return p.skip, p.skip + n
 }
+
+func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
 // partContent reads the blobs of an object. Part rows that were not returned with the
 // object are fetched in batches. So a short read costs little, even if the object has 10,000 parts.

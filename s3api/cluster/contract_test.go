@@ -9,6 +9,7 @@ import (
 
 	"catena/chain/longtest"
 	"catena/objectd/expiry"
+	"catena/s3api"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/s3test"
 )
@@ -23,6 +24,14 @@ func TestContract(t *testing.T) {
 	if n := mem.Open(); n != 0 {
 		t.Errorf("%d chunks are still open", n)
 	}
+}
+
+// TestRandomContractWithEncryption runs their random sequences with SSE-S3 for every object.
+func TestRandomContractWithEncryption(t *testing.T) {
+	longtest.Skip(t)
+	b, _ := clustertest.NewBackend(clustertest.Config{})
+	target := s3test.Serve(t, s3test.Options{Backend: b, API: func(c *s3api.Config) { c.EncryptAll = true }})
+	s3test.RunRandom(t, target, 1)
 }
 
 // TestRandomExpiryOverHTTP runs the random sequences of the contract tests with lifecycle rules, which the real worker applies.

@@ -85,5 +85,5 @@ func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]
 // longer than n, rounded up to a package. So it fits the charged memory, and the next read begins with a package.
 func packagesAt(pos, n, size int64) (from, to int64) {
 	from = pos - pos%tablet.PackageSize
-	return from, min(from+(n+tablet.PackageSize-1)/tablet.PackageSize*tablet.PackageSize, size)
+	return from, min(from+roundUp(n, tablet.PackageSize), size)
 }

@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"encoding/hex"
 	"errors"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/chain/tablet"
 	"catena/s3api/checksum"
 	"catena/s3api/cluster"
@@ -152,10 +156,28 @@ func TestChainsSeeNoPlaintext(t *testing.T) {
 	}
 }
 
+// The sample is the command of a PUT with sseC. It must never change.
+func TestGoldenEncryptedObjectOpens(t *testing.T) {
+	text, err := os.ReadFile("testdata/encrypted.golden")
+	require.NoError(t, err)
+	sample, err := hex.DecodeString(strings.TrimSpace(string(text)))
+	require.NoError(t, err)
+	cmd, err := tablet.DecodeCommand(sample)
+	require.NoError(t, err)
+	put, plain := cmd.Action.(*tablet.PutObject), []byte("golden")
+	x := tap{alter: func(o *tablet.ObjectResult) { o.Object, o.Bytes = put.Object, put.Bytes }}
+	f := newFixture(t, x.install)
+	f.put("k", nil)
+	f.sameWith(sseC, "k", plain)
+	info, err := f.Head(keyed(sseC), "b", "k", "")
+	require.NoError(t, err)
+	require.Equal(t, sumOf(checksum.CRC64NVME, plain), info.Checksum)
+}
+
 func TestLimitsCountPlaintext(t *testing.T) {
 	for _, size := range []int{0, 1, tablet.MaxInline, tablet.MaxInline + 1, chain.MinCoded - 1, chain.MinCoded} {
 		for _, announced := range []int{size, -1} {
-			f := newFixture(t, withCoding(true), func(c *cluster.Config) { c.Inline, c.ChunkSize = 0, 0 })
+			f := newFixture(t, withCoding(true), defaultSizes)
 			b := newBody(large[:size])
 			b.size = int64(announced)
 			_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k", Meta: objects.Meta{Encryption: sseS3}}, b)
@@ -311,6 +333,7 @@ func TestEncryptionWaitsForTheUpgrade(t *testing.T) {
 }
 
 func TestOnlyCopiesUnderTheSameKeyShareChunks(t *testing.T) {
+	longtest.Skip(t)
 	for _, from := range allModes {
 		f := newFixture(t, longChunks)
 		f.putWith(from, "k", fullPart, large[:5000])

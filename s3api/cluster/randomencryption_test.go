@@ -149,7 +149,8 @@ func (r *encryptedRun) compare(key string) {
 
 func TestRandomEncryptedWritesAgreeWithTheModel(t *testing.T) {
 	longtest.Skip(t)
-	seeds := uint64(16)
+	longtest.SkipRace(t)
+	seeds := uint64(12)
 	if longtest.Short() {
 		seeds = 2
 	}

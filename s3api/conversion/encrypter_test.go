@@ -119,7 +119,7 @@ func TestJobContinuesAfterCrashes(t *testing.T) {
 func TestOneGatewayRunsAJob(t *testing.T) {
 	withJob(t, func(f *jobFixture) {
 		require.EqualValues(f, versions, f.run(3, 5*time.Minute).Encrypted)
-		require.Equal(f, versions, f.mem.Arrived("*tablet.Convert"))
+		require.Equal(f, versions, f.mem.Arrived("Convert"))
 	})
 }
 

@@ -30,6 +30,7 @@ var features = []struct {
 	{chain.FeatureCoding, (*writer).writeCoded},
 	{chain.FeatureKeepVersions, (*writer).writeKeptVersions},
 	{chain.FeatureKeys, (*writer).writeKeyOptions},
+	{chain.FeatureEncryption, (*writer).writeEncrypted},
 }
 
 // writeFeatures uses all features of the cluster's level.
