@@ -11,9 +11,10 @@ import (
 // Phase is what the command does with a bucket.
 type Phase string
 
-// The phases.
+// The phases. Comparing is shown by commands that only read, and is never saved.
 const (
 	Copying   Phase = "copying"
+	Comparing Phase = "comparing"
 	Following Phase = "following"
 	Stopped   Phase = "stopped"
 	Finished  Phase = "finished"
@@ -80,6 +81,17 @@ type Bucket struct {
 	Leftovers     []Leftover `json:"leftovers,omitempty"`
 	// Error is the reason why the last pass failed.
 	Error string `json:"error,omitempty"`
+	// LastWrite is the date of the newest version that the last pass has seen, on the source's clock.
+	LastWrite time.Time `json:"last_write,omitzero"`
+	Choices
+}
+
+// Choices are the options of a migration that `catena migrate finish` inherits.
+type Choices struct {
+	// AllBuckets is set if the command has named no bucket, so that new ones join the migration.
+	AllBuckets   bool `json:"all_buckets,omitempty"`
+	NoIdentities bool `json:"no_identities,omitempty"`
+	IgnoreETags  bool `json:"ignore_etags,omitempty"`
 }
 
 // PhaseAt returns the phase, or Stopped if the command no longer reports.
@@ -95,11 +107,12 @@ func (b Bucket) Summary(now time.Time) string {
 	phase := b.PhaseAt(now)
 	text := fmt.Sprintf("%s: %d of %s, %s of %s", phase, b.Arrived.Objects, phrase.CountText(b.Total.Objects, "object", "objects"),
 		phrase.FormatSize(b.Arrived.Bytes), phrase.FormatSize(b.Total.Bytes))
-	if phase == Copying && b.BytesPerSecond > 0 {
+	isBusy := phase == Copying || phase == Comparing
+	if isBusy && b.BytesPerSecond > 0 {
 		text += ", " + phrase.FormatSize(b.BytesPerSecond) + "/s"
 	}
-	if phase == Copying && b.SecondsLeft > 0 {
-		text += ", " + phrase.AboutTime(b.SecondsLeft) + " left"
+	if isBusy && b.SecondsLeft > 0 {
+		text += ", about " + phrase.AboutTime(b.SecondsLeft) + " left"
 	}
 	if phase != Finished && !b.SyncedTo.IsZero() {
 		text += ", lag " + max(0, now.Sub(b.SyncedTo)).Round(time.Second).String()

@@ -1,0 +1,143 @@
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/migrate/target"
+)
+
+// bucket is the state of one bucket during a command.
+type bucket struct {
+	e    *Engine
+	name string
+	// run is nil if the command only reads.
+	run atomic.Pointer[target.Run]
+	// turn is full while the run is renewed or saves progress. A save must not mistake a renewal for another process.
+	turn chan struct{}
+	// owned ends when another process has taken over, finished or abandoned the bucket.
+	owned  context.Context
+	disown context.CancelCauseFunc
+	// uncertain is set if a failed write of this run may still take effect.
+	uncertain atomic.Bool
+	// transferred counts the bytes read from the source, and pending those of them whose versions are still in flight.
+	transferred, pending atomic.Int64
+
+	mu  sync.Mutex
+	doc progress.Bucket
+	// current is the running pass or nil, and last the outcome of the last complete one.
+	current *pass
+	last    outcome
+	copied  progress.Count
+	meter   meter
+	saved   time.Time
+}
+
+func (e *Engine) newBucket(name string) *bucket {
+	b := &bucket{e: e, name: name, turn: make(chan struct{}, 1)}
+	b.owned, b.disown = context.WithCancelCause(context.Background())
+	b.doc = progress.Bucket{Phase: progress.Copying, Choices: e.Choices, Total: e.earlier[name].Progress.Total}
+	return b
+}
+
+func (b *bucket) update(f func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f()
+}
+
+// begin starts a new run, which fences off all earlier ones.
+func (b *bucket) begin(ctx context.Context) error {
+	b.turn <- struct{}{}
+	defer func() { <-b.turn }()
+	return b.e.call(ctx, func() error {
+		run, err := b.e.Target.Begin(ctx, b.name, b.e.SourceName, b.e.Source.Created(b.name))
+		if err == nil {
+			b.run.Store(run)
+			b.uncertain.Store(false)
+		}
+		return err
+	})
+}
+
+// writeError marks an error as Catena's.
+type writeError struct{ error }
+
+func (e writeError) Unwrap() error { return e.error }
+
+// write repeats a write while Catena is busy.
+func (b *bucket) write(ctx context.Context, attempt func(*target.Run) error) error {
+	err := b.e.call(ctx, func() error {
+		err := attempt(b.run.Load())
+		if isBusy(err) {
+			b.uncertain.Store(true)
+		}
+		return err
+	})
+	if _, isRead := errors.AsType[readError](err); err == nil || isRead {
+		return err
+	}
+	b.checkOwner(err)
+	return writeError{err}
+}
+
+func (b *bucket) checkOwner(err error) {
+	if isAny(err, target.ErrSuperseded, target.ErrFinished, target.ErrAbandoned, target.ErrNotMigrating) {
+		b.disown(err)
+	}
+}
+
+func isAny(err error, kinds ...error) bool {
+	for _, kind := range kinds {
+		if errors.Is(err, kind) {
+			return true
+		}
+	}
+	return false
+}
+
+// save stores the progress. It also finds out whether this process still owns the bucket.
+func (b *bucket) save(ctx context.Context) error {
+	b.turn <- struct{}{}
+	defer func() { <-b.turn }()
+	err := b.run.Load().SaveProgress(ctx, b.document())
+	if b.checkOwner(err); errors.Is(err, target.ErrNotFound) {
+		b.disown(target.ErrAbandoned)
+	}
+	b.update(func() { b.saved = time.Now() })
+	return err
+}
+
+// savedLeftovers is the number of leftovers in a progress document.
+const savedLeftovers = 20
+
+// document returns the progress, in a size that the server accepts.
+func (b *bucket) document() progress.Bucket {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	doc := b.doc
+	doc.Updated, doc.Error = time.Now(), fmt.Sprintf("%.1000s", doc.Error)
+	if p := b.current; p != nil {
+		doc.Total = atLeast(doc.Total, p.listed)
+		doc.Arrived = atLeast(doc.Arrived, progress.Count{Objects: p.arrived.Objects, Bytes: min(doc.Total.Bytes, p.arrived.Bytes+b.pending.Load())})
+	}
+	for n := min(len(doc.Leftovers), savedLeftovers); n > 0; n /= 2 {
+		doc.Leftovers = doc.Leftovers[:n]
+		if text, err := json.Marshal(doc); err == nil && len(text) < protocol.MaxProgress {
+			return doc
+		}
+	}
+	doc.Leftovers = nil
+	return doc
+}
+
+func atLeast(a, b progress.Count) progress.Count {
+	return progress.Count{Objects: max(a.Objects, b.Objects), Bytes: max(a.Bytes, b.Bytes)}
+}

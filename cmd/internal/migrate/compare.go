@@ -1,0 +1,128 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+
+	"catena/cmd/internal/migrate/carry"
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/source"
+)
+
+// Verify compares both sides, and reports each difference as a leftover. With data, it also reads all bytes.
+func (e *Engine) Verify(ctx context.Context, data bool) (Report, error) {
+	return e.survey(ctx, passOptions{mode: carry.Compare, thorough: true, data: data})
+}
+
+// DryRun counts what a migration would copy, and reports what it could not.
+func (e *Engine) DryRun(ctx context.Context) (Report, error) {
+	return e.survey(ctx, passOptions{mode: carry.Plan, thorough: true})
+}
+
+// survey makes a round that writes nothing.
+func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error) {
+	names, err := e.scope(ctx)
+	if err != nil {
+		return e.report(), err
+	}
+	for _, name := range names {
+		switch record, exists := e.earlier[name]; {
+		case options.mode == carry.Compare && !exists:
+			e.leftovers = append(e.leftovers, progress.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
+			continue
+		case options.mode == carry.Plan && record.IsFinished():
+			e.note("bucket " + name + " has already been migrated")
+			continue
+		case options.mode == carry.Plan:
+			if _, err := e.admit(ctx, name); err != nil {
+				return e.report(), err
+			}
+		}
+		b := e.newBucket(name)
+		b.doc.Phase = progress.Comparing
+		e.add(b)
+	}
+	defer e.watch(ctx)()
+	result, err := e.identities(ctx, options.mode)
+	if err != nil {
+		return e.report(), err
+	}
+	if e.leftovers = append(e.leftovers, result.Leftovers...); options.mode == carry.Compare {
+		e.leftovers = append(e.leftovers, pendingChanges("", result)...)
+	}
+	err = eachBucket(e.all(), func(b *bucket) error {
+		p, err := b.runPass(ctx, options)
+		p.record()
+		return err
+	})
+	report := e.report()
+	if options.mode == carry.Plan {
+		report.IdentityChanges = result.Changes
+	}
+	return report, err
+}
+
+func (k *keyPass) compareVersion(ctx context.Context, v plan.Version) error {
+	if !v.Modified.After(k.since) {
+		return nil
+	}
+	here := k.history.Copy(v.ID)
+	v, err := k.inspect(ctx, v, here)
+	if err == nil && k.mode == carry.Plan && !v.Marker && v.Details == nil {
+		v, err = k.src.Stat(ctx, v, true)
+	}
+	if err != nil {
+		return err
+	}
+	action, reason := k.history.Offer(v)
+	if v.Details != nil {
+		if k.checkACL(v); action == plan.Keep && !v.Attributes.Equal(here.Attributes) {
+			reason = attributesDiffer
+		}
+	}
+	switch {
+	case k.mode == carry.Plan && action == plan.Import:
+		return nil
+	case k.mode == carry.Compare && reason != "":
+		return source.Unmovable(reason)
+	case k.data && !v.Marker:
+		if err := k.compareData(ctx, v); err != nil {
+			return err
+		}
+	}
+	k.update(func() { k.arrived.Add(countOf(v)) })
+	return nil
+}
+
+func (p *pass) compareData(ctx context.Context, v plan.Version) error {
+	sum, parts, err := digest(ctx, p.src, v)
+	if err != nil {
+		return fmt.Errorf("read it from the source: %w", err)
+	}
+	sumHere, partsHere, err := digest(ctx, p.e.ReadBack.Bucket(p.name), v)
+	p.transferred.Add(v.Size)
+	switch {
+	case err != nil:
+		return source.Unmovable("its copy cannot be read: " + err.Error())
+	case !bytes.Equal(sum, sumHere):
+		return source.Unmovable("its bytes differ")
+	case parts != nil && !slices.EqualFunc(parts, partsHere, func(a, b plan.Part) bool { return a.Size == b.Size }):
+		return source.Unmovable("its parts differ")
+	}
+	return nil
+}
+
+func digest(ctx context.Context, b *source.Bucket, v plan.Version) ([]byte, []plan.Part, error) {
+	body, hash := b.Range(ctx, v, 0, v.Size), sha256.New()
+	defer body.Close()
+	if _, err := io.Copy(hash, body); err != nil {
+		return nil, nil, err
+	}
+	parts, err := b.Parts(ctx, v)
+	return hash.Sum(nil), parts, err
+}

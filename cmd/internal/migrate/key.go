@@ -1,0 +1,180 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"catena/cmd/internal/migrate/carry"
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
+)
+
+var errUnlisted = errors.New("the source has it, but does not list it")
+
+// keyPass is the work of a pass on one key.
+type keyPass struct {
+	*pass
+	history     *plan.History
+	window      int
+	windowStart string
+}
+
+// sync handles the source's versions, oldest first. It returns only errors that end the pass.
+func (k *keyPass) sync(ctx context.Context, versions []plan.Version) error {
+	handle := k.applyVersion
+	if k.mode != carry.Apply {
+		handle = k.compareVersion
+	}
+	for _, v := range k.history.Unlisted() {
+		if err := k.judge(ctx, v, k.removeVersion(ctx, v)); err != nil {
+			return err
+		}
+	}
+	for _, v := range versions {
+		if err := k.judge(ctx, v, handle(ctx, v)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judge records the failure of one version as a leftover, or returns it if the others would fail too.
+func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
+	_, isUnmovable := errors.AsType[source.Unmovable](err)
+	_, isWrite := errors.AsType[writeError](err)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, source.ErrChanged):
+		if k.mode != carry.Plan {
+			k.doubt(k.object(v, source.ErrChanged.Error()), v.ETag, v.Modified)
+		}
+		return nil
+	case errors.Is(err, target.ErrFull):
+		return fmt.Errorf("there is no space for %q: %w; add a disk or free some, and repeat the command", v.Key, err)
+	case isUnmovable, isAny(err, target.ErrUnacceptable, target.ErrLocked), !source.IsTemporary(err):
+		k.leave(k.object(v, err.Error()))
+		return nil
+	case isAny(err, errUnlisted, target.ErrMismatch, target.ErrNotFound):
+	case isWrite:
+		return fmt.Errorf("import %q: %w", v.Key, err)
+	case !k.src.Responds(ctx):
+		return fmt.Errorf("read %q from the source: %w", v.Key, err)
+	}
+	k.doubt(k.object(v, err.Error()), v.ETag, v.Modified)
+	k.update(func() { k.failures++ })
+	return nil
+}
+
+func (k *keyPass) changed(v plan.Version, reason string) {
+	state := []any{v.ETag, v.Modified.UnixMilli()}
+	if reason == attributesDiffer {
+		state = append(state, v.Attributes)
+	}
+	k.change(k.object(v, reason), state...)
+	k.update(func() {
+		if len(k.windows) < maxWindows {
+			k.windows[k.window] = k.windowStart
+		}
+	})
+}
+
+func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
+	const reason = "it is only here"
+	if k.mode != carry.Apply {
+		if k.mode == carry.Compare && k.since.IsZero() {
+			return source.Unmovable(reason)
+		}
+		return nil
+	}
+	isGone, err := k.src.IsGone(ctx, v)
+	if err != nil {
+		return fmt.Errorf("confirm its deletion: %w", err)
+	}
+	if !isGone {
+		return errUnlisted
+	}
+	if err := k.write(ctx, func(run *target.Run) error { return run.Remove(ctx, v.Key, v.ID) }); err != nil {
+		return fmt.Errorf("the source has deleted it: %w", err)
+	}
+	k.changed(v, reason)
+	return nil
+}
+
+// inspect asks the source for the details of a version, unless the listing shows well enough whether its copy is good.
+func (k *keyPass) inspect(ctx context.Context, v plan.Version, here *plan.Version) (plan.Version, error) {
+	switch {
+	case v.Marker || here == nil || here.Marker || !v.Modified.Equal(here.Modified) || v.Size != here.Size:
+		return v, nil
+	case plan.Difference(v, *here) != "": // listings lack some headers, and may have another ETag
+		return k.src.Stat(ctx, v, true)
+	case k.thorough && (k.mode == carry.Compare || v.Details == nil && k.src.HasAttributes()):
+		return k.src.Stat(ctx, v, true)
+	}
+	return v, nil
+}
+
+func (k *keyPass) applyVersion(ctx context.Context, v plan.Version) error {
+	here := k.history.Copy(v.ID)
+	v, err := k.inspect(ctx, v, here)
+	if err != nil {
+		return err
+	}
+	var attributes plan.Attributes
+	if here != nil {
+		attributes = here.Attributes
+	}
+	action, reason := k.history.Offer(v)
+	switch action {
+	case plan.Import:
+		if v, err = k.copyVersion(ctx, v, here); v.Details != nil {
+			attributes = v.Attributes
+			attributes.ACL = ""
+		}
+	case plan.Move:
+		err = k.write(ctx, func(run *target.Run) error { return run.MakeNewest(ctx, v.Key, v.ID) })
+	}
+	if err != nil {
+		return err
+	}
+	if action != plan.Keep {
+		k.history.Placed()
+		k.changed(v, reason)
+	}
+	k.update(func() { k.arrived.Add(countOf(v)) })
+	if v.Details == nil {
+		return nil
+	}
+	return k.applyAttributes(ctx, v, attributes)
+}
+
+const attributesDiffer = "its tags, retention, legal hold or ACL differ"
+
+func (k *keyPass) applyAttributes(ctx context.Context, v plan.Version, here plan.Attributes) error {
+	if k.checkACL(v); v.Attributes.Equal(here) {
+		return nil
+	}
+	err := k.write(ctx, func(run *target.Run) error { return run.SetAttributes(ctx, toTarget(v)) })
+	if errors.Is(err, target.ErrUnacceptable) && v.ACL != "" {
+		k.leave(k.object(v, fmt.Sprintf("it is private here instead of %s: %v", v.ACL, err)))
+		v.ACL = ""
+		return k.applyAttributes(ctx, v, here)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", attributesDiffer, err)
+	}
+	k.changed(v, attributesDiffer)
+	return nil
+}
+
+// checkACL reports an ACL that cannot move, and clears it in the details of v.
+func (k *keyPass) checkACL(v plan.Version) {
+	if v.ACL == source.CustomACL || v.ACL != "" && k.dropsACLs {
+		k.leave(k.object(v, "its "+v.ACL+" ACL cannot move, so its copy is private"))
+		v.ACL = ""
+	}
+}

@@ -1,0 +1,66 @@
+package migrate
+
+import (
+	"fmt"
+	"hash/maphash"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/progress"
+)
+
+// maxLeftovers bounds the leftovers of a bucket that are kept by name.
+const maxLeftovers = 100_000
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// outcome is what a pass has found.
+type outcome struct {
+	listed, arrived progress.Count
+	lastWrite       time.Time
+	leftovers       []progress.Leftover
+	leftoverCount   int64
+	// changes counts the writes, of which lastChange is one. doubts counts the leftovers that another pass may resolve, and
+	// failures those of them that a write at the source does not explain.
+	changes, doubts, failures int64
+	lastChange                progress.Leftover
+	// fingerprint identifies the changes and doubts. If two passes have the same, a third would not help.
+	fingerprint uint64
+	// windows has the keys after which some stretches with changes begin, by their number.
+	windows map[int]string
+}
+
+func (p *pass) item(kind, name, reason string) progress.Leftover {
+	return progress.Leftover{Bucket: p.name, Kind: kind, Name: name, Reason: reason}
+}
+
+func (p *pass) object(v plan.Version, reason string) progress.Leftover {
+	l := p.item("object", v.Key, reason)
+	if v.ID != plan.NullID {
+		l.Version = v.ID
+	}
+	return l
+}
+
+// leave records what has not arrived.
+func (p *pass) leave(leftovers ...progress.Leftover) {
+	p.update(func() {
+		p.leftoverCount += int64(len(leftovers))
+		p.leftovers = append(p.leftovers, leftovers[:min(len(leftovers), maxLeftovers-len(p.leftovers))]...)
+	})
+}
+
+// doubt records a leftover that another pass may resolve. state tells this occurrence from others.
+func (p *pass) doubt(l progress.Leftover, state ...any) {
+	p.leave(l)
+	p.update(func() {
+		p.doubts++
+		p.fingerprint += maphash.String(fingerprintSeed, fmt.Sprint("doubt", l.Name, l.Version, state))
+	})
+}
+
+// change records a write, and the difference that has caused it.
+func (p *pass) change(l progress.Leftover, state ...any) {
+	sum := maphash.String(fingerprintSeed, fmt.Sprint(l.Name, l.Version, l.Reason, state))
+	p.update(func() { p.changes, p.lastChange, p.fingerprint = p.changes+1, l, p.fingerprint+sum })
+}

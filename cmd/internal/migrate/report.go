@@ -1,0 +1,126 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/cmd/internal/migrate/carry"
+	"catena/cmd/internal/migrate/progress"
+)
+
+// Report is the result of a command, even of a failed one.
+type Report struct {
+	Source  string         `json:"source"`
+	Buckets []BucketReport `json:"buckets"`
+	Counts
+	// Leftovers has all of LeftoverCount, up to maxLeftovers for each bucket.
+	LeftoverCount int64               `json:"leftover_count"`
+	Leftovers     []progress.Leftover `json:"leftovers"`
+	Notes         []string            `json:"notes,omitempty"`
+	// IdentityChanges is what a dry run would do to users, groups and policies.
+	IdentityChanges []string `json:"identity_changes,omitempty"`
+	// SwitchOff is set if nothing needs the source any more. KeepSource has the reasons against it that lie outside the command's scope.
+	SwitchOff  bool     `json:"may_switch_off"`
+	KeepSource []string `json:"keep_source,omitempty"`
+}
+
+// Counts has what the source lists, what of it is here, and what this command has copied.
+type Counts struct {
+	Total   progress.Count `json:"total"`
+	Arrived progress.Count `json:"arrived"`
+	Copied  progress.Count `json:"copied"`
+}
+
+// BucketReport is the result for one bucket.
+type BucketReport struct {
+	Name string `json:"name"`
+	Open bool   `json:"open"`
+	Counts
+}
+
+func (e *Engine) report() Report {
+	r := Report{Source: e.SourceName, Buckets: []BucketReport{}, Leftovers: append([]progress.Leftover{}, e.leftovers...), LeftoverCount: int64(len(e.leftovers))}
+	buckets := e.all()
+	slices.SortFunc(buckets, func(a, b *bucket) int { return cmp.Compare(a.name, b.name) })
+	for _, b := range buckets {
+		b.update(func() {
+			isOpen := b.doc.Phase == progress.Finished || e.earlier[b.name].IsFinished()
+			r.Buckets = append(r.Buckets, BucketReport{b.name, isOpen, Counts{b.doc.Total, b.doc.Arrived, b.copied}})
+			r.Total.Add(b.doc.Total)
+			r.Arrived.Add(b.doc.Arrived)
+			r.Copied.Add(b.copied)
+			r.Leftovers, r.LeftoverCount = append(r.Leftovers, b.doc.Leftovers...), r.LeftoverCount+b.doc.LeftoverCount
+		})
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r.Notes = slices.Clone(e.notes)
+	return r
+}
+
+// conclude decides whether the source may be switched off, once the command's buckets are open. It looks at the whole source.
+func (e *Engine) conclude(ctx context.Context) (Report, error) {
+	var keep []string
+	if e.NoIdentities {
+		keep = append(keep, "its users and policies were left out")
+	}
+	opened := e.all()
+	if len(opened) == 0 {
+		result, err := e.identities(ctx, carry.Compare)
+		if err != nil {
+			return e.report(), err
+		}
+		e.leftovers = append(result.Leftovers, pendingChanges("", result)...)
+	}
+	names, err := e.Source.Buckets(ctx)
+	if err != nil {
+		keep = append(keep, "it may have other buckets: "+err.Error())
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(names, e.Buckets...)))) {
+		isInScope := e.AllBuckets || slices.Contains(e.Buckets, name)
+		switch {
+		case slices.ContainsFunc(opened, func(b *bucket) bool { return b.name == name }):
+		case e.earlier[name].IsFinished():
+			b, err := e.revisit(ctx, name)
+			if err != nil {
+				return e.report(), fmt.Errorf("the buckets are open, but keep the source running: check bucket %s: %w", name, err)
+			}
+			if isInScope {
+				e.add(b)
+			} else if b.doc.LeftoverCount > 0 {
+				keep = append(keep, "bucket "+name+" has leftovers")
+			}
+		case isInScope:
+			e.leftovers = append(e.leftovers, progress.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
+		default:
+			keep = append(keep, "bucket "+name+" has not been migrated")
+		}
+	}
+	r := e.report()
+	if r.KeepSource = keep; r.LeftoverCount > 0 {
+		return r, errors.New("the buckets are open, but not everything has arrived; keep the source until you have dealt with the leftovers")
+	}
+	r.SwitchOff = len(keep) == 0
+	return r, nil
+}
+
+// revisit returns a bucket that an earlier command has finished. What the source has received since then joins its leftovers.
+func (e *Engine) revisit(ctx context.Context, name string) (*bucket, error) {
+	b, doc := e.newBucket(name), e.earlier[name].Progress
+	since := cmp.Or(doc.LastWrite, time.Unix(0, 0))
+	if since.After(doc.Updated) { // a date in the future must not hide later writes
+		since = doc.Updated
+	}
+	p, err := b.runPass(ctx, passOptions{mode: carry.Compare, since: since})
+	for _, l := range p.leftovers {
+		l.Reason = "the source has changed since the bucket was opened: " + l.Reason
+		doc.Leftovers = append(doc.Leftovers, l)
+	}
+	doc.LeftoverCount += p.leftoverCount
+	b.doc = doc
+	return b, err
+}

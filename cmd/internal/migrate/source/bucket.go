@@ -1,0 +1,96 @@
+package source
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+)
+
+// Bucket reads one bucket during one pass.
+type Bucket struct {
+	c    *Client
+	name string
+	// Opened is the time of OpenBucket on the server's clock, rounded down to a second. It is zero if the server sends no date.
+	Opened time.Time
+	// flat is set if the server has no ListObjectVersions.
+	flat bool
+}
+
+// Bucket returns a bucket of a server that is known to list versions.
+func (c *Client) Bucket(name string) *Bucket { return &Bucket{c: c, name: name} }
+
+// Responds reports whether the server answers a request for the bucket at once. That tells damaged objects from an outage.
+func (b *Bucket) Responds(ctx context.Context) bool {
+	res, err := b.c.send(ctx, request{method: http.MethodHead, bucket: b.name})
+	return err == nil && res.Body.Close() == nil
+}
+
+// OpenBucket finds out how a bucket can be listed.
+func (c *Client) OpenBucket(ctx context.Context, name string) (*Bucket, error) {
+	b := c.Bucket(name)
+	// The prefix spares the server a scan.
+	res, err := c.open(ctx, request{bucket: name, query: url.Values{"versions": {""}, "max-keys": {"1"}, "prefix": {"catena-probe/"}}})
+	header := AsError(err).Header
+	switch {
+	case err == nil:
+		var root struct{ XMLName xml.Name }
+		header, b.flat = res.Header, decode(res, &root) == nil && root.XMLName.Local == "ListBucketResult"
+	case AsError(err).Status == http.StatusNotImplemented:
+		b.flat = true
+	default:
+		return nil, err
+	}
+	b.Opened, _ = http.ParseTime(header.Get("Date"))
+	if !b.flat {
+		return b, nil
+	}
+	versioning, err := subresource[struct{ Status string }](ctx, c, request{bucket: name, query: url.Values{}}, "versioning")
+	if err == nil && versioning.Status != "" {
+		err = fmt.Errorf("its versioning is %s, but the source does not list versions", versioning.Status)
+	}
+	return b, err
+}
+
+// HasAttributes reports whether a version can change in ways that a plain listing does not show.
+func (b *Bucket) HasAttributes() bool { return !b.flat || !b.c.lacks("tagging") || !b.c.lacks("acl") }
+
+// Hidden returns the attributes of a version that the keys may not read. Servers omit those from their other responses without an error.
+func (b *Bucket) Hidden(ctx context.Context, v plan.Version) (hidden []string, err error) {
+	names := []string{"tagging"}
+	lock, err := subresource[struct{ ObjectLockEnabled string }](ctx, b.c, request{bucket: b.name, query: url.Values{}}, "object-lock")
+	if err != nil && IsTemporary(err) {
+		return nil, err
+	}
+	if lock.ObjectLockEnabled != "" {
+		names = append(names, "retention", "legal-hold")
+	}
+	for _, name := range names {
+		_, err := subresource[struct{}](ctx, b.c, b.request(v), name)
+		if AsError(err).Status == http.StatusForbidden {
+			hidden = append(hidden, name)
+		} else if err != nil && IsTemporary(err) {
+			return nil, err
+		}
+	}
+	return hidden, nil
+}
+
+// Upload is an unfinished multipart upload.
+type Upload struct {
+	Key string
+	ID  string `xml:"UploadId"`
+}
+
+// Uploads returns the first page of the unfinished uploads.
+func (b *Bucket) Uploads(ctx context.Context) ([]Upload, error) {
+	page, err := subresource[struct {
+		XMLName xml.Name `xml:"ListMultipartUploadsResult"`
+		Upload  []Upload
+	}](ctx, b.c, request{bucket: b.name, query: url.Values{}}, "uploads")
+	return page.Upload, err
+}
