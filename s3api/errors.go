@@ -11,6 +11,9 @@ import (
 	"catena/s3api/s3err"
 )
 
+// BackendError returns the S3 error for an error of the Backend. It is for extensions that share the port.
+func BackendError(req *edge.Request, err error) error { return backendError(req, err) }
+
 // backendError maps an error of the Backend to an S3 error. The Backend returns errors in the
 // request's body unchanged.
 func backendError(req *edge.Request, err error) error {

@@ -17,8 +17,11 @@ func newEnforcer(cfg Config) (*quota.Enforcer, error) {
 }
 
 // beginClaim returns the claim of a request that writes, or nil if no quota applies. A write counts for the owner of
-// the bucket, not for the writer.
+// the bucket, not for the writer. A migration must not lose what its source had above a quota.
 func (a *API) beginClaim(req *edge.Request) *quota.Claim {
+	if permitOf(req).IsImport() {
+		return nil
+	}
 	switch req.Op {
 	case route.CreateBucket:
 		return a.quotas.Begin(req.Principal.ID, "")

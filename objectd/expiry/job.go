@@ -83,7 +83,7 @@ func (j *job) step(ctx context.Context) error {
 func (j *job) setting(ctx context.Context, name string) (*tablet.Record, *tablet.Setting, error) {
 	res, err := j.w.query(ctx, tablet.Query{Key: tablet.BucketRecordPrefix + j.name, Ask: tablet.AskSetting{Name: name}})
 	j.settingsTime = res.Time
-	if err == nil && (res.Record == nil || res.Record.ID != j.bucket || res.Record.State != tablet.RecordActive) {
+	if err == nil && (res.Record == nil || res.Record.ID != j.bucket || !appliesRules(res.Record)) {
 		err = errGone
 	}
 	return res.Record, res.Setting, err

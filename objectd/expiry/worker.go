@@ -127,7 +127,12 @@ func (w *Worker) schedule(j *job, rulesRev uint64, now time.Time, restart bool) 
 	}
 }
 
-// bucketsWithRules returns the active buckets that have lifecycle rules.
+// appliesRules reports whether a bucket's rules apply now. During a migration, the source decides what expires.
+func appliesRules(r *tablet.Record) bool {
+	return r.State == tablet.RecordActive && !r.Migration.IsUnfinished()
+}
+
+// bucketsWithRules returns the buckets whose lifecycle rules apply.
 func (w *Worker) bucketsWithRules(ctx context.Context) (out []tablet.NamedRecord, err error) {
 	ask := tablet.AskRecords{Setting: lifecycle.SettingName, Max: tablet.MaxPage}
 	for {
@@ -136,7 +141,7 @@ func (w *Worker) bucketsWithRules(ctx context.Context) (out []tablet.NamedRecord
 			return nil, err
 		}
 		for _, r := range res.Records.Records {
-			if r.Record.State == tablet.RecordActive {
+			if appliesRules(&r.Record) {
 				out = append(out, r)
 			}
 		}

@@ -16,6 +16,8 @@ const (
 	ManageCluster ClusterAction = "catena:ManageCluster"
 	// TraceRequests shows the requests of all accounts, and why they are denied.
 	TraceRequests ClusterAction = "catena:TraceRequests"
+	// Migrate imports versions with their ids, dates and ETags. No wildcard allows it.
+	Migrate ClusterAction = "catena:Migrate"
 )
 
 // DecideCluster decides an action on the cluster. Only the first account can grant one, with an Allow that names the service
@@ -32,11 +34,19 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 	case id.Session != nil && id.Entity.Kind != iam.KindRole:
 		return policy.Decision{Reason: "temporary credentials have access to the cluster only through a role"}
 	}
-	return policy.EvaluateExplicit(&policy.Request{
+	evaluate := policy.EvaluateExplicit
+	if action == Migrate {
+		evaluate = policy.EvaluateLiteral
+	}
+	return evaluate(&policy.Request{
 		Principal: id.Principal, Action: string(action), Resource: "*", ResourceAccount: id.Principal.Account,
 		Context: callerKeys{keys, id},
 	}, id.PolicySet())
 }
+
+// IsImport reports whether the request has an objects.Import. It then needs only Migrate, because the bucket's policy was written
+// for the clients of its source.
+func (p *Permit) IsImport() bool { return p.isImport }
 
 // callerKeys has the condition keys of a request without a resource.
 type callerKeys struct {

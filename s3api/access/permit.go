@@ -27,7 +27,8 @@ type Permit struct {
 	// acl is the ACL in the request's headers.
 	acl ACL
 	// start is the time that conditions see. So reauthorization does not fail an upload merely because it is slow.
-	start time.Time
+	start    time.Time
+	isImport bool
 
 	mu       sync.Mutex
 	identity *iam.Identity
@@ -78,6 +79,7 @@ type outcome struct {
 // Backend.
 func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
 	p = a.newPermit(req)
+	p.isImport = objects.ImportOf(ctx).Run != 0
 	if err := p.identify(ctx); err != nil {
 		return p, err
 	}
@@ -121,6 +123,10 @@ func (p *Permit) addChecks() (err error) {
 		if p.acl, err = parseACLHeaders(p.req.Header); err != nil {
 			return err
 		}
+	}
+	if p.isImport {
+		p.require(&p.target, action{name: string(Migrate)})
+		return nil
 	}
 	// The source comes first. Otherwise a condition on the copy's tags would reveal those of a forbidden source.
 	if op == route.CopyObject || op == route.UploadPartCopy {

@@ -26,6 +26,7 @@ type bucketRef struct {
 	// keepsVersions reports whether versioning is enabled, so that no write replaces a version.
 	keepsVersions bool
 	coding        tablet.BucketCoding
+	migration     tablet.Migration
 	// account is the id of the owner's account, to which its named keys belong.
 	account string
 }
@@ -33,7 +34,7 @@ type bucketRef struct {
 func refOf(r *tablet.Record) bucketRef {
 	return bucketRef{
 		id: r.ID, gen: r.Generation, versioned: r.Versioning != tablet.Unversioned, locking: r.Lock.Enabled,
-		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding, account: iam.AccountID(r.Owner),
+		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding, migration: r.Migration, account: iam.AccountID(r.Owner),
 	}
 }
 

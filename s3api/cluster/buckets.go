@@ -126,7 +126,7 @@ func (r *request) publish(ctx context.Context, rec *tablet.Record) error {
 func bucketOf(name string, r *tablet.Record) objects.Bucket {
 	return objects.Bucket{
 		ID: r.ID, Name: name, Owner: r.Owner, Region: r.Region, Created: millis(r.Created),
-		Versioning: objects.Versioning(r.Versioning), Lock: bucketLockOfRow(r.Lock),
+		Versioning: objects.Versioning(r.Versioning), Lock: bucketLockOfRow(r.Lock), IsMigrating: r.Migration.IsUnfinished(),
 	}
 }
 
@@ -213,6 +213,9 @@ func (c *Cluster) DeleteBucket(ctx context.Context, name string) error {
 			return r.fail(objects.KindNoSuchBucket, "", nil)
 		}
 		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
+			return err
+		}
+		if err := r.checkDeleter(ctx, rec.Migration); err != nil {
 			return err
 		}
 		began := false

@@ -112,6 +112,11 @@ func (c *Cluster) request(op, bucket, key string) *request {
 func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tablet.Action) (tablet.Answer, error) {
 	// Another gateway may have sent a command with the client's token before.
 	cmd := tablet.Command{Op: r.opID, Repeat: !r.opID.IsZero(), Bucket: ref.id, Key: r.key, Stamp: stamp, Account: r.account, Action: a}
+	if applyImport(ctx, &cmd); cmd.Run != 0 && cmd.Run != ref.migration.Run { // the head may be of a release without imports
+		if _, err := r.checkWriter(ctx, ref); err != nil {
+			return tablet.Answer{}, err
+		}
+	}
 	for range maxBucketTries {
 		if r.addOnly && !ref.keepsVersions {
 			return tablet.Answer{}, r.fail(objects.KindBucketState, "versioning is not enabled", nil)
@@ -124,6 +129,9 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 			cmd.Clock = r.c.cfg.Now().UnixMilli()
 		}
 		ans, err := r.send(ctx, cmd)
+		if err == nil && ans.Status == tablet.WrongWriter {
+			return ans, r.wrongWriter(ref.migration, cmd.Run)
+		}
 		if err != nil || ans.Status != tablet.RefusedBucket {
 			return ans, err
 		}

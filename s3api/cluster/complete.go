@@ -128,7 +128,7 @@ func (r *request) completion(ctx context.Context, id chain.ID128, res *tablet.Re
 	if err != nil {
 		return nil, err
 	}
-	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(sum))
+	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(checksumToStore(ctx, sum)))
 	if !q.Checksum.IsZero() && !q.Checksum.SameSum(sum) {
 		return nil, r.fail(objects.KindBadChecksum, "", nil)
 	}
@@ -165,7 +165,7 @@ func (r *request) listedParts(ctx context.Context, res *tablet.Result, q objects
 		return nil, r.fail(objects.KindInvalidPart, "no parts", nil)
 	}
 	for _, p := range parts[:len(parts)-1] {
-		if p.Size < minPart {
+		if p.Size < minPart && objects.ImportOf(ctx).Run == 0 { // other stores accept smaller parts
 			return nil, r.fail(objects.KindEntityTooSmall, fmt.Sprintf("part %d", p.Number), nil)
 		}
 	}

@@ -54,7 +54,7 @@ func (r *request) sameCompletion(o *tablet.Object, parts tablet.PartList, q obje
 		md5s.Write(sum)
 	}
 	switch {
-	case tablet.MultipartETag(md5s.Sum(nil), len(q.Parts)) != o.ETag:
+	case tablet.MultipartETag(md5s.Sum(nil), len(q.Parts)) != o.ContentETag():
 		return r.fail(objects.KindInvalidPart, "completed with other parts", nil)
 	case q.Size >= 0 && q.Size != o.Size:
 		return r.fail(objects.KindBadSize, "", nil)

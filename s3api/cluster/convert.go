@@ -111,7 +111,7 @@ func (s *source) blobAt(ctx context.Context, offset int64) (*oldBlob, error) {
 	}
 	old := &oldBlob{offset: offset, size: p.Part.Size, row: p, etag: hex.EncodeToString(p.Part.MD5[:])}
 	if o := &s.row.Object; o.Layout.Kind != tablet.LayoutUpload {
-		old.etag = o.ETag
+		old.etag = o.ContentETag()
 		old.parts, err = s.parts(ctx)
 	}
 	return old, err

@@ -139,6 +139,9 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if err != nil {
 		return objects.Info{}, err
 	}
+	if ref, err = r.checkWriter(ctx, ref); err != nil {
+		return objects.Info{}, err
+	}
 	if ref, err = r.checkLock(ctx, ref, q.Meta.Lock); err != nil {
 		return objects.Info{}, err
 	}
@@ -161,22 +164,25 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 	if err != nil {
 		return objects.Info{}, err
 	}
-	act.Object.ETag = etag
+	if etag != "" {
+		act.Object.ETag, act.Object.Foreign.ContentETag = etag, ""
+	}
 	setContent(act, b, parts)
 	return r.put(ctx, ref, b, act, q.If)
 }
 
-// copyContent copies all bytes of the source, and returns the ETag of the copy. That is the source's, unless either hides its digests.
+// copyContent copies all bytes of the source, and returns the ETag of the copy. That is empty if the source's stays, which it does
+// unless either hides its digests or the copy loses its parts.
 func (r *request) copyContent(ctx context.Context, bucket chain.BucketID, src *source, parts []tablet.PartSize) (*blob, string, error) {
 	o := &src.row.Object
-	etag := o.ETag
+	var etag string
 	switch {
 	case r.keys.hidesDigests():
-		sum := r.keys.key.HideDigest([]byte(etag))
+		sum := r.keys.key.HideDigest([]byte(o.ETag))
 		if etag = hex.EncodeToString(sum[:]); len(parts) > 0 {
 			etag = tablet.MultipartETag(sum[:], len(parts))
 		}
-	case src.r.keys.hidesDigests():
+	case src.r.keys.hidesDigests(), len(parts) != int(o.Parts):
 		return r.storeHashed(ctx, bucket, src, &oldBlob{size: o.Size, parts: parts}, func(int) error { return nil })
 	}
 	b, err := r.copyRange(ctx, bucket, src, 0, o.Size, parts)
@@ -192,12 +198,12 @@ func setContent(act *tablet.PutObject, b *blob, parts []tablet.PartSize) {
 	}
 }
 
-// copyRow returns the row of a copy without its layout and ETag, and the parts of the copy. The copy has the
+// copyRow returns the row of a copy without its layout, and the parts of the copy. The copy has the
 // same bytes, and therefore the same parts and checksum.
 func (r *request) copyRow(ctx context.Context, src *source, q objects.Copy) (*tablet.PutObject, []tablet.PartSize, error) {
 	o := src.row.Object
 	act := &tablet.PutObject{If: conditionToRow(q.If), Object: tablet.Object{
-		VersionID: tablet.NullVersion, Size: o.Size, Meta: copiedMeta(o.Meta, &q), Parts: o.Parts,
+		VersionID: tablet.NullVersion, Size: o.Size, ETag: o.ETag, Meta: copiedMeta(o.Meta, &q), Parts: o.Parts, Foreign: o.Foreign,
 	}}
 	sum := src.r.keys.objectChecksum(&o)
 	otherSum := q.Algorithm != checksum.None && q.Algorithm != sum.Algorithm
@@ -210,6 +216,10 @@ func (r *request) copyRow(ctx context.Context, src *source, q objects.Copy) (*ta
 	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(sum))
 	if err := src.awaitClones(ctx, o.Size); err != nil {
 		return nil, nil, err
+	}
+	if o.Parts > tablet.MaxRowParts && o.Size <= int64(r.c.cfg.Inline) {
+		act.Object.Parts = 0 // only an import has such tiny parts; an inline copy has no manifest for them
+		return act, nil, nil
 	}
 	parts, err := src.parts(ctx)
 	for i, p := range parts {
@@ -321,7 +331,7 @@ func (s *source) knownDigests(off, n int64, want checksum.Algorithm) (d objects.
 	if off != 0 || n != o.Size || o.Parts != 0 || d.Checksum.Algorithm != want || d.Checksum.Type == checksum.Composite {
 		return d, false
 	}
-	sum, err := hex.DecodeString(o.ETag)
+	sum, err := hex.DecodeString(o.ContentETag())
 	if err != nil || len(sum) != md5.Size || s.r.keys.hidesDigests() {
 		return d, false
 	}

@@ -6,6 +6,7 @@ import (
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/objects"
+	"catena/s3api/s3err"
 )
 
 var errBucketChanges = errors.New("bucket state keeps changing")
@@ -59,8 +60,10 @@ func kindOfRefusal(k chain.RefusalKind) objects.Kind {
 // the condition that may have failed.
 func (r *request) statusError(s tablet.Status, cond objects.Condition) error {
 	switch s {
-	case tablet.StatusOK:
+	case tablet.StatusOK, tablet.AlreadyImported:
 		return nil
+	case tablet.NoVersioning:
+		return r.conflict(s3err.InvalidBucketState, "has no versioning, so it takes neither version ids nor delete markers")
 	case tablet.Locked:
 		return r.fail(objects.KindLocked, "", nil)
 	case tablet.NoObjectLock:

@@ -156,6 +156,9 @@ func (r *request) info(o *tablet.Object) objects.Info {
 		Meta: metaOfRow(&o.Meta), Checksum: r.keys.objectChecksum(o), Parts: int(o.Parts),
 	}
 	info.Meta.StorageClass = o.StorageClass()
+	if o.Foreign.HidesParts {
+		info.Parts = 0
+	}
 	return info
 }
 

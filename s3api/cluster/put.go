@@ -19,6 +19,9 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	if err != nil {
 		return objects.Info{}, err
 	}
+	if ref, err = r.checkWriter(ctx, ref); err != nil {
+		return objects.Info{}, err
+	}
 	if ref, err = r.checkLock(ctx, ref, p.Meta.Lock); err != nil {
 		return objects.Info{}, err
 	}
@@ -37,7 +40,7 @@ func (c *Cluster) Put(ctx context.Context, p objects.Put, body objects.Body) (ob
 	act := &tablet.PutObject{
 		Object: tablet.Object{
 			VersionID: tablet.NullVersion, Size: b.size, ETag: hex.EncodeToString(etag[:]),
-			Checksums: checksumsToRow(r.keys.sealChecksum(digests.Checksum)), Meta: metaToRow(p.Meta),
+			Checksums: checksumsToRow(r.keys.sealChecksum(checksumToStore(ctx, digests.Checksum))), Meta: metaToRow(p.Meta),
 		},
 		Bytes: b.bytes, If: conditionToRow(p.If),
 	}

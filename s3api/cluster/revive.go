@@ -44,7 +44,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 		return err
 	}
 	from := &src.row.Object
-	o := tablet.Object{VersionID: tablet.NullVersion, Size: from.Size, ETag: from.ETag, Checksums: from.Checksums, Meta: from.Meta}
+	o := tablet.Object{VersionID: tablet.NullVersion, Size: from.Size, ETag: from.ETag, Checksums: from.Checksums, Meta: from.Meta, Foreign: from.Foreign}
 	o.Meta.Lock = tablet.Lock{}
 	r.code = o.Meta.Code
 	if q.Into != "" {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 
 	"catena/chain/tablet"
@@ -78,25 +79,38 @@ func (c *Cluster) ListVersions(ctx context.Context, l objects.ListVersions) (obj
 		}
 	}
 	var page objects.VersionPage
-	w := &listing{r: r, key: max(l.Prefix, l.AfterKey)}
-	ask := tablet.AskVersions{Prefix: l.Prefix, Delimiter: l.Delimiter, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max + 1}
+	var err error
+	ask := tablet.AskVersions{Prefix: l.Prefix, Delimiter: l.Delimiter, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max}
+	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, ask, func(it *tablet.VersionItem) error {
+		addVersion(&page, it)
+		return nil
+	})
+	return page, err
+}
+
+// eachVersion calls fn for the items of a page, which can span tablets. It returns the position of the next page, if there is one.
+func (r *request) eachVersion(ctx context.Context, ask tablet.AskVersions, fn func(*tablet.VersionItem) error) (nextKey, nextVersion string, err error) {
+	w := &listing{r: r, key: max(ask.Prefix, ask.AfterKey)}
+	ask.Max++
 	for {
 		res, err := w.ask(ctx, ask)
 		if err != nil {
-			return page, err
+			return "", "", err
 		}
 		out := res.Versions
 		n := min(len(out.Items), ask.Max-1)
-		for _, it := range out.Items[:n] {
-			ask.AfterKey, ask.AfterVersion = it.Key, it.VersionID
-			addVersion(&page, &it)
+		for i := range n {
+			it := &out.Items[i]
+			ask.AfterKey, ask.AfterVersion = it.Key, cmp.Or(it.Position, it.VersionID)
+			if err := fn(it); err != nil {
+				return "", "", err
+			}
 		}
 		if ask.Max -= n; out.More || n < len(out.Items) {
-			page.NextKey, page.NextVersion = ask.AfterKey, ask.AfterVersion
-			return page, nil
+			return ask.AfterKey, ask.AfterVersion, nil
 		}
 		if out.Done || !w.next(&res) {
-			return page, nil
+			return "", "", nil
 		}
 	}
 }

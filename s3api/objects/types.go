@@ -16,6 +16,8 @@ type Bucket struct {
 	Region     string // its LocationConstraint; empty if none
 	Versioning Versioning
 	Lock       BucketLock
+	// IsMigrating reports that the bucket is an unfinished copy from another store, and so read-only.
+	IsMigrating bool
 }
 
 // ListBuckets requests a page of the buckets of an owner, or of all owners if Owner is empty.

@@ -9,17 +9,25 @@ import (
 // So "*" and NotAction allow nothing, and policies that predate a service never grant it. Deny statements apply as usual.
 func EvaluateExplicit(r *Request, s Set) Decision {
 	service, _, _ := strings.Cut(r.Action, ":")
-	s.Identity, s.Session, s.Key = explicitFor(service, s.Identity), explicitFor(service, s.Session), explicitFor(service, s.Key)
+	return evaluateWithout(r, s, func(action pattern) bool {
+		named, _, _ := strings.Cut(action.text, ":")
+		return !strings.EqualFold(named, service)
+	})
+}
+
+// EvaluateLiteral is like EvaluateExplicit, but an Allow must name the action without a wildcard.
+func EvaluateLiteral(r *Request, s Set) Decision {
+	return evaluateWithout(r, s, func(action pattern) bool { return !strings.EqualFold(action.text, r.Action) })
+}
+
+func evaluateWithout(r *Request, s Set, isForeign func(pattern) bool) Decision {
+	s.Identity, s.Session, s.Key = withoutActions(isForeign, s.Identity), withoutActions(isForeign, s.Session), withoutActions(isForeign, s.Key)
 	return Evaluate(r, &s)
 }
 
-// explicitFor returns copies of the policies whose Allow statements have only the actions that name a service.
+// withoutActions returns copies of the policies whose Allow statements have neither foreign actions nor NotAction.
 // Statements keep their numbers.
-func explicitFor(service string, policies []Named) []Named {
-	isForeign := func(action pattern) bool {
-		named, _, _ := strings.Cut(action.text, ":")
-		return !strings.EqualFold(named, service)
-	}
+func withoutActions(isForeign func(pattern) bool, policies []Named) []Named {
 	out := slices.Clone(policies)
 	for i, p := range policies {
 		if p.Policy == nil {

@@ -86,6 +86,8 @@ func (r *Runner) sourceBucket(ctx context.Context, q Request) (objects.Bucket, e
 		return b, refuse("bucket %s does not exist", q.Bucket)
 	case err != nil:
 		return b, err
+	case b.IsMigrating:
+		return b, refuse("bucket %s is being migrated, so its history is incomplete: run `catena migrate finish` first", q.Bucket)
 	case b.Versioning == objects.Unversioned:
 		return b, refuse("bucket %s has never had versioning, so it has no earlier states", q.Bucket)
 	case b.Versioning == objects.VersioningSuspended && q.Into == "":
