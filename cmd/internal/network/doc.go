@@ -12,5 +12,5 @@
 //
 //   - map: the newest map, in the format of package mapcodec (version 2). Below chain.FeatureRepair, it is JSON
 //     compressed with gzip (version 1). The copy with the highest version is used.
-//   - gossip: the 32 bytes of the gossip key. Nodes with the root keys derive it, and lack the file.
+//   - gossip: the 32 bytes of the first gossip key. Nodes with the root keys derive it, and lack the file. Later keys are in the map.
 package network

@@ -112,9 +112,8 @@ func (j *Joiner) membership() (identity.Membership, error) {
 // join asks the seeds in turn until one admits or refuses the node. previous is nil for a new node.
 func join(ctx context.Context, c config.Config, previous *pki.Credentials, log *slog.Logger) (pki.Joined, error) {
 	cfg := pki.JoinConfig{Roles: c.Roles, Insecure: c.InsecureDev, Previous: previous, Logger: log}
-	if previous != nil && c.JoinSecret != "" {
-		cfg.Token = pki.NewSecret(c.JoinSecret).TokenFor(previous)
-	} else if !c.InsecureDev {
+	hasSecret := previous != nil && c.JoinSecret != ""
+	if !hasSecret && !c.InsecureDev {
 		var err error
 		if cfg.Token, err = pki.ParseToken(c.JoinToken); err != nil {
 			return pki.Joined{}, err
@@ -122,6 +121,9 @@ func join(ctx context.Context, c config.Config, previous *pki.Credentials, log *
 	}
 	for i, seeds := 0, c.Seeds(); ; i++ {
 		cfg.Address = seeds[i%len(seeds)]
+		if hasSecret {
+			cfg.Token = pki.NewSecret(c.JoinSecret).TokenAt(ctx, cfg.Address, previous)
+		}
 		attempt, cancel := context.WithTimeout(ctx, seedTimeout)
 		joined, err := pki.Join(attempt, cfg)
 		cancel()

@@ -48,8 +48,10 @@ type Config struct {
 	Keys    func() keys.Keys
 	Log     *slog.Logger
 	Metrics prometheus.Registerer
-	// Fail is called if the listener fails.
+	// Fail is called if the listener fails, or the masters refuse this node.
 	Fail func(error)
+	// OnRemoved is called if a master reports that this node was removed, and may delete its files.
+	OnRemoved func()
 }
 
 // Node is the network of a daemon.
@@ -104,11 +106,12 @@ func (n *Node) load(ctx context.Context) (err error) {
 	if n.creds, err = n.cfg.loadCredentials(ctx); err != nil {
 		return err
 	}
-	if n.creds != nil {
-		n.HasCAKey = n.creds.HasCAKey
-	}
 	if n.Map, err = n.maps.load(rec.Cluster); err != nil {
 		return err
+	}
+	if n.creds != nil {
+		n.HasCAKey = n.creds.CanIssue
+		n.creds.Follow(n.Map)
 	}
 	if HasKeys(n.Self.Roles) {
 		n.gossipKey = n.cfg.Keys().GossipKey()
@@ -160,22 +163,26 @@ func (n *Node) Close() error {
 // Run starts to admit new nodes, renew the credentials, and look for the other nodes. It returns at once, and
 // the work goes on until stop is called. Each signal from rotate replaces the node's key and certificate.
 func (n *Node) Run(sys *wiring.System, rotate <-chan os.Signal) (stop func() error, err error) {
-	keeper, err := pki.NewKeeper(pki.Config{
-		Endpoint: n.Endpoint, Cluster: n.cfg.Identity.Record().Cluster, Credentials: n.creds, Insecure: n.creds == nil, Map: sys.Map, Logger: n.cfg.Log,
-		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) { return n.welcome(sys.Map(), roles) },
-		Rotate:  rotate, Secret: pki.NewSecret(n.cfg.Settings.JoinSecret),
-	})
+	keeper, err := n.newKeeper(sys, rotate)
 	if err != nil {
 		return nil, err
 	}
+	key := n.gossipKey
+	if n.Map != nil {
+		copy(key[:], n.Map.Trust.Gossip.Key)
+	}
 	gossip, err := member.Start(member.Config{
-		Endpoint: n.Endpoint, Packets: n.packets, Address: n.Self.Address, Key: n.gossipKey, Seeds: n.cfg.Settings.Seeds(),
+		Endpoint: n.Endpoint, Packets: n.packets, Address: n.Self.Address, Key: key, Seeds: n.cfg.Settings.Seeds(),
 		Map: sys.Map, Suspect: sys.Suspect, Logger: n.cfg.Log,
 	})
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	context.AfterFunc(ctx, sys.Subscribe(func(m *chain.Map) {
+		keeper.Follow(m)
+		n.followGossipKey(gossip, m)
+	}))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { keeper.Run(ctx) })
 	tasks.Go(func() { n.excludeRemoved(ctx, sys) })

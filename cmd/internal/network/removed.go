@@ -14,7 +14,7 @@ import (
 const removalGrace = 20 * time.Second
 
 // exclude rejects requests from the nodes that a map lists as removed. They may still fetch the map, which tells
-// them of their removal.
+// them of their removal. From chain.FeatureSecrets on, package pki refuses their connections too.
 func (n *Node) exclude(m *chain.Map) {
 	if m != nil {
 		n.Endpoint.Exclude(m.RemovedNodes, masterclient.MapService)

@@ -88,11 +88,11 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 		}
 		return k.encodeGrant(ctx, g, a.Roles)
 	}
-	ca := k.cfg.Credentials.current.Load().ca
-	if ca.key == nil {
-		return nil, ErrNoCAKey
+	ca, err := k.cfg.Credentials.issuer()
+	if err != nil {
+		return nil, err
 	}
-	secret, err := ca.authenticate(r, a, k.cfg.Secret)
+	secret, err := ca.authenticate(r, a, k.validSecret(), k.cfg.Credentials.view.Load().Trust.Tokens)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: key exchange: %w", ErrRefused, err)
 	}
-	if err := ca.certify(&g, a); err != nil {
+	if err := k.certify(ca, &g, a); err != nil {
 		return nil, err
 	}
 	if err := k.checkNotRemoved(g.Node); err != nil {
@@ -115,12 +115,12 @@ func (k *Keeper) admit(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // authenticate checks the joiner's token and key, and returns the token's secret.
-func (a authority) authenticate(r joinRequest, app application, shared Secret) ([]byte, error) {
+func (a authority) authenticate(r joinRequest, app application, shared Secret, revocations uint64) ([]byte, error) {
 	if len(app.Claims) != claimsSize || len(app.Key) != ed25519.PublicKeySize {
 		return nil, fmt.Errorf("%w: request lacks a token or a key", ErrRefused)
 	}
 	c := claims(app.Claims)
-	secret, mismatch := a.tokenSecret(c), ErrTokenForeign
+	secret, mismatch := a.tokenSecret(c, revocations), ErrTokenForeign
 	if c.isFromSecret() {
 		if shared == nil {
 			return nil, errOtherSecret
@@ -137,39 +137,37 @@ func (a authority) authenticate(r joinRequest, app application, shared Secret) (
 }
 
 // certify adds the certificates to a grant. A node that has joined before keeps its id.
-func (a authority) certify(g *grant, app application) error {
+func (k *Keeper) certify(ca authority, g *grant, app application) (err error) {
+	id := subject{identity{g.Cluster, transport.Peer{Node: g.Node, Roles: app.Roles}}, app.Key, 0}
 	if app.Previous != nil {
-		id, key, err := a.parseIssued(app.Previous)
+		id, err = k.parseAccepted(app.Previous)
+		if v := k.cfg.Credentials.view.Load(); errors.Is(err, errUnknownCA) && v.Trust.CANumber > 0 && !v.hasKeyOf(id.Node) {
+			err = nil // its CA was revoked before it could record its key, so only the token can vouch for it
+		}
 		switch {
 		case err != nil:
 			return fmt.Errorf("%w: previous certificate: %w", ErrRefused, err)
-		case !key.Equal(ed25519.PublicKey(app.Key)):
+		case !id.key.Equal(ed25519.PublicKey(app.Key)):
 			return fmt.Errorf("%w: its previous certificate is for another key", ErrRefused)
 		case id.Roles != app.Roles:
 			return fmt.Errorf("%w: it joined with roles %s and now has %s", ErrRefused, id.Roles, app.Roles)
 		}
-		g.Node = id.Node
 	}
-	cert, err := a.issue(identity{g.Cluster, transport.Peer{Node: g.Node, Roles: app.Roles}}, app.Key, time.Now())
+	cert, err := ca.issue(id, time.Now())
 	if err != nil {
 		return err
 	}
-	g.Certificate, g.CA = cert.Raw, a.cert.Raw
+	g.Node, g.Certificate, g.CA = id.Node, cert.Raw, ca.cert.Raw
 	return nil
 }
 
-// parseIssued returns the identity and key in a certificate of this CA, which may have expired.
-func (a authority) parseIssued(der []byte) (identity, ed25519.PublicKey, error) {
-	cert, err := x509.ParseCertificate(der)
+// parseAccepted returns the subject of a certificate that this node accepts, or would if it had not expired.
+func (k *Keeper) parseAccepted(der []byte) (subject, error) {
+	certs, err := x509.ParseCertificates(der)
 	if err != nil {
-		return identity{}, nil, err
+		return subject{}, err
 	}
-	key, ok := cert.PublicKey.(ed25519.PublicKey)
-	if !ok {
-		return identity{}, nil, errNotANode
-	}
-	id, err := a.identify(cert)
-	return id, key, err
+	return k.cfg.Credentials.accept(certs)
 }
 
 // encodeGrant adds the welcome to a grant and encodes it.

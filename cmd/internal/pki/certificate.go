@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ const (
 	renewAfter = lifetime / 3
 	// backdate is how far the clock of a peer may lag behind the issuer's.
 	backdate = day
-	// caLifetime outlasts the cluster, because nothing replaces the CA.
+	// caLifetime outlasts the cluster, because only an operator replaces the CA.
 	caLifetime = 100 * 365 * day
 )
 
@@ -48,10 +49,24 @@ func publicKey(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(
 // hasKey reports whether a certificate is for the given key.
 func hasKey(cert *x509.Certificate, key ed25519.PublicKey) bool { return key.Equal(cert.PublicKey) }
 
-func newAuthority(cluster chain.ClusterID, now time.Time) (authority, error) {
+// numberedName returns a subject with the number of a CA, or the generation of a node's key. Zero is omitted.
+func numberedName(name string, number uint64) pkix.Name {
+	if number == 0 {
+		return pkix.Name{CommonName: name}
+	}
+	return pkix.Name{CommonName: name, SerialNumber: strconv.FormatUint(number, 10)}
+}
+
+// numberOf returns the number of numberedName.
+func numberOf(cert *x509.Certificate) uint64 {
+	n, _ := strconv.ParseUint(cert.Subject.SerialNumber, 10, 64) // 0 if there is none
+	return n
+}
+
+func newAuthority(cluster chain.ClusterID, number uint64, now time.Time) (authority, error) {
 	key := newKey()
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "catena cluster " + cluster.String()},
+		Subject:   numberedName("catena cluster "+cluster.String(), number),
 		NotBefore: time.Unix(0, 0), // a wrong clock at the first start must not outlive the first certificate
 		NotAfter:  now.Add(caLifetime),
 		KeyUsage:  x509.KeyUsageCertSign,
@@ -64,9 +79,9 @@ func newAuthority(cluster chain.ClusterID, now time.Time) (authority, error) {
 
 // issue returns a certificate for a node. Its URI is catena://CLUSTER/NODE/ROLES, with the roles as
 // a decimal number.
-func (a authority) issue(id identity, key ed25519.PublicKey, now time.Time) (*x509.Certificate, error) {
+func (a authority) issue(id subject, now time.Time) (*x509.Certificate, error) {
 	return a.sign(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: "catena node " + id.Node.String()},
+		Subject:     numberedName("catena node "+id.Node.String(), id.generation),
 		URIs:        []*url.URL{{Scheme: uriScheme, Host: id.cluster.String(), Path: fmt.Sprintf("/%s/%d", id.Node, id.Roles)}},
 		NotBefore:   now.Add(-backdate),
 		NotAfter:    now.Add(lifetime),
@@ -74,7 +89,7 @@ func (a authority) issue(id identity, key ed25519.PublicKey, now time.Time) (*x5
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 
 		BasicConstraintsValid: true,
-	}, key)
+	}, id.key)
 }
 
 func (a authority) sign(template *x509.Certificate, key ed25519.PublicKey) (*x509.Certificate, error) {
@@ -91,35 +106,71 @@ type identity struct {
 	transport.Peer
 }
 
-var errNotANode = errors.New("certificate does not name a node")
+// subject is an identity with one of its keys. generation counts the earlier keys.
+type subject struct {
+	identity
+	key        ed25519.PublicKey
+	generation uint64
+}
 
-// identify returns the identity in a certificate that the CA has signed. It ignores the validity
-// period.
-func (a authority) identify(cert *x509.Certificate) (identity, error) {
-	if cert.CheckSignatureFrom(a.cert) != nil {
-		return identity{}, errors.New("certificate was not issued by this cluster")
-	}
-	if len(cert.URIs) != 1 || cert.URIs[0].Scheme != uriScheme {
-		return identity{}, errNotANode
+var (
+	errNotANode           = errors.New("certificate does not name a node")
+	errForeignCertificate = errors.New("certificate was not issued by this cluster")
+)
+
+// parseSubject returns what a certificate claims. It verifies nothing.
+func parseSubject(cert *x509.Certificate) (subject, error) {
+	key, ok := cert.PublicKey.(ed25519.PublicKey)
+	if !ok || len(cert.URIs) != 1 || cert.URIs[0].Scheme != uriScheme {
+		return subject{}, errNotANode
 	}
 	nodeText, rolesText, _ := strings.Cut(strings.TrimPrefix(cert.URIs[0].Path, "/"), "/")
 	cluster, errCluster := chain.ParseID128(cert.URIs[0].Host)
 	node, errNode := chain.ParseID128(nodeText)
 	roles, errRoles := strconv.ParseUint(rolesText, 10, 8)
 	if errCluster != nil || errNode != nil || errRoles != nil {
-		return identity{}, errNotANode
+		return subject{}, errNotANode
 	}
-	return identity{cluster, transport.Peer{Node: node, Roles: chain.Roles(roles)}}, nil
+	return subject{identity{cluster, transport.Peer{Node: node, Roles: chain.Roles(roles)}}, key, numberOf(cert)}, nil
+}
+
+// identify returns the identity in a certificate that the CA has signed. It ignores the validity
+// period.
+func (a authority) identify(cert *x509.Certificate) (identity, error) {
+	if cert.CheckSignatureFrom(a.cert) != nil {
+		return identity{}, errForeignCertificate
+	}
+	s, err := parseSubject(cert)
+	return s.identity, err
 }
 
 // verify is identify for a certificate that must be valid now.
 func (a authority) verify(cert *x509.Certificate, now time.Time) (identity, error) {
 	id, err := a.identify(cert)
-	if err == nil && !isCurrent(cert, now) {
-		return identity{}, fmt.Errorf("certificate of node %s is valid from %s to %s, but this host's clock shows %s",
-			id.Node, formatTime(cert.NotBefore), formatTime(cert.NotAfter), formatTime(now))
+	if err != nil {
+		return identity{}, err
 	}
-	return id, err
+	return id, checkPeriod(cert, id.Node, now)
+}
+
+func checkPeriod(cert *x509.Certificate, node chain.NodeID, now time.Time) error {
+	if isCurrent(cert, now) {
+		return nil
+	}
+	return fmt.Errorf("certificate of node %s is valid from %s to %s, but this host's clock shows %s",
+		node, formatTime(cert.NotBefore), formatTime(cert.NotAfter), formatTime(now))
+}
+
+// issueReply returns the DER of a new certificate. That of the CA follows, unless it is the first one, which every node has.
+func (a authority) issueReply(id subject) ([]byte, error) {
+	cert, err := a.issue(id, time.Now())
+	switch {
+	case err != nil:
+		return nil, err
+	case numberOf(a.cert) == 0:
+		return cert.Raw, nil
+	}
+	return slices.Concat(cert.Raw, a.cert.Raw), nil
 }
 
 func isCurrent(cert *x509.Certificate, now time.Time) bool {

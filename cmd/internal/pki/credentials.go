@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -18,13 +19,13 @@ import (
 // They implement transport.Security: new connections use the newest certificate. All methods are
 // safe for concurrent use.
 type Credentials struct {
-	mu      sync.Mutex // serializes changes of current
+	mu      sync.Mutex // serializes changes of current and view
 	current atomic.Pointer[state]
+	view    atomic.Pointer[view]
 	copies  atomic.Pointer[copies] // nil before Keep
 }
 
-// state is one version of the credentials. It is immutable. The identity and the CA's certificate
-// are the same in all versions.
+// state is one version of the credentials. It is immutable. The identity is the same in all versions.
 type state struct {
 	identity
 	counter uint64 // rises with each change
@@ -32,6 +33,8 @@ type state struct {
 	cert    *x509.Certificate
 	ca      authority
 }
+
+func (s *state) subject() subject { return subject{s.identity, publicKey(s.key), numberOf(s.cert)} }
 
 // newState checks that the parts belong together.
 func newState(counter uint64, key ed25519.PrivateKey, cert *x509.Certificate, ca authority) (*state, error) {
@@ -50,6 +53,7 @@ func newState(counter uint64, key ed25519.PrivateKey, cert *x509.Certificate, ca
 func newCredentials(s *state) *Credentials {
 	c := new(Credentials)
 	c.current.Store(s)
+	c.view.Store(&view{Map: &chain.Map{}})
 	return c
 }
 
@@ -60,7 +64,7 @@ func Found(cluster chain.ClusterID, self transport.Peer) (*Credentials, error) {
 		return nil, errors.New("create CA: the first node needs a cluster id, a node id and the master role")
 	}
 	now := time.Now()
-	ca, err := newAuthority(cluster, now)
+	ca, err := newAuthority(cluster, 0, now)
 	if err != nil {
 		return nil, err
 	}
@@ -76,26 +80,33 @@ func (c *Credentials) Self() transport.Peer { return c.current.Load().Peer }
 // Expiry returns the time at which the node's certificate expires.
 func (c *Credentials) Expiry() time.Time { return c.current.Load().cert.NotAfter }
 
-// HasCAKey reports whether the node can issue certificates and tokens.
+// HasCAKey reports whether the node has the key of its own CA, which may be revoked.
 func (c *Credentials) HasCAKey() bool { return c.current.Load().ca.key != nil }
 
 // NeedsToken reports whether the certificate has expired and the node cannot renew it. Such a node
 // must call Join with JoinConfig.Previous.
 func (c *Credentials) NeedsToken() bool { return !c.HasCAKey() && time.Now().After(c.Expiry()) }
 
-// setCertificate replaces the node's certificate, in memory. The new one must be valid now.
+// setCertificate replaces the node's certificate, in memory. The new one must be valid now. If the certificate of another CA
+// follows it, the node moves to that CA, and drops the key of the old one.
 func (c *Credentials) setCertificate(der []byte) error { return c.setPair(nil, der) }
 
 // setPair is like setCertificate, but also replaces the node's key, unless key is nil.
 func (c *Credentials) setPair(key ed25519.PrivateKey, der []byte) error {
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return err
+	certs, err := x509.ParseCertificates(der)
+	if err != nil || len(certs) == 0 {
+		return cmp.Or(err, errNotANode)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.current.Load()
-	if id, err := old.ca.verify(cert, time.Now()); err != nil {
+	cert, ca := certs[0], old.ca
+	if len(certs) > 1 && !certs[1].Equal(ca.cert) {
+		if ca = (authority{cert: certs[1]}); numberOf(ca.cert) < numberOf(old.ca.cert) || c.view.Load().trustedCA(ca) != fingerprintOf(ca.cert) {
+			return errUnknownCA
+		}
+	}
+	if id, err := ca.verify(cert, time.Now()); err != nil {
 		return err
 	} else if id != old.identity {
 		return fmt.Errorf("certificate is for node %s with roles %s", id.Node, id.Roles)
@@ -103,7 +114,7 @@ func (c *Credentials) setPair(key ed25519.PrivateKey, der []byte) error {
 	if key == nil {
 		key = old.key
 	}
-	return c.replace(key, cert, old.ca)
+	return c.replace(key, cert, ca)
 }
 
 // setCAKey adds the CA key or, if key is nil, deletes it, in memory.
@@ -163,9 +174,12 @@ func (c *Credentials) verifyConnection(conn tls.ConnectionState) error {
 
 // Identify implements transport.Security.
 func (c *Credentials) Identify(conn tls.ConnectionState) (transport.Peer, error) {
-	if len(conn.PeerCertificates) == 0 {
-		return transport.Peer{}, errors.New("peer has no certificate")
+	s, err := c.accept(conn.PeerCertificates)
+	if err == nil {
+		err = checkPeriod(conn.PeerCertificates[0], s.Node, time.Now())
 	}
-	id, err := c.current.Load().ca.verify(conn.PeerCertificates[0], time.Now())
-	return id.Peer, err
+	if err != nil {
+		return transport.Peer{}, err
+	}
+	return s.Peer, nil
 }

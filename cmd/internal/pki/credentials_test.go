@@ -101,9 +101,9 @@ func TestSetCertificateRefusesAWrongOne(t *testing.T) {
 		require.NoError(t, err)
 		return cert.Raw
 	}
-	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(other, publicKey(s.key), now))), "with roles objectd")
-	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(s.identity, publicKey(newKey()), now))), "another key")
-	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(s.identity, publicKey(s.key), now.Add(9*day)))), "clock")
+	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(subject{other, publicKey(s.key), 0}, now))), "with roles objectd")
+	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(subject{s.identity, publicKey(newKey()), 0}, now))), "another key")
+	require.ErrorContains(t, founder.setCertificate(must(s.ca.issue(s.subject(), now.Add(9*day)))), "clock")
 	require.ErrorContains(t, founder.setCAKey(newKey()), "does not match")
 	require.Same(t, s, founder.current.Load())
 }

@@ -21,7 +21,7 @@ func isVoter(m *chain.Map, id chain.NodeID) bool {
 		return false
 	}
 	n := m.Node(id)
-	return n != nil && n.Voter
+	return n != nil && n.Voter && !n.Trust.Locked
 }
 
 // followVoters fetches or deletes the CA key, as the map requires.
@@ -68,7 +68,7 @@ func (k *Keeper) answerKey(_ context.Context, peer transport.Peer, _ []byte) ([]
 func (k *Keeper) releaseKey(ctx context.Context, m *chain.Map) error {
 	confirmed := 0
 	for _, n := range m.Nodes {
-		if !n.Voter {
+		if !isVoter(m, n.ID) {
 			continue
 		}
 		if err := k.confirmKey(ctx, n.ID, m.Version); err != nil {

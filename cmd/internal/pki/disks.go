@@ -88,7 +88,7 @@ func Load(d Disks) (*Credentials, error) {
 			return nil, fmt.Errorf("read credentials: %w", o.err)
 		case o.err != nil:
 			errs = append(errs, fmt.Errorf("read credentials in directory %s: %w", dir, o.err))
-		case newest != nil && (o.state.identity != newest.identity || !o.state.ca.cert.Equal(newest.ca.cert)):
+		case newest != nil && !o.state.isSameNode(newest):
 			return nil, fmt.Errorf("directories %s and %s have the credentials of different nodes", newestDir, dir)
 		case newest == nil || o.state.counter > newest.counter:
 			newest, newestDir = o.state, dir
@@ -98,6 +98,11 @@ func Load(d Disks) (*Credentials, error) {
 		return nil, cmp.Or(errors.Join(errs...), ErrNoCredentials)
 	}
 	return newCredentials(newest), nil
+}
+
+// isSameNode reports whether two versions can belong to one node. Its first CA is unique.
+func (s *state) isSameNode(o *state) bool {
+	return s.identity == o.identity && (s.ca.cert.Equal(o.ca.cert) || max(numberOf(s.ca.cert), numberOf(o.ca.cert)) > 0)
 }
 
 // Keep writes the credentials to every directory that lacks them. It fails unless at least one

@@ -19,36 +19,63 @@ type CA struct {
 
 // CA returns the cluster's CA, or ErrNoCAKey.
 func (c *Credentials) CA() (*CA, error) {
-	ca := c.current.Load().ca
-	if ca.key == nil {
-		return nil, ErrNoCAKey
+	ca, err := c.issuer()
+	if err != nil {
+		return nil, err
 	}
 	return &CA{Certificate: ca.cert.Raw, Key: ca.key.Seed()}, nil
 }
 
-// SetCA adds the CA key, in memory. It fails for the CA of another cluster.
+func (ca CA) parse() (authority, error) {
+	cert, errCert := x509.ParseCertificate(ca.Certificate)
+	key, errKey := parseKey(ca.Key)
+	if err := errors.Join(errCert, errKey); err != nil {
+		return authority{}, fmt.Errorf("parse CA: %w", err)
+	}
+	return authority{cert, key}, nil
+}
+
+// SetCA adds the CA key, in memory. It fails for the CA of another cluster. It ignores a CA that was replaced, because the other
+// nodes accept this one by its own key.
 func (c *Credentials) SetCA(ca CA) error {
-	key, err := parseKey(ca.Key)
+	a, err := ca.parse()
 	if err != nil {
 		return err
 	}
-	return c.setCAKey(key)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch s := c.current.Load(); {
+	case a.cert.Subject.CommonName != s.ca.cert.Subject.CommonName || numberOf(a.cert)+numberOf(s.ca.cert) == 0:
+		return c.replace(s.key, s.cert, authority{s.ca.cert, a.key})
+	case numberOf(a.cert) < numberOf(s.ca.cert):
+		return nil
+	}
+	return c.adopt(a)
+}
+
+// adopt moves the node to a CA whose key it has. The caller holds mu.
+func (c *Credentials) adopt(ca authority) error {
+	s := c.current.Load()
+	cert, err := ca.issue(s.subject(), time.Now())
+	if err != nil {
+		return err
+	}
+	return c.replace(s.key, cert, ca)
 }
 
 // Issue creates the credentials of a new node, with the CA key. The caller must store them with Keep if it needs them again.
 func (ca CA) Issue(cluster chain.ClusterID, self transport.Peer) (*Credentials, error) {
-	cert, errCert := x509.ParseCertificate(ca.Certificate)
-	caKey, errKey := parseKey(ca.Key)
-	if err := errors.Join(errCert, errKey); err != nil {
-		return nil, fmt.Errorf("parse CA: %w", err)
+	a, err := ca.parse()
+	if err != nil {
+		return nil, err
 	}
-	return authority{cert, caKey}.newNode(identity{cluster, self}, time.Now())
+	return a.newNode(identity{cluster, self}, time.Now())
 }
 
 // newNode returns the first credentials of a node that has the CA key.
 func (a authority) newNode(id identity, now time.Time) (*Credentials, error) {
 	key := newKey()
-	cert, err := a.issue(id, publicKey(key), now)
+	cert, err := a.issue(subject{id, publicKey(key), 0}, now)
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func found(t *testing.T) *Credentials {
 func issued(t *testing.T, issuer *Credentials, id byte, roles chain.Roles, at time.Time) *Credentials {
 	t.Helper()
 	ca, key := issuer.current.Load().ca, newKey()
-	cert, err := ca.issue(identity{issuer.Cluster(), transport.Peer{Node: chain.NodeID{id}, Roles: roles}}, publicKey(key), at)
+	cert, err := ca.issue(subject{identity{issuer.Cluster(), transport.Peer{Node: chain.NodeID{id}, Roles: roles}}, publicKey(key), 0}, at)
 	require.NoError(t, err)
 	s, err := newState(1, key, cert, authority{cert: ca.cert})
 	require.NoError(t, err)
@@ -115,17 +115,22 @@ type cluster struct {
 	padding int
 	// secret is the join secret of the nodes that start from now on.
 	secret Secret
+	// token is their join token.
+	token   Token
+	masters testMasters
 }
 
 type node struct {
 	*Keeper
-	creds   *Credentials
-	disks   Disks
-	fs      *memFS
-	address string
-	current atomic.Pointer[chain.Map]
-	hup     chan os.Signal
-	stop    func()
+	creds      *Credentials
+	disks      Disks
+	fs         *memFS
+	address    string
+	current    atomic.Pointer[chain.Map]
+	hup        chan os.Signal
+	stop       func()
+	refusal    atomic.Pointer[error]
+	secretFile atomic.Pointer[Secret]
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -134,9 +139,15 @@ func newCluster(t *testing.T) *cluster {
 
 func (c *cluster) start(creds *Credentials) *node { return c.startAs(creds.Self(), creds) }
 
+func addressOf(p transport.Peer) string { return fmt.Sprintf("n%x:9002", p.Node[:4]) }
+
 // startAs starts a node. It is insecure if creds is nil.
 func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
-	n := &node{creds: creds, address: fmt.Sprintf("n%x:9002", self.Node[:4]), hup: make(chan os.Signal)}
+	n := &node{creds: creds, address: addressOf(self), hup: make(chan os.Signal)}
+	if old := c.nodes[n.address]; old != nil && c.masters.st != nil {
+		n.current.Store(old.current.Load())
+	}
+	n.secretFile.Store(new(c.secret))
 	n.disks, n.fs = newDisks("a", "b")
 	cfg := transport.Config{Self: self, Cluster: testCluster(), Address: n.address, Insecure: creds == nil, Dial: c.net.Dialer(n.address)}
 	if creds != nil {
@@ -147,6 +158,8 @@ func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
 	require.NoError(c.t, err)
 	n.Keeper, err = NewKeeper(Config{
 		Endpoint: e, Cluster: testCluster(), Credentials: creds, Insecure: creds == nil, Map: n.current.Load, Rotate: n.hup, Secret: c.secret,
+		Masters: mastersOf{&c.masters, n}, OnRefusal: func(reason error) { n.refusal.Store(&reason) }, Token: c.token, Dial: cfg.Dial,
+		ReadSecret: func() (Secret, error) { return *n.secretFile.Load(), nil },
 		Welcome: func(_ context.Context, roles chain.Roles) ([]byte, error) {
 			return append([]byte("secrets of "+roles.String()), make([]byte, c.padding)...), nil
 		},
@@ -157,6 +170,7 @@ func (c *cluster) startAs(self transport.Peer, creds *Credentials) *node {
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = e.Serve(listener) })
 	wg.Go(func() { n.Run(ctx) })
+	wg.Go(func() { c.masters.serve(ctx, n) })
 	n.stop = sync.OnceFunc(func() { cancel(); e.Close(); wg.Wait() })
 	c.t.Cleanup(n.stop)
 	c.nodes[n.address] = n

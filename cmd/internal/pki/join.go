@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -48,7 +49,7 @@ func (c JoinConfig) Validate() error {
 		return errors.New("an insecure cluster has no tokens or certificates")
 	case !c.Insecure && c.Token.IsZero():
 		return errors.New("a token is required")
-	case c.Previous != nil && fingerprintOf(c.Previous.current.Load().ca.cert) != c.Token.claims.fingerprint():
+	case c.Previous != nil && c.Token.claims.isForeignTo(c.Previous.current.Load().ca.cert):
 		return fmt.Errorf("%w: this node belongs to cluster %s", ErrTokenForeign, c.Previous.Cluster())
 	}
 	return validateRoles(c.Roles)
@@ -248,7 +249,7 @@ func (j *joiner) credentials(g grant) (*Credentials, error) {
 	case j.Insecure:
 		return nil, nil
 	case j.Previous != nil:
-		return j.Previous, j.Previous.setCertificate(g.Certificate)
+		return j.Previous, j.Previous.setCertificate(slices.Concat(g.Certificate, g.CA))
 	}
 	s, err := fileBody{Counter: 1, Key: j.key.Seed(), Certificate: g.Certificate, CA: g.CA}.parse()
 	if err != nil {

@@ -9,17 +9,19 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
 	"catena/chain/transport"
+	masterstate "catena/master/state"
 )
 
 // The transport services, with their requests and replies. Both travel as payloads.
 const (
 	serviceJoin   = "pki.join"    // joinRequest; joinReply
-	serviceRenew  = "pki.renew"   // the caller's certificate; a new one
-	serviceRotate = "pki.rotate"  // the caller's new public key; a certificate for it
+	serviceRenew  = "pki.renew"   // the caller's certificate; see issueReply
+	serviceRotate = "pki.rotate"  // the caller's new public key and, unless it is 0, its generation; see issueReply
 	serviceKey    = "pki.key"     // nothing; the CA key
 	serviceHasKey = "pki.has-key" // the version of the caller's map and a nonce; a signature of possessionText
 )
@@ -39,6 +41,16 @@ const (
 	warnInterval = time.Hour
 )
 
+// Masters is what a Keeper needs from the masters, from chain.FeatureSecrets on.
+type Masters interface {
+	// ChangeTrust commits a change, and waits until Config.Map has it.
+	ChangeTrust(context.Context, masterstate.ChangeTrust) error
+	// Leads reports whether this node has the leader.
+	Leads() bool
+	// WithholdsRemovals reports whether removed nodes must keep their stores for now.
+	WithholdsRemovals(context.Context) bool
+}
+
 // Config configures a Keeper.
 type Config struct {
 	Endpoint *transport.Endpoint
@@ -51,8 +63,17 @@ type Config struct {
 	// Welcome returns what a new node with these roles needs to start, at most 4 MiB. It is called
 	// only on nodes with RoleMaster. After an error, the joiner retries.
 	Welcome func(context.Context, chain.Roles) ([]byte, error)
-	// Secret admits the nodes that have it too. Optional.
-	Secret Secret
+	Masters Masters
+	// OnRefusal gets ErrRemoved, ErrRemovalWithheld, ErrLocked or ErrKeyReplaced, each time a master refuses this node for that reason.
+	OnRefusal func(reason error)
+	// Secret admits the nodes that have it too. ReadSecret is polled for its successor while it is revoked. Both are optional.
+	Secret     Secret
+	ReadSecret func() (Secret, error)
+	// Token and Seeds are optional. They bring back a node that has missed a replacement of the CA.
+	Token Token
+	Seeds []string
+	// Dial defaults to TCP.
+	Dial dialFunc
 	// Each signal on Rotate makes the Keeper replace the node's key and certificate. Optional.
 	Rotate <-chan os.Signal
 	// Logger defaults to none.
@@ -62,8 +83,8 @@ type Config struct {
 // Validate returns the first problem of the configuration.
 func (c Config) Validate() error {
 	switch {
-	case c.Endpoint == nil || c.Cluster.IsZero() || c.Map == nil || c.Welcome == nil:
-		return errors.New("pki: Endpoint, Cluster, Map and Welcome are required")
+	case c.Endpoint == nil || c.Cluster.IsZero() || c.Map == nil || c.Welcome == nil || c.Masters == nil || c.OnRefusal == nil:
+		return errors.New("pki: Endpoint, Cluster, Map, Welcome, Masters and OnRefusal are required")
 	case c.Insecure == (c.Credentials != nil):
 		return errors.New("pki: exactly one of Credentials and Insecure is required")
 	case c.Insecure:
@@ -76,7 +97,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Keeper admits new nodes, renews certificates, repairs the credentials files, and moves the CA key
+// Keeper admits new nodes, renews and replaces certificates, repairs the credentials files, and moves the CA key
 // to the voters. Every node with a network runs one.
 type Keeper struct {
 	cfg   Config
@@ -84,6 +105,11 @@ type Keeper struct {
 	joins chan struct{} // semaphore
 	// custody keeps this node from confirming that it has the CA key while it deletes it.
 	custody sync.Mutex
+	// turn serializes converge and rotate. It is not a mutex, because they wait for other nodes.
+	turn          chan struct{}
+	following     sync.Mutex // serializes Follow
+	secret        atomic.Pointer[Secret]
+	rejoinWarning sync.Once
 }
 
 // NewKeeper returns a Keeper, which answers requests at the endpoint from now on. If the node has
@@ -93,7 +119,9 @@ func NewKeeper(cfg Config) (*Keeper, error) {
 		return nil, err
 	}
 	cfg.Logger = orDiscard(cfg.Logger)
-	k := &Keeper{cfg: cfg, self: cfg.Endpoint.Self(), joins: make(chan struct{}, maxJoins)}
+	k := &Keeper{cfg: cfg, self: cfg.Endpoint.Self(), joins: make(chan struct{}, maxJoins), turn: make(chan struct{}, 1)}
+	k.secret.Store(&cfg.Secret)
+	k.Follow(cfg.Map())
 	if !cfg.Insecure {
 		if cfg.Credentials.HasCAKey() {
 			if err := k.renew(context.Background()); err != nil {
@@ -104,8 +132,10 @@ func NewKeeper(cfg Config) (*Keeper, error) {
 		k.handle(serviceRotate, chain.AllRoles, k.answerRotate)
 		k.handle(serviceKey, chain.RoleMaster, k.answerKey)
 		k.handle(serviceHasKey, chain.RoleMaster, k.answerHasKey)
-		member := peerState{CA: chain.ID128(fingerprintOf(cfg.Credentials.current.Load().ca.cert))}
-		cfg.Endpoint.HandleStream(peersProtocol, func(conn net.Conn) { cfg.Secret.answer(conn, member) })
+		cfg.Endpoint.HandleStream(standingProtocol, k.serveStanding)
+		cfg.Endpoint.HandleStream(peersProtocol, func(conn net.Conn) {
+			k.validSecret().answer(conn, peerState{CA: chain.ID128(fingerprintOf(cfg.Credentials.current.Load().ca.cert))})
+		})
 	}
 	k.handle(serviceJoin, chain.AllRoles, k.answerJoin)
 	cfg.Endpoint.HandleStream(joinProtocol, k.serveJoin)
@@ -117,6 +147,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if !k.cfg.Insecure {
 		wg.Go(func() { k.repeat(ctx, "renew certificate", renewInterval, k.renew) })
+		wg.Go(func() { k.repeat(ctx, "replace secrets", keyInterval, k.converge) })
+		wg.Go(func() { k.repeat(ctx, "ask why masters refuse", standingInterval, k.checkStanding) })
 		wg.Go(func() { k.rotateOnDemand(ctx) })
 		wg.Go(func() { k.repeat(ctx, "move CA key", keyInterval, k.followVoters) })
 		wg.Go(func() {
@@ -181,7 +213,7 @@ func (k *Keeper) askIssuers(ctx context.Context, service string, request []byte,
 	if m := k.cfg.Map(); m != nil {
 		for _, n := range m.Nodes {
 			switch {
-			case n.ID == k.self.Node:
+			case n.ID == k.self.Node || n.Trust.Locked:
 			case n.Voter:
 				voters = append(voters, n.ID)
 			case n.Roles.HasAny(chain.RoleMaster):
@@ -205,23 +237,28 @@ func (k *Keeper) askIssuers(ctx context.Context, service string, request []byte,
 // renew replaces the node's certificate if it is due.
 func (k *Keeper) renew(ctx context.Context) error {
 	creds := k.cfg.Credentials
-	cert := creds.current.Load().cert
-	if !needsRenewal(cert, time.Now()) {
+	s := creds.current.Load()
+	if !needsRenewal(s.cert, time.Now()) {
 		return nil
 	}
-	if err := k.obtain(ctx, serviceRenew, k.answerRenew, cert.Raw, creds.setCertificate); err != nil {
+	if err := k.obtain(ctx, s.subject(), serviceRenew, s.cert.Raw, creds.setCertificate); err != nil {
 		return err
 	}
 	k.cfg.Logger.Info("certificate renewed", "expiry", creds.Expiry())
 	return creds.save()
 }
 
-// obtain passes a certificate to accept. It comes from answer if this node has the CA key, and else from the same service of another node.
-func (k *Keeper) obtain(ctx context.Context, service string, answer handler, request []byte, accept func([]byte) error) error {
-	cert, err := answer(ctx, k.self, request)
-	if errors.Is(err, ErrNoCAKey) {
+// obtain passes a certificate for id to accept. A node with the CA key issues it, and any other calls a service. Even a revoked CA
+// will do, because the masters have recorded the node's key.
+func (k *Keeper) obtain(ctx context.Context, id subject, service string, request []byte, accept func([]byte) error) error {
+	ca := k.cfg.Credentials.current.Load().ca
+	if ca.key == nil {
 		return k.askIssuers(ctx, service, request, accept)
 	}
+	if err := k.checkNotRemoved(id.Node); err != nil {
+		return err
+	}
+	cert, err := ca.issueReply(id)
 	if err != nil {
 		return err
 	}
@@ -230,25 +267,21 @@ func (k *Keeper) obtain(ctx context.Context, service string, answer handler, req
 
 // answerRenew issues a certificate with the same key, node id and roles as the caller's.
 func (k *Keeper) answerRenew(_ context.Context, peer transport.Peer, request []byte) ([]byte, error) {
-	ca := k.cfg.Credentials.current.Load().ca
-	if ca.key == nil {
-		return nil, ErrNoCAKey
+	ca, err := k.cfg.Credentials.issuer()
+	if err != nil {
+		return nil, err
 	}
 	if err := k.checkNotRemoved(peer.Node); err != nil {
 		return nil, err
 	}
-	id, key, err := ca.parseIssued(request)
+	id, err := k.parseAccepted(request)
 	if err != nil {
 		return nil, err
 	}
 	if id.Peer != peer {
 		return nil, fmt.Errorf("node %s cannot renew the certificate of node %s", peer.Node, id.Node)
 	}
-	cert, err := ca.issue(id, key, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	return cert.Raw, nil
+	return ca.issueReply(id)
 }
 
 // checkNotRemoved returns an error if the masters have removed a node.

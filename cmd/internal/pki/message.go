@@ -117,8 +117,10 @@ func refusals() map[string]error {
 }
 
 // refusalName returns the key of err in refusals, or "" if it has none.
-func refusalName(err error) string {
-	for name, kind := range refusals() {
+func refusalName(err error) string { return nameOf(refusals(), err) }
+
+func nameOf(kinds map[string]error, err error) string {
+	for name, kind := range kinds {
 		if errors.Is(err, kind) {
 			return name
 		}

@@ -3,9 +3,11 @@ package pki
 import (
 	"context"
 	"crypto/ed25519"
+	"encoding/binary"
 	"errors"
 	"time"
 
+	"catena/chain"
 	"catena/chain/transport"
 )
 
@@ -20,19 +22,31 @@ func (k *Keeper) rotateOnDemand(ctx context.Context) {
 		case <-retry:
 		}
 		retry = nil
-		if err := k.rotate(ctx); err != nil {
+		k.turn <- struct{}{}
+		err := k.rotate(ctx)
+		<-k.turn
+		if err != nil {
 			k.cfg.Logger.Warn("cannot replace the node's key and certificate; retrying every minute", "err", err)
 			retry = time.After(renewInterval)
 		}
 	}
 }
 
-// rotate replaces the node's key and certificate. Open connections stay. The old pair remains valid, so a crash before
-// the new one is stored does no harm.
+// rotate replaces the node's key and certificate. The caller holds turn. Both keys are valid until converge
+// has recorded the new one, so a crash at any point does no harm. Below chain.FeatureSecrets, the old key stays valid.
 func (k *Keeper) rotate(ctx context.Context) error {
 	creds, key := k.cfg.Credentials, newKey()
+	id, request := subject{creds.current.Load().identity, publicKey(key), 0}, []byte(publicKey(key))
+	if m := k.cfg.Map(); m != nil && m.Feature >= chain.FeatureSecrets {
+		report := k.report(m)
+		report.NextKey, id.generation = keyDigest(id.key), report.Generation+1
+		if err := k.record(ctx, report); err != nil {
+			return err
+		}
+		request = binary.BigEndian.AppendUint64(request, id.generation)
+	}
 	accept := func(cert []byte) error { return creds.setPair(key, cert) }
-	if err := k.obtain(ctx, serviceRotate, k.answerRotate, publicKey(key), accept); err != nil {
+	if err := k.obtain(ctx, id, serviceRotate, request, accept); err != nil {
 		return err
 	}
 	if err := creds.save(); err != nil {
@@ -44,9 +58,13 @@ func (k *Keeper) rotate(ctx context.Context) error {
 
 // answerRotate issues a certificate for a new key. Its node id and roles are those that the transport has authenticated.
 func (k *Keeper) answerRotate(_ context.Context, peer transport.Peer, request []byte) ([]byte, error) {
-	ca := k.cfg.Credentials.current.Load().ca
-	if ca.key == nil {
-		return nil, ErrNoCAKey
+	ca, err := k.cfg.Credentials.issuer()
+	if err != nil {
+		return nil, err
+	}
+	var generation uint64
+	if len(request) == ed25519.PublicKeySize+8 {
+		request, generation = request[:ed25519.PublicKeySize], binary.BigEndian.Uint64(request[ed25519.PublicKeySize:])
 	}
 	if len(request) != ed25519.PublicKeySize {
 		return nil, errors.New("malformed request")
@@ -54,9 +72,9 @@ func (k *Keeper) answerRotate(_ context.Context, peer transport.Peer, request []
 	if err := k.checkNotRemoved(peer.Node); err != nil {
 		return nil, err
 	}
-	cert, err := ca.issue(identity{k.cfg.Cluster, peer}, request, time.Now())
-	if err != nil {
-		return nil, err
+	// A certificate with a high generation would outlive the next replacement of the key.
+	if n := k.cfg.Credentials.view.Load().Node(peer.Node); generation > 0 && (n == nil || generation > n.Trust.Generation+1) {
+		return nil, errors.New("the masters have not recorded the previous key")
 	}
-	return cert.Raw, nil
+	return ca.issueReply(subject{identity{k.cfg.Cluster, peer}, request, generation})
 }

@@ -26,9 +26,9 @@ const (
 )
 
 // errOtherSecret is not a refusal: the other node may be the one with the wrong secret.
-var errOtherSecret = errors.New("it has another join secret, or none")
+var errOtherSecret = errors.New("it has another join secret, or none, or the secret was revoked")
 
-// Secret is the join secret that the operator gives to all peers. It only authenticates joins, and nothing that is stored
+// Secret is the join secret that the operator gives to all peers. It only authenticates joins, and no stored key
 // depends on it. It is a function, because fmt cannot print its content. A nil Secret matches no other.
 type Secret func() []byte
 
@@ -43,6 +43,22 @@ func NewSecret(text string) Secret {
 // TokenFor returns the token with which a node that has the secret replaces its expired certificate.
 func (s Secret) TokenFor(c *Credentials) Token {
 	return s.token(fingerprintOf(c.current.Load().ca.cert))
+}
+
+// TokenAt is like TokenFor, but prefers the CA of the peer at an address, which may be newer.
+func (s Secret) TokenAt(ctx context.Context, address string, c *Credentials) Token {
+	if peer, err := s.ask(ctx, nil, address); err == nil && peer.isMember() {
+		return s.token(fingerprint(peer.CA))
+	}
+	return s.TokenFor(c) // Join reports the failure
+}
+
+// Digest identifies the secret in the masters' state. It is zero for a nil Secret.
+func (s Secret) Digest(cluster chain.ClusterID) chain.ID128 {
+	if s == nil {
+		return chain.ID128{}
+	}
+	return chain.ID128(mac(s(), "join secret digest", cluster[:]))
 }
 
 // token returns the token that the secret stands for in a cluster. Its expiry is zero: see claims.isFromSecret.

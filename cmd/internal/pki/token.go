@@ -20,7 +20,7 @@ import (
 var (
 	ErrTokenMalformed = errors.New("the join token is mistyped or incomplete")
 	ErrTokenExpired   = errors.New("the join token has expired")
-	ErrTokenForeign   = errors.New("the join token is not from this cluster")
+	ErrTokenForeign   = errors.New("the join token is not from this cluster, or was revoked")
 	ErrTokenRoles     = errors.New("the join token does not allow these roles")
 	// ErrNoCAKey is returned by NewToken on a node that cannot create tokens.
 	ErrNoCAKey = errors.New("this node does not have the CA key: use a host that runs a master voter")
@@ -50,14 +50,22 @@ func fingerprintOf(ca *x509.Certificate) fingerprint {
 // permitted roles.
 type claims [claimsSize]byte
 
+// laterCA is set beside the roles if the CA has replaced another one. A node of the same cluster may then not know the fingerprint.
+const laterCA = 0x80
+
 func (c claims) fingerprint() fingerprint { return fingerprint(c[:]) }
-func (c claims) roles() chain.Roles       { return chain.Roles(c[claimsSize-1]) }
+func (c claims) roles() chain.Roles       { return chain.Roles(c[claimsSize-1] &^ laterCA) }
 func (c claims) expiry() time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint64(c[fingerprintSize:])), 0)
 }
 
 // isFromSecret reports whether the token is derived from the join secret instead of the CA key. Such a token does not expire.
 func (c claims) isFromSecret() bool { return c.expiry().Unix() == 0 }
+
+// isForeignTo reports whether the token cannot be from the cluster of a CA.
+func (c claims) isForeignTo(ca *x509.Certificate) bool {
+	return c.fingerprint() != fingerprintOf(ca) && numberOf(ca) == 0 && c[claimsSize-1]&laterCA == 0 && !c.isFromSecret()
+}
 
 // Token is a parsed join token. Formatting or logging it does not reveal its secret.
 type Token struct {
@@ -94,21 +102,28 @@ func (c *Credentials) NewToken(ttl time.Duration, roles chain.Roles) (string, er
 	if ttl <= 0 {
 		return "", fmt.Errorf("create token: lifetime %v is not positive", ttl)
 	}
-	ca := c.current.Load().ca
-	if ca.key == nil {
-		return "", ErrNoCAKey
+	ca, err := c.issuer()
+	if err != nil {
+		return "", err
 	}
 	fp := fingerprintOf(ca.cert)
 	b := binary.BigEndian.AppendUint64(fp[:], uint64(time.Now().Add(ttl).Unix()))
 	b = append(b, byte(roles))
-	b = slices.Concat(b, ca.tokenSecret(claims(b)))
+	if numberOf(ca.cert) > 0 {
+		b[claimsSize-1] |= laterCA
+	}
+	b = slices.Concat(b, ca.tokenSecret(claims(b), c.view.Load().Trust.Tokens))
 	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 	return tokenPrefix + tokenEncoding().EncodeToString(b), nil
 }
 
-// tokenSecret returns the secret of the token with the given claims.
-func (a authority) tokenSecret(c claims) []byte {
-	key := mac(a.key.Seed(), "token key", nil)
+// tokenSecret returns the secret of the token with the given claims, after a number of revocations.
+func (a authority) tokenSecret(c claims, revocations uint64) []byte {
+	var round []byte
+	if revocations > 0 {
+		round = binary.BigEndian.AppendUint64(nil, revocations)
+	}
+	key := mac(a.key.Seed(), "token key", round)
 	return mac(key, "token", c[:])[:secretSize]
 }
 

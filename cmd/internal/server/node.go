@@ -24,6 +24,7 @@ func (srv *server) addListener() {
 		Start: func(ctx context.Context) (err error) {
 			srv.network, err = network.Open(ctx, network.Config{
 				Settings: srv.Config, Identity: srv.Identity, Keys: srv.Keys.Current, Log: srv.Log, Metrics: srv.Metrics, Fail: srv.Group.Fail,
+				OnRemoved: func() { srv.Shutdown(errNodeRemoved) },
 			})
 			return err
 		},
