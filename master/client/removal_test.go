@@ -46,3 +46,21 @@ func TestARemovedNodeLearnsOfItOnlyWhenAllChainsAreComplete(t *testing.T) {
 		require.EqualValues(t, 8, removed.Map().Version)
 	})
 }
+
+func TestANodeThatIsShutOutGetsNoGossipKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, removed := testMap(8), chain.NodeID{9}
+		m.Trust.Gossip, m.RemovedNodes, m.Nodes[2].Trust.Locked = chain.GossipKey{Number: 1, Key: []byte("secret")}, []chain.NodeID{removed}, true
+		c := start(t, transporttest.NewNetwork(), 1, 5, nil)
+		c.received.offer(m)
+		for id, want := range map[chain.NodeID]chain.GossipKey{m.Nodes[0].ID: m.Trust.Gossip, m.Nodes[2].ID: {}, removed: {}} {
+			for _, r := range []mapRequest{{}, {Format: 1, After: 5}, {Format: 1, Whole: true}} {
+				reply, err := c.serveMap(t.Context(), transport.Peer{Node: id, Roles: chain.RoleGateway}, r)
+				require.NoError(t, err)
+				got, err := c.decodeMap(testMap(5), reply)
+				require.NoError(t, err)
+				require.Equal(t, want, got.Trust.Gossip)
+			}
+		}
+	})
+}

@@ -102,6 +102,7 @@ type node struct {
 	id        byte
 	address   string
 	stop      func()
+	member    *Member
 	learned   map[byte]string
 	suspected []byte
 }
@@ -134,6 +135,7 @@ func (w *world) startWithKey(key, id byte, address string, seeds ...string) *nod
 		learn:   func(id chain.NodeID, address string) { w.locked(func() { n.learned[id[0]] = address }) },
 	})
 	require.NoError(w.t, err)
+	n.member = m
 	n.stop = sync.OnceFunc(func() { m.Close(); e.Close(); w.streams.Kill(address) })
 	w.t.Cleanup(n.stop)
 	return n
@@ -317,5 +319,23 @@ func TestStreamWithoutCertificateIsClosed(t *testing.T) {
 		require.Empty(t, n.streams)
 		_, err := client.Read(make([]byte, 1))
 		require.ErrorIs(t, err, io.EOF)
+	})
+}
+
+func TestANewKeyExcludesTheNodesThatLackIt(t *testing.T) {
+	run(t, func(w *world) {
+		a := w.start(1, "10.0.0.1:9002")
+		b, c := w.start(2, "10.0.0.2:9002", a.address), w.start(3, "10.0.0.3:9002", a.address)
+		time.Sleep(time.Minute)
+		for _, n := range []*node{a, b, b} {
+			require.NoError(w.t, n.member.SetKey(bytes.Repeat([]byte{2}, 32)))
+			time.Sleep(50 * time.Millisecond)
+		}
+		time.Sleep(2 * time.Minute)
+		w.locked(func() {
+			require.Equal(w.t, []byte{c.id}, a.suspected)
+			require.Equal(w.t, []byte{c.id}, b.suspected)
+			require.ElementsMatch(w.t, []byte{a.id, b.id}, c.suspected)
+		})
 	})
 }

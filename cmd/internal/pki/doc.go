@@ -6,9 +6,8 @@
 // The first start with a network creates the cluster's CA ([Found]). A node's certificate names the
 // cluster, the node and its roles. It has no host name, because addresses change. It is valid from
 // a day before it was issued, so clocks may differ by that much. It lasts 90 days, and the [Keeper]
-// renews it after 30. On demand, it also replaces the node's key ([Config.Rotate]). There is no
-// revocation, so the old pair stays valid until it expires. A node that the masters have removed
-// gets no new certificate.
+// renews it after 30. On demand, it also replaces the node's key ([Config.Rotate]). DESIGN.md
+// describes how keys, tokens and the CA are revoked.
 //
 // A node that was off until its certificate expired needs a new token: the operator starts it with
 // --join TOKEN@HOST again. It proves that it has the key of the expired certificate, and keeps its
@@ -19,7 +18,7 @@
 //
 // A [Token] has the CA's fingerprint, an expiry, the permitted roles, and a secret. The secret is a
 // MAC of the other fields under a key derived from the CA key, so issuers keep no state. A token
-// admits any number of nodes until it expires. The issuer's clock decides when that is.
+// admits any number of nodes until it is revoked, or expires by the issuer's clock.
 //
 // [Join] checks the server's certificate against the fingerprint before it sends anything. Any node
 // accepts the request, and forwards it if it lacks the CA key. The secret is never sent: it
