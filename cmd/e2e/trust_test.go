@@ -117,7 +117,7 @@ func putAndCompare(ctx context.Context, c *minio.Client, key string, body []byte
 	return nil
 }
 
-func TestTrustIsReplacedUnderLoad(t *testing.T) {
+func TestSecretsAreReplacedUnderLoad(t *testing.T) {
 	longtest.Skip(t)
 	a, b, c, join, objects := startTrustCluster(t)
 	clone, gateway := c.stolenCopy(), newNode(t, t.TempDir(), "s3api", "g")
@@ -141,7 +141,7 @@ func TestTrustIsReplacedUnderLoad(t *testing.T) {
 	a.await(isTrustSettled)
 }
 
-func TestTrustLocksOutAStolenLeader(t *testing.T) {
+func TestSecretsOfAStolenLeader(t *testing.T) {
 	longtest.Skip(t)
 	a, b, c, _, objects := startTrustCluster(t)
 	st, all := a.await(isHealthy), []*clusterNode{a, b, c}
@@ -161,7 +161,7 @@ func TestTrustLocksOutAStolenLeader(t *testing.T) {
 	a.await(isTrustSettled)
 }
 
-func TestTrustRefusesTheCopyOfARemovedHost(t *testing.T) {
+func TestSecretsOfARemovedHost(t *testing.T) {
 	longtest.Skip(t)
 	a, b, c, join, objects := startTrustCluster(t)
 	clone := c.stolenCopy()
@@ -179,7 +179,7 @@ func TestTrustRefusesTheCopyOfARemovedHost(t *testing.T) {
 	objects.readThrough(d)
 }
 
-func TestTrustSurvivesKillsAndAbsence(t *testing.T) {
+func TestSecretsSurviveKillsAndAbsence(t *testing.T) {
 	longtest.Skip(t)
 	a, b, c, join, objects := startTrustCluster(t)
 	for _, delay := range []time.Duration{0, 400 * time.Millisecond, 800 * time.Millisecond} {
@@ -210,7 +210,7 @@ func TestTrustSurvivesKillsAndAbsence(t *testing.T) {
 	objects.readThrough(c)
 }
 
-func TestTrustReplacesTheJoinSecret(t *testing.T) {
+func TestSecretsOfPeers(t *testing.T) {
 	longtest.Skip(t)
 	root := t.TempDir()
 	a, b, g := newNode(t, root, "server", "a"), newNode(t, root, "server", "b"), newNode(t, root, "s3api", "g")
@@ -236,7 +236,7 @@ func TestTrustReplacesTheJoinSecret(t *testing.T) {
 	awaitReady(g.launchWithPeers(joinSecret+"2", a, b))
 }
 
-func TestTrustSurvivesARestore(t *testing.T) {
+func TestSecretsSurviveARestore(t *testing.T) {
 	longtest.Skip(t)
 	root, objects := t.TempDir(), &goneObjects{t: t}
 	older, newer, passphrase := filepath.Join(root, "older"), filepath.Join(root, "newer"), filepath.Join(root, "passphrase")
@@ -265,8 +265,8 @@ func TestTrustSurvivesARestore(t *testing.T) {
 	m.Kill()
 	require.NoError(t, os.RemoveAll(filepath.Join(m.Dirs[0], "raft")))
 	g.await(func(st admin.Status) bool {
-return !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.HasLeader })
-})
+		return !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.HasLeader })
+	})
 	restore(m, older)
 	newNode(t, root, "s3api", "late").refuses("was revoked", "--join", revoked)
 

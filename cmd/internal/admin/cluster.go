@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/master/state"
 )
 
 // This file has the part of the API that concerns several nodes.
@@ -17,13 +18,15 @@ const (
 	PathUpgrade = "/v1/upgrade"
 )
 
-// MaxTokenTTL is the longest lifetime of a join token. A token cannot be revoked.
+// MaxTokenTTL is the longest lifetime of a join token.
 const MaxTokenTTL = 30 * 24 * time.Hour
 
 // Membership is the part of Cluster that concerns its nodes.
 type Membership interface {
 	// NewToken returns a token that admits nodes with some of the given roles for the time ttl.
 	NewToken(ttl time.Duration, roles chain.Roles) (string, error)
+	// ChangeTrust begins to replace a secret between the nodes.
+	ChangeTrust(context.Context, state.ChangeTrust) error
 	// Upgrade raises the feature level to the newest one. It ignores the releases of the nodes in without.
 	Upgrade(ctx context.Context, without []chain.NodeID) (UpgradeResponse, error)
 }
@@ -40,6 +43,9 @@ type Node struct {
 	// Intent and Drained are as in Store, for the node with all its stores.
 	Intent  string `json:"intent,omitempty"`
 	Drained bool   `json:"drained,omitempty"`
+	// Locked is set if it is locked out, and ReplacingKey until it has replaced its key as ordered.
+	Locked       bool `json:"locked,omitempty"`
+	ReplacingKey bool `json:"replacing_key,omitempty"`
 	// MaintenanceUntil is zero unless its host is in maintenance.
 	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"`
 	// Alive is set if the masters get its heartbeats. Reason is why they do not.

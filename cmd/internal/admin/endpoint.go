@@ -44,6 +44,7 @@ func (a *API) endpoints() []endpoint {
 		{PathDrop, []string{"POST"}, a.drop, one()},
 		{PathScrub, []string{"POST"}, a.scrub, one()},
 		{PathToken, []string{"POST"}, a.token, one()},
+		{PathTrust, []string{"POST"}, a.trust, one()},
 		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
 		{PathAddStore, []string{"POST"}, a.addStore, one()},
 		{PathBackup, []string{"POST"}, a.backup, one()},

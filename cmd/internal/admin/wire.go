@@ -26,6 +26,8 @@ type Status struct {
 	// Node is the id of the node that responds, and Nodes has all nodes. Both are empty without a network.
 	Node  string `json:"node,omitempty"`
 	Nodes []Node `json:"nodes,omitempty"`
+	// Trust is nil unless the cluster can replace the secrets between its nodes.
+	Trust *Trust `json:"trust,omitempty"`
 	// Feature is the cluster's feature level.
 	Feature uint32 `json:"feature,omitempty"`
 	// Leader is the store whose directory has the leading master, or empty if there is none.

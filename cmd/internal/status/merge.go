@@ -21,7 +21,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 		Unwritable: st.Unwritable, Full: st.Refusing, SharingHost: st.SharingHost, StorageHosts: st.StorageHosts,
 		Masters: mastersOf(st, views), Trouble: []admin.Chain{}, Plan: planLines(st.Plan), PlanNotes: st.Notes, Forced: []admin.Forced{},
 		Node: OptionalID(views.Self), Nodes: nodesOf(st, views), Feature: st.Feature, Leader: OptionalID(st.Leader),
-		Repair: RepairSettingsOf(st.Repair), FactorGrowth: st.FactorGrowth,
+		Repair: RepairSettingsOf(st.Repair), FactorGrowth: st.FactorGrowth, Trust: trustOf(m, st.Nodes),
 	}
 	local, total := views.Nodes[views.Self], views.total()
 	out.Stores, out.Ignored = StoresOf(st, views, m, voters), local.Ignored
@@ -109,7 +109,7 @@ func nodesOf(st *master.Status, views *ClusterView) (out []admin.Node) {
 		a := admin.Node{
 			ID: n.ID.String(), Host: n.Host, Address: n.Address, Roles: strings.Split(n.Roles.String(), ","), Feature: n.Feature,
 			Voter: n.Voter, Intent: string(n.Intent), Alive: n.Alive, Reason: n.Seen, Error: phrase.FirstLine(views.Errs[n.ID]),
-			MaintenanceUntil: endOf(time.Duration(st.Maintenance[n.ID])),
+			MaintenanceUntil: endOf(time.Duration(st.Maintenance[n.ID])), Locked: n.Trust.Locked, ReplacingKey: n.Trust.ReplaceKey,
 		}
 		if v := views.Nodes[n.ID]; v != nil {
 			a.HasLeader, a.Unheard = v.HasLeader, !n.Alive && !st.Leader.IsZero()

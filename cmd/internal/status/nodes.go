@@ -40,7 +40,7 @@ func printNodes(b *strings.Builder, st admin.Status) {
 
 func printNodeProblems(b *strings.Builder, st admin.Status) {
 	for _, n := range st.Nodes {
-		if n.Error != "" && (n.Alive || !isInMaintenance(n)) {
+		if n.Error != "" && !n.Locked && (n.Alive || !isInMaintenance(n)) {
 			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
 		}
 		if n.MasterDiskFull {
@@ -67,6 +67,8 @@ func NodeState(n admin.Node) string {
 
 func nodeHealth(n admin.Node) string {
 	switch {
+	case n.Locked:
+		return "locked out"
 	case n.Unheard:
 		return "responds to this node, but is absent for the masters: " + n.Reason
 	case !n.Alive:

@@ -37,6 +37,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printBrokenLinks(b, st)
 	printSummary(b, st, time.Now())
 	printMaintenance(b, st)
+	printTrust(b, st)
 	printIgnoredSettings(b, st)
 	chains := withoutPositions(st)
 	printMasterSection(b, st)

@@ -188,6 +188,7 @@ func TestRowsAboutAnAbsentStore(t *testing.T) {
 	base = func() *absence { return absent(nodeDown) }
 	checkRows(t, nodeReturns, false, base, examples{
 		"its node is down":          {nil, "repair the network"},
+		"its node is locked out":    {func(a *absence) { a.silentNode.Trust.Locked = true }, "node unlock"},
 		"its node is being removed": {func(a *absence) { a.silentNode.Intent = chain.IntentRemove }, "node drain --cancel"},
 		"others have damage":        {damagedElsewhere, "keep its disks"},
 	})

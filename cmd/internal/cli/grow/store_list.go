@@ -11,6 +11,7 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/cli/secrets"
 	"catena/cmd/internal/phrase"
 	"catena/cmd/internal/status"
 )
@@ -19,12 +20,12 @@ import (
 
 func NodeCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "node", Short: "List, maintain, drain or remove hosts",
+		Use: "node", Short: "List, maintain, drain, remove or lock out hosts",
 		Long: "A node is a running daemon with its stores, usually one for each host. `catena token` lets new ones join." + cli.NodeNameHelp,
 		Args: cli.NoSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(nodeListCommand(env), nodeMaintainCommand(env), nodeDrainCommand(env), nodeRemoveCommand(env))
+	c.AddCommand(nodeListCommand(env), nodeMaintainCommand(env), nodeDrainCommand(env), nodeRemoveCommand(env), secrets.LockCommand(env), secrets.UnlockCommand(env))
 	return c
 }
 

@@ -11,7 +11,10 @@ import (
 )
 
 // kinds has a subcommand of `catena secrets replace` for each kind of secret.
-var kinds = []func(cli.Env) *cobra.Command{rootKeysCommand, clusterSecretCommand}
+var kinds = []func(cli.Env) *cobra.Command{
+	rootKeysCommand, clusterSecretCommand,
+	replaceTokens.command, replaceJoinSecret.command, replaceCertificate.command, replaceCA.command, replaceGossipKey.command,
+}
 
 // section is a part of the output of `catena secrets`.
 type section struct {
@@ -20,7 +23,7 @@ type section struct {
 	fetch func(context.Context, admin.Client) (value any, text string, err error)
 }
 
-var sections = []section{{"keys", keysSection}}
+var sections = []section{{"keys", keysSection}, {"trust", fetchTrust}}
 
 // Command returns `catena secrets`.
 func Command(env cli.Env) *cobra.Command {
