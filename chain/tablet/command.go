@@ -50,7 +50,7 @@ type Command struct {
 	// Account is the owner of the delete markers that the command adds.
 	Account string
 	// Run is the Migration.Run that sends the command, or 0. With it, PutObject and Complete import their Object: it keeps its
-	// VersionID, Modified and lock, and may be a delete marker.
+	// VersionID, Modified and lock, and may be a delete marker. UpdateObject also applies an empty Hold and ACL.
 	Run    uint64 `json:",omitempty"`
 	Action Action
 }

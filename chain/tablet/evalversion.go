@@ -272,7 +272,9 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	if a.MakeNewest {
 		return x.makeNewest(a.Version)
 	}
-	if (a.Retention != nil || a.Hold != HoldUnset) && !x.bucket.Lock.Enabled {
+	replacesAll := x.c.Run != 0
+	setsRetention := a.Retention != nil && (!replacesAll || a.Retention.Mode != NoRetention)
+	if (setsRetention || a.Hold != HoldUnset) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
 	v, absent := x.versionToUpdate(a.Version)
@@ -283,7 +285,7 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 		return Answer{Status: Locked}
 	case a.ACL != "" && v.Meta.Owner != a.IfOwner:
 		return Answer{Status: CompareFailed}
-	case a.ACL != "":
+	case a.ACL != "" || replacesAll:
 		v.Meta.ACL = a.ACL
 	}
 	if a.SetTags {
@@ -292,7 +294,7 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	if a.Retention != nil {
 		v.Meta.Lock.Retention = *a.Retention
 	}
-	if a.Hold != HoldUnset || x.c.Run != 0 && a.Retention != nil { // a migration replaces the whole lock
+	if a.Hold != HoldUnset || replacesAll {
 		v.Meta.Lock.Hold = a.Hold
 	}
 	v.Updates++

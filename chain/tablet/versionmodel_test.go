@@ -40,6 +40,8 @@ type versionMachine struct {
 	// states has the committed state, and then one for each pending entry.
 	states []*versionState
 	n      int
+	// runNumber is the Run of the commands.
+	runNumber uint64
 }
 
 var versionKeys = []string{"a", "a\x00", "d/1", "d/2", "e"}
@@ -62,7 +64,7 @@ func (m *versionMachine) now() *versionState { return m.states[len(m.states)-1] 
 // run proposes an action. It returns the answer and the state to change, which is dropped if there is no entry.
 func (m *versionMachine) run(rt *rapid.T, key string, a Action) (Answer, *versionState) {
 	c := m.w.cmd(key, a)
-	c.BucketGen = m.now().generation
+	c.BucketGen, c.Run = m.now().generation, m.runNumber
 	ans, v := m.w.propose(c)
 	require.False(rt, ans.Status.Refused(), "%T: %s: %s", a, ans.Status, ans.Detail)
 	next := *m.now()

@@ -390,3 +390,27 @@ func TestAccountsGetEqualTime(t *testing.T) {
 		require.Zero(t, w.Status().Pending)
 	})
 }
+
+func TestRulesRestDuringAMigration(t *testing.T) {
+	inBubble(t, tablet.Unversioned, func(t *testing.T, f *fixture) {
+		enter := func(state tablet.MigrationState) {
+			old := f.rec.Version()
+			f.rec.Generation, f.rec.Migration = f.rec.Generation+1, tablet.Migration{State: state, Run: 1}
+			f.system(&tablet.SetRecord{Old: old, New: &f.rec})
+			f.do("", &tablet.SetBucket{Row: f.rec.Row()})
+		}
+		enter(tablet.MigrationStarting)
+		enter(tablet.MigrationRunning)
+		for key, modified := range map[string]int64{"old": longAgo, "recent": time.Now().UnixMilli()} {
+			o := tablet.Object{VersionID: tablet.NullVersion, Modified: modified}
+			f.send(tablet.Command{Bucket: f.rec.ID, BucketGen: f.rec.Generation, Key: key, Run: 1, Action: &tablet.PutObject{Object: o}})
+		}
+		f.setRule(lifecycle.Rule{Days: 30})
+		f.start(Config{})
+		wait(time.Hour)
+		require.Zero(t, f.scans.Load())
+		enter(tablet.MigrationFinished)
+		wait(time.Hour)
+		require.Len(t, f.versions(), 1, "rules count from the source's dates")
+	})
+}

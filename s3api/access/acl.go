@@ -90,6 +90,12 @@ func (a ACL) GrantsToOthers() bool {
 
 func isPublicGrant(g s3xml.Grant) bool { return g.URI == allUsers || g.URI == authenticatedUsers }
 
+// IsCanned reports whether a is the name of a canned ACL.
+func (a ACL) IsCanned() bool {
+	_, ok := canned[a]
+	return ok
+}
+
 // IsPublic reports whether the ACL grants something to everybody, or to every account.
 func (a ACL) IsPublic() bool { return slices.ContainsFunc(a.Grants("", ""), isPublicGrant) }
 

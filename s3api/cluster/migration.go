@@ -69,15 +69,18 @@ func (r *request) migratedRecord(ctx context.Context) (*tablet.Record, error) {
 	return rec, err
 }
 
-// Migrations returns the migrations of all buckets, sorted by name. Finished ones are optional.
-func (c *Cluster) Migrations(ctx context.Context, withFinished bool) (all []Migration, err error) {
+// Migrations returns the migrations of all buckets, sorted by name. It omits those that finished before a time.
+func (c *Cluster) Migrations(ctx context.Context, since time.Time) (all []Migration, err error) {
+	if c.cfg.Feature() < chain.FeatureImport {
+		return nil, nil
+	}
 	records, err := c.AllBuckets(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		m := records[name].Migration
-		if m.State == tablet.NoMigration || m.State == tablet.MigrationFinished && !withFinished {
+		if m.State == tablet.NoMigration || m.State == tablet.MigrationFinished && millis(m.Finished).Before(since) {
 			continue
 		}
 		switch s, err := c.Setting(ctx, name, progressSetting); {

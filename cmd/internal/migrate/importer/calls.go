@@ -10,6 +10,7 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api"
+	"catena/s3api/access"
 	"catena/s3api/cluster"
 	"catena/s3api/edge"
 	"catena/s3api/edge/head"
@@ -102,9 +103,9 @@ func (c *call) read(s scope) error {
 	return nil
 }
 
-// Migrations returns the migrations of a cluster, sorted by bucket. Finished ones are optional.
-func Migrations(ctx context.Context, backend *cluster.Cluster, withFinished bool) (out []protocol.Migration, err error) {
-	all, err := backend.Migrations(ctx, withFinished)
+// Migrations returns the migrations of a cluster, sorted by bucket. It omits those that finished before a time.
+func Migrations(ctx context.Context, backend *cluster.Cluster, since time.Time) (out []protocol.Migration, err error) {
+	all, err := backend.Migrations(ctx, since)
 	for _, m := range all {
 		described := protocol.Migration{Bucket: m.Bucket, Source: m.Source, State: protocol.Migrating, Began: time.UnixMilli(m.Began).UTC(), Progress: m.Progress}
 		switch m.State {
@@ -119,7 +120,7 @@ func Migrations(ctx context.Context, backend *cluster.Cluster, withFinished bool
 }
 
 func (c *call) migrations(ctx context.Context) (err error) {
-	c.reply.Migrations, err = Migrations(ctx, c.Backend, true)
+	c.reply.Migrations, err = Migrations(ctx, c.Backend, time.Time{})
 	return err
 }
 
@@ -196,14 +197,28 @@ func (c *call) complete(ctx context.Context) error {
 
 func (c *call) attributes(ctx context.Context) error {
 	v := &c.Version
-	u := objects.Update{Bucket: c.Bucket, Key: v.Key, Version: v.ID, SetTags: true, Tags: v.Tags, Retention: &v.Lock.Retention, Hold: v.Lock.Hold, Bypass: true}
-	_, err := c.Backend.Update(ctx, u)
-	if objects.KindOf(err) == objects.KindNoObjectLock && v.Lock == (objects.Lock{}) {
-		u.Retention = nil
-		_, err = c.Backend.Update(ctx, u)
+	if err := c.checkACL(ctx); err != nil {
+		return err
 	}
+	_, err := c.Backend.Update(ctx, objects.Update{
+		Bucket: c.Bucket, Key: v.Key, Version: v.ID, SetTags: true, Tags: v.Tags,
+		Retention: &v.Lock.Retention, Hold: v.Lock.Hold, Bypass: true, ACL: v.ACL, IfOwner: c.req.Principal.ID,
+	})
 	if objects.KindOf(err) == objects.KindDeleteMarker {
 		return invalid("A delete marker has no tags and no lock.")
+	}
+	return err
+}
+
+// checkACL refuses an ACL that would have no effect in the bucket.
+func (c *call) checkACL(ctx context.Context) error {
+	acl := access.ACL(c.Version.ACL)
+	if acl == "" {
+		return nil
+	}
+	b, err := c.Authorizer.LoadBucket(ctx, c.Bucket)
+	if err == nil && (!acl.IsCanned() || b.CheckACLChange(acl) != nil) {
+		return invalid(fmt.Sprintf("The ACL %.80q is unknown, or the bucket has disabled or blocked it.", acl))
 	}
 	return err
 }

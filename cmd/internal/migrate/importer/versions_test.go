@@ -233,6 +233,20 @@ func TestAnUnversionedCopyFollowsItsSource(t *testing.T) {
 	w.requireVersions()
 }
 
+func TestAnACLChangesInPlace(t *testing.T) {
+	w, v := migrating(t, options{}), locked(1, objects.Compliance)
+	w.put(v)
+	v.ACL = "public-read"
+	require.ErrorIs(t, w.run.SetAttributes(t.Context(), v), target.ErrUnacceptable)
+	w.s3(200, "PUT /moved?ownershipControls", "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>")
+	for _, status := range []int{200, 403} {
+		require.NoError(t, w.run.SetAttributes(t.Context(), v))
+		w.requireVersions(v)
+		w.send(status, w.request("GET /moved/k", ""))
+		v.ACL = ""
+	}
+}
+
 func locked(id int, mode objects.LockMode) target.Version {
 	v := version("k", uuid(id), 1)
 	v.Lock = objects.Lock{Hold: objects.HoldOn, Retention: objects.Retention{Mode: mode, Until: longAgo.AddDate(200, 0, 0)}}

@@ -21,10 +21,10 @@ func (r *Run) call(ctx context.Context, op protocol.Op, call protocol.Call) erro
 	return err
 }
 
-// SetAttributes replaces the tags, the retention and the legal hold of a version with those of v. It overrides the mode
+// SetAttributes replaces the tags, the ACL, the retention and the legal hold of a version with those of v. It overrides the mode
 // Governance. It fails with ErrLocked if it would weaken the mode Compliance.
 func (r *Run) SetAttributes(ctx context.Context, v Version) error {
-	return r.call(ctx, protocol.OpAttributes, protocol.Call{Version: Version{Key: v.Key, ID: v.ID, Tags: v.Tags, Lock: v.Lock}})
+	return r.call(ctx, protocol.OpAttributes, protocol.Call{Version: Version{Key: v.Key, ID: v.ID, Tags: v.Tags, Lock: v.Lock, ACL: v.ACL}})
 }
 
 // MakeNewest moves a version or delete marker above all others of its key, even if it is locked. It copies no data.
