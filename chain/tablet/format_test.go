@@ -155,7 +155,7 @@ func goldens() (out []goldenLine) {
 	add("lookup key", lookupKey(tid(5), key, NullVersion))
 	add("usage key", usageKey(tid(5)))
 	add("setting key", settingKey("bucket/name", "tags"))
-	return slices.Concat(out, flaggedGoldens(), codedGoldens(), encryptedGoldens())
+	return slices.Concat(out, flaggedGoldens(), codedGoldens(), encryptedGoldens(), importGoldens())
 }
 
 // codedGoldens returns a sample of each value that a release without erasure coding must refuse. Each has one reason for that.
@@ -198,6 +198,20 @@ func encryptedGoldens() []goldenLine {
 	}
 }
 
+// importGoldens returns a sample of each value that a release without migrations must refuse.
+func importGoldens() []goldenLine {
+	rec := Record{ID: tid(5), Migration: Migration{State: MigrationFinished, Run: 7, Source: "http://old", Began: 8, Finished: 9}}
+	row, reorder := rec.Row(), sampleCommand(&UpdateObject{Version: NullVersion, MakeNewest: true})
+	reorder.Run = 7
+	return []goldenLine{
+		{"record with a migration", encRecord(&rec)},
+		{"bucket with a migration", encBucketRow(&row)},
+		{"object with a foreign ETag", encObject(&Object{ETag: "opaque", Foreign: Foreign{ContentETag: "000102030405060708090a0b0c0d0e0f-3"}})},
+		{"object with hidden parts", encObject(&Object{Foreign: Foreign{HidesParts: true}})},
+		{"command of a run", EncodeCommand(reorder)},
+	}
+}
+
 // flaggedGoldens returns a sample of each value that a release without versions must refuse.
 func flaggedGoldens() []goldenLine {
 	lock := Lock{Retention: Retention{Mode: Compliance, Until: 1_800_000_000_000}, Hold: HoldOn}
@@ -220,7 +234,10 @@ func flaggedGoldens() []goldenLine {
 
 func TestValuesNeedOnlyTheFeaturesThatTheyUse(t *testing.T) {
 	needed := map[string]uint32{}
-	for level, samples := range map[uint32][]goldenLine{chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens(), chain.FeatureEncryption: encryptedGoldens()} {
+	for level, samples := range map[uint32][]goldenLine{
+		chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens(), chain.FeatureEncryption: encryptedGoldens(),
+		chain.FeatureImport: importGoldens(),
+	} {
 		for _, g := range samples {
 			needed[g.name] = level
 		}
