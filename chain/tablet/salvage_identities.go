@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A salvage runs without a gateway, so this file depends on the records of s3api/iam/FORMAT.md.
+// A salvage runs without a gateway, so this file depends on the records of s3api/iam/FORMAT.md and s3api/kms/FORMAT.md.
 
 // correctIdentity plans the salvage of an uncertain record under IdentitiesKey.
 func (s *Salvage) correctIdentity(c *Correction, name string, record *Setting) {
@@ -57,6 +57,8 @@ func (s *Salvage) planIdentitySeq(x *rowFinder, visit func(Correction) error) er
 func OmitIdentity(name string, value []byte, nowMs int64) []byte {
 	switch {
 	case name == "seq": // gateways load no record without it
+		return value
+	case strings.HasPrefix(name, "kms/"): // encrypted objects need it, and no entry can have deleted it
 		return value
 	case strings.HasPrefix(name, "account/"): // its buckets need its id, and its generation keeps revoked keys disabled
 		return disableAccount(value, nowMs)

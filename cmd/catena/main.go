@@ -50,7 +50,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Grow and shrink a cluster:", grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
 	addGroup(root, "Protect the masters' state:", rescue.BackupCommand(env), rescue.RestoreCommand(env))
 	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env))
-	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), secrets.Command(env))
+	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.KMSCommand(env), secrets.Command(env))
 	root.AddCommand(benchmark.BenchCommand(env), serve.VersionCommand(env), serve.ProbeCommand(), cli.ManCommand())
 	return root
 }

@@ -1,38 +1,31 @@
 package kms
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 )
 
-// State describes the named keys as one gateway sees them.
+// State summarizes the records. It is zero before the first named key.
 type State struct {
-	// Root is the id of the cluster's root key. It is empty before the first named key.
-	Root string
-	Keys int
+	// Root is the id of the cluster's root key. Epoch grows with each Move.
+	Root  string
+	Epoch int
+	Keys  int
 	// Pending counts the versions and keys that Rewrap has yet to handle. Lost counts the versions whose root key was given up.
 	Pending, Lost int
-	// Problem is why this gateway cannot use some key once its cache has expired, or nil.
-	Problem error
 }
 
-// Check reads all records and tries each root key that they need. It fails only if it cannot read them. It also drops
-// expired secrets from memory, so a gateway should call it periodically.
-func (r *Keyring) Check(ctx context.Context) (State, error) {
-	r.boxes.Range(func(id, c any) bool {
-		if c.(*cached[box]).youngerThan(r.cfg.CacheTime) == nil {
-			r.boxes.Delete(id)
-		}
-		return true
-	})
-	// A salvage can change records without changing the head.
-	s, err := r.records.reload(ctx, func(ctx context.Context, _ *snapshot) (*snapshot, error) { return load(ctx, r.cfg.Records) })
-	if err != nil {
-		return State{}, err
+// State describes the records as they were last read. It does not block.
+func (r *Keyring) State() State {
+	s := r.records.youngerThan(math.MaxInt64)
+	if s == nil || len(s.versions) == 0 {
+		return State{}
 	}
-	st := State{Keys: len(s.keys), Problem: r.findProblem(ctx, s)}
+	st := State{Root: s.head.Root, Epoch: s.head.Epoch, Keys: len(s.keys)}
 	for _, v := range s.versions {
-		if st.Root = s.head.Root; v.Epoch < s.head.LostBefore {
+		if v.Epoch < s.head.LostBefore {
 			st.Lost++
 		} else if v.Epoch < s.head.Epoch {
 			st.Pending++
@@ -43,10 +36,27 @@ func (r *Keyring) Check(ctx context.Context) (State, error) {
 			st.Pending++
 		}
 	}
-	return st, nil
+	return st
 }
 
-func (r *Keyring) findProblem(ctx context.Context, s *snapshot) error {
+// Check reads all records, and tries each root key that they need. ErrUnavailable means that requests
+// will fail once the cache has expired. Check also drops expired secrets from memory, so a gateway should call it periodically.
+func (r *Keyring) Check(ctx context.Context) error {
+	r.boxes.Range(func(id, c any) bool {
+		if c.(*cached[box]).youngerThan(r.cfg.CacheTime) == nil {
+			r.boxes.Delete(id)
+		}
+		return true
+	})
+	// A salvage can change records without changing the head.
+	s, err := r.records.reload(ctx, func(ctx context.Context, _ *snapshot) (*snapshot, error) { return load(ctx, r.cfg.Records) })
+	if err != nil {
+		return err
+	}
+	return cmp.Or(r.checkRoots(ctx, s), s.checkRecords())
+}
+
+func (s *snapshot) checkRecords() error {
 	if len(s.undecodable) > 0 {
 		return unavailable("cannot decode the record %s", s.undecodable[0])
 	}
@@ -55,6 +65,10 @@ func (r *Keyring) findProblem(ctx context.Context, s *snapshot) error {
 			return unavailable("the current version of %s in account %s has no record; `catena kms rotate` makes the key accept new objects", k.Name, k.Account)
 		}
 	}
+	return nil
+}
+
+func (r *Keyring) checkRoots(ctx context.Context, s *snapshot) error {
 	var samples []wrapping // one of each epoch
 	if len(s.versions) > 0 {
 		samples = append(samples, s.head.wrapping)
@@ -68,10 +82,6 @@ func (r *Keyring) findProblem(ctx context.Context, s *snapshot) error {
 		if _, _, err := r.unwrap(ctx, w); err != nil {
 			return err
 		}
-	}
-	if own := r.cfg.Roots()[0]; len(samples) == 0 || own.ID() != s.head.Root {
-		_, err := wrap(ctx, own, 0, []byte(headName))
-		return err
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ const (
 // Config configures a Keyring. Fields are required unless a default is given.
 type Config struct {
 	Records objects.Records
-	// Roots returns at least one root key. The cluster's first named key is sealed by the first. Later ones follow the cluster: see Move.
+	// Roots returns the root keys, if any. The cluster's first named key is sealed by the first. Later ones follow the cluster: see Move.
 	Roots func() []Root
 	// Allowed reports whether the cluster's feature level allows named keys. The default is true.
 	Allowed func() bool

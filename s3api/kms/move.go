@@ -20,7 +20,7 @@ type MoveOptions struct {
 
 // Move makes the first of Config.Roots the cluster's root key. All gateways must have it. The earlier one is needed until Rewrap has succeeded.
 func (r *Keyring) Move(ctx context.Context, o MoveOptions) error {
-	return r.update(ctx, func(t *tx) error { return t.move(ctx, r.cfg.Roots()[0], o) })
+	return r.update(ctx, func(t *tx) error { return t.move(ctx, r.cfg.Roots(), o) })
 }
 
 // RewrapLocal is for a new cluster secret. After it has succeeded, no local root key but the first in Config.Roots is needed.
@@ -33,7 +33,7 @@ func (r *Keyring) RewrapLocal(ctx context.Context) error {
 			return nil
 		}
 		// Without versions, the new head makes a first key conflict that is being sealed by the old secret.
-		return t.move(ctx, roots[i], MoveOptions{})
+		return t.move(ctx, roots[i:], MoveOptions{})
 	})
 	if err != nil {
 		return err
@@ -41,18 +41,23 @@ func (r *Keyring) RewrapLocal(ctx context.Context) error {
 	return r.Rewrap(ctx)
 }
 
-func (t *tx) move(ctx context.Context, to Root, o MoveOptions) error {
+// move begins an epoch with the first of the roots.
+func (t *tx) move(ctx context.Context, roots []Root, o MoveOptions) (err error) {
 	switch {
+	case len(roots) == 0:
+		return unavailable("this node has no root key yet")
 	case o.AcceptLoss:
 		t.head.LostBefore = t.head.Epoch + 1
-	case !o.Again && t.head.Root == to.ID():
+	case !o.Again && t.head.Root == roots[0].ID():
 		return nil
 	case len(t.old.versions) > 0:
 		if _, _, err := t.ring.unwrap(ctx, t.head.wrapping); err != nil {
 			return err
 		}
 	}
-	return t.setRoot(ctx, to)
+	t.root = roots[0]
+	t.head.wrapping, err = wrap(ctx, t.root, t.head.Epoch+1, []byte(headName))
+	return err
 }
 
 // Rewrap completes a Move: it seals all versions with the cluster's root key. It also rotates each key, because logs and

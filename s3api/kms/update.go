@@ -37,9 +37,9 @@ func (r *Keyring) List(ctx context.Context) ([]Info, error) {
 	return all, nil
 }
 
-// Create creates a key.
+// Create creates a key. With ErrExists, it returns the existing one.
 func (r *Keyring) Create(ctx context.Context, key Key) (Info, error) {
-	if err := CheckName(key.Name); err != nil {
+	if err := CheckName(key.Name); err != nil && !r.isImplicit(key) {
 		return Info{}, err
 	}
 	return r.create(ctx, key)
@@ -47,7 +47,8 @@ func (r *Keyring) Create(ctx context.Context, key Key) (Info, error) {
 
 func (r *Keyring) create(ctx context.Context, key Key) (info Info, err error) {
 	err = r.update(ctx, func(t *tx) (err error) {
-		if t.old.keys[key] != nil {
+		if k := t.old.keys[key]; k != nil {
+			info = k.info()
 			return key.fail(ErrExists)
 		}
 		info, err = t.addVersion(ctx, namedKey{Key: key, Created: now()})
@@ -132,19 +133,12 @@ func (r *Keyring) attempt(ctx context.Context, f func(*tx) error) error {
 	return err
 }
 
-// setRoot begins an epoch.
-func (t *tx) setRoot(ctx context.Context, root Root) (err error) {
-	t.root = root
-	t.head.wrapping, err = wrap(ctx, root, t.head.Epoch+1, []byte(headName))
-	return err
-}
-
 // wrap seals a secret with the cluster's root key. A gateway that cannot open the head has another key, and must seal nothing.
 func (t *tx) wrap(ctx context.Context, secret []byte) (w wrapping, err error) {
 	switch {
 	case t.root != nil:
 	case len(t.old.versions) == 0:
-		err = t.setRoot(ctx, t.ring.cfg.Roots()[0])
+		err = t.move(ctx, t.ring.cfg.Roots(), MoveOptions{Again: true})
 	default:
 		t.root, _, err = t.ring.unwrap(ctx, t.head.wrapping)
 	}

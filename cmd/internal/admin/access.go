@@ -24,6 +24,10 @@ type Access interface {
 	Quotas(context.Context, Caller, QuotasRequest) (QuotasResponse, error)
 	// IAM calls Amazon's IAM API as the root of an account.
 	IAM(context.Context, Caller, IAMRequest) (IAMResponse, error)
+	// KMS manages the encryption keys of accounts, and the root key.
+	KMS(context.Context, Caller, KMSRequest) (KMSResponse, error)
+	// Encrypt controls the background encryption of a bucket.
+	Encrypt(context.Context, Caller, EncryptRequest) (EncryptJob, error)
 	// Simulate returns the decision that a request to S3 would get.
 	Simulate(context.Context, SimulateRequest) (Decision, error)
 }

@@ -60,6 +60,8 @@ func (a *API) endpoints() []endpoint {
 		{PathAccounts, []string{"POST"}, a.accounts, one()},
 		{PathQuotas, []string{"POST"}, a.quotas, make(chan struct{}, 4)},
 		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
+		{PathKMS, []string{"POST"}, a.kms, make(chan struct{}, 4)},
+		{PathEncrypt, []string{"POST"}, a.encrypt, make(chan struct{}, 4)},
 		{PathTrace, []string{"POST"}, a.trace, make(chan struct{}, 16)},
 		{PathSimulate, []string{"POST"}, a.simulate, make(chan struct{}, 4)},
 	}

@@ -93,6 +93,8 @@ type Status struct {
 	AuditLogErrors []string `json:"audit_log_errors,omitempty"`
 	// DamagedIdentities counts the records of accounts, users, groups, roles and policies that cannot be used.
 	DamagedIdentities int `json:"damaged_identities,omitempty"`
+	// Encryption is nil until the cluster has a named key or an outside root key.
+	Encryption *Encryption `json:"encryption,omitempty"`
 	// Releasing is nil if it is unknown.
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.

@@ -122,7 +122,7 @@ func TestErrorsNameTheLastVariable(t *testing.T) {
 		{"MINIO_CONFIG_ENV_FILE=/missing"}, {"MINIO_CONFIG_ENV_FILE=" + writeFile(t, "env", `A="hush`)},
 		{"MINIO_VOLUMES=http://minio{1...4}/data"}, {"MINIO_ADDRESS=x"}, {"MINIO_REGION=a b"}, {"MINIO_BROWSER=maybe"}, {"MINIO_DEFAULT_BUCKETS=aaa:all"},
 
-		{"MINIO_KMS_SECRET_KEY=key:hush"}, {"MINIO_KMS_SECRET_KEY_FILE=/key"}, {"MINIO_KMS_AUTO_ENCRYPTION=on"}, {"MINIO_SSE_MASTER_KEY=hush"},
+		{"MINIO_KMS_SECRET_KEY=key:hush"}, {"MINIO_KMS_SECRET_KEY=hush", "MINIO_KMS_SECRET_KEY_FILE=/key"}, {"MINIO_KMS_AUTO_ENCRYPTION=maybe"}, {"MINIO_SSE_MASTER_KEY=hush"},
 		{"MINIO_IDENTITY_TLS_ENABLE=on"}, {"MINIO_POLICY_PLUGIN_URL=x"}, {"MINIO_API_ROOT_ACCESS=off"}, {"MINIO_WORM=on"}, {"MINIO_SCHEME=https"},
 		{"MINIO_IDENTITY_OPENID_ENABLE=off", "MINIO_IDENTITY_LDAP_SERVER_ADDR=x"},
 		{"MINIO_IDENTITY_OPENID_ENABLE_A=off", "MINIO_IDENTITY_OPENID_CONFIG_URL_B=x"},
@@ -133,16 +133,16 @@ func TestErrorsNameTheLastVariable(t *testing.T) {
 		name, _, _ := strings.Cut(environ[len(environ)-1], "=")
 		require.ErrorContains(t, err, name, environ)
 	}
-	_, err := load(t, "", "MINIO_CONFIG_ENV_FILE="+writeFile(t, "env", "MINIO_KMS_SECRET_KEY=key:hush"))
-	require.ErrorContains(t, err, "MINIO_KMS_SECRET_KEY asks for encryption")
+	_, err := load(t, "", "MINIO_CONFIG_ENV_FILE="+writeFile(t, "env", "MINIO_KMS_KES_API_KEY=hush"))
+	require.ErrorContains(t, err, "MINIO_KMS_KES_API_KEY asks for a root key")
 }
 
 func TestOneWarningForEachVariableWithoutEffect(t *testing.T) {
 	unused := []string{
-		"MINIO_IDENTITY_LDAP_ENABLE=off", "MINIO_IDENTITY_LDAP_SERVER_ADDR=x", "MINIO_KMS_AUTO_ENCRYPTION=off",
+		"MINIO_IDENTITY_LDAP_ENABLE=off", "MINIO_IDENTITY_LDAP_SERVER_ADDR=x",
 		"MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN=hush", "MINIO_PORT=9000", "MINIO_PROMETHEUS_AUTH_TYPE=jwt", "MINIO_UPDATE=off",
 	}
-	silent := []string{"MINIO_KMS_SECRET_KEY=", "MINIO_KMS_SERVICE_HOST=x", "MINIO_SERVICE_PORT_HTTP=1", "MINIO_HL_PORT=tcp://x:1", "MINIO_PORT_9000_TCP_ADDR=x"}
+	silent := []string{"MINIO_KMS_AUTO_ENCRYPTION=off", "MINIO_KMS_SECRET_KEY=", "MINIO_KMS_SERVICE_HOST=x", "MINIO_SERVICE_PORT_HTTP=1", "MINIO_HL_PORT=tcp://x:1", "MINIO_PORT_9000_TCP_ADDR=x"}
 	l := mustLoad(t, "", append(silent, unused...)...)
 	require.Len(t, l.Warnings, len(unused))
 	for i, item := range unused {

@@ -31,6 +31,7 @@ var equivalents = []struct {
 	{"MINIO_REGION", "region", nil},
 	{"MINIO_REGION_NAME", "region", nil},
 	{"MINIO_API_CORS_ALLOW_ORIGIN", "cors-origins", nil},
+	{"MINIO_KMS_AUTO_ENCRYPTION", "encrypt-all", nil},
 	{"MINIO_DEFAULT_BUCKETS", "buckets", func(s string) []string {
 		return strings.FieldsFunc(s, func(r rune) bool { return r == ';' || unicode.IsSpace(r) })
 	}},
@@ -66,6 +67,7 @@ func (f *Flags) Adapter(environ input.Env) config.Adapter {
 		default:
 			t.errs = append(t.errs, t.unused.readEnvFile())
 			t.applyEquivalents()
+			t.applyRootKey()
 			if t.applyKeys() {
 				t.applyDefaults(f)
 			}

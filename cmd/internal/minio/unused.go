@@ -28,7 +28,9 @@ func (t *translation) missingProtection(name string) string {
 		return "a root that cannot sign in, which Catena does not have"
 	case isOff(value), t.isDisabled(name):
 	case isIn(name, "KMS_", "SSE_"):
-		return "encryption at rest, which Catena does not have"
+		if !t.hasOwnRootKey() {
+			return "a root key outside the disks, for which Catena needs --kms-key-file or --kms-vault-key"
+		}
 	case isIn(name, "IDENTITY_OPENID_"):
 		if t.own.ConsoleOIDC.Issuer == "" {
 			return "sign-in with OpenID Connect, for which Catena needs --console-oidc-issuer and a role"

@@ -16,6 +16,7 @@ import (
 	"catena/cmd/internal/wiring"
 	"catena/master"
 	"catena/master/state"
+	"catena/s3api/kms"
 	"catena/s3api/rewind"
 )
 
@@ -35,6 +36,9 @@ type Server struct {
 	Config   config.Config
 	Identity *identity.Set
 	Keys     *keyring.Ring
+	RootKeys RootKeys
+	// Keyring is nil without a gateway.
+	Keyring *kms.Keyring
 	// Network is nil without --listen and --join.
 	Network *network.Node
 	// Access points to nil until the gateway has started.
@@ -65,6 +69,7 @@ func (o *Operator) SetServer(srv *Server) {
 		srv.serveView()
 		srv.serveAdd()
 		srv.serveScrub()
+		srv.serveKeys()
 	}
 	o.server.Store(srv)
 }

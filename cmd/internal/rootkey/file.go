@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"strings"
 	"sync/atomic"
-	"unicode"
+	"unicode/utf8"
 
 	"catena/cmd/internal/input"
 	"catena/s3api/kms"
@@ -20,19 +20,19 @@ const fileKind = "file"
 // errMalformed never quotes the text, which is secret.
 var errMalformed = errors.New("want 32 random bytes in base64 or hex, optionally after NAME and a colon; `openssl rand -base64 32` prints such a key")
 
-// parseKey parses [NAME:]KEY. It ignores white space, quotes and comments.
+// parseKey parses [NAME:]KEY. It ignores quotes, comments, and line breaks in KEY.
 func parseKey(text string) (name string, secret [32]byte, err error) {
-	var fields []string
+	var lines []string
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")
-		fields = append(fields, strings.Fields(line)...)
+		lines = append(lines, strings.TrimSpace(line))
 	}
-	text = strings.Trim(strings.Join(fields, ""), `"'`)
+	text = strings.Trim(strings.Join(lines, "\n"), "\"'\n")
 	if before, after, ok := strings.Cut(text, ":"); ok {
-		name, text = before, after
+		name, text = strings.TrimSpace(before), strings.TrimSpace(after)
 	}
-	b, err := hex.DecodeString(text)
-	if err != nil {
+	b, err := hex.DecodeString(strings.ReplaceAll(text, "\n", ""))
+	if err != nil && !errors.Is(err, hex.ErrLength) {
 		b, err = base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimSuffix(text, "=")))
 	}
 	switch {
@@ -50,11 +50,10 @@ func parseKey(text string) (name string, secret [32]byte, err error) {
 
 // parseFile is like parseKey, but also accepts 32 raw bytes. If those are text, they are a password or half a key.
 func parseFile(file []byte) (name string, secret [32]byte, err error) {
-	text := input.Decode(file)
-	if len(file) == len(secret) && strings.ContainsFunc(text, func(r rune) bool { return r == unicode.ReplacementChar }) {
+	if len(file) == len(secret) && !utf8.Valid(file) {
 		return "", [32]byte(file), nil
 	}
-	return parseKey(text)
+	return parseKey(input.Decode(file))
 }
 
 // keyFile is a root key in a file, which may appear after the start. The key then stays in memory, because the cluster

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"catena/s3api/kms"
 )
@@ -114,4 +115,17 @@ func (s Set) Open(ctx context.Context, sealed []byte) ([]byte, error) {
 		return nil, fmt.Errorf("root key %s: %w", id, err)
 	}
 	return plain, nil
+}
+
+// Place describes where the root key with an id is kept.
+func Place(id string) (where string, isOutside bool) {
+	switch kind, _, _ := strings.Cut(id, ":"); {
+	case kind == fileKind:
+		return "in a key file or variable", true
+	case kind == vaultKind:
+		return "in Vault", true
+	case kms.IsLocal(id):
+		return "on the same disks as the data", false
+	}
+	return "unknown", false
 }

@@ -58,7 +58,7 @@ func (g *gateway) start(ctx context.Context) error {
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
-		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer,
+		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
 	})
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ import (
 	"catena/objectd/vfs"
 	"catena/s3api/cluster"
 	"catena/s3api/edge"
+	"catena/s3api/kms"
 )
 
 // gcEvery is the maximum interval between two passes over the release rows.
@@ -69,6 +70,9 @@ func addServer(cfg serverConfig) {
 		Stop:  func(context.Context) error { srv.StopRemoval(); return nil },
 	})
 	srv.addDirWatchers()
+	if network.HasKeys(cfg.Config.Roles) {
+		srv.addKeyWatch()
+	}
 	if len(cfg.Config.Peers) > 0 {
 		srv.addPeerWait()
 	}
@@ -97,6 +101,9 @@ type server struct {
 	watchers dirWatchers
 	// gatewayStarting is set until the gateway listens and has tried to create the buckets of the settings.
 	gatewayStarting atomic.Bool
+	// Keyring has the named keys of a gateway, once the stores have started.
+	Keyring     *kms.Keyring
+	keyProblems atomic.Pointer[keyProblems]
 	// Access is nil until the gateway has started.
 	Access atomic.Pointer[operator.Access]
 }
@@ -210,7 +217,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),
-			AdmitFrame: edge.NewFrameTurns(srv.disksToFill()).Acquire, Now: clock.Wall,
+			AdmitFrame: edge.NewFrameTurns(srv.disksToFill()).Acquire, Now: clock.Wall, Keys: func() *kms.Keyring { return srv.Keyring },
 		},
 		ConfirmReads: c.ConfirmReads,
 		Admit:        edge.NewKeyedSemaphore(client.WriteWindow, client.WriteWindow/2).Acquire,
@@ -316,9 +323,12 @@ func (srv *server) startStores(context.Context) error {
 	if srv.Node != nil {
 		srv.Metrics.MustRegister(scrub.Collector(srv.Node.ScrubStatus), malformedRowsGauge(srv.Node))
 	}
+	if srv.Backend != nil {
+		srv.Keyring = srv.newKeyring()
+	}
 	srv.API.SetServer(&operator.Server{
 		System: srv.System, Local: srv, Config: srv.Config, Identity: srv.Identity, Keys: srv.Keys, Network: srv.network,
-		Access: &srv.Access, Context: srv.watchers.ctx,
+		RootKeys: srv, Keyring: srv.Keyring, Access: &srv.Access, Context: srv.watchers.ctx,
 	})
 	// This must come last: the admin listener already serves, and this publishes the
 	// fields above to it.

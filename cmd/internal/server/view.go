@@ -70,7 +70,7 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 		Stores: map[chain.StoreID]status.StoreView{}, Ignored: ignoredDirs(srv.Identity.Plan()), StateDirError: phrase.FirstLine(srv.Identity.StateDirError()),
 		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(), MasterDiskFull: m.masterDiskFull,
 	}
-	v.DeadVoters, v.Coded = srv.deadVoters(), srv.Config.Coded
+	v.DeadVoters, v.Coded, v.Keys = srv.deadVoters(), srv.Config.Coded, srv.keysView()
 	if srv.network != nil {
 		v.Unreachable = srv.network.Endpoint.Unreachable()
 	}

@@ -79,6 +79,8 @@ var problemSections = []struct {
 	write section
 }{
 	{Danger, printAccessProblems},
+	{Danger, printKeyProblems},
+	{Warning, printKeyChange},
 	{Warning, printNodeProblems},
 	{Warning, printKeptStores},
 	{Warning, printSpread},

@@ -41,6 +41,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 	addCopies(&out, st, views, m)
 	out.IgnoredSettings = codedConflicts(st, views)
 	addAccessProblems(&out, views)
+	addEncryption(&out, views, m)
 	for i := range st.Below {
 		out.Trouble = append(out.Trouble, chainFor(&st.Below[i]))
 	}

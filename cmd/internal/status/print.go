@@ -49,6 +49,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printPositions(b, st, all)
 	b.WriteString(missingDataAdvice(st))
 	printAccessProblems(b, st)
+	b.WriteString(EncryptionText(st.Encryption))
 	printExpiry(b, st.Expiry)
 	printPlan(b, st)
 	if st.Paused && CopiesIn(st).Stopped == 0 { // otherwise the summary says so

@@ -57,6 +57,8 @@ func dangerText(st admin.Status) string {
 		return "Your data is at risk: the masters have no leader, so nothing can be repaired."
 	case st.Factor > 1 && countChainsBelow(chains, 2) > 0, c.Degraded > 0 && c.Margin == 0:
 		return "Your data is at risk: one more failure can lose some of it."
+	case hasKeyProblems(st):
+		return "An encryption key is unavailable, so reads and writes can fail."
 	case st.Full > 0:
 		return "Disks are full, so uploads can fail."
 	}

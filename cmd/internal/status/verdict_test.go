@@ -21,6 +21,7 @@ var conditions = []struct {
 }{
 	{Good, "is safe: every object has 2 copies", "run masters on three hosts", func(*admin.Status) {}},
 	{Good, "is safe", "add a disk", func(st *admin.Status) { st.Stores[0].Space.NearlyFull = true }},
+	{Danger, "key is unavailable", "Vault is sealed", func(st *admin.Status) { st.Encryption = &admin.Encryption{Problems: []string{"Vault is sealed"}} }},
 	{Good, "is safe", "--audit-log", func(st *admin.Status) { st.AuditLogErrors = []string{"full"} }},
 	{Good, "is safe", "--state-dir", func(st *admin.Status) { st.Nodes[1].StateDirError = "read-only" }},
 	{Good, "is safe", "--end", func(st *admin.Status) { st.Nodes[1].MaintenanceUntil = time.Now() }},

@@ -26,7 +26,7 @@ func (v *NodeView) CleanTexts() {
 			*s = phrase.Printable(*s, "")
 		}
 	}
-	clean(&v.StateDirError, &v.Expiry.Error, &v.AuditLogError)
+	clean(&v.StateDirError, &v.Expiry.Error, &v.AuditLogError, &v.Keys.Own, &v.Keys.Root)
 	for i := range v.DeadVoters {
 		clean(&v.DeadVoters[i].Reason)
 	}
@@ -80,6 +80,8 @@ type NodeView struct {
 	Expiry expiry.Status
 	// Copies has the contents of its replicas, and the rates of its joiners.
 	Copies objectd.CopyReport
+	// Keys is zero on a node that only has stores.
+	Keys KeysView `json:",omitzero"`
 	// The remaining fields are those of its gateway.
 	Inflight          int64
 	MissingReads      uint64
