@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/mc"
+	"catena/cmd/internal/migrate/importer"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -65,6 +66,7 @@ func (g *gateway) start(ctx context.Context) error {
 	}
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
 	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
+	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer()}, front)
 	if g.http, err = edge.New(g.srv.API.Observe(front)); err != nil {
 		return err
 	}
