@@ -52,6 +52,8 @@ type ListedBucket struct {
 	Created   time.Time       `json:"created"`
 	Versioned bool            `json:"versioned"`
 	Public    anonymous.Level `json:"public"`
+	// Encryption is empty in the answer of an earlier release.
+	Encryption bucketspec.Encryption `json:"encryption"`
 }
 
 // ApplyBucket creates or changes a bucket.

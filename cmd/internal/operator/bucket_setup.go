@@ -46,7 +46,7 @@ func (o *Operator) ApplyBucket(ctx context.Context, by admin.Caller, in admin.Ap
 func (a accessAdmin) bucketEditor(account iam.Account, in admin.ApplyBucketRequest) bucketspec.Editor {
 	return bucketspec.Editor{
 		Backend: a.srv.Backend, Authorizer: a.Authorizer, Owner: account.Canonical, Ownership: access.Ownership(a.srv.Config.ObjectOwnership),
-		Exists: in.Exists, DryRun: in.DryRun,
+		Keys: a.srv.Keyring, Exists: in.Exists, DryRun: in.DryRun,
 		Quota: func(ctx context.Context, bucket string) (int64, error) {
 			all, err := a.listQuotas(ctx)
 			for _, q := range all {
@@ -84,9 +84,13 @@ func (o *Operator) ListBuckets(ctx context.Context, in admin.ListBucketsRequest)
 		} else if err != nil {
 			return out, accessError(err)
 		}
+		encryption := bucketspec.EncryptionOf(stored)
+		if encryption == bucketspec.Unencrypted && a.srv.Config.EncryptAll {
+			encryption = bucketspec.SSES3
+		}
 		out.Buckets = append(out.Buckets, admin.ListedBucket{
 			Name: b.Name, Account: a.AccountName(b.Owner), Created: b.Created.UTC(),
-			Versioned: b.Versioning == objects.VersioningEnabled, Public: bucketspec.PublicLevel(b.Name, stored.Settings),
+			Versioned: b.Versioning == objects.VersioningEnabled, Public: bucketspec.PublicLevel(b.Name, stored.Settings), Encryption: encryption,
 		})
 	}
 	return out, nil

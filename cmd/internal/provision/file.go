@@ -90,12 +90,13 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 		n.value = mapping{{"name", n.line, name}}
 	}
 	ok := d.read(n, fields{
-		"name":      scalar(d, &b.Name, verbatim),
-		"public":    scalar(d, &b.Public, parseLevel),
-		"versioned": scalar(d, &b.Versioned, optional(input.ParseBool)),
-		"quota":     scalar(d, &b.Quota, bucketspec.ParseQuota),
-		"lifecycle": list(&b.Lifecycle, d.lifecycleRule),
-		"cors":      list(&b.CORS, d.corsRule),
+		"name":       scalar(d, &b.Name, verbatim),
+		"public":     scalar(d, &b.Public, parseLevel),
+		"versioned":  scalar(d, &b.Versioned, optional(input.ParseBool)),
+		"quota":      scalar(d, &b.Quota, bucketspec.ParseQuota),
+		"encryption": scalar(d, &b.Encryption, bucketspec.ParseEncryption),
+		"lifecycle":  list(&b.Lifecycle, d.lifecycleRule),
+		"cors":       list(&b.CORS, d.corsRule),
 	}, "name")
 	if ok && d.check(n, b.Validate()) {
 		d.declare(n, "bucket", b.Name)

@@ -24,7 +24,8 @@ const rewindHelp = "\n\n" +
 	"counts from the first run. The exit code is 1 if a key has failed."
 
 const cloneNote = "A clone belongs to the account of its source, but gets neither its bucket policy nor its public access block.\n" +
-	"A Deny that protects the source does not protect the clone. Set both on the clone if you need them."
+	"A Deny that protects the source does not protect the clone. Set both on the clone if you need them.\n" +
+	"Its objects keep their encryption, but it has no default for new ones: see `catena bucket encryption`."
 
 func BucketCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
@@ -32,7 +33,7 @@ func BucketCommand(env cli.Env) *cobra.Command {
 		Args: cli.NoSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(createCommand(env), listCommand(env), publishCommand(env), unpublishCommand(env))
+	c.AddCommand(createCommand(env), listCommand(env), publishCommand(env), unpublishCommand(env), encryptionCommand(env))
 	c.AddCommand(rewindCommand(env, 1, &cobra.Command{
 		Use: "restore NAME --at TIME", Short: "Bring a versioned bucket back to an earlier time",
 		Long: "Restore the objects that a bucket had at TIME. The command only adds versions and delete markers, so it works with\n" +

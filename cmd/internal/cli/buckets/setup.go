@@ -23,6 +23,7 @@ func createCommand(env cli.Env) *cobra.Command {
 	public := c.Flags().Bool("public", false, "let anybody download objects, but not list them")
 	versioned := c.Flags().Bool("versioned", false, "keep replaced and deleted objects")
 	quota := c.Flags().String("quota", "", "the most space that the bucket may take, a `size` like 50GiB")
+	encryption := c.Flags().String("encryption", "", "encrypt new objects in this `mode`: sse-s3, sse-kms or sse-kms:KEY")
 	return changeCommand(env, c, func(ctx context.Context, a provision.Applier, args []string) (err error) {
 		b := bucketspec.Spec{Name: args[0], Versioned: versioned}
 		if *public {
@@ -31,6 +32,11 @@ func createCommand(env cli.Env) *cobra.Command {
 		if c.Flags().Changed("quota") {
 			if b.Quota, err = bucketspec.ParseQuota(*quota); err != nil {
 				return cli.Usage(fmt.Errorf("--quota: %w", err))
+			}
+		}
+		if c.Flags().Changed("encryption") {
+			if b.Encryption, err = bucketspec.ParseEncryption(*encryption); err != nil {
+				return cli.Usage(fmt.Errorf("--encryption: %w", err))
 			}
 		}
 		return applyBucket(ctx, a, b, false)
@@ -61,6 +67,21 @@ func unpublishCommand(env cli.Env) *cobra.Command {
 			"It does not look at the ACLs of objects.",
 	}, func(ctx context.Context, a provision.Applier, args []string) error {
 		return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Public: anonymous.None}, true)
+	})
+}
+
+func encryptionCommand(env cli.Env) *cobra.Command {
+	return changeCommand(env, &cobra.Command{
+		Use: "encryption NAME MODE", Short: "Set how a bucket encrypts new objects", Args: cli.WantArgs(2, 2),
+		Long: "Set the encryption of uploads that name none. MODE is sse-s3, sse-kms, sse-kms:KEY or none. A missing KEY is created.\n" +
+			"A server with --encrypt-all uses sse-s3 in place of none.\n\n" +
+			"`catena bucket list` shows the mode. Existing objects stay as they are: `catena kms encrypt` encrypts them.",
+	}, func(ctx context.Context, a provision.Applier, args []string) error {
+		mode, err := bucketspec.ParseEncryption(args[1])
+		if err != nil {
+			return cli.Usage(fmt.Errorf("MODE: %w", err))
+		}
+		return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Encryption: mode}, true)
 	})
 }
 
@@ -100,9 +121,9 @@ func bucketTable(all []admin.ListedBucket) string {
 	if len(all) == 0 {
 		return "no buckets\n"
 	}
-	rows := [][]string{{"BUCKET", "ACCOUNT", "CREATED", "VERSIONED", "PUBLIC"}}
+	rows := [][]string{{"BUCKET", "ACCOUNT", "CREATED", "VERSIONED", "PUBLIC", "ENCRYPTION"}}
 	for _, b := range all {
-		rows = append(rows, []string{b.Name, b.Account, b.Created.Format(time.RFC3339), map[bool]string{true: "yes", false: "no"}[b.Versioned], string(b.Public)})
+		rows = append(rows, []string{b.Name, b.Account, b.Created.Format(time.RFC3339), map[bool]string{true: "yes", false: "no"}[b.Versioned], string(b.Public), string(b.Encryption)})
 	}
 	return phrase.FormatTable("", rows)
 }

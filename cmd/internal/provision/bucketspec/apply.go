@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/phrase"
 	"catena/s3api/access"
 	"catena/s3api/cors"
+	"catena/s3api/kms"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 )
@@ -18,6 +19,7 @@ import (
 type Editor struct {
 	Backend    objects.Backend
 	Authorizer *access.Authorizer
+	Keys       *kms.Keyring
 	// Owner is the canonical id of the account, and Ownership the object ownership of its new buckets.
 	Owner     string
 	Ownership access.Ownership
@@ -53,7 +55,7 @@ type edit struct {
 func (e Editor) Apply(ctx context.Context, s Spec) (Result, error) {
 	x := &edit{Editor: e, spec: s}
 	// Versioning precedes rules that expire objects, and the quota precedes public uploads.
-	for _, step := range []func(context.Context) error{x.create, x.setVersioning, x.setQuota, x.setLifecycle, x.setCORS, x.setPublic} {
+	for _, step := range []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota, x.setLifecycle, x.setCORS, x.setPublic} {
 		err := step(ctx)
 		for try := 1; try < maxAttempts && objects.KindOf(err) == objects.KindConflict; try++ {
 			err = step(ctx)
@@ -157,15 +159,20 @@ func setRules[R any](ctx context.Context, x *edit, name, text string, rules []R,
 	return x.change(text, func() error { return x.Backend.PutSetting(ctx, put) })
 }
 
-func (x *edit) setPublic(ctx context.Context) (err error) {
+func (x *edit) loadAccess(ctx context.Context) (*access.Bucket, error) {
+	if x.isMissing {
+		return &access.Bucket{}, nil
+	}
+	return x.Authorizer.LoadBucket(ctx, x.spec.Name)
+}
+
+func (x *edit) setPublic(ctx context.Context) error {
 	if x.spec.Public == "" {
 		return nil
 	}
-	stored := &access.Bucket{}
-	if !x.isMissing {
-		if stored, err = x.Authorizer.LoadBucket(ctx, x.spec.Name); err != nil {
-			return err
-		}
+	stored, err := x.loadAccess(ctx)
+	if err != nil {
+		return err
 	}
 	wanted := stored.Settings
 	if err := x.editPolicy(&wanted); err != nil {
@@ -173,6 +180,9 @@ func (x *edit) setPublic(ctx context.Context) (err error) {
 	}
 	if PublicLevel(x.spec.Name, wanted) == anonymous.Custom {
 		x.Warnings = append(x.Warnings, "other statements of its policy, or its ACL, still give public access")
+	}
+	if x.spec.Public != anonymous.None && x.spec.Public != anonymous.Upload && stored.Encryption.Algorithm == "aws:kms" {
+		x.Warnings = append(x.Warnings, "clients without a key cannot download objects with sse-kms: use sse-s3")
 	}
 	if wanted.Policy == stored.Policy {
 		return nil

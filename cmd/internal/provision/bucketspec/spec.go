@@ -17,6 +17,8 @@ type Spec struct {
 	// Versioned suspends versioning if it is false.
 	Versioned *bool `json:"versioned,omitempty"`
 	Quota     int64 `json:"quota_bytes,omitempty"`
+	// Encryption also creates the key that it names.
+	Encryption Encryption `json:"encryption,omitempty"`
 	// Lifecycle and CORS replace the rules of earlier specs, unless they are nil. Rules that clients have added stay.
 	Lifecycle []LifecycleRule `json:"lifecycle,omitzero"`
 	CORS      []CORSRule      `json:"cors,omitzero"`
@@ -29,6 +31,9 @@ func (s Spec) Validate() error {
 	}
 	if level, _ := anonymous.Parse(string(s.Public)); level != s.Public {
 		return errors.New("public: want none, read, download, upload or public")
+	}
+	if e, err := ParseEncryption(string(s.Encryption)); s.Encryption != "" && (err != nil || e != s.Encryption) {
+		return fmt.Errorf("encryption: %w", errEncryption)
 	}
 	if s.Quota < 0 || s.Quota > quota.Max {
 		return errors.New("a quota must be between 1 byte and 1 EiB")
