@@ -14,6 +14,7 @@ import (
 	"catena/cmd/internal/cli/check"
 	"catena/cmd/internal/cli/grow"
 	"catena/cmd/internal/cli/identities"
+	"catena/cmd/internal/cli/migration"
 	"catena/cmd/internal/cli/operate"
 	"catena/cmd/internal/cli/rescue"
 	"catena/cmd/internal/cli/secrets"
@@ -49,7 +50,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Find and repair damage:", check.ScrubCommand(env), check.FsckCommand(env), operate.RepairCommand(env))
 	addGroup(root, "Grow and shrink a cluster:", grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
 	addGroup(root, "Protect the masters' state:", rescue.BackupCommand(env), rescue.RestoreCommand(env))
-	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env))
+	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env))
 	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.KMSCommand(env), secrets.Command(env))
 	root.AddCommand(benchmark.BenchCommand(env), serve.VersionCommand(env), serve.ProbeCommand(), cli.ManCommand())
 	return root

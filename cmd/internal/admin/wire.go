@@ -23,6 +23,8 @@ type Status struct {
 	Software string `json:"software"`
 	Cluster  string `json:"cluster"`
 	Host     string `json:"host"`
+	// S3 is the first address of the S3 listener of the process that responds, if it has one.
+	S3 string `json:"s3_address,omitempty"`
 	// Node is the id of the node that responds, and Nodes has all nodes. Both are empty without a network.
 	Node  string `json:"node,omitempty"`
 	Nodes []Node `json:"nodes,omitempty"`

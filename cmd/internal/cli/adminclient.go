@@ -119,11 +119,11 @@ func AdminAddress(ctx context.Context, l config.Loaded) string {
 func (f *AdminFlags) tls(c config.Config, dirs []string) (*tls.Config, error) {
 	switch {
 	case f.ca != "":
-		return trustOnly(f.ca)
+		return TrustOnly("tls-ca", f.ca)
 	case c.TLSSelfSigned:
 		for _, d := range dirs {
 			if file := filepath.Join(d, tlsconf.SelfSignedCert); exists(file) {
-				return trustOnly(file)
+				return TrustOnly("tls-ca", file)
 			}
 		}
 		return nil, Usage(fmt.Errorf("cannot verify the server's self-signed certificate: give the CA file with --tls-ca, "+
@@ -139,14 +139,15 @@ func exists(file string) bool {
 	return err == nil
 }
 
-func trustOnly(file string) (*tls.Config, error) {
+// TrustOnly returns a configuration that trusts the certificates in the file of a flag.
+func TrustOnly(flag, file string) (*tls.Config, error) {
 	text, err := input.ReadText(file)
 	if err != nil {
-		return nil, fmt.Errorf("tls-ca: %w", err)
+		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM([]byte(text)) {
-		return nil, Usage(fmt.Errorf("tls-ca: no PEM certificate in %s", file))
+		return nil, Usage(fmt.Errorf("%s: no PEM certificate in %s", flag, file))
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }

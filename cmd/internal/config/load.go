@@ -283,6 +283,7 @@ func environment(environ []string) (env map[string]string, warnings []string) {
 			env[name] = val
 		case strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT"):
 		case strings.HasPrefix(name, "CATENA_LOCAL_") || strings.HasPrefix(name, "CATENA_PID_") || name == "CATENA_GATEWAYS":
+		case strings.HasPrefix(name, "CATENA_SOURCE_"): // read by `catena migrate`
 		default:
 			warnings = append(warnings, fmt.Sprintf("environment variable %s is not a setting and is ignored", name))
 		}

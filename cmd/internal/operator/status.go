@@ -34,6 +34,9 @@ func (o *Operator) Status(ctx context.Context) (admin.Status, error) {
 	}
 	out := status.Merge(&st, views, srv.Map(), srv.voters(&st))
 	out.Software, out.Host = buildinfo.Line(), network.HostName(srv.Config)
+	if c := srv.Config; c.Roles.HasAny(chain.RoleGateway) && len(c.S3) > 0 {
+		out.S3 = c.S3[0]
+	}
 	if rec := srv.Identity.Record(); !rec.Shared { // otherwise the recorded voters are not those of the masters
 		out.VotersRecorded = len(rec.Voters())
 	}

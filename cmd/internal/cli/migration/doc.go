@@ -1,0 +1,2 @@
+// Package migration has `catena migrate` and its subcommands.
+package migration

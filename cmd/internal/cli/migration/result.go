@@ -1,0 +1,88 @@
+package migration
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/migrate"
+	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/phrase"
+)
+
+// rowBytes estimates the space of a version in the index.
+const rowBytes = 512
+
+// result is what a command prints at its end.
+type result struct {
+	migrate.Report
+	Space *space `json:"space,omitempty"`
+	Error string `json:"error,omitempty"`
+	// heading replaces the title of the leftovers, and verdict follows them.
+	heading, verdict string
+}
+
+// space is the estimate of a dry run. It counts all replicas.
+type space struct {
+	Needed int64 `json:"needed_bytes"`
+	Free   int64 `json:"free_bytes"`
+	Fits   bool  `json:"fits"`
+}
+
+// judgeDryRun adds the estimate of space, and returns an error if the migration would not succeed.
+func (r *result) judgeDryRun(st admin.Status) error {
+	rest := progress.Count{Objects: r.Total.Objects - r.Arrived.Objects, Bytes: r.Total.Bytes - r.Arrived.Bytes}
+	needed := (rest.Bytes + rest.Objects*rowBytes) * int64(st.Factor)
+	r.Space = &space{Needed: needed, Free: st.Space.Free, Fits: needed <= st.Space.Free}
+	r.heading = "Cannot move"
+	r.verdict = fmt.Sprintf("To copy: %s. With %s of each, that takes about %s of the free %s.\n",
+		rest, phrase.CountText(int64(st.Factor), "replica", "replicas"), phrase.FormatSize(needed), phrase.FormatSize(st.Space.Free))
+	if st.Coding != nil {
+		r.verdict += "Large objects take less if they are erasure-coded.\n"
+	}
+	if !r.Space.Fits {
+		return errors.New("dry run: the data does not fit")
+	}
+	if r.verdict += "It fits. This was a dry run: nothing was changed.\n"; r.LeftoverCount > 0 {
+		return errors.New("dry run: not everything can move")
+	}
+	return nil
+}
+
+func (r *result) text() string {
+	var b strings.Builder
+	rows := [][]string{{"BUCKET", "AT THE SOURCE", "HERE", "OPEN"}}
+	for _, bucket := range r.Buckets {
+		rows = append(rows, []string{bucket.Name, bucket.Total.String(), bucket.Arrived.String(), phrase.YesNo(bucket.Open)})
+	}
+	if len(rows) > 1 {
+		b.WriteString(phrase.FormatTable("", rows))
+	}
+	b.WriteString(section("Changes to users and policies", r.IdentityChanges))
+	b.WriteString(section("Notes", r.Notes))
+	b.WriteString(section(cmp.Or(r.heading, "Leftovers"), leftoverLines(r.Leftovers, r.LeftoverCount)))
+	b.WriteString(section("Keep the source running", r.KeepSource))
+	if r.SwitchOff {
+		b.WriteString("Everything has arrived. You may switch off the source.\n")
+	}
+	return b.String() + r.verdict
+}
+
+func section(title string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return title + ":\n  " + strings.Join(lines, "\n  ") + "\n"
+}
+
+func leftoverLines(leftovers []progress.Leftover, count int64) (lines []string) {
+	for _, l := range leftovers {
+		lines = append(lines, phrase.Printable(l.String(), ""))
+	}
+	if more := count - int64(len(leftovers)); more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", more))
+	}
+	return lines
+}
