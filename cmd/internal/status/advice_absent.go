@@ -189,7 +189,7 @@ var waysToReplace = table[*absence]{
 // nodeReturns has all that concerns the return of a node that is down. Nothing is known about its disks.
 var nodeReturns = table[*absence]{
 	{"its node is locked out", func(a *absence) bool { return a.silentNode.Trust.Locked }, text("its node is locked out, and cannot return before `catena node unlock $node`")},
-	{"its node is down", otherwise[*absence],
+	{"its node is down", func(a *absence) bool { return !a.silentNode.Trust.Locked },
 		text("to bring it back, start catena on host $host with its directories as they are, or repair the network to $address; if its process runs but hangs, restart it")},
 	{"its node is being removed", func(a *absence) bool { return a.silentNode.Intent == chain.IntentRemove },
 		text("it is being removed, so it deletes its data once that is copied: to keep the node, first run `catena node drain --cancel $node`")},
