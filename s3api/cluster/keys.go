@@ -197,9 +197,13 @@ func (k *objectKeys) storedMD5(sum [16]byte) [16]byte {
 	return k.key.HideDigest(sum[:])
 }
 
-// sealChecksum returns a checksum in its stored form.
+// sealChecksum returns a checksum in its stored form. That is none if it needs a key that the request lacks.
 func (k *objectKeys) sealChecksum(v checksum.Value) checksum.Value {
-	if k.hidesDigests() && !v.IsZero() {
+	switch {
+	case !k.hidesDigests() || v.IsZero():
+	case k.key == nil:
+		return checksum.Value{}
+	default:
 		v.Sum = k.key.Seal(v.Sum, []byte{byte(v.Algorithm)})
 	}
 	return v
