@@ -101,6 +101,8 @@ type Status struct {
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.
 	Expiry *Expiry `json:"expiry,omitempty"`
+	// Migrations has the unfinished migrations, and those that finished within a day. Only a gateway knows them, while all chains accept writes.
+	Migrations []Migration `json:"migrations,omitempty"`
 	// CopySeconds is the estimated time for all planned copies. It is 0 if there are none, or if they are stalled.
 	CopySeconds int64 `json:"copy_seconds_left,omitempty"`
 	// Copies is nil if no copy is planned.

@@ -51,6 +51,7 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printAccessProblems(b, st)
 	b.WriteString(EncryptionText(st.Encryption))
 	printExpiry(b, st.Expiry)
+	printMigrations(b, st)
 	printPlan(b, st)
 	if st.Paused && CopiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(PausedNote)

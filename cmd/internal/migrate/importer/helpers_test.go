@@ -38,10 +38,11 @@ var longAgo = time.Date(2015, 3, 4, 5, 6, 7, 8e6, time.UTC)
 // world is a gateway on tablets in memory, and a client with root's keys.
 type world struct {
 	*target.Client
-	t       *testing.T
-	backend *cluster.Cluster
-	memory  *clustertest.Memory
-	run     *target.Run
+	t         *testing.T
+	backend   *cluster.Cluster
+	memory    *clustertest.Memory
+	run       *target.Run
+	directory *iam.Directory
 }
 
 type options struct {
@@ -66,6 +67,7 @@ func newWorld(t *testing.T, o options) *world {
 		c.RequireSignedPayload = o.signedBodies
 		*c = importer.Attach(importer.Config{Backend: w.backend, Directory: directory, Authorizer: authorizer}, *c)
 	}})
+	w.directory = served.Directory
 	transport := &http.Transport{DisableCompression: true}
 	t.Cleanup(transport.CloseIdleConnections)
 	w.Client = &target.Client{Endpoint: served.Endpoint, AccessKey: served.AccessKey, SecretKey: served.SecretKey, Transport: transport}

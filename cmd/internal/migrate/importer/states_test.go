@@ -18,6 +18,7 @@ import (
 	"catena/cmd/internal/migrate/target"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/s3test"
 )
@@ -218,6 +219,15 @@ func TestOnlyAnExplicitGrantAllowsImports(t *testing.T) {
 		require.ErrorContains(t, w.run.Remove(ctx, "k", "null"), "catena:Migrate", action)
 	}
 	w.requireVersions(v)
+}
+
+func TestAQuotaStopsOnlyLaterWriters(t *testing.T) {
+	w := migrating(t, options{})
+	require.NoError(t, w.directory.Update(t.Context(), nil, func(tx *iam.Tx) error { return tx.SetSpaceQuota(iam.AccountID(s3test.OwnerID), bucket, 50_000) }))
+	w.put(version("k", uuid(1), 70_000))
+	w.finish()
+	doc, _ := w.s3(403, "PUT /moved/more", "x")
+	require.Contains(t, doc, "Quota")
 }
 
 func TestAnOrdinaryBucketTakesNoImports(t *testing.T) {

@@ -31,6 +31,7 @@ var features = []struct {
 	{chain.FeatureKeepVersions, (*writer).writeKeptVersions},
 	{chain.FeatureKeys, (*writer).writeKeyOptions},
 	{chain.FeatureEncryption, (*writer).writeEncrypted},
+	{chain.FeatureImport, (*writer).writeImports},
 }
 
 // writeFeatures uses all features of the cluster's level.
