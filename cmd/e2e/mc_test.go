@@ -104,7 +104,11 @@ func TestMCScriptGivesTheSameRightsAsAtMinIO(t *testing.T) {
 	out, err := ours.command(t.Context(), "mc", "admin", "config", "get", "s", "region").CombinedOutput()
 	assert.Error(t, err)
 	assert.Contains(t, string(out), "Catena does not support")
+	compareScriptRights(theirs, ours)
+}
 
+// compareScriptRights compares the rights of the keys of mc-init.sh.
+func compareScriptRights(theirs, ours mcStore) {
 	c := newComparison(theirs, ours)
 	probes := slices.Concat(s3Probes, otherBucketProbes, adminProbes)
 	c.compare("anonymous", printedPair{}, probes)
