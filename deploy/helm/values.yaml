@@ -63,6 +63,13 @@ settings:
 tls:
   existingSecret: ""
 
+# A secret that is mounted at /kms, for the root key of encryption. Name its entries in the settings, for example:
+#   kms-key-file: /kms/root-key
+#   kms-vault-token-file: /kms/token   # with kms-vault-address and kms-vault-key
+# Without such settings, the root key is on the volumes. See docs/kms.md.
+kms:
+  existingSecret: ""
+
 service:
   type: ClusterIP
   port: 9000

@@ -249,6 +249,13 @@ groups:
         annotations:
           summary: 'The audit log of {{ $labels.instance }} fails or has a gap.'
           runbook_url: docs/runbook.md#the-process-needs-attention
+      - alert: CatenaEncryptionKeyUnavailable
+        expr: catena_node_kms_unavailable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} cannot use an encryption key.'
+          runbook_url: docs/runbook.md#the-process-needs-attention
       - alert: CatenaProvisioningIncomplete
         expr: catena_s3_provision_incomplete > 0
         for: 5m

@@ -60,7 +60,7 @@ func (r *Keyring) Seal(ctx context.Context, key Key, plain, binding []byte) ([]b
 	find := func(s *snapshot) (*version, error) { return s.current(key) }
 	v, b, err := r.use(ctx, find)
 	if errors.Is(err, ErrNotFound) && r.isImplicit(key) {
-		if _, err = r.create(ctx, key); err == nil || errors.Is(err, ErrExists) {
+		if err = r.createOnFirstUse(ctx, key); err == nil {
 			v, b, err = r.use(ctx, find)
 		}
 	}
@@ -84,6 +84,20 @@ func (r *Keyring) Open(ctx context.Context, sealed, binding []byte) ([]byte, err
 		return nil, ErrAltered
 	}
 	return plain, nil
+}
+
+// createOnFirstUse has a time limit, because requests take turns here, and each may wait for a Vault that hangs.
+func (r *Keyring) createOnFirstUse(ctx context.Context, key Key) error {
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	switch _, err := r.Create(ctx, key); {
+	case errors.Is(err, ErrExists):
+		return nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return unavailable("cannot create %s: the root key or the system tablet does not respond", key.Name)
+	default:
+		return err
+	}
 }
 
 func (r *Keyring) isImplicit(key Key) bool {

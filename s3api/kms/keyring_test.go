@@ -16,6 +16,7 @@ import (
 
 	"catena/s3api/objects"
 	"catena/s3api/settings"
+	"catena/s3api/stage"
 )
 
 var (
@@ -177,6 +178,24 @@ func TestSecretsAreCachedForABoundedTime(t *testing.T) {
 		vault.down.Store(false)
 		time.Sleep(retryAfter)
 		requireOpens(t, r, sealed)
+	})
+}
+
+type hangingRoot struct{ Root }
+
+func (hangingRoot) Seal(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, errors.Join(stage.Sleep(ctx, 5*time.Second), errors.New("no response"))
+}
+
+func TestFirstUsesDoNotQueueBehindAHangingRootKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, began := gateway(newStore(), hangingRoot{fileA}), time.Now()
+		var wg sync.WaitGroup
+		for range 50 {
+			wg.Go(func() { assert.ErrorIs(t, errOf(r.Seal(t.Context(), s3Key, nil, nil)), ErrUnavailable) })
+		}
+		wg.Wait()
+		require.Equal(t, loadTimeout, time.Since(began))
 	})
 }
 

@@ -38,14 +38,10 @@ func (r *Keyring) List(ctx context.Context) ([]Info, error) {
 }
 
 // Create creates a key. With ErrExists, it returns the existing one.
-func (r *Keyring) Create(ctx context.Context, key Key) (Info, error) {
+func (r *Keyring) Create(ctx context.Context, key Key) (info Info, err error) {
 	if err := CheckName(key.Name); err != nil && !r.isImplicit(key) {
 		return Info{}, err
 	}
-	return r.create(ctx, key)
-}
-
-func (r *Keyring) create(ctx context.Context, key Key) (info Info, err error) {
 	err = r.update(ctx, func(t *tx) (err error) {
 		if k := t.old.keys[key]; k != nil {
 			info = k.info()

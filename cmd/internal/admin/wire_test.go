@@ -20,6 +20,8 @@ import (
 func wireTypes() map[string]reflect.Type {
 	return map[string]reflect.Type{
 		"Status": reflect.TypeFor[Status](), "Master": reflect.TypeFor[Master](), "Store": reflect.TypeFor[Store](), "IgnoredDir": reflect.TypeFor[IgnoredDir](),
+		"KMSRequest": reflect.TypeFor[KMSRequest](), "KMSResponse": reflect.TypeFor[KMSResponse](), "KMSKey": reflect.TypeFor[KMSKey](),
+		"Encryption": reflect.TypeFor[Encryption](), "EncryptRequest": reflect.TypeFor[EncryptRequest](), "EncryptJob": reflect.TypeFor[EncryptJob](),
 		"Space": reflect.TypeFor[Space](), "TotalSpace": reflect.TypeFor[TotalSpace](), "Releasing": reflect.TypeFor[Releasing](), "Chain": reflect.TypeFor[Chain](),
 		"Node": reflect.TypeFor[Node](), "TokenRequest": reflect.TypeFor[TokenRequest](), "TokenResponse": reflect.TypeFor[TokenResponse](),
 		"PlanRequest": reflect.TypeFor[PlanRequest](), "ProposedStore": reflect.TypeFor[ProposedStore](), "Plan": reflect.TypeFor[Plan](),

@@ -17,7 +17,7 @@ import (
 // KMS implements admin.Cluster.
 func (o *Operator) KMS(ctx context.Context, by admin.Caller, in admin.KMSRequest) (out admin.KMSResponse, err error) {
 	out.Keys = []admin.KMSKey{}
-	if srv := o.server.Load(); srv != nil && in.Action == admin.KMSStatus { // it explains why the gateway has not started
+	if srv := o.server.Load(); srv != nil && in.Action == admin.KMSStatus { // a master can answer this too
 		out.Status = srv.rootKeyStatus(ctx)
 		return out, nil
 	}

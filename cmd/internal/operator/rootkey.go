@@ -32,11 +32,14 @@ type keysRequest struct{ Reseal bool }
 
 // RootKeys is the access to the root key of this node.
 type RootKeys interface {
-	// CheckKeys tries the root keys. With reseal, it first seals the node's files again.
+	// CheckKeys tries the root keys. With reseal, it also seals the node's files again.
 	CheckKeys(ctx context.Context, reseal bool) status.KeysView
 }
 
 func (srv *Server) serveKeys() {
+	if !srv.has(keyRoles) {
+		return
+	}
 	transport.HandleJSON(srv.Network.Endpoint, keysService, keyRoles, maxKeysRequest,
 		func(ctx context.Context, _ transport.Peer, in keysRequest) (status.KeysView, error) {
 			return srv.RootKeys.CheckKeys(ctx, in.Reseal), nil

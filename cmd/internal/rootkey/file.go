@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"sync/atomic"
 	"unicode/utf8"
@@ -85,6 +86,12 @@ func (f *keyFile) read() (name string, err error) {
 		f.root.CompareAndSwap(nil, new(kms.StaticRoot(fileKind, secret)))
 	}
 	return name, err
+}
+
+// isOverwritten ignores a pipe, and a file that is gone. Operators use both to keep the key off a running host.
+func (f *keyFile) isOverwritten() bool {
+	info, err := os.Stat(f.path)
+	return err == nil && info.Mode().IsRegular() && f.ID() != (&keyFile{path: f.path}).ID()
 }
 
 // withoutPath returns an error that clients may see.

@@ -100,6 +100,18 @@ func (s Set) Seal(ctx context.Context, plain []byte) ([]byte, error) {
 	return append([]byte(root.ID()+"\n"), sealed...), nil
 }
 
+// Check returns an error if the current outside key does not work, or if a restart would find another one.
+func (s Set) Check(ctx context.Context) error {
+	if !s.IsOutside() {
+		return nil
+	}
+	if f, ok := s.current[0].(*keyFile); ok && f.isOverwritten() {
+		return fmt.Errorf("the key file no longer has the root key %s: before a restart, put it back or name a copy in kms-old-key-file", f.ID())
+	}
+	_, err := s.Seal(ctx, []byte("probe"))
+	return err
+}
+
 // Open decrypts the result of Seal with the current key or an old one. An error never means that sealed is damaged, and a later call may succeed.
 func (s Set) Open(ctx context.Context, sealed []byte) ([]byte, error) {
 	id, ciphertext, _ := bytes.Cut(sealed, []byte("\n"))

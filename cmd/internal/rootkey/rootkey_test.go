@@ -75,6 +75,17 @@ func TestOpenNamesTheKeyThatItNeeds(t *testing.T) {
 	}
 }
 
+func TestCheckNoticesAnOverwrittenFile(t *testing.T) {
+	path := writeFile(t, b64)
+	set := load(t, Settings{KeyFile: path})
+	for text, isSame := range map[string]bool{inHex: true, "": false, strings.Repeat("12", 32): false} {
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		require.Equal(t, isSame, set.Check(t.Context()) == nil, text)
+	}
+	require.NoError(t, os.Remove(path))
+	require.NoError(t, set.Check(t.Context()))
+}
+
 func TestInvalidSettings(t *testing.T) {
 	const address = "https://vault.invalid"
 	for s, setting := range map[Settings]string{

@@ -64,10 +64,8 @@ func (srv *server) CheckKeys(ctx context.Context, reseal bool) status.KeysView {
 	if srv.Keyring != nil && srv.roots() != nil {
 		checks.Go(func() { named = srv.Keyring.Check(ctx) })
 	}
-	if reseal {
+	if own = srv.RootKeys.Check(ctx); own == nil && reseal {
 		own = srv.Keys.Reseal(ctx)
-	} else if srv.RootKeys.IsOutside() {
-		_, own = srv.RootKeys.Seal(ctx, []byte("probe"))
 	}
 	checks.Wait()
 	if !errors.Is(ctx.Err(), context.Canceled) {

@@ -83,7 +83,7 @@ func NameInMap(m *chain.Map, id chain.NodeID) string {
 	case m == nil || m.Node(id) == nil:
 		return fmt.Sprintf("node %.8s", id)
 	}
-	return NodeName(admin.Node{ID: id.String(), Host: m.Node(id).Host})
+	return "node " + NodeName(admin.Node{ID: id.String(), Host: m.Node(id).Host})
 }
 
 // EncryptionText returns the section of the status about the root key. e may be nil.

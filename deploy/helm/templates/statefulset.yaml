@@ -3,6 +3,10 @@
 {{- $volumes := untilStep 1 (int (add1 $v.persistence.volumes)) 1 }}
 {{- $scheme := include "catena.scheme" . | upper }}
 {{- $noImage := "set image.repository and image.tag: build deploy/container/Dockerfile, and push the image to your registry" }}
+{{- $kmsSecret := ($v.kms).existingSecret }}
+{{- if and $kmsSecret (not (contains " /kms/" (include "catena.settings" .))) }}
+  {{- fail "kms.existingSecret has no effect until a setting names one of its entries, such as settings.kms-key-file=/kms/root-key" }}
+{{- end }}
 {{- $affinity := deepCopy ($v.affinity | default dict) }}
 {{- if $isCluster }}
   {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "catena.selector" . | fromYaml)) }}
@@ -121,6 +125,9 @@ spec:
             {{- if $v.tls.existingSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- if $kmsSecret }}
+            - {name: kms, mountPath: /kms, readOnly: true}
+            {{- end }}
             {{- with $v.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
@@ -134,6 +141,10 @@ spec:
         {{- end }}
         {{- with $v.tls.existingSecret }}
         - name: tls
+          secret: {secretName: {{ . }}}
+        {{- end }}
+        {{- with $kmsSecret }}
+        - name: kms
           secret: {secretName: {{ . }}}
         {{- end }}
         {{- with $v.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}

@@ -53,6 +53,12 @@ func TestTheServerAcceptsTheRenderedSettings(t *testing.T) {
 	}
 }
 
+func TestTheSecretOfTheRootKeyIsMounted(t *testing.T) {
+	needPrograms(t, "helm")
+	out := helm(t, "template", chartDir, anyImage, "--set=kms.existingSecret=mine,settings.kms-key-file=/kms/key")
+	require.Regexp(t, `(?s)kms-key-file: /kms/key.*name: kms, mountPath: /kms,.*name: kms\s+secret: {secretName: mine}`, out)
+}
+
 func TestBadValuesAreRefused(t *testing.T) {
 	needPrograms(t, "helm")
 	for values, want := range map[string]string{
@@ -62,6 +68,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"cluster.replicas=2":          "replicas",
 		"auth.accessKey=a":            "belong together",
 		"ingress.enabled=true":        "needs a host",
+		"kms.existingSecret=k":        "until a setting names",
 		"settings.admin=:1":           "the chart sets this itself",
 		"settings.secret-key-file=/k": "the chart sets this itself",
 	} {

@@ -97,14 +97,15 @@ func TestWrongOrMissingKeyFile(t *testing.T) {
 }
 
 // backup returns a function that destroys the masters' log and the keys file, and restores them.
-func (h *host) backup() (restore func()) {
+func (h *host) backup() (restore func(flags ...string)) {
 	path, dir := filepath.Join(h.t.TempDir(), "backup"), h.Dirs[0]
 	h.run("backup " + path)
-	return func() {
+	return func(flags ...string) {
 		h.kill()
 		require.NoError(h.t, os.RemoveAll(filepath.Join(dir, identity.RaftFolder)))
 		require.NoError(h.t, os.Remove(filepath.Join(dir, keys.FileName)))
-		_, err := harness.RunIn(h.t.Context(), ".", h.opts.Binary, "restore", "--passphrase-file", writeFile(h.t, h.opts.SecretKey), "--state-dir", h.opts.StateDir, path, dir)
+		args := []string{"restore", "--passphrase-file", writeFile(h.t, h.opts.SecretKey), "--state-dir", h.opts.StateDir, path, dir}
+		_, err := harness.RunIn(h.t.Context(), ".", h.opts.Binary, append(args, flags...)...)
 		require.NoError(h.t, err)
 	}
 }
@@ -127,7 +128,7 @@ func TestLostRootKey(t *testing.T) {
 	h, lost, next := newHost(t), writeFile(t, newKey()), writeFile(t, newKey())
 	h.start("--kms-key-file", lost)
 	name := h.put(encrypt.NewSSE())
-	h.backup()()
+	h.backup()("--unsealed")
 	h.start("--kms-key-file", next)
 	h.awaitRefusal(name, "is needed")
 	h.refuses("kms rewrap", "is needed")

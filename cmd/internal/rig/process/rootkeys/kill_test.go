@@ -26,7 +26,10 @@ func TestKillDuringRotation(t *testing.T) {
 	acknowledged := 0
 	for round := range 8 {
 		h.start("--kms-key-file", files[round%2], "--kms-old-key-file", files[1-round%2])
-		_, err := h.kms(admin.KMSRewrap, "")
+		out, err := h.kms(admin.KMSStatus, "")
+		require.NoError(t, err)
+		t.Log("records that the kill has left unmoved:", out.Status.Pending)
+		_, err = h.kms(admin.KMSRewrap, "")
 		require.NoError(t, err)
 		time.AfterFunc(time.Duration(round)*170*time.Millisecond, h.Kill)
 		for err == nil {

@@ -67,7 +67,7 @@ func (v *vault) post(path, format string, args ...any) {
 	require.Less(v.t, res.StatusCode, 300, "%s", body)
 }
 
-// addToken creates a token with only the rights that the manual names.
+// addToken creates a token that may only call these operations of Transit.
 func (v *vault) addToken(token string, operations ...string) string {
 	var policy string
 	for _, op := range operations {
