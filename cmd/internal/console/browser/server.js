@@ -18,6 +18,7 @@ import { AwsClient } from "aws4fetch";
 export const root = { access: "consoleroot", secret: "the-secret-of-the-console-tests" };
 
 const binary = process.env.CATENA ?? "catena";
+const sourceKeys = { CATENA_SOURCE_ACCESS_KEY: root.access, CATENA_SOURCE_SECRET_KEY: root.secret };
 const signer = new AwsClient({ accessKeyId: root.access, secretAccessKey: root.secret, service: "s3", region: "us-east-1" });
 
 /**
@@ -79,7 +80,7 @@ export async function startServer({ disks = 1, args = [], env = {}, address } = 
 
     /** Runs a command as root, and returns its output. @param {string[]} words */
     async cli(...words) {
-      return (await promisify(execFile)(binary, words, { env: shared })).stdout;
+      return (await promisify(execFile)(binary, words, { env: { ...shared, ...sourceKeys } })).stdout;
     },
 
     /** Runs `catena user add`. @param {string[]} words @returns {Promise<Key>} */

@@ -39,7 +39,7 @@ func Area(api *admin.API, usage UsageFunc) web.Area {
 	}
 	for page, change := range map[string]func(bucket) error{
 		"bucket-public": setPublic, "bucket-block": setBlock, "bucket-versioning": setVersioning, "bucket-lock": setLock,
-		"bucket-quota": audited(setQuota), "bucket-class": audited(setClass),
+		"bucket-quota": audited(setQuota), "bucket-class": audited(setClass), "bucket-encryption": setEncryption, "bucket-encrypt": audited(encryptExisting),
 		"bucket-delete": remove, "lifecycle-delete": deleteLifecycle, "cors-delete": deleteCORS,
 	} {
 		routes = append(routes, web.Route{Pattern: "POST /" + page, Handle: a.inBucket(change), Form: settings})

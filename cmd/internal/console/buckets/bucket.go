@@ -94,7 +94,7 @@ type setting[T any] struct {
 // unsetCodes are the errors with which S3 reports that a bucket lacks a setting.
 var unsetCodes = []string{
 	"NoSuchBucketPolicy", "NoSuchCORSConfiguration", "NoSuchLifecycleConfiguration", "NoSuchPublicAccessBlockConfiguration",
-	"ObjectLockConfigurationNotFoundError", "OwnershipControlsNotFoundError",
+	"ObjectLockConfigurationNotFoundError", "OwnershipControlsNotFoundError", "ServerSideEncryptionConfigurationNotFoundError",
 }
 
 // read returns a setting. It asks first whether the action is allowed, so that looking at a page causes no denials in the audit log.

@@ -21,6 +21,7 @@ type settingsPage struct {
 	Lock       setting[s3xml.ObjectLockConfiguration]
 	Lifecycle  setting[[]lifecycle.Rule]
 	CORS       setting[cors.Rules]
+	Encryption setting[s3xml.BucketEncryption]
 	// Space is nil unless the user manages the cluster.
 	Space *space
 }
@@ -31,7 +32,7 @@ func (a area) settings(b bucket) error {
 		return err
 	}
 	p.Public, p.Lock, p.Lifecycle, p.CORS = b.publicAccess(), b.lock(), b.lifecycle(), b.cors()
-	p.Size, p.Space = a.sizes(b.Context(), b)[b.Name], b.space()
+	p.Size, p.Encryption, p.Space = a.sizes(b.Context(), b)[b.Name], b.encryption(), b.space()
 	return b.Render("bucket", p)
 }
 

@@ -15,9 +15,10 @@ import (
 type space struct {
 	Quota setting[admin.Quota]
 	// Limit is the exact quota, so that saving the form does not round it.
-	Limit string
-	Used  int64
-	Class setting[admin.BucketCoding]
+	Limit      string
+	Used       int64
+	Class      setting[admin.BucketCoding]
+	Encrypting setting[admin.EncryptJob]
 }
 
 // manager returns the admin API if the user manages the cluster.
@@ -50,6 +51,7 @@ func (b bucket) space() *space {
 		}
 	}
 	s.Class.Value, s.Class.Err = api.BucketCoding(b.Context(), admin.BucketCodingRequest{Bucket: b.Name, DryRun: true})
+	s.Encrypting.Value, s.Encrypting.Err = api.Encrypt(b.Context(), admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: b.Name})
 	return s
 }
 

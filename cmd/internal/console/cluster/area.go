@@ -29,12 +29,18 @@ func (p Pages) Area() web.Area {
 	change := func(page string, apply, form handler) web.Route {
 		return web.Route{Pattern: "POST /" + page, Nav: "cluster", Audience: web.Operators, Handle: p.asChange(apply), Form: p.withStatus(form)}
 	}
+	under := func(nav string, route web.Route) web.Route {
+		route.Nav = nav
+		return route
+	}
 	return web.Area{
 		Name: "cluster", Files: files, Funcs: formats,
 		Nav: []web.Link{
 			{Group: "Cluster", Label: "Health", Page: "cluster", Icon: "server"},
 			{Group: "Cluster", Label: "Graphs", Page: "graphs", Icon: "chart"},
 			{Group: "Cluster", Label: "Live requests", Page: "trace", Icon: "activity", Show: func(r *web.Request) bool { return r.May(access.TraceRequests) }},
+			{Group: "Cluster", Label: "Encryption", Page: "encryption", Icon: "lock"},
+			{Group: "Cluster", Label: "Migration", Page: "migration", Icon: "download"},
 		},
 		Routes: []web.Route{
 			view("cluster", showHealth), view("report", showReport), view("host", showHost), view("disk", showDisk),
@@ -43,6 +49,9 @@ func (p Pages) Area() web.Area {
 			view("maintain", showMaintain), change("maintain", maintain, showMaintain),
 			view("scrub", showScrub), change("scrub", scrub, showScrub),
 			view("copies", showCopies), change("copies", verifyCopies, showCopies),
+			under("encryption", view("encryption", showEncryption)), under("encryption", change("encryption", changeKey, showEncryption)),
+			under("encryption", change("encryption-create", changeKey, showEncryption)), // its errors belong in the dialog
+			under("migration", view("migration", showMigration)),
 			{Pattern: "GET /graphs", Nav: "graphs", Audience: web.Operators, Handle: p.showGraphs},
 			{Pattern: "GET /trace", Nav: "trace", Handle: showTrace},
 			{Pattern: "POST /trace", Nav: "trace", Handle: p.pollTrace},

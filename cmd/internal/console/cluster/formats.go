@@ -11,7 +11,7 @@ import (
 
 var formats = template.FuncMap{
 	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency,
-	"diskOf": diskOf, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel,
+	"diskOf": diskOf, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel, "encryptionText": status.EncryptionText,
 	"tone": func(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] },
 	"sign": func(l status.Level) string { return [...]string{"check", "info", "alert", "alert"}[l] },
 	"sum":  func(a, b int64) int64 { return a + b },
@@ -19,7 +19,7 @@ var formats = template.FuncMap{
 
 var (
 	// label is what a heading of the page already says.
-	label = regexp.MustCompile(`^(data|copies|note): `)
+	label = regexp.MustCompile(`^(data|copies|encryption|note): `)
 	// opening matches a word, or words in capitals. It does not match a path, or a name with digits.
 	opening   = regexp.MustCompile(`^([a-z]+[:,]?|[A-Z][A-Z ]+[:,]) `)
 	command   = regexp.MustCompile("`([^`<]+)`")

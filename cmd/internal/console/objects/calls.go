@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"catena/cmd/internal/console/web"
@@ -49,6 +50,21 @@ type head struct {
 // ETag returns the ETag without its quotes.
 func (h *head) ETag() string { return strings.Trim(h.Get("ETag"), `"`) }
 
+// Encryption describes how the version is encrypted.
+func (h *head) Encryption() string {
+	if _, key, ok := strings.Cut(h.Get(encrypt.SseKmsKeyID), ":key/"); ok {
+		return "SSE-KMS, key " + key
+	} else if h.Get(encrypt.SseGenericHeader) != "" {
+		return "SSE-S3"
+	}
+	return "None"
+}
+
+// lacksKey reports whether a GET has failed because the object has SSE-C or a disabled key.
+func lacksKey(err error) bool {
+	return web.Code(err) == "InvalidRequest" || strings.HasPrefix(web.Code(err), "KMS.")
+}
+
 func (o object) head(r *web.Request) (*head, error) {
 	res, err := r.Send(r.Context(), "s3", http.MethodHead, o.target(""), nil, nil)
 	if err != nil {
@@ -63,15 +79,17 @@ func (o object) delete(r *web.Request) error {
 	return call(r, http.MethodDelete, o.target(""), nil, nil, nil)
 }
 
-// copyToCurrent makes a copy of the version the current one, in the same storage class.
+// copyToCurrent makes a copy of the version the current one, with the same storage class and encryption.
 func (o object) copyToCurrent(r *web.Request, header http.Header) error {
 	h, err := o.head(r)
 	if err != nil {
 		return err
 	}
 	header.Set("X-Amz-Copy-Source", o.target(""))
-	if class := h.Get("X-Amz-Storage-Class"); class != "" {
-		header.Set("X-Amz-Storage-Class", class)
+	for _, name := range []string{"X-Amz-Storage-Class", encrypt.SseGenericHeader, encrypt.SseKmsKeyID} {
+		if value := h.Get(name); value != "" {
+			header.Set(name, value)
+		}
 	}
 	var late struct{ Code, Message string } // a slow copy can fail after its status was sent
 	if err := call(r, http.MethodPut, o.Current().target(""), header, nil, &late); err != nil || late.Code == "" {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -39,6 +40,10 @@ func showObject(r *web.Request, o object) error {
 	case p.ReadErr == nil:
 		p.readDetails()
 	case status == http.StatusForbidden:
+	case status == http.StatusBadRequest: // only a GET says why
+		if _, p.ReadErr = readText(r, o); !lacksKey(p.ReadErr) {
+			return cmp.Or(p.ReadErr, web.Errorf(http.StatusConflict, "The object has just changed. Reload the page."))
+		}
 	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed: // the latter is for a delete marker
 		return p.ReadErr
 	case len(p.Versions) == 0:
@@ -71,6 +76,9 @@ func (p objectPage) AllowsForVersion(action string) bool {
 	}
 	return p.Allows(action)
 }
+
+// NeedsCustomerKey reports whether the object has SSE-C.
+func (p objectPage) NeedsCustomerKey() bool { return p.Head == nil && lacksKey(p.ReadErr) }
 
 // IsTextCut reports whether Text is only the beginning.
 func (p objectPage) IsTextCut() bool { return p.Head.Size > maxText }

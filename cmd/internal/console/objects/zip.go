@@ -69,7 +69,7 @@ func writeZip(r *web.Request, f folder, keys []string) error {
 	var omissions strings.Builder
 	for _, key := range keys {
 		res, err := object{Bucket: f.Bucket, Key: key}.get(r, nil)
-		if web.IsDenied(err) || web.Code(err) == "NoSuchKey" {
+		if web.IsDenied(err) || lacksKey(err) || web.Code(err) == "NoSuchKey" {
 			fmt.Fprintf(&omissions, "%s: %s\n", web.Visible(key), web.Code(err))
 			continue
 		}

@@ -1,0 +1,59 @@
+package buckets
+
+import (
+	"strings"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/s3xml"
+)
+
+func (b bucket) encryption() setting[s3xml.BucketEncryption] {
+	return read(b, "GetEncryptionConfiguration", "encryption", s3xml.DecodeBucketEncryption)
+}
+
+// setEncryption keeps the parts of the setting that the form has no field for.
+func setEncryption(b bucket) error {
+	old := b.encryption()
+	if old.Err != nil {
+		return old.Err
+	}
+	config := s3xml.BucketEncryption{Algorithm: b.FormValue("algorithm"), Blocked: old.Value.Blocked}
+	if key := strings.TrimSpace(b.FormValue("kms-key")); config.Algorithm == "aws:kms" {
+		config.KeyID, config.BucketKey = key, old.Value.BucketKey
+	} else if key != "" && key != old.Value.KeyID {
+		return invalid("A named key needs SSE-KMS.")
+	}
+	var document []byte
+	if config != (s3xml.BucketEncryption{}) {
+		document = config.AppendXML(nil)
+	}
+	if err := b.write("encryption", nil, document); err != nil {
+		return err
+	}
+	if config.Algorithm == "" && b.encryption().Value.Algorithm != "" {
+		return b.done("The bucket has no default of its own, but the server encrypts all new objects.")
+	}
+	return b.done("Saved the default. Existing objects stay as they are.")
+}
+
+func encryptExisting(b bucket) error {
+	api, err := b.manager()
+	if err != nil {
+		return err
+	}
+	in, message := admin.EncryptRequest{Action: admin.StartEncrypt, Bucket: b.Name}, "The encryption has begun. You can close this page."
+	if b.FormValue("action") == admin.StopEncrypt {
+		in.Action, message = admin.StopEncrypt, "Stopped. What is encrypted stays so."
+	} else if !b.Confirmed() {
+		return b.Confirm(web.Confirmation{
+			Title: "Encrypt all objects in " + b.Name + "?", Action: "Start encrypting", Back: b.settingsURL(),
+			Text: "Each plain version is rewritten with the bucket's default, which becomes SSE-S3 if there is none. You will lose:",
+			Lost: []string{"The ability to read these objects without the root key"},
+		})
+	}
+	if _, err := api.Encrypt(b.Context(), in); err != nil {
+		return err
+	}
+	return b.done(message)
+}

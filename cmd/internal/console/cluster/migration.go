@@ -1,0 +1,7 @@
+package cluster
+
+import "time"
+
+func showMigration(r request) error {
+	return r.render("migration", fields{"Now": time.Now()})
+}
