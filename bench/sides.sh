@@ -94,6 +94,17 @@ start_minio() {
   await_start "$side" curl -fs --noproxy '*' "http://${s3[$side]}/minio/health/cluster"
 }
 
+# discard SIDE... kills sides that this shell has started, and deletes their data.
+discard() {
+  local side running
+  for side; do
+    IFS=, read -ra running <<<"${pids[$side]}"
+    { kill -9 "${running[@]}" && wait "${running[@]}"; } 2>/dev/null || true
+    rm -rf "${work:?}/$side"
+    pids[$side]=
+  done
+}
+
 # catena_on SIDE COMMAND... runs a command of catena with the keys and the admin address of a side.
 catena_on() (
   eval "${keys[$1]}"
