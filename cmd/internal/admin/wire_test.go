@@ -55,7 +55,7 @@ func wireTypes() map[string]reflect.Type {
 		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
 		"RepairSettings": reflect.TypeFor[RepairSettings](), "RepairRequest": reflect.TypeFor[RepairRequest](),
 		"Maintenance": reflect.TypeFor[Maintenance](), "MaintenanceRequest": reflect.TypeFor[MaintenanceRequest](),
-		"Poll": reflect.TypeFor[activity.Poll](), "Trace": reflect.TypeFor[Trace](),
+		"Poll": reflect.TypeFor[activity.Poll](), "Trace": reflect.TypeFor[Trace](), "Migration": reflect.TypeFor[Migration](),
 		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](), "MalformedRow": reflect.TypeFor[MalformedRow](),
 	}
 }
