@@ -41,7 +41,11 @@ func (r *Ring) Attach(g Gateway) (stop func()) {
 	return inBackground(func(ctx context.Context) {
 		repeat(ctx, a.wake, func() (err error) {
 			k := a.inUse.Load().current
-			if len(k.Former) > 0 {
+			switch last := a.resealed.Load(); {
+			case len(k.Former) == 0, last.generation == k.Generation && last.err == nil:
+			case r.IsOutdated(): // it would move records back to a replaced secret; the newer keys wake this loop
+				return nil
+			default:
 				err = g.Reseal(ctx)
 			}
 			a.resealed.Store(&resealOutcome{k.Generation, err})

@@ -135,6 +135,6 @@ func (g *gateway) followKeys(d *iam.Directory) (stop func()) {
 			}
 			return nil
 		},
-		Reseal: d.Reseal,
+		Reseal: func(ctx context.Context) error { return errors.Join(d.Reseal(ctx), g.srv.Keyring.RewrapLocal(ctx)) },
 	})
 }
