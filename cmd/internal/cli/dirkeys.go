@@ -8,12 +8,14 @@ import (
 
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/keys"
+	"catena/cmd/internal/minio"
 	"catena/cmd/internal/rootkey"
 )
 
 // AddKeySettings is like AddSettings, and adds those of the outside root key. The help of a command lists only the most common of them.
 func AddKeySettings(c *cobra.Command, env Env, only ...string) *Settings {
 	s := AddSettings(c, env, append(only, config.RootKeySettings()...)...)
+	s.Adapter = minio.RootKeyAdapter(env.Environ)
 	for _, name := range config.RootKeySettings() {
 		if f := c.Flag(name); f != nil {
 			f.Hidden = name != "kms-key-file"

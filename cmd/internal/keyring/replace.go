@@ -51,6 +51,9 @@ func describe(k keys.Keys, known mark, replies []nodeReply) admin.Keys {
 
 // ReplaceKeys implements admin.Keyring.
 func (r *Ring) ReplaceKeys(ctx context.Context, in admin.ReplaceKeysRequest) (admin.Keys, error) {
+	if isClosed(r.started) {
+		_ = r.step(ctx) // the background may not have followed the newest map yet; checkReplaceable sees a failure
+	}
 	m, replies, err := r.survey(ctx)
 	if err != nil {
 		return admin.Keys{}, err

@@ -1,0 +1,23 @@
+package web_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/admin"
+	"catena/cmd/internal/console/consoletest"
+)
+
+func TestReplacedKeysEndASignIn(t *testing.T) {
+	s, root := start(t), consoletest.Root
+	for _, in := range []admin.ReplaceKeysRequest{{ClusterSecret: true}, {AccessKey: root.Access, SecretKey: "another-secret"}} {
+		b := s.SignIn(t, root)
+		require.NotContains(t, b.Get("buckets").URL, "sign-in")
+		_, err := s.Admin.ReplaceKeys(t.Context(), in)
+		require.NoError(t, err)
+		require.Contains(t, b.Get("buckets").URL, "sign-in")
+	}
+	root.Secret = "another-secret"
+	require.NotContains(t, s.SignIn(t, root).Get("buckets").URL, "sign-in")
+}
