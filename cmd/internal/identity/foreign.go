@@ -15,7 +15,7 @@ import (
 const (
 	minioFolder = ".minio.sys"
 	minioAdvice = "this is MinIO's data, which Catena cannot read and has not changed; give Catena an empty directory, " +
-		"and copy the objects through S3: see docs/minio.md#move-the-data"
+		"and run `catena migrate` while MinIO runs: see docs/from-minio.md"
 )
 
 // hasMinIOData reports whether a directory is a drive of MinIO, and not a DIR.

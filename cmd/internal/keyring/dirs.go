@@ -50,7 +50,7 @@ func (r *Ring) store(ctx context.Context) error {
 		case err := <-results:
 			errs = append(errs, err)
 		case <-limited.Done():
-			return fmt.Errorf("cannot store the keys in %v: %w", r.lacking(), limited.Err())
+			return fmt.Errorf("cannot store the keys in %v in time", r.lacking())
 		}
 	}
 	return errors.Join(errs...)

@@ -85,7 +85,7 @@ func TestKeysOfAnotherClusterAreIgnored(t *testing.T) {
 	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, foreign))
 	_, _, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
 	require.ErrorIs(t, err, keys.ErrNoKeys)
-	require.True(t, keys.AreLost(keys.Node{FirstAccount: own.FirstAccount()}, dirfile.OS{}, c.Dirs))
+	require.True(t, keys.Need(keys.Node{FirstAccount: own.FirstAccount()}, dirfile.OS{}, c.Dirs, keys.Keys{}))
 	k, _ = openWith(t, c, identity.Overrides{NewMasterKey: true})
 	require.Equal(t, own.FirstAccount(), k.FirstAccount())
 }

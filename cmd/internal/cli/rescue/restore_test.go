@@ -43,7 +43,7 @@ func TestLostKeysOfASharedNodeDoNotRestoreTheMasters(t *testing.T) {
 	set := formedDirs(t)
 	defer set.Close()
 	require.NoError(t, set.Share())
-	lostKeys, lostMasters := findLosses(set, set.Record(), false)
+	lostKeys, lostMasters := findLosses(set, set.Record(), keys.Keys{}, false)
 	require.True(t, lostKeys)
 	require.False(t, lostMasters)
 }
@@ -63,7 +63,7 @@ func TestRestoreFindsThePassphrase(t *testing.T) {
 	longtest.Skip(t)
 	dir, b := t.TempDir(), fixture.BackupOf(chain.ClusterID{1})
 	r := restoreRequest{file: filepath.Join(dir, "backup")}
-	open := func() error { _, err := r.openBackup(cli.Env{}); return err }
+	open := func() error { _, err := r.openBackup(t.Context(), cli.Env{}); return err }
 	require.NoError(t, saveBackup(r.file, b, b.Keys.Secret))
 	require.ErrorContains(t, open(), `the secret key that access key "OPERATOR" had`)
 	r.settings.SecretKey = b.Keys.Secret
@@ -89,7 +89,7 @@ func TestPassphraseIsFirstTriedByteForByte(t *testing.T) {
 		"\xff\xfew\x00o\x00r\x00d\x00\n\x00": {"\xff\xfew\x00o\x00r\x00d\x00\n\x00", "word"},
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
-		got, err := (&restoreRequest{passphraseFile: path}).passphrases(cli.Env{})
+		got, err := (&restoreRequest{passphraseFile: path}).passphrases(t.Context(), cli.Env{})
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
