@@ -32,6 +32,7 @@ func wireTypes() map[string]reflect.Type {
 		"AddStoreRequest": reflect.TypeFor[AddStoreRequest](), "AddStoreResponse": reflect.TypeFor[AddStoreResponse](),
 		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),
 		"BackupResponse": reflect.TypeFor[BackupResponse](), "Restore": reflect.TypeFor[Restore](), "AwaitedStore": reflect.TypeFor[AwaitedStore](),
+		"Keys": reflect.TypeFor[Keys](), "NodeKeys": reflect.TypeFor[NodeKeys](), "ReplaceKeysRequest": reflect.TypeFor[ReplaceKeysRequest](),
 		"GiveUpRequest": reflect.TypeFor[GiveUpRequest](), "GiveUpResponse": reflect.TypeFor[GiveUpResponse](),
 		"QuarantineRequest": reflect.TypeFor[QuarantineRequest](), "Quarantine": reflect.TypeFor[Quarantine](),
 		"QuarantinedCopy": reflect.TypeFor[QuarantinedCopy](), "Tablet": reflect.TypeFor[Tablet](),
