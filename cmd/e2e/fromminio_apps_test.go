@@ -172,6 +172,7 @@ func (a *minioApps) work() {
 func (a *minioApps) changeAttributes() {
 	a.store.mc("tag set s/vault/report late=yes --version-id " + a.locked)
 	a.store.mc("legalhold clear s/vault/report")
+	a.store.mc("legalhold set s/vault/dir-x")
 	a.store.mc("retention set governance 9d s/vault/dir0")
 }
 
@@ -200,9 +201,10 @@ func (a *minioApps) describeVersion(bucket string, v minio.ObjectInfo) string {
 	content, err := io.ReadAll(body)
 	require.NoError(t, err, v.Key)
 	until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero without a retention
-	text := fmt.Sprintf("%s %d %x %v %v", v.ETag, v.Size, sha256.Sum256(content), info.UserMetadata, until)
+	isHeld := h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"                            // only MinIO reports a cleared hold
+	text := fmt.Sprintf("%s %d %x %v %v %v", v.ETag, v.Size, sha256.Sum256(content), info.UserMetadata, until, isHeld)
 	for name := range strings.FieldsSeq(`ETag Last-Modified Content-Type Cache-Control Content-Disposition X-Amz-Server-Side-Encryption
-		X-Amz-Object-Lock-Mode X-Amz-Object-Lock-Legal-Hold X-Amz-Checksum-Crc32 X-Amz-Checksum-Crc32c X-Amz-Checksum-Sha256`) {
+		X-Amz-Object-Lock-Mode X-Amz-Checksum-Crc32 X-Amz-Checksum-Crc32c X-Amz-Checksum-Sha256`) {
 		text += "|" + h.Get(name)
 	}
 	if info.UserTagCount > 0 {

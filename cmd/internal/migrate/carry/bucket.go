@@ -43,6 +43,8 @@ func (s *setting) parse(res response) (value, error) {
 		return value{isUnsupported: true}, nil
 	case res.status == http.StatusNotFound && s.notSet != "" && strings.HasPrefix(res.Code, s.notSet), res.status == http.StatusNoContent:
 		return value{}, nil
+	case res.status == http.StatusNotFound && len(res.body) == 0 && (s.query == "cors" || s == lifecycleRules):
+		return value{}, nil // Garage's answer; a missing bucket or a wrong route also fails the other reads
 	case s.root == "" && res.isOK() && json.Valid(res.body):
 		return value{policy: dialect.Sorted(string(res.body))}, nil
 	case s.root != "" && isXML && strings.Contains(doc.name(), s.root):

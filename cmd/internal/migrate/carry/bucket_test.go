@@ -184,9 +184,15 @@ func TestMissingFeaturesAreListed(t *testing.T) {
 		"acl":            in("AccessControlPolicy/AccessControlList", grant(in("ID", "other"))),
 		"requestPayment": in("RequestPaymentConfiguration/Payer", "BucketOwner"),
 		"inventory":      in("ListInventoryConfigurationsResult/IsTruncated", "false"),
+		"cors":           "404 ",
+		"lifecycle":      "404 ",
+		"logging":        "204 ",
 		"metrics":        in("ListBucketResult/Name", "data"),
 	})
 	f.converge(f.bucket, "notifications", "replication", "website", "ACL")
+	f.answers["policy"] = "404 "
+	_, err := f.bucket(Apply)
+	require.Error(t, err)
 }
 
 // A converted document must convert to itself, or a migration would never find both sides equal.
