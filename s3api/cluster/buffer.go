@@ -36,6 +36,14 @@ func (b *buffer) take(n int) []byte {
 	return (*b.bytes)[:n]
 }
 
+// size returns how much memory b has.
+func (b *buffer) size() int {
+	if b.bytes == nil {
+		return 0
+	}
+	return len(*b.bytes)
+}
+
 // abandon drops memory that may still be in use, without reusing it.
 func (b *buffer) abandon() { b.bytes = nil }
 

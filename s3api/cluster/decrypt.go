@@ -67,10 +67,7 @@ func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]
 		return nil, err
 	}
 	from, to := packagesAt(d.pos, max, d.streams[0].Size)
-	stored := d.r.c.storedContent(d.blob, d.start+tablet.EncryptedSize(from))
-	plain, scratch := mem.take(int(to-from)), buffer{from: mem.from}
-	defer scratch.release()
-	err = key.Decrypt(plain, from, func(n int64) ([]byte, error) { return stored.read(ctx, n, &scratch) })
+	plain, err := d.decrypt(ctx, key, from, to-from, mem)
 	if errors.Is(err, crypt.ErrNotAuthentic) {
 		return nil, d.r.keyError(err)
 	} else if err != nil {
@@ -79,6 +76,29 @@ func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]
 	plain = plain[d.pos-from : min(d.pos+max, to)-from]
 	d.pos += int64(len(plain))
 	return plain, nil
+}
+
+// decrypt returns n bytes of whole packages, from an offset in the current stream.
+func (d *decryptedContent) decrypt(ctx context.Context, key *crypt.Key, from, n int64, mem *buffer) ([]byte, error) {
+	stored, scratch := d.r.c.storedContent(d.blob, d.start+tablet.EncryptedSize(from)), buffer{from: mem.from}
+	defer scratch.release()
+	first, err := stored.read(ctx, tablet.EncryptedSize(n), &scratch)
+	if err != nil {
+		return nil, err
+	}
+	// Decrypting in place keeps the bytes in the CPU's cache. A small piece is not charged, so it must not keep the larger scratch.
+	var plain []byte
+	if n > smallPiece && scratch.size() > 0 && int64(len(first)) == tablet.EncryptedSize(n) {
+		plain, *mem, scratch = first[:n], scratch, *mem
+	} else {
+		plain = mem.take(int(n))
+	}
+	return plain, key.Decrypt(plain, from, func(max int64) (b []byte, err error) {
+		if b, first = first, nil; b == nil {
+			return stored.read(ctx, max, &scratch)
+		}
+		return b, nil
+	})
 }
 
 // packagesAt returns the range of whole packages to decrypt for up to n bytes at pos, in a stream of the given size. The range is no

@@ -262,7 +262,7 @@ func (r *reader) charge() int64 {
 	return n
 }
 
-// memoryPerByte accounts for the ciphertext, which a fetch holds beside the plaintext.
+// memoryPerByte accounts for the ciphertext, which a fetch may hold beside the plaintext.
 func (r *reader) memoryPerByte() int64 {
 	if r.o.req.keys != nil {
 		return 2
@@ -307,7 +307,7 @@ func (r *reader) advance() error {
 func (r *reader) fetch(ctx context.Context, charged int64) piece {
 	p := piece{charged: charged, mem: buffer{from: &r.o.req.c.buffers}}
 	p.bytes, p.err = r.read(ctx, max(charged/r.memoryPerByte(), min(r.left, smallPiece, int64(r.o.req.c.cfg.ReadPiece))), &p.mem)
-	if unused := charged - int64(len(p.bytes)); unused > 0 {
+	if unused := charged - int64(max(len(p.bytes), p.mem.size())); unused > 0 {
 		r.o.req.c.reads.give(unused)
 		p.charged -= unused
 	}

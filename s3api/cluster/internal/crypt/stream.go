@@ -53,6 +53,7 @@ func (e *Encrypter) CRC() uint32 { return e.crc }
 
 // Decrypt fills plain with whole packages of a stream, from an offset in its plaintext on. It calls next for their ciphertext, which
 // returns between 1 and max bytes. Errors of next are returned unchanged. After any error, plain must not be used.
+// If next returns all ciphertext at once, plain may be a prefix of it.
 func (k *Key) Decrypt(plain []byte, offset int64, next func(max int64) ([]byte, error)) error {
 	out := bytes.NewBuffer(plain[:0:len(plain)])
 	w := must(sio.DecryptWriter(out, k.config(offset)))
