@@ -28,7 +28,7 @@ func TestKillDuringRotation(t *testing.T) {
 		h.start("--kms-key-file", files[round%2], "--kms-old-key-file", files[1-round%2])
 		out, err := h.kms(admin.KMSStatus, "")
 		require.NoError(t, err)
-		t.Log("records that the kill has left unmoved:", out.Status.Pending)
+		t.Log("records to move after the start:", out.Status.Pending)
 		_, err = h.kms(admin.KMSRewrap, "")
 		require.NoError(t, err)
 		time.AfterFunc(time.Duration(round)*170*time.Millisecond, h.Kill)
@@ -75,7 +75,6 @@ func TestKillDuringBackgroundEncryption(t *testing.T) {
 			return nil
 		})
 		h.start()
-		t.Log(h.run("kms encrypt bucket --show"))
 		h.readAll()
 	}
 	require.Regexp(t, "^finished .* checked 603 of 603 .* failed 0", h.run("kms encrypt bucket --show --wait"))
