@@ -6,12 +6,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
+	"catena/s3api/route"
 )
 
 // Verify compares both sides, and reports each difference as a leftover. With data, it also reads all bytes.
@@ -70,6 +72,9 @@ func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error
 func (k *keyPass) compareVersion(ctx context.Context, v plan.Version) error {
 	if !v.Modified.After(k.since) {
 		return nil
+	}
+	if _, err := route.ParseCopySource("bucket/" + url.PathEscape(v.Key)); err != nil { // it has the rules for all keys
+		return source.Unmovable("its key is too long, is not text, or leads out of the bucket")
 	}
 	here := k.history.Copy(v.ID)
 	v, err := k.inspect(ctx, v, here)

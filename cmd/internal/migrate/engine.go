@@ -44,7 +44,8 @@ type Engine struct {
 	// earlier has the migrations from this source as they were at the start.
 	earlier map[string]Record
 	// leftovers has those of the last round that belong to no pass.
-	leftovers []progress.Leftover
+	leftovers   []progress.Leftover
+	isFollowing bool
 
 	mu      sync.Mutex
 	buckets []*bucket
@@ -103,7 +104,7 @@ func (e *Engine) call(ctx context.Context, attempt func() error) error {
 	return retry.Do(ctx, e.Source.RetryFor, isBusy, attempt)
 }
 
-// note tells the operator each distinct text once.
+// note adds each distinct text to the report. Follow also says it at once, since its report may be days away.
 func (e *Engine) note(texts ...string) {
 	for _, text := range texts {
 		e.mu.Lock()
@@ -112,7 +113,7 @@ func (e *Engine) note(texts ...string) {
 			e.notes = append(e.notes, text)
 		}
 		e.mu.Unlock()
-		if isNew {
+		if isNew && e.isFollowing {
 			e.Say("note: " + text)
 		}
 	}

@@ -21,6 +21,7 @@ const (
 // Follow copies round after round, also after failures, until another process has taken over all buckets.
 // It succeeds if that process finishes them without leftovers.
 func (e *Engine) Follow(ctx context.Context) (Report, error) {
+	e.isFollowing = true
 	err := e.operate(ctx, func() error { return e.follow(ctx) })
 	e.stop(ctx)
 	if err == nil && len(e.all()) == 0 {

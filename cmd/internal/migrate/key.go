@@ -9,6 +9,7 @@ import (
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
+	"catena/s3api/objects"
 )
 
 var errUnlisted = errors.New("the source has it, but does not list it")
@@ -50,7 +51,9 @@ func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, source.ErrChanged):
-		if k.mode != carry.Plan {
+		if k.mode == carry.Plan {
+			k.e.note("bucket " + k.name + ": some objects differ from their listing, which is normal only while clients write")
+		} else {
 			k.doubt(k.object(v, source.ErrChanged.Error()), v.ETag, v.Modified)
 		}
 		return nil
@@ -107,6 +110,11 @@ func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
 
 // inspect asks the source for the details of a version, unless the listing shows well enough whether its copy is good.
 func (k *keyPass) inspect(ctx context.Context, v plan.Version, here *plan.Version) (plan.Version, error) {
+	// SeaweedFS gives a version a new date when its lock changes. A copy in compliance mode cannot be replaced.
+	if here != nil && here.LockMode == objects.Compliance.String() && v.ID != plan.NullID && v.Modified.After(here.Modified) {
+		k.e.note("bucket " + k.name + ": the source has changed the dates of locked versions; their copies keep the earlier ones")
+		v.Modified = here.Modified
+	}
 	switch {
 	case v.Marker || here == nil || here.Marker || !v.Modified.Equal(here.Modified) || v.Size != here.Size:
 		return v, nil

@@ -161,7 +161,9 @@ func (p *pass) checkCompleteness(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !confirmed && p.mode != carry.Plan {
+	if !confirmed && p.mode == carry.Plan {
+		p.e.note("bucket " + p.name + ": two listings have different keys, which is normal only while clients write")
+	} else if !confirmed {
 		p.doubt(p.item("listing", p.name, "two listings of the source have different keys"), p.census)
 	}
 	if p.sample.Key != "" {

@@ -191,6 +191,9 @@ func (s *session) newEngine(ctx context.Context) (_ *migrate.Engine, err error) 
 		return nil, fmt.Errorf("%s is this Catena itself; give the source's present address with --from", s.source.URL)
 	}
 	cfg := s.engine
+	if len(cfg.Buckets) > 0 {
+		s.source.Sample = cfg.Buckets[0]
+	}
 	cfg.Target, cfg.Show, cfg.Say = s.client, s.show, s.say
 	carrier := carry.Config{Admin: func(ctx context.Context, request func(context.Context, admin.Client) error) error {
 		return s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), request)

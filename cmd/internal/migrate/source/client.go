@@ -34,9 +34,9 @@ type Config struct {
 	// URL has only a scheme and a host.
 	URL            *url.URL
 	Access, Secret string
-	// Region is asked from the server if it is empty.
-	Region    string
-	Transport http.RoundTripper
+	// Region is asked from the server if it is empty: that of the bucket Sample, or else of the first one.
+	Region, Sample string
+	Transport      http.RoundTripper
 	// RetryFor is how long a failing request is repeated.
 	RetryFor time.Duration
 	// BytesPerSecond limits the reading of all bodies together. 0 means no limit.
@@ -81,7 +81,22 @@ func Connect(ctx context.Context, cfg Config) (*Client, error) {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		err = fmt.Errorf("%w; name its CA with --source-ca", err)
 	}
+	if err == nil && cfg.Region == "" {
+		c.askRegion(ctx)
+	}
 	return c, err
+}
+
+// askRegion sends a request for a bucket, since MinIO accepts any region for the list of buckets. Later requests report other failures.
+func (c *Client) askRegion(ctx context.Context) {
+	if c.Sample == "" && len(c.initial.Buckets) > 0 {
+		c.Sample = c.initial.Buckets[0].Name
+	}
+	if c.Sample == "" {
+		return
+	}
+	_, err := fetch[struct{}](ctx, c, request{bucket: c.Sample, query: url.Values{"versioning": {""}}})
+	c.Region = cmp.Or(AsError(err).Region, c.Region)
 }
 
 // SDK returns a client of minio-go with the same transport.

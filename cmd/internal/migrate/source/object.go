@@ -94,7 +94,8 @@ func (b *Bucket) describe(ctx context.Context, v plan.Version, res *http.Respons
 	if v.Details, err = parseDetails(res.Header, v.PartCount()); err != nil {
 		return v, err
 	}
-	if v.Encryption != "" { // SeaweedFS and older MinIO list the ETag of the ciphertext
+	// SeaweedFS lists an ETag of its chunks, and other servers may list that of the ciphertext.
+	if b.c.isSeaweed() || v.Encryption != "" {
 		v.ETag = etagOf(res)
 	}
 	if v.ETag != etagOf(res) || res.ContentLength >= 0 && res.ContentLength != v.Size {
