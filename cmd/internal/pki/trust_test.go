@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	masterstate "catena/master/state"
 )
 
@@ -179,6 +180,7 @@ func TestANodeThatWasDownReturns(t *testing.T) {
 
 // Nodes crash and lose what they have not stored, commits fail with either outcome, and the leader changes.
 func TestReplacementsSurviveCrashes(t *testing.T) {
+	longtest.Skip(t)
 	for seed := range uint64(12) {
 		synctest.Test(t, func(t *testing.T) {
 			t.Log("seed", seed)

@@ -144,7 +144,7 @@ func confirmed(ctx context.Context, cl admin.Client, in admin.TrustRequest) (*ad
 	case st.Trust == nil || st.Leader == "":
 		return nil, admin.ErrUnavailable
 	case len(st.Trust.Pending) > 0:
-		return nil, errors.New(st.Trust.Pending[0])
+		return nil, errors.New(st.Trust.Pending[len(st.Trust.Pending)-1])
 	}
 	for _, n := range st.Nodes {
 		if n.ID == in.Node && in.Action == state.ReplaceNodeKey && n.ReplacingKey {
