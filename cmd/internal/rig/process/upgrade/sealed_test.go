@@ -32,7 +32,7 @@ func TestKeysOfAReleaseAreSealedAndReplaced(t *testing.T) {
 	h.run("upgrade")
 	require.NotContains(t, h.run("secrets", "replace", "cluster-secret"), "not sealed")
 	h.start(today, withKey)
-	for _, f := range slices.DeleteFunc(l.facts, func(f fact) bool { return f.keys != nil && f.keys.SessionToken != "" }) {
-		require.Equal(t, f.answer, h.answer(f.request), f.target)
+	for _, f := range slices.DeleteFunc(l.facts, func(f fact) bool { return f.request.keys != nil && f.request.keys.SessionToken != "" }) {
+		require.Equal(t, f.answer, h.answer(f.request), f.request.target)
 	}
 }
