@@ -15,6 +15,7 @@ import (
 	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/users"
 )
 
 // appliedExport is an export for which Apply has found nothing to do.
@@ -177,7 +178,7 @@ func (r *serverRun) listUsers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		missing, err := identities.MissingUsers(ctx, identities.Config{Admin: r.cfg.Admin}, slices.Sorted(maps.Keys(all)))
+		missing, err := identities.MissingUsers(ctx, users.Connect(r.cfg.Admin, ""), slices.Sorted(maps.Keys(all)))
 		for _, name := range missing {
 			r.leave("user", name, "the source does not hand out its keys; create it here")
 		}

@@ -22,7 +22,7 @@ const (
 	ifStaff = ` ,"Condition":{"StringEquals":{"aws:groups":["staff"]}}`
 )
 
-func newMinIO(t *testing.T) *fixture {
+func newMinIO(t testing.TB) *fixture {
 	f := newFixture(t, "MinIO")
 	f.export["policies"] = object{"all": policyOf(allowAll), "not-b": policyOf(denyB)}
 	return f
@@ -168,7 +168,7 @@ func TestAnInterruptedImportNeverAllowsMore(t *testing.T) {
 	if !longtest.Enabled() {
 		stride = 5
 	}
-	for limit, calls := 0, 1; limit < calls; limit += stride {
+	for limit, isComplete := 0, false; !isComplete; limit += stride {
 		f.remove("team", "new", "off")
 		f.export["policies"]["all"] = policyOf(allowAll, denyB)
 		f.user("ann", "all")
@@ -179,15 +179,16 @@ func TestAnInterruptedImportNeverAllowsMore(t *testing.T) {
 		f.user("new", "all")
 		f.group("team", "not-b", "ann", "new")
 		f.key("off", "root", object{"status": "off"})
-		calls, f.onAdmin = 0, func() error {
+		calls := 0
+		f.onAdmin = func() error {
 			if calls++; calls > limit {
 				return errors.New("killed")
 			}
 			return nil
 		}
-		if _, err = f.identities(Apply); err != nil {
-			calls += stride
-		}
+		_, err = f.identities(Apply)
+		isComplete = calls <= limit
+		require.Equal(t, isComplete, err == nil, err)
 		require.NotContains(t, f.rightsOf("ann")+f.rightsOf("new")+f.rightsOf("off"), "b", "after %d requests", limit)
 
 		f.onAdmin = func() error { return nil }
@@ -268,6 +269,9 @@ func TestWhatOnlyMinIOHasIsListed(t *testing.T) {
 	}
 	f.converge(f.identities, left...)
 	f.requireRights("ann=ab of-ldap= orphan=")
+	f.key("of-root", "root", nil)
+	f.config, left = f.config+"# MINIO_API_ROOT_ACCESS=off\n", append(left, "server setting root_access", "key of-root")
+	f.converge(f.identities, left...)
 	f.config += "# MINIO_POLICY_PLUGIN_URL=x\n"
 	f.converge(f.identities, append(left, "server setting policy_plugin", "user ann", "key ann")...)
 	f.requireRights("ann=")
@@ -290,4 +294,19 @@ func FuzzParseExport(f *testing.F) {
 		_, err := identities.ParseExport(data)
 		require.NotContains(t, fmt.Sprint(err), "SECRET")
 	})
+}
+
+// BenchmarkCompareUsers measures what each user adds to the pause of the writers. A finish compares twice.
+func BenchmarkCompareUsers(b *testing.B) {
+	const count = 100
+	f := newMinIO(b)
+	for i := range count {
+		f.user(fmt.Sprint("user", i), "all")
+	}
+	_, err := f.identities(Apply)
+	for err == nil && b.Loop() {
+		_, err = f.identities(Compare)
+	}
+	require.NoError(b, err)
+	b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*count), "ms/user")
 }

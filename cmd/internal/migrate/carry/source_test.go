@@ -28,7 +28,7 @@ type object = map[string]any
 // fixture has a real Catena with the bucket "data", and a source that exists only as a transport.
 type fixture struct {
 	*Carrier
-	t    *testing.T
+	t    testing.TB
 	here *consoletest.Server
 
 	server, config string
@@ -40,7 +40,7 @@ type fixture struct {
 	onAdmin func() error
 }
 
-func newFixture(t *testing.T, server string) *fixture {
+func newFixture(t testing.TB, server string) *fixture {
 	f := &fixture{t: t, here: consoletest.Start(t), server: server, export: map[string]object{}, onAdmin: func() error { return nil }}
 	f.answers = map[string]string{"get-bucket-quota": "{}", "tier": "null"}
 	for name := range strings.FieldsSeq("policies users groups svcaccts user_mappings group_mappings stsuser_mappings") {
@@ -77,7 +77,7 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	var status int
 	if answer == "cut" {
 		return nil, errors.New("connection reset")
-	} else if _, err := fmt.Sscanf(answer, "%3d ", &status); err == nil && (name != "config" || f.answers[name] != "") {
+	} else if _, err := fmt.Sscanf(answer, "%3d ", &status); err == nil && name != "config" {
 		w.WriteHeader(status)
 		answer = answer[4:]
 	}

@@ -20,6 +20,7 @@ type Config struct {
 	// Source is the host and port of the server.
 	Source string
 	// Roots has the access keys that may be the name of its root. The export does not tell that from a deleted user.
+	// It is nil if the root has no access.
 	Roots []string
 	// HasPlugin is set if the server asks another service instead of its policies.
 	HasPlugin bool
@@ -226,9 +227,9 @@ func (p *planner) listExternal() {
 	}
 }
 
-// MissingUsers returns those of the names that no user has here. It uses only cfg.Admin.
-func MissingUsers(ctx context.Context, cfg Config, names []string) ([]string, error) {
-	all, err := users.Connect(cfg.Admin, "").List(ctx, users.User)
+// MissingUsers returns those of the names that no user has.
+func MissingUsers(ctx context.Context, iam users.Remote, names []string) ([]string, error) {
+	all, err := iam.List(ctx, users.User)
 	here := index(all)
 	return slices.DeleteFunc(names, func(name string) bool { return has(here, name) }), err
 }

@@ -44,6 +44,8 @@ func (p *planner) planRoot(ctx context.Context) (err error) {
 		case has(p.export.users, a.Parent):
 		case p.HasPlugin:
 			p.newTask(writing, "key", id).refuse(decidedByPlugin)
+		case p.Roots == nil:
+			p.newTask(writing, "key", id).refuse("its owner %.200q is no user, and the source's root is switched off", a.Parent)
 		case !slices.Contains(p.Roots, a.Parent):
 			p.newTask(writing, "key", id).refuse("its owner %.200q is no user; if that is the source's root, migrate with the root's keys", a.Parent)
 		default:
@@ -75,7 +77,7 @@ func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
 			continue
 		case s != local && k.Status == active && !isEnabled(want[k.ID].Status):
 			p.newTask(revoking, "key", k.ID).add("disable", func(ctx context.Context) error { return p.iam.DisableKey(ctx, k.ID) })
-			k.Status = ""
+			k.Status = "Inactive"
 		}
 		here[k.ID] = k
 		room--
