@@ -16,7 +16,7 @@ func (w *writer) writeEncrypted() {
 	source := w.writeSizes(bucket)
 	require.Equal(w.t, "AES256", source.header.Get(mode))
 	w.copy(bucket, "a stream for each part", w.complete(w.beginWithParts(bucket, "parts", source, 3), 2))
-	w.beginWithParts(bucket, "open", source, 2)
+	w.beginWithParts(bucket, "open", source, 2, "X-Amz-Meta-Begun-By", w.bin.name)
 
 	w.put(bucket, "named key", 1000, mode, "aws:kms", mode+"-Context", base64.StdEncoding.EncodeToString([]byte(`{"a":"b"}`)))
 }
