@@ -4,8 +4,8 @@ import { dialog, fill, press, region, see } from "../forms.js";
 import { check, open, server } from "../rig.js";
 
 test("encryption: a new key encrypts a bucket, and is rotated and disabled", async (t) => {
-  await server.s3("PUT", "payroll");
-  await server.s3("PUT", "payroll/old.txt", "salaries");
+  await server.s3("PUT", "wages");
+  await server.s3("PUT", "wages/old.txt", "salaries");
   const page = await open(t, "encryption");
   await see(page, "On the same disks");
   await fill(await dialog(page, "Create key"), { Name: "<b>no name</b>" });
@@ -14,7 +14,7 @@ test("encryption: a new key encrypts a bucket, and is rotated and disabled", asy
   await fill(page.getByRole("dialog"), { Name: "finance" });
   await press(page, "Create");
 
-  await page.goto("bucket?bucket=payroll");
+  await page.goto("bucket?bucket=wages");
   await fill(await dialog(region(page, "New objects"), "Change"), { "Named key": "finance" });
   await press(page, "Save");
   await see(page, "A named key needs SSE-KMS");
@@ -24,7 +24,7 @@ test("encryption: a new key encrypts a bucket, and is rotated and disabled", asy
   await press(page, "Start encrypting");
   await check(page, "bucket-encrypting");
   await see(page, "Encrypted 1 version");
-  assert.match((await server.s3("HEAD", "payroll/old.txt")).headers.get("x-amz-server-side-encryption-aws-kms-key-id") ?? "", /finance$/);
+  assert.match((await server.s3("HEAD", "wages/old.txt")).headers.get("x-amz-server-side-encryption-aws-kms-key-id") ?? "", /finance$/);
 
   await page.goto("encryption");
   const row = page.getByRole("row", { name: "finance" });
@@ -33,7 +33,7 @@ test("encryption: a new key encrypts a bucket, and is rotated and disabled", asy
   await press(row, "Disable");
   await press(page, "Disable key");
   await check(page, "encryption");
-  assert.equal((await server.s3("GET", "payroll/old.txt")).status, 400);
+  assert.equal((await server.s3("GET", "wages/old.txt")).status, 400);
   await press(row, "Enable");
-  assert.equal(await (await server.s3("GET", "payroll/old.txt")).text(), "salaries");
+  assert.equal(await (await server.s3("GET", "wages/old.txt")).text(), "salaries");
 });
