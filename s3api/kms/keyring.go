@@ -190,7 +190,7 @@ func (r *Keyring) openVersion(ctx context.Context, v *version) ([]byte, error) {
 func (r *Keyring) unwrap(ctx context.Context, w wrapping) (Root, []byte, error) {
 	root, err := FindRoot(r.cfg.Roots(), w.Root)
 	if err != nil {
-		return nil, nil, unavailable("%w", err)
+		return nil, nil, unavailable("%v", err)
 	}
 	secret, err := root.Open(ctx, w.Sealed)
 	if err != nil {

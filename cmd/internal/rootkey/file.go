@@ -79,7 +79,7 @@ func (f *keyFile) read() (name string, err error) {
 	}
 	file, err := input.ReadFile(f.path)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the key file: %w", withoutPath(err))
+		return "", fmt.Errorf("cannot read the key file: %v", withoutPath(err))
 	}
 	name, secret, err := parseFile(file)
 	if err == nil {

@@ -137,7 +137,7 @@ func (t transit) newRequest(ctx context.Context, op string, in transitData) (*ht
 	}
 	if s.TokenFile != "" {
 		if s.Token, err = input.ReadText(s.TokenFile); err != nil {
-			return nil, fmt.Errorf("cannot read the file with Vault's token: %w", withoutPath(err))
+			return nil, fmt.Errorf("cannot read the file with Vault's token: %v", withoutPath(err))
 		}
 	}
 	if len(strings.Fields(s.Token)) > 1 {
@@ -160,7 +160,7 @@ func (s VaultSettings) tlsConfig() (*tls.Config, error) {
 	}
 	pem, err := input.ReadText(s.CA)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the file with Vault's CA: %w", withoutPath(err))
+		return nil, fmt.Errorf("cannot read the file with Vault's CA: %v", withoutPath(err))
 	}
 	if conf.RootCAs = x509.NewCertPool(); !conf.RootCAs.AppendCertsFromPEM([]byte(pem)) {
 		return nil, errors.New("the file with Vault's CA has no PEM certificate")
