@@ -20,8 +20,10 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/operator"
+	"catena/cmd/internal/rootkey"
 	"catena/objectd"
 	"catena/objectd/vfs"
 )
@@ -39,7 +41,8 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 	require.NoError(t, set.Form())
 	log, ready := slog.New(slog.NewTextHandler(out, nil)), newReadiness()
 	return &server{fs: vfs.NewOS(), serverConfig: serverConfig{
-		API: &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
+		Keys: newRing(quiet(), set, keys.Decision{}, keys.Pair{}, rootkey.Set{}),
+		API:  &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: ready,
 	}}, ready
 }

@@ -27,8 +27,10 @@ import (
 	"catena/cmd/internal/config"
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/identity"
+	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/operator"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/status"
 	"catena/master"
 	"catena/objectd/store"
@@ -146,7 +148,8 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
 	srv = &server{fs: fs, serverConfig: serverConfig{
-		API: &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
+		Keys: newRing(quiet(), set, keys.Decision{}, keys.Pair{}, rootkey.Set{}),
+		API:  &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
 		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: newReadiness(),
 	}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
