@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"catena/chain"
 )
@@ -21,7 +22,7 @@ func Encode(base, m *chain.Map) []byte {
 		w.uint(base.Version)
 		w.uint(fingerprint(m))
 	}
-	writeJSON(&w, header(*m))
+	writeJSON(&w, newHeader(base, m))
 	for _, c := range collections {
 		c.encode(&w, cmp.Or(base, &chain.Map{}), m)
 	}
@@ -45,7 +46,11 @@ func Decode(base *chain.Map, b []byte) (*chain.Map, error) {
 		} else {
 			want = r.uint()
 		}
-		next := readJSON[chain.Map](&r)
+		h := readJSON[header](&r)
+		next := h.Map
+		if h.SameTrust {
+			next.Trust = m.Trust
+		}
 		r.stores, r.lastKey = nil, nil
 		for i, c := range collections {
 			c.decode(&r, m, &next, &isCopied[i])
@@ -64,19 +69,35 @@ func Decode(base *chain.Map, b []byte) (*chain.Map, error) {
 	return m, nil
 }
 
-// header returns the fields that every change repeats.
-func header(m chain.Map) chain.Map {
-	for _, c := range collections {
-		c.clear(&m)
-	}
-	return m
+// header has the fields that every change repeats.
+type header struct {
+	chain.Map
+	// SameTrust stands for the Trust of the base, which is large and rarely changes.
+	SameTrust bool `json:"same_trust,omitempty"`
 }
 
-// fingerprint returns a checksum of the collections. Versions can repeat if the masters' disks were restored from an image. A
+func newHeader(base, m *chain.Map) header {
+	h := header{Map: *m}
+	for _, c := range collections {
+		c.clear(&h.Map)
+	}
+	if base != nil && hasTrust(m) && reflect.DeepEqual(base.Trust, m.Trust) {
+		h.Trust, h.SameTrust = chain.Trust{}, true
+	}
+	return h
+}
+
+// hasTrust reports whether Trust is set. All readers then support chain.FeatureSecrets.
+func hasTrust(m *chain.Map) bool { return !reflect.ValueOf(m.Trust).IsZero() }
+
+// fingerprint returns a checksum of the collections and Trust. Versions can repeat if the masters' disks were restored from an image. A
 // difference between two maps of one version would then survive all later changes.
 func fingerprint(m *chain.Map) (sum uint64) {
 	for _, c := range collections {
 		sum = 31*sum + c.sum(m)
+	}
+	if hasTrust(m) {
+		sum += element[chain.Trust]{write: writeJSON[chain.Trust]}.checksum(new(writer), 0, m.Trust)
 	}
 	return sum
 }

@@ -219,3 +219,12 @@ func BenchmarkMap(b *testing.B) {
 		})
 	}
 }
+
+// A node that was locked out, or restored from a backup, has a map without the gossip key.
+func TestAChangeNeedsTheTrustOfItsBase(t *testing.T) {
+	base := newGenerator(1).newMap(2)
+	public := *base
+	public.Trust.Gossip = chain.GossipKey{}
+	_, err := Decode(&public, Encode(base, base))
+	require.ErrorIs(t, err, ErrBase)
+}

@@ -24,6 +24,7 @@ func wireTypes() map[string]reflect.Type {
 		"Encryption": reflect.TypeFor[Encryption](), "EncryptRequest": reflect.TypeFor[EncryptRequest](), "EncryptJob": reflect.TypeFor[EncryptJob](),
 		"Space": reflect.TypeFor[Space](), "TotalSpace": reflect.TypeFor[TotalSpace](), "Releasing": reflect.TypeFor[Releasing](), "Chain": reflect.TypeFor[Chain](),
 		"Node": reflect.TypeFor[Node](), "TokenRequest": reflect.TypeFor[TokenRequest](), "TokenResponse": reflect.TypeFor[TokenResponse](),
+		"Trust": reflect.TypeFor[Trust](), "TrustRequest": reflect.TypeFor[TrustRequest](),
 		"PlanRequest": reflect.TypeFor[PlanRequest](), "ProposedStore": reflect.TypeFor[ProposedStore](), "Plan": reflect.TypeFor[Plan](),
 		"Move": reflect.TypeFor[Move](), "PlannedStore": reflect.TypeFor[PlannedStore](), "UpgradeRequest": reflect.TypeFor[UpgradeRequest](),
 		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](), "Copies": reflect.TypeFor[Copies](),
