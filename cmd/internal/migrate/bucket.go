@@ -125,6 +125,9 @@ func (b *bucket) document() progress.Bucket {
 	doc := b.doc
 	doc.Updated, doc.Error = time.Now(), fmt.Sprintf("%.1000s", doc.Error)
 	if p := b.current; p != nil {
+		if !doc.SyncedTo.IsZero() {
+			doc.Checked = p.listed.Objects
+		}
 		doc.Total = atLeast(doc.Total, p.listed)
 		doc.Arrived = atLeast(doc.Arrived, progress.Count{Objects: p.arrived.Objects, Bytes: min(doc.Total.Bytes, p.arrived.Bytes+b.pending.Load())})
 	}

@@ -72,6 +72,7 @@ func (e *Engine) measure(total *meter) progress.Bucket {
 		})
 		sum.Total.Add(doc.Total)
 		sum.Arrived.Add(doc.Arrived)
+		sum.Checked += doc.Checked
 		sum.LeftoverCount += doc.LeftoverCount
 		if i == 0 || doc.SyncedTo.Before(sum.SyncedTo) && b.owned.Err() == nil {
 			sum.SyncedTo, sum.Phase = doc.SyncedTo, doc.Phase

@@ -141,16 +141,14 @@ func (p *pass) merge(ctx context.Context, after string, limit int) error {
 func (p *pass) countListed(versions []plan.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i, v := range versions {
+	p.src.Count(&p.census, versions...)
+	for _, v := range versions {
 		p.listed.Add(countOf(v))
 		if v.Modified.After(p.lastWrite) {
 			p.lastWrite = v.Modified
 		}
 		if p.sample.Key == "" && !v.Marker {
 			p.sample = v
-		}
-		if i == len(versions)-1 {
-			p.census.Add(v)
 		}
 	}
 }

@@ -71,6 +71,8 @@ type Bucket struct {
 	// Total is what the source has, as far as it has been counted. Arrived is the part that is here.
 	Total   Count `json:"total"`
 	Arrived Count `json:"arrived"`
+	// Checked counts the objects that the running pass has reached, unless it is the first.
+	Checked int64 `json:"checked_objects,omitempty"`
 	// BytesPerSecond and SecondsLeft are zero if they are unknown.
 	BytesPerSecond int64 `json:"bytes_per_second"`
 	SecondsLeft    int64 `json:"seconds_left"`
@@ -107,6 +109,9 @@ func (b Bucket) Summary(now time.Time) string {
 	phase := b.PhaseAt(now)
 	text := fmt.Sprintf("%s: %d of %s, %s of %s", phase, b.Arrived.Objects, phrase.CountText(b.Total.Objects, "object", "objects"),
 		phrase.FormatSize(b.Arrived.Bytes), phrase.FormatSize(b.Total.Bytes))
+	if phase != Stopped && b.Checked > 0 {
+		text += fmt.Sprintf(", %d checked again", b.Checked)
+	}
 	isBusy := phase == Copying || phase == Comparing
 	if isBusy && b.BytesPerSecond > 0 {
 		text += ", " + phrase.FormatSize(b.BytesPerSecond) + "/s"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"net/url"
+	"slices"
 	"strings"
 
 	"catena/cmd/internal/migrate/plan"
@@ -95,13 +96,11 @@ func (b *Bucket) versionsOf(ctx context.Context, key string) (versions []plan.Ve
 	if b.c.isSeaweed() {
 		return b.seaweedVersionsOf(ctx, key)
 	}
-	return b.leading(ctx, key, "/")
+	return b.leading(ctx, key, versionsQuery(key, ""))
 }
 
-// leading returns the versions of a key, if they lead the listing that has the key as its prefix.
-func (b *Bucket) leading(ctx context.Context, key, delimiter string) (versions []plan.Version, err error) {
-	query := versionsQuery(key, "")
-	query.Set("delimiter", delimiter)
+// leading returns the versions of a key, if they lead a listing.
+func (b *Bucket) leading(ctx context.Context, key string, query url.Values) (versions []plan.Version, err error) {
 	err = b.walk(ctx, query, func(v plan.Version) error {
 		if v.Key != key {
 			return errEnough
@@ -121,28 +120,43 @@ var censusSeed = maphash.MakeSeed()
 type Census struct {
 	sum  uint64
 	last string
+	// exempt has the hashes of keys with an old null version, which ListObjectsV2 of SeaweedFS shows as if it were current.
+	exempt map[uint64]bool
 }
 
-// Add adds the newest version of a key.
-func (c *Census) Add(v plan.Version) {
+// Count adds the versions of a key, oldest first, to a census.
+func (b *Bucket) Count(c *Census, versions ...plan.Version) {
+	if len(versions) == 0 {
+		return
+	}
+	old, v := versions[:len(versions)-1], versions[len(versions)-1]
+	hash := maphash.String(censusSeed, v.Key)
+	if b.c.isSeaweed() && slices.ContainsFunc(old, isNull) {
+		if c.exempt == nil {
+			c.exempt = map[uint64]bool{}
+		}
+		c.exempt[hash] = true
+	}
 	c.last = v.Key
-	if !v.Marker && !strings.HasSuffix(v.Key, "/") { // a server's listings may disagree on folders
-		c.sum += maphash.String(censusSeed, v.Key)
+	if !v.Marker && !c.exempt[hash] && !strings.HasSuffix(v.Key, "/") { // a server's listings may disagree on folders
+		c.sum += hash
 	}
 }
 
 // Confirms reports whether ListObjectsV2 finds the same keys as a finished listing. On MinIO, where that would double the pause of
 // the writers, it only checks that the listing has reached the end.
 func (b *Bucket) Confirms(ctx context.Context, listed Census) (bool, error) {
-	var second Census
+	second := Census{exempt: listed.exempt}
 	if b.c.isMinIO() {
 		second = listed
 	}
 	err := b.walk(ctx, currentQuery(second.last), func(v plan.Version) error {
-		second.Add(v)
+		b.Count(&second, v)
 		return nil
 	})
 	return second.sum == listed.sum, err
 }
+
+func isNull(v plan.Version) bool { return v.ID == plan.NullID }
 
 func (c *Client) isMinIO() bool { return strings.HasPrefix(c.server, "MinIO") }

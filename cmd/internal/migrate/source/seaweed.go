@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"catena/cmd/internal/migrate/plan"
@@ -81,19 +82,32 @@ func (w *seaweedWalk) emit(versions []plan.Version, end string) error {
 	return nil
 }
 
-// seaweedVersionsOf is versionsOf for SeaweedFS. If keys like key+"-1" fill the first page, their separator becomes the delimiter.
+// seaweedVersionsOf is versionsOf for SeaweedFS. If keys like key+"-1" fill the first page, it lists the key's directory of versions.
 func (b *Bucket) seaweedVersionsOf(ctx context.Context, key string) ([]plan.Version, error) {
-	delimiter := "/"
 	query := versionsQuery(key, "")
-	query.Set("delimiter", delimiter)
+	query.Set("delimiter", "/")
 	p, err := b.page(ctx, query)
 	if err != nil {
 		return nil, err
 	}
-	if n := len(p.versions); *p.IsTruncated && n > 0 {
-		if rest := strings.TrimPrefix(p.versions[n-1].Key, key); rest != "" && rest[0] < '/' {
-			delimiter = rest[:1]
-		}
+	first := slices.DeleteFunc(p.versions, func(v plan.Version) bool { return v.Key != key })
+	if !*p.IsTruncated {
+		return first, nil
 	}
-	return b.leading(ctx, key, delimiter)
+	if len(first) == b.c.pageSize {
+		return b.leading(ctx, key, query)
+	}
+	versions, err := b.leading(ctx, key, versionsQuery(key+".versions/", ""))
+	if err != nil || len(versions) == 0 {
+		return first, err
+	}
+	// The null version is a file beside that directory.
+	if i := slices.IndexFunc(first, isNull); i >= 0 && !slices.ContainsFunc(versions, isNull) {
+		at := 0
+		for at < len(versions) && !versions[at].Modified.Before(first[i].Modified) {
+			at++
+		}
+		versions = slices.Insert(versions, at, first[i])
+	}
+	return versions, nil
 }
