@@ -64,7 +64,7 @@ detect_races() {
   need gcc
   CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short \
     ./chain/transport/... ./objectd/... ./master ./master/{client,internal/observer,member,raftlog} \
-    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion} "$@"
+    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion,kms} "$@"
 }
 
 # Runs cmd/torture in a mode with several hosts. It prints a skip if it cannot create namespaces.
