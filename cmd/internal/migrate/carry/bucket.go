@@ -102,7 +102,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if err := r.readTarget(ctx); err != nil {
 		return Result{}, fmt.Errorf("read the settings of %s here: %w", name, err)
 	}
-	if err := r.dropCoding(ctx); err != nil {
+	if err := errors.Join(r.dropOwnGrants(), r.dropCoding(ctx)); err != nil {
 		return Result{}, err
 	}
 	for _, s := range carried {
@@ -143,6 +143,15 @@ func (r *bucketRun) readTarget(ctx context.Context) (err error) {
 		r.here[s] = &value{}
 	}
 	return nil
+}
+
+// dropOwnGrants removes the grants with which Garage describes the rights of the key that asks.
+func (r *bucketRun) dropOwnGrants() error {
+	keys, err := r.cfg.Source.Client.GetCreds()
+	if doc := r.source[acl].doc; doc != nil && err == nil {
+		doc.find("AccessControlList").remove(func(g *element) bool { return g.find("Grantee", "ID").Text == keys.AccessKeyID })
+	}
+	return err
 }
 
 func (r *bucketRun) leave(name, reason string) {

@@ -181,7 +181,7 @@ func TestMissingFeaturesAreListed(t *testing.T) {
 		"notification":   in("NotificationConfiguration/EventBridgeConfiguration"),
 		"replication":    in("ReplicationConfiguration/Rule/ID", "r"),
 		"website":        failure(403, "AccessDenied"),
-		"acl":            in("AccessControlPolicy/AccessControlList", grant(in("ID", "other"))),
+		"acl":            in("AccessControlPolicy/AccessControlList", grant(in("ID", "other")), grant(in("ID", "root"))),
 		"requestPayment": in("RequestPaymentConfiguration/Payer", "BucketOwner"),
 		"inventory":      in("ListInventoryConfigurationsResult/IsTruncated", "false"),
 		"cors":           "404 ",
