@@ -57,6 +57,11 @@ func (o *Object) Unencrypted() int64 {
 	return o.Size
 }
 
+// AgreesWith reports whether the nonempty blob at an offset is encrypted as the version says. Otherwise one of their rows is outdated.
+func (o *Object) AgreesWith(blob *Layout, offset int64) bool {
+	return (blob.Ciphertext != nil) == (offset < o.Size-o.Unencrypted())
+}
+
 // IsEncrypted reports whether all of the version or upload is encrypted.
 func (m *Meta) IsEncrypted() bool { return m.Envelope != nil && m.Envelope.Unencrypted == 0 }
 

@@ -138,16 +138,17 @@ func (x *keySalvage) contentRows(o *Object) (rows [][]byte, ok bool) {
 		return nil, false
 	}
 	x.isUnclear = x.isUnclear || PartList{sizes: m.Parts}.Check(o) != nil
-	sums, areCertain := md5.New(), true
+	sums, areCertain, offset := md5.New(), true, int64(0)
 	for _, listed := range m.Parts {
 		row := partKey(x.bucket, x.key, o.Layout.Upload, listed.Number)
 		p, partRows := x.completePart(row)
 		if p == nil && listed.Size == 0 { // as in Audit
 			continue
 		}
-		if p == nil {
+		if p == nil || p.Size > 0 && !o.AgreesWith(&p.Layout, offset) { // encryption keeps the ETag
 			return nil, false
 		}
+		offset += p.Size
 		sums.Write(p.MD5[:])
 		rows, areCertain = append(rows, partRows...), areCertain && x.IsCertain(row)
 	}

@@ -157,7 +157,7 @@ func (p *partContent) part(ctx context.Context) (*tablet.PartResult, int64, erro
 		}
 	}
 	// The part may have been encrypted since the object's row was read. Its ciphertext must never pass for plaintext.
-	if o := &p.row.Object; (p.batch[0].Part.Layout.Ciphertext != nil) != (p.start < o.Size-o.Unencrypted()) {
+	if !p.row.Object.AgreesWith(&p.batch[0].Part.Layout, p.start) {
 		return nil, 0, errRowGone
 	}
 	return &p.batch[0], p.pos - p.start, nil
