@@ -26,6 +26,9 @@ func (r *request) store(ctx context.Context, bucket chain.BucketID, body io.Read
 	if size > 0 {
 		size = tablet.EncryptedSize(size)
 	}
+	// sio holds a package even if the budget is exhausted. Other requests then hold that much less.
+	r.c.hold.takeAbove(tablet.PackageSize, math.MinInt64)
+	defer r.c.hold.give(tablet.PackageSize)
 	key := crypt.NewKey()
 	stream := key.Encrypt(body)
 	b, err := r.storeAsIs(ctx, bucket, stream, size, ciphertext)

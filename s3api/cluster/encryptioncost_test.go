@@ -81,3 +81,24 @@ func TestQuotasCountPlaintext(t *testing.T) {
 		})
 	}
 }
+
+// watchedBody calls a function before each read.
+type watchedBody struct {
+	objects.Body
+	before func()
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	b.before()
+	return b.Body.Read(p)
+}
+
+func TestAWaitingUploadIsChargedForItsPackage(t *testing.T) {
+	f := newFixture(t)
+	for _, data := range [][]byte{large[:1], large} {
+		b := watchedBody{newBody(data), func() { require.GreaterOrEqual(t, f.HoldMemory(), int64(tablet.PackageSize)) }}
+		_, err := f.Put(ctx, objects.Put{Bucket: "b", Key: "k", Meta: objects.Meta{Encryption: sseS3}}, b)
+		require.NoError(t, err)
+		require.Zero(t, f.HoldMemory())
+	}
+}
