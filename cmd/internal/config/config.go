@@ -149,6 +149,8 @@ type Config struct {
 	ResponseMemory input.Size
 	// IndexCache is the size of the block cache of one store's index. If it is 0, the size depends on the machine's memory.
 	IndexCache input.Size
+	// ConversionRate bounds the bytes per second of background conversion, and those of background encryption.
+	ConversionRate input.Size
 }
 
 // Default returns the default settings.
@@ -176,6 +178,7 @@ func Default() Config {
 		MaxRequests:    1500,
 		BodyMemory:     256 << 20,
 		ResponseMemory: 128 << 20,
+		ConversionRate: 32 << 20,
 
 		KMSCache:          kms.DefaultCacheTime,
 		AccessGrace:       bucketsettings.DefaultGrace,
@@ -277,6 +280,7 @@ func settings() []setting {
 		{name: "body-timeout", usage: "maximum `time` that the body of an S3 request may stall", value: func(c *Config) value { return (*duration)(&c.BodyTimeout) }},
 		{name: "max-connections", usage: "maximum number of S3 connections", value: func(c *Config) value { return (*integer)(&c.MaxConnections) }},
 		{name: "max-requests", usage: "maximum number of concurrent S3 requests, at most half of max-connections", value: func(c *Config) value { return (*integer)(&c.MaxRequests) }},
+		{name: "conversion-rate", usage: "maximum `bytes` per second that this node reads to encrypt existing objects, and as many to change their storage class", value: func(c *Config) value { return (*size)(&c.ConversionRate) }},
 		{name: "body-memory", usage: "maximum `bytes` of request bodies in memory; further uploads stream in pieces of 256 KiB", value: func(c *Config) value { return (*size)(&c.BodyMemory) }},
 		{name: "response-memory", usage: "maximum `bytes` to read ahead for fast readers of large objects; further readers get pieces of 64 KiB", value: func(c *Config) value { return (*size)(&c.ResponseMemory) }},
 		{name: "index-cache", usage: "`bytes` of index cache per store, besides 32 MiB of write buffers; by default the stores share an eighth of the memory, but at least 32MiB each", value: func(c *Config) value { return (*size)(&c.IndexCache) }},

@@ -92,7 +92,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"region": "eu-west-1", "refuse-sigv2": "true", "body-timeout": "6s", "state-dir": "/s",
 		"kms-key": "k", "kms-key-file": "/k", "kms-old-key-file": "/o", "kms-cache": "9s", "kms-vault-address": "https://vault.example", "kms-vault-key": "k",
 		"kms-vault-old-key": "o", "kms-vault-mount": "m", "kms-vault-namespace": "n", "kms-vault-token": "t", "kms-vault-token-file": "/t", "kms-vault-ca": "/ca",
-		"encrypt-all": "true", "peers": "h5", "join-secret": "s", "join-secret-file": "a.txt",
+		"encrypt-all": "true", "conversion-rate": "200MiB", "peers": "h5", "join-secret": "s", "join-secret-file": "a.txt",
 		"listen": "h1", "advertise": "h2", "host": "h3", "zone": "z", "rack": "r", "class": "/d=ssd", "join": "h4", "join-token": "t", "join-token-file": "a.txt", "masters": "5", "insecure-dev": "true", "confirm-reads": "true"}
 	for _, s := range settings() {
 		sample, ok := samples[s.name]

@@ -227,6 +227,9 @@ func (c Config) checkNumbers() (errs []error) {
 	if c.BodyMemory < 32<<20 {
 		errs = append(errs, fmt.Errorf("body-memory: %s is below 32MiB", c.BodyMemory))
 	}
+	if c.ConversionRate < 8<<20 { // a blob must be committed long before its first chunks count as orphans
+		errs = append(errs, fmt.Errorf("conversion-rate: %s is below 8MiB", c.ConversionRate))
+	}
 	if c.ResponseMemory < 8<<20 {
 		errs = append(errs, fmt.Errorf("response-memory: %s is below 8MiB", c.ResponseMemory))
 	}

@@ -33,6 +33,7 @@ import (
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 	"catena/s3api/cluster"
+	"catena/s3api/conversion"
 	"catena/s3api/edge"
 	"catena/s3api/kms"
 )
@@ -222,6 +223,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		ConfirmReads: c.ConfirmReads,
 		Admit:        edge.NewKeyedSemaphore(client.WriteWindow, client.WriteWindow/2).Acquire,
 		Removal:      gc.Config{Grace: c.ReleaseGrace, Every: min(c.ReleaseGrace, gcEvery), Now: clock.Wall},
+		Conversion:   conversion.Config{BytesPerSecond: int64(c.ConversionRate)},
 		Expiry:       expiry.Config{Day: c.DebugLifecycleDay, Now: clock.Wall},
 	}
 	if c.DebugLifecycleDay != expiry.RealDay {
