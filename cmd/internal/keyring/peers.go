@@ -21,6 +21,11 @@ const (
 	MaxRequest = 4 << 20
 )
 
+var (
+	errNotFetched = errors.New("no node that responds has it: start the others, or see docs/secrets.md#lost-keys")
+	errOtherKeys  = errors.New("the keys are not those that the masters' map names")
+)
+
 // Request asks a node for the state of its keys.
 type Request struct {
 	// Mark makes the node wait for a map with this mark, and follow it.
@@ -108,7 +113,7 @@ func (r *Ring) verify(ctx context.Context, body []byte, want version) (keys.Keys
 		return keys.Keys{}, err
 	}
 	if versionOf(k) != want {
-		return keys.Keys{}, errors.New("the keys are not those that the masters' map names")
+		return keys.Keys{}, errOtherKeys
 	}
 	return k.Seal(ctx, r.sealer())
 }
@@ -141,17 +146,19 @@ func (r *Ring) accept(ctx context.Context, offer []byte, m *chain.Map) error {
 func (r *Ring) fetch(ctx context.Context, want version) (keys.Keys, error) {
 	limited, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	err := errors.New("no node that responds has it: start the others, or see docs/secrets.md#lost-keys")
+	failure := errNotFetched
 	for a := range r.ask(limited, r.holders(r.cluster.Map()), Request{Fetch: true}) {
 		if a.Keys == nil {
 			continue
 		}
-		var k keys.Keys
-		if k, err = r.verify(ctx, a.Keys, want); err == nil {
+		switch k, err := r.verify(ctx, a.Keys, want); {
+		case err == nil:
 			return k, nil
+		case !errors.Is(err, errOtherKeys): // a node with another map sends those
+			failure = err
 		}
 	}
-	return keys.Keys{}, err
+	return keys.Keys{}, failure
 }
 
 // holders returns the nodes that should have the keys.

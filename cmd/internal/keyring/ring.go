@@ -68,7 +68,9 @@ type Ring struct {
 	started, tried, usable chan struct{}
 	// problem has the result of the last step.
 	problem atomic.Pointer[error]
-	wake    chan struct{}
+	// superseded is set while the node cannot open newer keys that it was sent. Its own may have leaked, so it must not serve.
+	superseded atomic.Pointer[error]
+	wake       chan struct{}
 
 	// changing serializes the changes of held.
 	changing *semaphore.Weighted
@@ -120,10 +122,12 @@ func (r *Ring) IsOutdated() bool {
 // Usable returns a channel that is closed once the node may serve requests with its keys.
 func (r *Ring) Usable() <-chan struct{} { return r.usable }
 
-// Err returns why the keys are not usable, or nil.
+// Err returns why the keys are not usable, or nil. It can fail again after Usable is closed.
 func (r *Ring) Err() error {
-	problem := r.Problem()
+	problem, superseded := r.Problem(), r.superseded.Load()
 	switch {
+	case superseded != nil:
+		return *superseded
 	case isClosed(r.usable):
 		return nil
 	case problem != nil:
@@ -175,7 +179,7 @@ func (r *Ring) step(ctx context.Context) error {
 	defer cancel()
 	err := r.open(limited)
 	if err == nil {
-		// Outdated keys are still admitted. If the newer ones are lost, the operator needs the old pair to repair the cluster.
+		// Outdated keys are admitted while no node sends newer ones. If those are lost, the operator needs the old pair to repair the cluster.
 		err = errors.Join(r.catchUp(limited), r.admit(limited), r.seal(limited), r.store(limited), r.correctMark(limited))
 	}
 	if ctx.Err() != nil {
@@ -183,7 +187,7 @@ func (r *Ring) step(ctx context.Context) error {
 	}
 	switch before := *r.problem.Swap(&err); {
 	case err != nil && before == nil:
-		r.cfg.Log.Error("the keys need attention; retrying every second", "serves_requests", isClosed(r.usable), "err", err)
+		r.cfg.Log.Error("the keys need attention; retrying every second", "serves_requests", r.Err() == nil, "err", err)
 	case err == nil && before != nil:
 		r.cfg.Log.Info("the keys are in order again")
 	}
@@ -251,7 +255,11 @@ func (r *Ring) catchUp(ctx context.Context) (err error) {
 	k, next := h.next, h.next
 	if versionOf(k) != want {
 		if k, err = r.fetch(ctx, want); err != nil {
-			return fmt.Errorf("this node has keys of generation %d, and lacks generation %d: %w", h.current.Generation, want.Generation, err)
+			err = fmt.Errorf("this node has keys of generation %d, and lacks generation %d: %w", h.current.Generation, want.Generation, err)
+			if !errors.Is(err, errNotFetched) {
+				r.superseded.Store(new(err))
+			}
+			return err
 		}
 	}
 	if !next.Supersedes(k) {
@@ -259,6 +267,7 @@ func (r *Ring) catchUp(ctx context.Context) (err error) {
 	}
 	k.Counter = max(h.current.Counter+1, r.cfg.Node.Counter())
 	r.publish(k, next)
+	r.superseded.Store(nil)
 	r.cfg.Log.Info("keys replaced", "generation", k.Generation, "access_key", k.Access)
 	return nil
 }
@@ -266,7 +275,7 @@ func (r *Ring) catchUp(ctx context.Context) (err error) {
 // admit compares the keys with the pair in the settings, and makes them usable.
 func (r *Ring) admit(ctx context.Context) error {
 	switch h := r.held.Load(); {
-	case isClosed(r.usable):
+	case isClosed(r.usable), r.superseded.Load() != nil:
 		return nil
 	case !h.current.Contradicts(r.cfg.Given):
 	case r.cfg.IsShared():

@@ -13,6 +13,7 @@ import (
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/keyring"
 	"catena/cmd/internal/lifecycle"
 )
 
@@ -28,11 +29,12 @@ func (g *gateway) consoleAreas() []web.Area {
 // consoleHandler serves the console once the gateway has started. Its listeners start earlier.
 type consoleHandler struct {
 	started atomic.Pointer[web.Console]
+	keys    *keyring.Ring
 }
 
 // ServeHTTP implements http.Handler.
 func (h *consoleHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if c := h.started.Load(); c != nil {
+	if c := h.started.Load(); c != nil && h.keys.Err() == nil {
 		c.ServeHTTP(w, r)
 		return
 	}
@@ -46,7 +48,7 @@ func addConsole(cfg *serverConfig) http.Handler {
 	if !cfg.Config.Console || !cfg.Config.Roles.HasAny(chain.RoleGateway) {
 		return nil
 	}
-	cfg.Console = &consoleHandler{}
+	cfg.Console = &consoleHandler{keys: cfg.Keys}
 	if addr := cfg.Config.ConsoleAddress; addr != "" {
 		s := admin.NewConsole(admin.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
 		cfg.Group.Add(lifecycle.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})

@@ -67,7 +67,7 @@ func (g *gateway) start(ctx context.Context) error {
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
 	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer()}, front)
-	if g.http, err = edge.New(g.srv.API.Observe(front)); err != nil {
+	if g.http, err = edge.New(g.srv.API.Observe(g.srv.requireKeys(front))); err != nil {
 		return err
 	}
 	if err := g.startConsole(); err != nil {

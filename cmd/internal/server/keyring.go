@@ -86,6 +86,18 @@ func (c noCredentials) Lookup(string, string) (sigv4.Credential, error) {
 	return sigv4.Credential{}, c.err()
 }
 
+// requireKeys makes a gateway refuse all requests while its keys are not usable.
+func (srv *server) requireKeys(cfg edge.Config) edge.Config {
+	authorize := cfg.Authorize
+	cfg.Authorize = func(ctx context.Context, req *edge.Request) (none edge.Permit, _ error) {
+		if srv.Keys.Err() != nil {
+			return none, noCredentials{srv.Keys}.err()
+		}
+		return authorize(ctx, req)
+	}
+	return cfg
+}
+
 // awaitKeys returns once the keys are usable. Until then, a temporary gateway tells clients the reason.
 func (srv *server) awaitKeys(ctx context.Context) (err error) {
 	if srv.Keys.Settle(ctx) == nil {
