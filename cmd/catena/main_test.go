@@ -25,6 +25,7 @@ import (
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/logging"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/server"
 )
 
@@ -143,7 +144,7 @@ func TestEmptyDirectoryArgumentIsRefused(t *testing.T) {
 func openAndClose(t *testing.T, c config.Config) (keys.Decision, string) {
 	t.Helper()
 	var log bytes.Buffer
-	set, k, err := server.OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, identity.Overrides{}, nil)
+	set, k, err := server.OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	require.True(t, set.Record().Formed)
 	set.Close()

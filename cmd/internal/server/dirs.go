@@ -20,7 +20,7 @@ import (
 
 // OpenDirs opens the data directories and creates or reads the keys. On a first start, it founds or joins a cluster, and
 // writes the secrets to every directory before it records the node as formed.
-func OpenDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
+func OpenDirs(log *slog.Logger, c config.Config, root rootkey.Set, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
 	joiner := &network.Joiner{Settings: c, Log: log}
 	cfg := identityConfig(c, joiner)
 	cfg.Overrides, cfg.Probe = overrides, probe
@@ -29,7 +29,7 @@ func OpenDirs(log *slog.Logger, c config.Config, overrides identity.Overrides, p
 		return nil, keys.Decision{}, err
 	}
 	logPlan(log, set.Plan())
-	k, err := formNode(log, set, c, joiner, overrides)
+	k, err := formNode(log, set, c, root, joiner, overrides)
 	if err != nil {
 		set.Close()
 		return nil, keys.Decision{}, err
@@ -77,7 +77,7 @@ func withAdded(dirs []string, set *identity.Set) []string {
 }
 
 // formNode returns the keys, which are zero on a node that only has stores. It completes a first start.
-func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *network.Joiner, o identity.Overrides) (k keys.Decision, err error) {
+func formNode(log *slog.Logger, set *identity.Set, c config.Config, root rootkey.Set, joiner *network.Joiner, o identity.Overrides) (k keys.Decision, err error) {
 	rec, fresh := set.Record(), set.Plan().Fresh
 	if err := network.CheckRecord(c, rec); err != nil {
 		return k, err
@@ -88,9 +88,7 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, joiner *netw
 		}
 	}
 	node := KeysNode(rec)
-	if node.Root, err = rootkey.Load(c.RootKey); err != nil {
-		return k, err
-	}
+	node.Root = root
 	switch {
 	case !network.HasKeys(c.Roles):
 	case rec.Shared:

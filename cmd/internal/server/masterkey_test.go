@@ -14,6 +14,7 @@ import (
 	"catena/cmd/internal/identity"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/rootkey"
 )
 
 // servedNode returns a node with stores, but without keys or a recorded first account.
@@ -28,7 +29,7 @@ func openWith(t *testing.T, c config.Config, o identity.Overrides) (keys.Keys, s
 	t.Helper()
 	var log bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&log, nil))
-	set, k, err := OpenDirs(logger, c, o, nil)
+	set, k, err := OpenDirs(logger, c, rootkey.Set{}, o, nil)
 	require.NoError(t, err)
 	require.NoError(t, set.RecordStart())
 	set.Close()
@@ -42,7 +43,7 @@ func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
 	fixture.LoseKeys(t, c.Dirs)
 	for _, given := range []keys.Pair{{}, first.Keys.Pair} {
 		c.AccessKey, c.SecretKey = given.Access, given.Secret
-		_, _, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
+		_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 		require.ErrorIs(t, err, keys.ErrNoKeys)
 		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-master-key", err.Error())
 		fixture.RequireDamagedFile(t, c.Dirs[0], keys.FileName)
@@ -83,7 +84,7 @@ func TestKeysOfAnotherClusterAreIgnored(t *testing.T) {
 	require.Contains(t, log, "another first account")
 
 	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, foreign))
-	_, _, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
+	_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.ErrorIs(t, err, keys.ErrNoKeys)
 	require.True(t, keys.Need(keys.Node{FirstAccount: own.FirstAccount()}, dirfile.OS{}, c.Dirs, keys.Keys{}))
 	k, _ = openWith(t, c, identity.Overrides{NewMasterKey: true})

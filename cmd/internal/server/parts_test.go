@@ -178,7 +178,7 @@ func replaceWithoutStart(t *testing.T, damage func(t *testing.T, dirs []string),
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	c := config.Default()
 	c.Dirs, c.StateDir = dirs, t.TempDir()
-	set, _, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
+	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	set.Close()
 	srv, stop := startStores(t, quiet(), dirs...)
@@ -189,7 +189,7 @@ func replaceWithoutStart(t *testing.T, damage func(t *testing.T, dirs []string),
 	require.NoError(t, os.Rename(dirs[1], old))
 	require.NoError(t, os.Mkdir(dirs[1], 0o700))
 
-	_, _, err = OpenDirs(quiet(), c, identity.Overrides{}, nil)
+	_, _, err = OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.ErrorContains(t, err, want)
 	require.ErrorContains(t, err, "this start has replaced no store: to bring one back, start with its old directory")
 

@@ -104,7 +104,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	}
 	var set *identity.Set
 	var k keys.Decision
-	err = untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, overrides, p.Probe); return err })
+	err = untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, root, overrides, p.Probe); return err })
 	if errors.Is(err, errSignal) {
 		log.Info("stopped before the directories were open")
 		return nil

@@ -23,6 +23,7 @@ import (
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/lifecycle"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rootkey"
 	"catena/cmd/internal/tlsconf"
 )
 
@@ -32,7 +33,7 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 func openAndClose(t *testing.T, c config.Config) (keys.Decision, string) {
 	t.Helper()
 	var log bytes.Buffer
-	set, k, err := OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, identity.Overrides{}, nil)
+	set, k, err := OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	require.True(t, set.Record().Formed)
 	set.Close()
@@ -85,7 +86,7 @@ func TestAnnounceShowsSecretsOnlyOnATerminal(t *testing.T) {
 	c.Dirs, c.StateDir = []string{filepath.Join(t.TempDir(), "a")}, t.TempDir()
 	c.S3 = []string{"[::]:9000"}
 	c.TLSSelfSigned = true
-	set, k, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
+	set, k, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
 	for _, terminal := range []bool{true, false} {
@@ -132,7 +133,7 @@ func TestCertHosts(t *testing.T) {
 func TestTLSAndAdminAreParts(t *testing.T) {
 	c := config.Default()
 	c.Dirs = []string{filepath.Join(t.TempDir(), "a")}
-	set, _, err := OpenDirs(quiet(), c, identity.Overrides{}, nil)
+	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
 	c.Admin, err = harness.FreeAddr()
