@@ -84,6 +84,33 @@ func TestAReturningNodeCatchesUpWhateverPairItsSettingsHave(t *testing.T) {
 	}
 }
 
+func TestANodeThatCannotOpenTheNewKeysRefusesTheOldOnes(t *testing.T) {
+	for _, startsAlone := range []bool{false, true} {
+		file := filepath.Join(t.TempDir(), "key")
+		missing, err := rootkey.Load(rootkey.Settings{KeyFile: file})
+		require.NoError(t, err)
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, rootkey.Set{})
+			others, late := w.nodes[:2], w.nodes[2]
+			late.kill()
+			others[0].root, others[1].root, late.root = outsideKey(t, "a"), outsideKey(t, "a"), missing
+			w.start(others...)
+			require.NoError(t, others[0].replace(newPair))
+			if startsAlone {
+				w.killAll()
+			}
+			w.start(late)
+			require.Equal(t, startsAlone, isClosed(late.Usable()))
+			w.start(others...)
+			require.ErrorContains(t, late.Err(), others[0].Current().SealedBy())
+
+			require.NoError(t, os.WriteFile(file, []byte(strings.Repeat("a", 64)), 0o600))
+			settle()
+			w.requireAgreement(w.nodes...)
+		})
+	}
+}
+
 func TestAnExcludedNodeGetsNoKeys(t *testing.T) {
 	for _, exclude := range []func(*chain.Map){
 		func(m *chain.Map) { m.Nodes = m.Nodes[:3] },
@@ -180,7 +207,7 @@ func TestWithoutItsRootKeyANodeWaitsAndChangesNothing(t *testing.T) {
 func TestAllFilesMoveToAnOutsideKeyAndBack(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(file, []byte(strings.Repeat("a", 64)), 0o600))
-	back, err := rootkey.Load(rootkey.Settings{OldKeyFile: file})
+	back, err := rootkey.Load(rootkey.Settings{Key: "local", OldKeyFile: file})
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, rootkey.Set{})

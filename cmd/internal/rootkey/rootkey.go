@@ -11,9 +11,12 @@ import (
 	"catena/s3api/kms"
 )
 
+// localKey is the value of Settings.Key that selects the local root key.
+const localKey = "local"
+
 // Settings say where the outside root keys are. With the zero value there are none.
 type Settings struct {
-	// Key is the text of a key file.
+	// Key is the text of a key file, or "local".
 	Key, KeyFile string
 	// OldKeyFile and Vault.OldKey are keys from which the cluster moves away.
 	OldKeyFile string
@@ -26,7 +29,11 @@ func (s Settings) Validate() error {
 	if len(given) > 1 {
 		return errors.New("kms-key-file: give only one of kms-key, kms-key-file and kms-vault-key; an earlier key belongs in kms-old-key-file or kms-vault-old-key")
 	}
-	if s.Key != "" {
+	// A misspelled or empty variable must not write the secrets to the disks, because that cannot be undone.
+	if len(given) == 0 && (s.OldKeyFile != "" || s.Vault.OldKey != "") {
+		return errors.New("kms-key-file: the settings name a previous root key, but no new one; to keep the root key on the data disks again, set CATENA_KMS_KEY=" + localKey)
+	}
+	if s.Key != "" && s.Key != localKey {
 		if _, _, err := parseKey(s.Key); err != nil {
 			return fmt.Errorf("kms-key: %w", err)
 		}
@@ -47,6 +54,7 @@ func Load(s Settings) (set Set, err error) {
 		return Set{}, err
 	}
 	switch {
+	case s.Key == localKey:
 	case s.Key != "":
 		name, secret, _ := parseKey(s.Key) // validated
 		set.name, set.current = name, []kms.Root{kms.StaticRoot(fileKind, secret)}

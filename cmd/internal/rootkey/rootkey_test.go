@@ -68,7 +68,7 @@ func TestOpenNamesTheKeyThatItNeeds(t *testing.T) {
 	require.NoFileExists(t, late)
 
 	require.NoError(t, os.WriteFile(late, []byte(b64), 0o600))
-	for _, set := range []Set{waiting, load(t, Settings{Key: other, OldKeyFile: late}), load(t, Settings{OldKeyFile: late})} {
+	for _, set := range []Set{waiting, load(t, Settings{Key: other, OldKeyFile: late}), load(t, Settings{Key: localKey, OldKeyFile: late})} {
 		got, err := set.Open(t.Context(), sealed)
 		require.NoError(t, err)
 		require.Equal(t, plain, got)
@@ -89,9 +89,11 @@ func TestCheckNoticesAnOverwrittenFile(t *testing.T) {
 func TestInvalidSettings(t *testing.T) {
 	const address = "https://vault.invalid"
 	for s, setting := range map[Settings]string{
-		{Key: b64, KeyFile: "f"}:                                                       "kms-key-file",
-		{Key: "short"}:                                                                 "kms-key",
-		{Vault: VaultSettings{Key: "k"}}:                                               "kms-vault-address",
+		{Key: b64, KeyFile: "f"}: "kms-key-file",
+		{OldKeyFile: "f"}:        "kms-key-file",
+		{Vault: VaultSettings{Address: address, OldKey: "k"}}: "kms-key-file",
+		{Key: "short"}:                   "kms-key",
+		{Vault: VaultSettings{Key: "k"}}: "kms-vault-address",
 		{Vault: VaultSettings{Address: "vault:8200", Key: "k"}}:                        "kms-vault-address",
 		{Vault: VaultSettings{Address: address}}:                                       "kms-vault-key",
 		{Vault: VaultSettings{Address: address, Key: "transit/keys/k"}}:                "kms-vault-key",

@@ -42,6 +42,7 @@ func TestKillDuringRotation(t *testing.T) {
 	}
 	h.start("--kms-old-key-file", files[0], "--kms-key-file", files[1])
 	h.settled()
+	h.opts.Env = []string{"CATENA_KMS_KEY=local"}
 	h.start("--kms-old-key-file", files[1])
 	require.Contains(t, h.settled(), "on the same disks")
 	h.start()
