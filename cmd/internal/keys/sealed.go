@@ -87,6 +87,17 @@ func (k Keys) Open(ctx context.Context, root rootkey.Set) (Keys, error) {
 	return open, nil
 }
 
+// CheckSeal returns an error if k is open, but root could not open it again. Vault may have retired that version of its key.
+func (k Keys) CheckSeal(ctx context.Context, root rootkey.Set) error {
+	if k.envelope == nil || k.IsLocked() {
+		return nil
+	}
+	if _, err := root.Open(ctx, k.envelope.Sealed); err != nil {
+		return fmt.Errorf("a restart could not open the keys file, so run `catena kms rewrap` first: %w", err)
+	}
+	return nil
+}
+
 // Seal returns open keys that Marshal writes under the current key of root, or in plaintext if root has none. A change raises the counter.
 func (k Keys) Seal(ctx context.Context, root rootkey.Set) (Keys, error) {
 	if k.SealedBy() == sealerIn(root) {

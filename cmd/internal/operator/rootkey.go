@@ -117,6 +117,9 @@ func (v keyViews) checkAgreement(m *chain.Map, skipAbsent bool) error {
 
 // rewrap seals the files of all nodes again, and begins to move the named keys. SettleRootKey does the rest.
 func (srv *Server) rewrap(ctx context.Context, in admin.KMSRequest) error {
+	if srv.Keys.IsOutdated() { // its local root key may be a replaced one, and it would not finish the move
+		return &admin.Refusal{Reason: "this node lacks the cluster's newest keys: ask another one, or see docs/secrets.md#lost-keys"}
+	}
 	if err := srv.askKeys(ctx, keyRoles, keysRequest{Reseal: true}).checkAgreement(srv.Map(), in.SkipAbsent); err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (srv *server) keysView() (v status.KeysView) {
 	if len(roots) > 0 {
 		v.Own = roots[0].ID()
 	}
-	if len(roots) == 0 || srv.RootKeys.IsOutside() { // its files may still need another key
+	if len(roots) == 0 || len(srv.RootKeys.Roots()) > 0 { // its files may still need another key
 		v.OwnProblem = cmp.Or(v.OwnProblem, phrase.FirstLine(srv.Keys.Problem()))
 	}
 	if srv.Keyring != nil {
@@ -66,6 +66,8 @@ func (srv *server) CheckKeys(ctx context.Context, reseal bool) status.KeysView {
 	}
 	if own = srv.RootKeys.Check(ctx); own == nil && reseal {
 		own = srv.Keys.Reseal(ctx)
+	} else if own == nil {
+		own = srv.Keys.Current().CheckSeal(ctx, srv.RootKeys)
 	}
 	checks.Wait()
 	if !errors.Is(ctx.Err(), context.Canceled) {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -96,6 +97,17 @@ func TestWrongOrMissingKeyFile(t *testing.T) {
 	h.run("fsck")
 }
 
+func TestKeyFromAPipe(t *testing.T) {
+	h, pipe := newHost(t), filepath.Join(t.TempDir(), "pipe")
+	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
+	written := make(chan error, 1)
+	go func() { written <- os.WriteFile(pipe, []byte(newKey()), 0o600) }()
+	h.start("--kms-key-file", pipe)
+	require.NoError(t, <-written)
+	h.put(encrypt.NewSSE())
+	require.Contains(t, h.settled(), "the root key file:")
+}
+
 // backup returns a function that destroys the masters' log and the keys file, and restores them.
 func (h *host) backup() (restore func(flags ...string)) {
 	path, dir := filepath.Join(h.t.TempDir(), "backup"), h.Dirs[0]
@@ -138,14 +150,63 @@ func TestLostRootKey(t *testing.T) {
 	h.readAll()
 }
 
-func TestMoveHostByHost(t *testing.T) {
+func TestLostClusterSecret(t *testing.T) {
+	h := newHost(t)
+	h.start()
+	name := h.put(encrypt.NewSSE())
+	h.run("secrets replace cluster-secret")
+	h.kill()
+	require.NoError(t, os.Remove(filepath.Join(h.opts.Dirs[0], keys.FileName)))
+	h.start("--new-master-key")
+	h.awaitRefusal(name, "is needed")
+	h.refuses("kms rewrap --i-accept-data-loss", "lacks the cluster's newest keys")
+	h.run("secrets replace cluster-secret --wait 0")
+	h.run("kms rewrap --i-accept-data-loss")
+	require.NoError(t, h.get(h.put(encrypt.NewSSE())))
+}
+
+// launchCluster returns three hosts with the local root key.
+func launchCluster(t *testing.T) []*host {
 	hosts, peers := []*host{newHost(t), newHost(t), newHost(t)}, []string{freeAddr(t), freeAddr(t), freeAddr(t)}
-	secret, a, b := writeFile(t, newKey()), writeFile(t, newKey()), writeFile(t, newKey())
+	secret := writeFile(t, newKey())
 	for i, h := range hosts {
 		h.stored = hosts[0].stored
 		h.opts.Args = append(h.opts.Args, fmt.Sprint("--host=h", i), "--listen", peers[i], "--peers", strings.Join(peers, ","), "--join-secret-file", secret)
 		h.launch("--buckets=" + bucket)
 	}
+	return hosts
+}
+
+func TestAHostMissesANewRootKeyAndANewSecret(t *testing.T) {
+	hosts, file := launchCluster(t), writeFile(t, newKey())
+	first, late := hosts[0], hosts[2]
+	plain := first.put(nil)
+	late.put(encrypt.NewSSE())
+	first.run("status --wait 2m")
+	for _, h := range hosts[:2] {
+		h.start("--kms-key-file", file)
+		h.run("status --wait 2m")
+	}
+	late.kill()
+	first.await("the move", func() error { _, err := first.try("kms rewrap --skip-absent"); return err })
+	first.await("a new secret", func() error { _, err := first.try("secrets replace cluster-secret"); return err })
+
+	// The host starts alone, and so begins to serve with its old keys.
+	first.kill()
+	hosts[1].kill()
+	late.launch()
+	late.await("the keys", func() error { _, err := late.opts.AdminClient().Keys(t.Context()); return err })
+	for _, h := range hosts[:2] {
+		h.launch("--kms-key-file", file)
+	}
+	late.awaitRefusal(plain, "lacks generation")
+	late.refuses("status", "set kms-key-file")
+	late.start("--kms-key-file", file)
+	late.readAll()
+}
+
+func TestMoveHostByHost(t *testing.T) {
+	hosts, a, b := launchCluster(t), writeFile(t, newKey()), writeFile(t, newKey())
 	hosts[0].put(encrypt.NewSSE())
 	for round, args := range [][]string{{"--kms-key-file", a}, {"--kms-key-file", b, "--kms-old-key-file", a}} {
 		before := hosts[0].settled()

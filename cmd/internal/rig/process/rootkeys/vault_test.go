@@ -143,6 +143,19 @@ func TestVaultOutages(t *testing.T) {
 	h.awaitRefusal(name, "not the expected one")
 }
 
+func TestVaultRetiresTheVersionOfTheKeysFile(t *testing.T) {
+	h, v := newHost(t), startVault(t)
+	flags := v.flags(writeFile(t, rootToken), "catena")
+	h.start(flags...)
+	v.post("transit/keys/catena/rotate", "")
+	h.put(encrypt.NewSSE())
+	v.post("transit/keys/catena/config", `{"min_decryption_version": 2}`)
+	h.refuses("kms status", "a restart could not open the keys file")
+	h.run("kms rewrap")
+	h.start(flags...)
+	h.readAll()
+}
+
 func TestVaultKeysAreRetired(t *testing.T) {
 	h, v := newHost(t), startVault(t)
 	token := writeFile(t, v.addToken("token", "encrypt", "decrypt"))
