@@ -173,6 +173,9 @@ func (a *API) headBucket(ctx context.Context, req *edge.Request) (*edge.Response
 	}
 	r := &edge.Response{}
 	r.Set("Content-Type", "application/xml")
+	if b.IsMigrating {
+		r.Set(objects.MigratingHeader, "true")
+	}
 	return r.Set("x-amz-bucket-region", a.regionOf(b)), nil
 }
 

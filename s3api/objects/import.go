@@ -7,6 +7,9 @@ import (
 	"catena/s3api/checksum"
 )
 
+// MigratingHeader is in the response to HeadBucket while the bucket is an unfinished copy.
+const MigratingHeader = "x-catena-migrating"
+
 // Import marks a call of a Backend as part of a migration. It has an effect only in a bucket whose newest run is Run.
 type Import struct {
 	// Run is never 0.

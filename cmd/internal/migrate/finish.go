@@ -139,6 +139,8 @@ func (e *Engine) compareSettings(ctx context.Context) ([]progress.Leftover, erro
 	err = eachBucket(e.all(), func(b *bucket) error {
 		if _, err := e.Source.OpenBucket(ctx, b.name); source.AsError(err).Code == "NoSuchBucket" && b.last.leftoverCount > 0 {
 			return nil
+		} else if err != nil {
+			return err
 		}
 		result, err := e.Carrier.Bucket(ctx, carry.Compare, b.name)
 		e.mu.Lock()

@@ -13,7 +13,11 @@ import (
 )
 
 const (
-	followPause = 2 * time.Second
+	// Once Follow has caught up, it pauses for as long as a round takes, within these bounds. Listings keep the source's disks busy.
+	followPause    = 2 * time.Second
+	maxFollowPause = 5 * time.Minute
+	// A round below shortRound leaves few changes to the next one.
+	shortRound = 10 * time.Second
 	// A thorough round may cost requests for each version. The next one follows after thoroughSpacing times its duration.
 	thoroughSpacing = 4
 )
@@ -37,6 +41,7 @@ func (e *Engine) Follow(ctx context.Context) (Report, error) {
 func (e *Engine) follow(ctx context.Context) error {
 	var nextThorough time.Time
 	var lastFailure string
+	var pace followPace
 	for n, hasCaughtUp, wasQuiet := 0, false, false; len(e.owned()) > 0; n++ {
 		start := time.Now()
 		thorough := n > 0 && start.After(nextThorough)
@@ -44,34 +49,71 @@ func (e *Engine) follow(ctx context.Context) error {
 		if thorough {
 			nextThorough = time.Now().Add(thoroughSpacing * time.Since(start))
 		}
+		isSteady, pause := pace.record(time.Since(start), isQuiet, err != nil)
 		switch {
 		case ctx.Err() != nil || len(e.owned()) == 0:
 			return context.Cause(ctx)
 		case err != nil && err.Error() != lastFailure:
 			lastFailure, hasCaughtUp = err.Error(), false
 			e.Say("retrying: " + lastFailure)
-		case err == nil && (!hasCaughtUp || isQuiet && !wasQuiet):
+		case isSteady && (!hasCaughtUp || isQuiet && !wasQuiet):
 			r := e.report()
 			e.Say(fmt.Sprintf("caught up: %s, %s, lag %s; stop the writers, and run `catena migrate finish`",
 				r.Arrived, phrase.CountText(r.LeftoverCount, "leftover", "leftovers"), time.Since(start).Round(time.Second)))
 			lastFailure, hasCaughtUp = "", true
 		}
 		wasQuiet = isQuiet
-		if err := retry.Sleep(ctx, followPause); err != nil {
+		if err := e.rest(ctx, pause); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// followRound reports whether it has found no change.
-func (e *Engine) followRound(ctx context.Context, thorough bool) (bool, error) {
-	for _, b := range e.owned() { // a superseded process must leave new buckets and identities alone
+// followPace tells from the durations of the rounds whether Follow has caught up.
+type followPace struct {
+	// previous is zero unless the last round has succeeded.
+	previous time.Duration
+}
+
+// record reports whether further rounds would no longer shorten the pause of the writers, and returns the time until the next one.
+// A round that has copied for days leaves the changes of those days.
+func (p *followPace) record(took time.Duration, isQuiet, hasFailed bool) (isSteady bool, pause time.Duration) {
+	pause = min(max(took, followPause), maxFollowPause)
+	if hasFailed {
+		p.previous = 0
+		return false, pause
+	}
+	isSteady = isQuiet || took < shortRound || (took-p.previous).Abs() < p.previous/4
+	if p.previous = took; !isSteady {
+		return false, followPause
+	}
+	return true, pause
+}
+
+// rest waits between two rounds. It ends early if another process takes over.
+func (e *Engine) rest(ctx context.Context, pause time.Duration) error {
+	defer e.followIdentities(ctx)()
+	for end := time.Now().Add(pause); ; {
+		if err := retry.Sleep(ctx, followPause); err != nil || time.Until(end) <= 0 || !e.ownsAny(ctx) {
+			return err
+		}
+	}
+}
+
+// ownsAny asks the server whether this process still has a bucket.
+func (e *Engine) ownsAny(ctx context.Context) bool {
+	for _, b := range e.owned() {
 		if b.save(ctx) == nil {
 			break
 		}
 	}
-	if len(e.owned()) == 0 {
+	return len(e.owned()) > 0
+}
+
+// followRound reports whether it has found no change.
+func (e *Engine) followRound(ctx context.Context, thorough bool) (bool, error) {
+	if !e.ownsAny(ctx) { // a superseded process must leave new buckets and identities alone
 		return false, nil
 	}
 	if _, err := e.adopt(ctx, false); err != nil {

@@ -77,7 +77,9 @@ func (p *pass) record() {
 func (p *pass) execute(ctx context.Context) (err error) {
 	p.src, err = p.e.Source.OpenBucket(ctx, p.name)
 	if source.AsError(err).Code == "NoSuchBucket" { // a source without its disks says the same, so the copy stays
-		p.doubt(p.item("bucket", p.name, "the source no longer has it; `catena migrate abandon` deletes an unfinished copy"))
+		if p.since.IsZero() {
+			p.doubt(p.item("bucket", p.name, "the source no longer has it; `catena migrate abandon` deletes an unfinished copy"))
+		}
 		return nil
 	}
 	if err != nil {

@@ -80,10 +80,15 @@ func (e *Engine) conclude(ctx context.Context) (Report, error) {
 	if err != nil {
 		keep = append(keep, "it may have other buckets: "+err.Error())
 	}
+	isOpened := func(name string) bool {
+		return slices.ContainsFunc(opened, func(b *bucket) bool { return b.name == name })
+	}
+	hasUnmoved := slices.ContainsFunc(names, func(name string) bool { return !isOpened(name) && !e.earlier[name].IsFinished() })
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(names, e.Buckets...)))) {
 		isInScope := e.AllBuckets || slices.Contains(e.Buckets, name)
 		switch {
-		case slices.ContainsFunc(opened, func(b *bucket) bool { return b.name == name }):
+		case isOpened(name):
+		case e.earlier[name].IsFinished() && !isInScope && hasUnmoved: // its listing cannot change the result
 		case e.earlier[name].IsFinished():
 			b, err := e.revisit(ctx, name)
 			if err != nil {

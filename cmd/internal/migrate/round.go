@@ -127,10 +127,15 @@ func (e *Engine) round(ctx context.Context, buckets []*bucket, f func(*bucket) e
 		return err
 	}
 	e.leftovers = append(e.leftovers, result.Leftovers...)
-	defer every(ctx, identitiesEvery, func(ctx context.Context) {
-		_, _ = e.identities(ctx, carry.Apply) // the next round or the last comparison reports a lasting failure
-	})()
+	defer e.followIdentities(ctx)()
 	return eachBucket(buckets, f)
+}
+
+// followIdentities carries over the identities in the background.
+func (e *Engine) followIdentities(ctx context.Context) (stop func()) {
+	return every(ctx, identitiesEvery, func(ctx context.Context) {
+		_, _ = e.identities(ctx, carry.Apply) // the next round or the last comparison reports a lasting failure
+	})
 }
 
 // apply makes a pass that writes, and records it. It reports whether a further pass would achieve nothing.

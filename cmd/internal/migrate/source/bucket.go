@@ -3,13 +3,18 @@ package source
 import (
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/migrate/plan"
+	"catena/s3api/objects"
 )
+
+var errOwnCopy = errors.New("the source's address leads to an unfinished copy, probably in Catena itself; give the source's present address with --from")
 
 // Bucket reads one bucket during one pass.
 type Bucket struct {
@@ -30,9 +35,28 @@ func (b *Bucket) Responds(ctx context.Context) bool {
 	return err == nil && res.Body.Close() == nil
 }
 
+// requireOriginal refuses a bucket that is being migrated. After a premature switch of a proxy, the copy would be compared with itself.
+func (b *Bucket) requireOriginal(ctx context.Context) error {
+	res, err := b.c.open(ctx, request{method: http.MethodHead, bucket: b.name})
+	if err != nil {
+		if IsTemporary(err) {
+			return err
+		}
+		return nil // only a GET tells the reason
+	}
+	defer res.Body.Close()
+	if res.Header.Get(objects.MigratingHeader) != "" {
+		return errOwnCopy
+	}
+	return nil
+}
+
 // OpenBucket finds out how a bucket can be listed.
 func (c *Client) OpenBucket(ctx context.Context, name string) (*Bucket, error) {
 	b := c.Bucket(name)
+	if err := b.requireOriginal(ctx); err != nil {
+		return nil, err
+	}
 	// The prefix spares the server a scan.
 	res, err := c.open(ctx, request{bucket: name, query: url.Values{"versions": {""}, "max-keys": {"1"}, "prefix": {"catena-probe/"}}})
 	header := AsError(err).Header
@@ -92,5 +116,12 @@ func (b *Bucket) Uploads(ctx context.Context) ([]Upload, error) {
 		XMLName xml.Name `xml:"ListMultipartUploadsResult"`
 		Upload  []Upload
 	}](ctx, b.c, request{bucket: b.name, query: url.Values{}}, "uploads")
-	return page.Upload, err
+	// MinIO lists the uploads of all its buckets.
+	return slices.DeleteFunc(page.Upload, func(u Upload) bool {
+		res, err := b.c.send(ctx, request{bucket: b.name, key: u.Key, query: url.Values{"uploadId": {u.ID}, "max-parts": {"1"}}})
+		if err == nil {
+			_ = decode(res, &struct{}{}) // the status says enough
+		}
+		return AsError(err).Code == "NoSuchUpload"
+	}), err
 }

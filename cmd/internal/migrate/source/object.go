@@ -43,7 +43,11 @@ func (b *Bucket) request(v plan.Version) request {
 
 // Stat returns a listed version with its details. Unless thorough is set, it omits the ACL, and trusts the count of tags in the response.
 func (b *Bucket) Stat(ctx context.Context, v plan.Version, thorough bool) (plan.Version, error) {
-	found, res, err := b.read(ctx, http.MethodHead, v, thorough)
+	method := http.MethodHead
+	if v.Size == 0 { // MinIO answers a HEAD of an encrypted folder with its sealed ETag
+		method = http.MethodGet
+	}
+	found, res, err := b.read(ctx, method, v, thorough)
 	if e := AsError(err); e.Status != 0 && e.Code == "" && !IsTemporary(err) { // only a GET tells the reason
 		found, res, err = b.read(ctx, http.MethodGet, v, thorough)
 	}
