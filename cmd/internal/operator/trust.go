@@ -36,8 +36,9 @@ func (o *Operator) ChangeTrust(ctx context.Context, c state.ChangeTrust) error {
 		c.Digest = secret.Digest(srv.Identity.Record().Cluster)
 	}
 	// A node that has just joined, or was just upgraded, is about to record its key. It would need a token after a new CA.
+	// The wait also applies below chain.FeatureSecrets, because this node's map may lag behind an upgrade.
 	srv.awaitMap(ctx, func(m *chain.Map) bool {
-		return m.Feature < chain.FeatureSecrets || !slices.ContainsFunc(m.Nodes, func(n chain.Node) bool { return n.Trust.Key.IsZero() && !n.Trust.Locked })
+		return !slices.ContainsFunc(m.Nodes, func(n chain.Node) bool { return n.Trust.Key.IsZero() && !n.Trust.Locked })
 	})
 	err := srv.Operator.ChangeTrust(ctx, c)
 	if err != nil && c.Kind == state.LockNode && srv.Map() != nil && srv.Map().ShutsOut(c.Node) {
