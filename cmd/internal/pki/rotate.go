@@ -37,7 +37,10 @@ func (k *Keeper) rotateOnDemand(ctx context.Context) {
 func (k *Keeper) rotate(ctx context.Context) error {
 	creds, key := k.cfg.Credentials, newKey()
 	id, request := subject{creds.current.Load().identity, publicKey(key), 0}, []byte(publicKey(key))
-	if m := k.cfg.Map(); m != nil && m.Feature >= chain.FeatureSecrets {
+	switch m := k.cfg.Map(); {
+	case m == nil: // the masters may have recorded the present key, and would refuse an unannounced one for good
+		return errors.New("this node has no map yet")
+	case m.Feature >= chain.FeatureSecrets:
 		report := k.report(m)
 		report.NextKey, id.generation = keyDigest(id.key), report.Generation+1
 		if err := k.record(ctx, report); err != nil {

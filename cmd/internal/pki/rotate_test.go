@@ -19,16 +19,17 @@ func TestRotationOnDemand(t *testing.T) {
 		keyOf := func(n *node) string { return string(n.stored(t).current.Load().key) }
 		old := map[*node]string{founder: keyOf(founder), store: keyOf(store)}
 
-		// Without a map, the store knows no node with the CA key.
+		// Without a map, a node cannot tell whether it must announce its next key.
 		founder.hup <- syscall.SIGHUP
 		store.hup <- syscall.SIGHUP
 		time.Sleep(time.Second)
-		require.NotEqual(t, old[founder], keyOf(founder))
-		require.True(t, founder.stored(t).HasCAKey())
+		require.Equal(t, old[founder], keyOf(founder))
 		require.Equal(t, old[store], keyOf(store))
 
 		c.publish(1, founder)
 		time.Sleep(renewInterval)
+		require.NotEqual(t, old[founder], keyOf(founder))
+		require.True(t, founder.stored(t).HasCAKey())
 		rotated := keyOf(store)
 		require.NotEqual(t, old[store], rotated)
 		require.Equal(t, store.self, store.stored(t).Self())
