@@ -81,6 +81,7 @@ var problemSections = []struct {
 	{Danger, printAccessProblems},
 	{Danger, printKeyProblems},
 	{Warning, printKeyChange},
+	{Warning, printTrust},
 	{Warning, printNodeProblems},
 	{Warning, printKeptStores},
 	{Warning, printSpread},

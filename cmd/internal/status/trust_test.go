@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin"
 	"catena/master"
 )
 
@@ -35,4 +36,13 @@ func TestTrustNamesWhatAReplacementWaitsFor(t *testing.T) {
 		require.Equal(t, want == "", UnfinishedTrust(got) == "")
 		require.Equal(t, test.isActive, len(got.Pending) > 0, want)
 	}
+}
+
+func TestProblemsShowAnUnfinishedReplacementAndALockedNode(t *testing.T) {
+	st := admin.Status{Leader: "l", Trust: &admin.Trust{Blocked: []string{"a node is absent"}}, Nodes: []admin.Node{{ID: "0123456789", Locked: true}}}
+	got := Problems(st)
+	require.Len(t, got, 2)
+	require.Equal(t, Finding{Level: Warning, Title: "secrets: a replacement is NOT FINISHED", Lines: st.Trust.Blocked}, got[0])
+	require.Contains(t, got[1].Title, "LOCKED OUT")
+	require.Equal(t, "locked out", NodeState(st.Nodes[0]))
 }
