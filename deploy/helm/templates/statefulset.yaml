@@ -67,6 +67,7 @@ spec:
             {{- if $isCluster }}
             - --advertise=$(POD_NAME).{{ include "catena.podDomain" . }}
             - --peers={{ include "catena.peers" . }}
+            - --join-secret-file=/join/{{ $v.cluster.joinSecretName }}
             {{- end }}
             {{- range $volumes }}
             - /data/{{ . }}
@@ -83,11 +84,6 @@ spec:
             - name: CATENA_SECRET_KEY
               valueFrom:
                 secretKeyRef: {name: {{ include "catena.authSecret" . }}, key: {{ $v.auth.secretKeyName }}}
-            {{- if $isCluster }}
-            - name: CATENA_JOIN_SECRET
-              valueFrom:
-                secretKeyRef: {name: {{ include "catena.joinSecret" . }}, key: {{ $v.cluster.joinSecretName }}}
-            {{- end }}
             {{- with $v.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with $v.extraEnvFrom }}
           envFrom: {{- toYaml . | nindent 12 }}
@@ -122,6 +118,9 @@ spec:
             {{- range $volumes }}
             - {name: data-{{ . }}, mountPath: /data/{{ . }}}
             {{- end }}
+            {{- if $isCluster }}
+            - {name: join, mountPath: /join, readOnly: true}
+            {{- end }}
             {{- if $v.tls.existingSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
@@ -138,6 +137,13 @@ spec:
         {{- range $volumes }}
         - {name: data-{{ . }}, emptyDir: {}}
         {{- end }}
+        {{- end }}
+        {{- if $isCluster }}
+        # A file follows the secret without a restart. A rolling restart would wait for a pod that is locked out.
+        - name: join
+          secret:
+            secretName: {{ include "catena.joinSecret" . }}
+            items: [{key: {{ $v.cluster.joinSecretName }}, path: {{ $v.cluster.joinSecretName }}}]
         {{- end }}
         {{- with $v.tls.existingSecret }}
         - name: tls

@@ -77,3 +77,10 @@ func TestBadValuesAreRefused(t *testing.T) {
 		require.Regexp(t, "(?s)Error: .*"+want, err.Error())
 	}
 }
+
+// Pods must get a new join secret without a restart, which rules out a variable and a subPath.
+func TestTheJoinSecretIsMounted(t *testing.T) {
+	needPrograms(t, "helm")
+	out := helm(t, "template", chartDir, anyImage, "--set=mode=cluster,cluster.existingSecret=mine,cluster.joinSecretName=k")
+	require.Regexp(t, `(?s)--join-secret-file=/join/k\n.*name: join, mountPath: /join, readOnly: true}.*secretName: mine\s+items: \[{key: k, path: k}\]`, out)
+}
