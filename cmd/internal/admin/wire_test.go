@@ -67,7 +67,7 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../../docs/reference/admin-api.md")
 	require.NoError(t, err)
 	documented := map[string][]string{}
-	row := regexp.MustCompile("^\\| `([a-z_]+)` \\| ?(optional: )?")
+	row := regexp.MustCompile("^\\| `([a-z0-9_]+)` \\| ?(optional: )?")
 	var section string
 	for line := range strings.Lines(string(doc)) {
 		if name, ok := strings.CutPrefix(line, "### "); ok {
