@@ -182,6 +182,38 @@ func TestRightsFromMinIO(t *testing.T) {
 	compareScriptRights(theirs, ours)
 }
 
+func TestPublicEncryptedObjectsFromMinIO(t *testing.T) {
+	p := newMinIOPage(t)
+	p.startMinIO(p.public, "MINIO_KMS_AUTO_ENCRYPTION=on")
+	side := func(s mcStore) s3Side {
+		return s3Side{addr: strings.TrimPrefix(s.url, "http://"), access: s.root.access, secret: s.root.secret, region: "us-east-1"}
+	}
+	theirs, ours := side(p.public), side(p.beside)
+	theirs.put(t, "site", "")
+	theirs.put(t, "site/private", "x")
+	theirs.put(t, "site/public/small", "x")
+	theirs.putParts(t, "site/public/parts")
+	p.env = append(p.env, "MINIO_KMS_AUTO_ENCRYPTION=on")
+	stop := p.startCatena(startCatena)
+	p.follow()()
+	p.public.mc("encrypt set sse-s3 s/site")
+	p.public.mc("anonymous set download s/site/public") // after the objects have moved
+	require.Contains(t, p.run(p.step(finishStep)), switchOffAdvice)
+	require.Equal(t, theirs.describe(t, "site", false), ours.describe(t, "site", false))
+
+	stop()
+	p.env = append(p.env, "MINIO_KMS_AUTO_ENCRYPTION=off") // the bucket's own default must remain
+	p.startCatena(startCatena)
+	ours.put(t, "site/public/new", "x", "X-Amz-Acl", "public-read")
+	anonymous := s3Side{addr: ours.addr}
+	for key, want := range map[string]string{"small": "aws:kms", "parts": "aws:kms", "new": "AES256"} {
+		h, _ := anonymous.do(t, "GET", "site/public/"+key, "", "")
+		require.Equal(t, want, h.Get("X-Amz-Server-Side-Encryption"))
+	}
+	_, _, err := anonymous.try("GET", "site/private", "", "")
+	require.ErrorContains(t, err, "AccessDenied")
+}
+
 func TestLeftoversFromMinIO(t *testing.T) {
 	p := newMinIOPage(t)
 	p.startMinIO(p.public, "MINIO_SITE_REGION=eu-1", "MINIO_IDENTITY_TLS_ENABLE=on")

@@ -10,6 +10,10 @@ import (
 	"catena/s3api/s3err"
 )
 
+// AnonymousContext is the encryption context {"catena:anonymous":"by-policy"}. With it, an object's KMS key does not bar anonymous
+// requests, so the bucket's policy and the ACL decide alone. Objects store it, so it must not change.
+const AnonymousContext = "eyJjYXRlbmE6YW5vbnltb3VzIjoiYnktcG9saWN5In0="
+
 // NewEncryption returns the encryption that the headers or the bucket's default give to the object that the request creates.
 // CheckWrite fails if the bucket asks for another one by then.
 func (p *Permit) NewEncryption() (objects.Encryption, error) {
@@ -42,7 +46,7 @@ func (p *Permit) checkEncryption() error {
 // checkDecryption returns an error if the request would decrypt an object or its checksum with the key of another account.
 func (p *Permit) checkDecryption(ctx context.Context, r *resource, e objects.Encryption) error {
 	caller, op := p.identity.Principal.Account, p.req.Op
-	if e.Mode != objects.SSEKMS || e.Account == caller {
+	if e.Mode != objects.SSEKMS || e.Account == caller || p.req.Principal.Anonymous && e.Context == AnonymousContext {
 		return nil
 	}
 	decrypts := r == p.source || op == route.GetObject || op == route.GetObjectAttributes ||

@@ -69,6 +69,21 @@ func TestAnAccountCannotUseTheKeyOfAnother(t *testing.T) {
 	w.anonymous.want(denied, "GET /bkt/left", "")
 }
 
+func TestAContextLeavesAnonymousReadsToThePolicy(t *testing.T) {
+	w := newWorldWithKey(t)
+	guest, _ := w.account("guest")
+	const stored = "eyJjYXRlbmE6YW5vbnltb3VzIjoiYnktcG9saWN5In0="
+	for key, context := range map[string]string{"public/marked": stored, "public/other": "e30=", "private": stored} {
+		w.root.want("200", "PUT /bkt/"+key, "x", append(withKey("own"), sse.ContextHeader, context)...)
+	}
+	w.anonymous.want(denied, "GET /bkt/public/marked", "")
+	w.root.want("204", "PUT /bkt?policy", document(allow("GetObject", "bkt/public/*", everybody)))
+	w.anonymous.want("200", "GET /bkt/public/marked", "")
+	w.anonymous.want(denied, "GET /bkt/public/other", "")
+	w.anonymous.want(denied, "GET /bkt/private", "")
+	guest.want(denied, "GET /bkt/public/marked", "")
+}
+
 func TestAPolicyCanRequireAnEncryption(t *testing.T) {
 	w := newWorldWithKey(t)
 	for _, c := range []struct {
@@ -99,7 +114,9 @@ func TestNoWriteMissesTheDefaultEncryption(t *testing.T) {
 	const retry = "503 ServiceUnavailable"
 	w, backend := newInterrupted(t)
 	second := newGateway(t, backend)
-	encrypt := func(bucket string) { w.root.want("200", "PUT /"+bucket+"?encryption", defaultEncryption(sse.AES256, "")) }
+	encrypt := func(bucket string) {
+		w.root.want("200", "PUT /"+bucket+"?encryption", defaultEncryption(sse.AES256, ""))
+	}
 	for _, bucket := range []string{"during", "replaced", "cached", "unreadable"} {
 		second.root.want("200", "PUT /"+bucket, "")
 		second.root.want("200", "GET /"+bucket, "")

@@ -77,7 +77,7 @@ func (t *transfer) importVerified(ctx context.Context) error {
 	sum, err := hex.DecodeString(digits)
 	v.VerifyETag = err == nil && len(sum) == md5.Size && isMultipart == (len(parts) > 0) && !t.e.IgnoreETags
 	if v.Encryption == "aws:kms" {
-		v.VerifyETag = false
+		v.VerifyETag, v.KMSContext = false, t.e.Carrier.KMSContext()
 		if v.KMSKey, err = t.e.Carrier.EnsureKey(ctx, t.v.KMSKey); err != nil {
 			if _, ok := errors.AsType[*admin.Refusal](err); ok {
 				err = source.Unmovable(err.Error())

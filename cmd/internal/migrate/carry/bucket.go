@@ -121,6 +121,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
 	}
 	r.checkPublicKMS()
+	r.noteProxies("The policy of bucket "+name, r.source[bucketPolicy].policy)
 	r.compareRegions(ctx)
 	return r.Result, nil
 }
@@ -227,6 +228,8 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 		// The setting does not count as failed, or each pass would remove the policy that the previous one has set.
 		r.leave(s.name, "it cannot be compared, because the bucket's policy denies this connection to Catena")
 		return nil
+	case bytes.Equal(want, has) && s == encryption:
+		return r.storeDefault(ctx, want)
 	case bytes.Equal(want, has):
 		return nil
 	case want != nil:
@@ -244,7 +247,7 @@ func (r *bucketRun) clear(ctx context.Context, s *setting, has []byte) error {
 	switch {
 	case has == nil, s == ownership, s == accessBlock && slices.Contains(r.failed, s):
 	case s == encryption:
-		r.note("Bucket %s keeps the default encryption that it has here.", r.bucket)
+		r.note("If the source has none, a bucket keeps the default encryption that it has here, such as that of --encrypt-all.")
 	case s != versioning && s != objectLock:
 		return errors.Join(r.write(ctx, s, nil))
 	case !slices.Contains(r.failed, s):

@@ -95,6 +95,14 @@ func TestDefaultEncryptionGetsItsKey(t *testing.T) {
 	require.Contains(t, fmt.Sprint(f.converge(f.bucket).Notes), "keeps the default encryption")
 }
 
+func TestOnlyMinIOsObjectsGetTheAnonymousContext(t *testing.T) {
+	for _, server := range []string{"MinIO", "AmazonS3"} {
+		f := newFixture(t, server)
+		f.converge(f.bucket)
+		require.Equal(t, server == "MinIO", f.KMSContext() != "", server)
+	}
+}
+
 func TestAFailedReadRemovesNothing(t *testing.T) {
 	f := newFixture(t, "MinIO")
 	maps.Copy(f.answers, samples)

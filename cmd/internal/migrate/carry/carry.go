@@ -3,6 +3,7 @@ package carry
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -43,11 +44,20 @@ func (r *Result) note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
+// noteProxies warns of a condition on the client's address. MinIO believes any X-Forwarded-For, and Catena only that of a named proxy.
+func (r *Result) noteProxies(subject, policy string) {
+	if strings.Contains(strings.ToLower(policy), "aws:sourceip") {
+		r.note("%s depends on aws:SourceIp. Behind a proxy, start Catena with --trusted-proxies, or all clients get the rights of the proxy's address.", subject)
+	}
+}
+
 // Carrier serves one migration. It is safe for concurrent use.
 type Carrier struct {
 	cfg     Config
 	product atomic.Pointer[product]
 	keys    sync.Map // has the named keys that exist here
+	// defaults has the buckets for which storeDefault has succeeded.
+	defaults sync.Map
 	// refusals has Catena's error for each document that Apply could not store. Otherwise Compare would take it for a pending change.
 	refusals sync.Map
 

@@ -3,10 +3,12 @@ package carry
 import (
 	"bytes"
 	"context"
+	"errors"
 	"regexp"
 	"slices"
 
 	"catena/cmd/internal/admin"
+	"catena/s3api/access"
 	"catena/s3api/kms"
 	"catena/s3api/policy"
 	"catena/s3api/s3xml"
@@ -44,6 +46,15 @@ func (c *Carrier) EnsureKey(ctx context.Context, id string) (string, error) {
 	return name, err
 }
 
+// KMSContext returns the encryption context for the source's SSE-KMS objects. It is valid after a call of Bucket.
+// Only MinIO serves them to anonymous requests. As SSE-S3 they would fail in clients that then take the ETag for an MD5.
+func (c *Carrier) KMSContext() string {
+	if p := c.product.Load(); p != nil && *p == minIO {
+		return access.AnonymousContext
+	}
+	return ""
+}
+
 func convertEncryption(doc *element, omit func(string)) ([]byte, error) {
 	if len(doc.values()) == 0 {
 		return nil, nil
@@ -71,7 +82,19 @@ func (c *Carrier) ensureDefaultKey(ctx context.Context, doc []byte) error {
 	return err
 }
 
-// checkPublicKMS lists a public bucket of MinIO whose objects Catena, like Amazon, serves only to signed requests.
+// storeDefault writes a default that the bucket seems to have. With --encrypt-all, a bucket without one also reports SSE-S3.
+func (r *bucketRun) storeDefault(ctx context.Context, doc []byte) error {
+	if _, isStored := r.defaults.Load(r.bucket); isStored || r.mode != Apply || !bytes.Contains(doc, []byte(">AES256<")) {
+		return nil
+	}
+	if err := errors.Join(r.send(ctx, encryption, doc)); err != nil {
+		return err
+	}
+	r.defaults.Store(r.bucket, true)
+	return nil
+}
+
+// checkPublicKMS lists a public bucket of MinIO whose future objects Catena, like Amazon, serves only to signed requests.
 func (r *bucketRun) checkPublicKMS() {
 	doc := r.source[encryption].doc
 	if r.from != minIO || doc == nil || !slices.Contains(doc.values(), "aws:kms") {
@@ -79,6 +102,6 @@ func (r *bucketRun) checkPublicKMS() {
 	}
 	text, _ := r.convertPolicy(r.source[bucketPolicy].policy) // an error is listed with the policy
 	if p, err := policy.Parse(string(text), policy.BucketPolicy); err == nil && p.CanAllowAnonymous("s3:GetObject") {
-		r.leave("anonymous downloads", "here only signed requests can read objects with SSE-KMS; public ones need SSE-S3")
+		r.leave("anonymous downloads", "new objects would get SSE-KMS, and need signed requests here; run `mc encrypt set sse-s3` for the source's bucket")
 	}
 }

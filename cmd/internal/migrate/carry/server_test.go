@@ -310,3 +310,16 @@ func BenchmarkCompareUsers(b *testing.B) {
 	require.NoError(b, err)
 	b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*count), "ms/user")
 }
+
+func TestAConditionOnAddressesGetsANote(t *testing.T) {
+	const advice, ifLocal = "--trusted-proxies", ` ,"Condition":{"IpAddress":{"aws:SourceIp":["10.0.0.0/8"]}}`
+	f := newMinIO(t)
+	require.NotContains(t, fmt.Sprint(f.converge(f.identities).Notes, f.converge(f.bucket).Notes), advice)
+	f.key("local", "root", object{"sessionPolicy": policyOf(allowAll + ifLocal)})
+	require.Contains(t, fmt.Sprint(f.converge(f.identities).Notes), advice)
+	f.remove("local")
+	f.export["policies"]["local"] = policyOf(allowAll + ifLocal)
+	require.Contains(t, fmt.Sprint(f.converge(f.identities).Notes), advice)
+	f.answers["policy"] = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::data/*"` + ifLocal + `}]}`
+	require.Contains(t, fmt.Sprint(f.converge(f.bucket).Notes), advice)
+}

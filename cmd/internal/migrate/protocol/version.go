@@ -37,6 +37,8 @@ type Version struct {
 	ACL string
 	// Encryption is "AES256", "aws:kms", or empty for the bucket's default. KMSKey names the key for "aws:kms".
 	Encryption, KMSKey string
+	// KMSContext is the encryption context of an import. Listings omit it.
+	KMSContext string
 }
 
 // MarshalText implements encoding.TextMarshaler. Headers need not be UTF-8, so JSON strings cannot carry them.

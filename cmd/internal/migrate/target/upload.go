@@ -81,7 +81,9 @@ func (r *Run) path(key string) string { return "/" + r.bucket + "/" + s3utils.En
 // headersOf returns the properties of a version that the gateway checks like those of any upload.
 func headersOf(v *Version) http.Header {
 	h := http.Header{}
-	for name, value := range map[string]string{"x-amz-acl": v.ACL, encryptionHeader: v.Encryption, encryptionHeader + "-aws-kms-key-id": v.KMSKey} {
+	for name, value := range map[string]string{
+		"x-amz-acl": v.ACL, encryptionHeader: v.Encryption, encryptionHeader + "-aws-kms-key-id": v.KMSKey, encryptionHeader + "-context": v.KMSContext,
+	} {
 		if value != "" {
 			h.Set(name, value)
 		}

@@ -108,6 +108,18 @@ func (e *Export) HasKey(id string) bool { return has(e.users, id) || has(e.accou
 // IsEmpty reports whether the server has no keys but its root's.
 func (e *Export) IsEmpty() bool { return len(e.users)+len(e.accounts) == 0 }
 
+// PolicyText returns all policies, including those of keys, as one text.
+func (e *Export) PolicyText() string {
+	var b strings.Builder
+	for _, d := range e.policies {
+		b.WriteString(string(d))
+	}
+	for _, a := range e.accounts {
+		b.WriteString(string(a.SessionPolicy))
+	}
+	return b.String()
+}
+
 // isAttached reports whether a user or group has a policy.
 func (e *Export) isAttached(policy string) bool {
 	for _, all := range []map[string]mapping{e.userPolicies, e.groupPolicies} {
