@@ -184,7 +184,10 @@ func TestKeysSurviveTheRestoreOfAnOlderBackup(t *testing.T) {
 	m.Kill()
 
 	d := newNode(t, root, "server", "d")
-	require.Eventually(t, func() bool { _, err := d.restore(backup, "--server", "--passphrase-file", passphrase); return err == nil }, time.Minute, time.Second/10)
+	require.Eventually(t, func() bool {
+		_, err := d.restore(backup, "--server", "--passphrase-file", passphrase)
+		return err == nil
+	}, time.Minute, time.Second/10)
 	usePair(pair, d.start())
 	require.NoError(t, d.Poll(t.Context(), "the newer keys", time.Minute, func(ctx context.Context) error {
 		_, err := d.AdminClient().Keys(ctx)
