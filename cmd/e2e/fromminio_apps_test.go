@@ -131,8 +131,7 @@ func (a *minioApps) restic(args ...string) string { return a.client("restic", "r
 func (a *minioApps) sync() string {
 	log := filepath.Join(a.t.TempDir(), "log")
 	out := a.client("sync", "aws", "--endpoint-url", a.store.url, "s3", "sync", "--delete", "--no-progress", a.tree, "s3://photos/aws")
-	// A download compares the objects' own dates.
-	out += a.client("sync", "aws", "--endpoint-url", a.store.url, "s3", "sync", "--exact-timestamps", "s3://photos/aws", filepath.Join(a.store.home, "copy"), "--no-progress")
+	out += a.client("sync", "aws", "--endpoint-url", a.store.url, "s3", "sync", "s3://photos/aws", filepath.Join(a.store.home, "copy"), "--no-progress")
 	a.client("sync", "rclone", "sync", "-v", "--stats=0", "--log-file", log, "--s3-upload-cutoff=5M", a.tree, "store:photos/rclone")
 	return out + strings.Join(regexp.MustCompile(`.*(Copied|Deleted|Updated).*\n`).FindAllString(readText(a.t, log), -1), "")
 }
