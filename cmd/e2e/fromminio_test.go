@@ -173,7 +173,7 @@ func TestRightsFromMinIO(t *testing.T) {
 	require.NoError(t, err)
 	theirs.run("sh", script, theirs.url, theirs.root.access, theirs.root.secret)
 	status, body := theirs.send(theirs.root, `PUT /data?policy {"Version":"2012-10-17","Statement":[
-		{"Effect":"Allow","Principal":"*","Action":["s3:PutObject","s3:ListBucket"],"Resource":["arn:aws:s3:::data","arn:aws:s3:::data/*"]},
+		{"Effect":"Allow","Principal":"*","Action":["s3:PutObject","s3:ListBucket"],"Resource":["arn:aws:s3:::data","arn:aws:s3:::data/home/*"]},
 		{"Effect":"Allow","Principal":{"AWS":["arn:aws:iam:::user/readonly"]},"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::data/*"},
 		{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::data/home/*"}]}`)
 	require.Equal(t, 204, status, body)
