@@ -87,6 +87,20 @@ func TestMigrateRefuses(t *testing.T) {
 	require.Len(t, m.to.describe(t, "taken", true), 1)
 }
 
+func TestMigrateReadsKeysFromFiles(t *testing.T) {
+	longtest.Skip(t)
+	m := betweenCatenas(t)
+	m.from.put(t, "bucket", "")
+	for name, key := range map[string]string{"ACCESS": m.from.access, "SECRET": m.from.secret} {
+		file := filepath.Join(t.TempDir(), name)
+		require.NoError(t, os.WriteFile(file, []byte("\ufeff"+key+"\r\n"), 0o600))
+		m.env = append(m.env, "CATENA_SOURCE_"+name+"_KEY_FILE="+file)
+	}
+	m.run(t, "FROM", 2, "both CATENA_SOURCE_ACCESS_KEY and")
+	m.from.access, m.from.secret = "", ""
+	m.run(t, "FROM", 0, switchOffAdvice)
+}
+
 func TestMigrateFollows(t *testing.T) {
 	longtest.Skip(t)
 	m := betweenCatenas(t)

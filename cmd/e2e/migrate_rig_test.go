@@ -152,6 +152,7 @@ func (s s3Side) describe(t *testing.T, bucket string, withVersions bool) (lines 
 
 // moveRig migrates from a source behind a proxy, which injects faults and fails the test on any write.
 type moveRig struct {
+	env      []string // for each command
 	from, to s3Side
 	srv      *harness.Server
 	proxy    *httptest.Server
@@ -224,6 +225,7 @@ func (m *moveRig) start(t *testing.T, line string) moveCommand {
 	t.Cleanup(cancel)
 	c := moveCommand{m.srv.Operator(ctx, strings.Fields("migrate "+strings.Replace(line, "FROM", "--from "+m.proxy.URL, 1))...), new(harness.Log)}
 	c.Env = append(c.Env, "CATENA_SOURCE_ACCESS_KEY="+m.from.access, "CATENA_SOURCE_SECRET_KEY="+m.from.secret)
+	c.Env = append(c.Env, m.env...)
 	c.Stdout, c.Stderr = c.out, c.out
 	require.NoError(t, c.Start())
 	return c

@@ -110,7 +110,7 @@ func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
 
 // inspect asks the source for the details of a version, unless the listing shows well enough whether its copy is good.
 func (k *keyPass) inspect(ctx context.Context, v plan.Version, here *plan.Version) (plan.Version, error) {
-	// SeaweedFS gives a version a new date when its lock changes. A copy in compliance mode cannot be replaced.
+	// SeaweedFS changes a version's date with its lock. A copy in compliance mode cannot be replaced.
 	if here != nil && here.LockMode == objects.Compliance.String() && v.ID != plan.NullID && v.Modified.After(here.Modified) {
 		k.e.note("bucket " + k.name + ": the source has changed the dates of locked versions; their copies keep the earlier ones")
 		v.Modified = here.Modified

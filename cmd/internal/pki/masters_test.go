@@ -44,7 +44,7 @@ func (n *node) ping(to chain.NodeID) error {
 	return err
 }
 
-// fetch gives a node the newest map.
+// fetch passes the newest map to a node.
 func (m *testMasters) fetch(n *node) error {
 	var leader chain.NodeID
 	m.with(func() { leader = m.leader })
