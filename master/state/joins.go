@@ -202,7 +202,8 @@ func (p *planner) choose(c *chainView, cands, members []*storeView) *storeView {
 		f, was := c.former(s.ID)
 		left := p.leftToCopy(c, c.joiner(s.ID))
 		cost := append(make([]int, 0, 16),
-			oneIf(s.health.Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void), int(left>>10),
+			oneIf(s.health.Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void),
+			int(left), // as exact as in returner, or a joiner that has yielded could be chosen again
 			oneIf(s.room.left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(s.copies.backlog/backlogUnit),
 			oneIf(!p.isReplacement(c, s)), oneIf(p.isBusyTarget(s, repairRank(c.Chain))),
 		)

@@ -47,6 +47,20 @@ func TestTheReplicaWithLessLeftToCopyWins(t *testing.T) {
 	}
 }
 
+// Regression: the choice of a joiner rounded the lead away, so the one that had just been dropped joined again without end.
+func TestASmallLeadEndsTheChanges(t *testing.T) {
+	for _, size := range []int64{1, 1 << 9, 1 << 19, 1 << 29} {
+		f, id, old, other := replacedChain(t, chain.KindIndex, chain.FeatureRepair)
+		f.obs.Sizes[id], f.obs.Estimates[id], f.obs.Held[old.Store][id], f.obs.Held[other.Store][id] = size, size, size, 0
+		f.st.Store(old.Store).Class, f.st.Store(other.Store).Class = chain.ClassHDD, chain.ClassSSD // other wins a tie
+
+		// Within its hold, the old store would be the only candidate.
+		f.obs.Now = f.obs.Now.Add(4 * f.obs.Limits.Hold)
+		f.settle()
+		require.Equal(t, old, f.newest(id), "%d bytes", size)
+	}
+}
+
 func TestAnUnfitStoreDoesNotTakeItsPlaceBack(t *testing.T) {
 	for name, spoil := range map[string]func(*fleet, chain.StoreID, *Health){
 		"full":     func(_ *fleet, _ chain.StoreID, h *Health) { h.Full, h.Free = true, 0 },
