@@ -29,6 +29,8 @@ type Config struct {
 	// Buckets has the buckets to work on. With AllBuckets, the source's are added.
 	Buckets []string
 	progress.Choices
+	// AcceptRemovals lets a pass remove many versions, although the source may have lost them.
+	AcceptRemovals bool
 	// Concurrency bounds the objects and parts in flight.
 	Concurrency int
 	// Show receives the sum of all progress each second, and Say a line for the operator. Both are called concurrently.

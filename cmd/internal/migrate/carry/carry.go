@@ -38,6 +38,8 @@ type Result struct {
 	Leftovers []progress.Leftover
 	// Notes are for the operator, and do not keep a migration from finishing.
 	Notes []string
+	// Checked has a phrase for each independent check that has passed, and Unknown one for each thing that could not be checked.
+	Checked, Unknown []string
 }
 
 func (r *Result) note(format string, args ...any) {

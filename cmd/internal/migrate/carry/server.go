@@ -58,7 +58,7 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 			Roots: []string{theirs.AccessKeyID, ours.AccessKeyID}, Refusals: c.iamRefusals,
 		}, theirs.AccessKeyID == ours.AccessKeyID && theirs.SecretAccessKey == ours.SecretAccessKey)
 	}
-	return Result{r.Changes, slices.Clone(r.Leftovers), slices.Clone(r.Notes)}, err
+	return Result{Changes: r.Changes, Leftovers: slices.Clone(r.Leftovers), Notes: slices.Clone(r.Notes)}, err
 }
 
 func (r *serverRun) leave(kind, name, reason string) {
