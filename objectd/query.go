@@ -77,7 +77,8 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 	defer rd.Close()
 	keys := r.keys.Load() // after the snapshot, which must not contain what a child has written
 	view := tablet.View{Tablet: keys.Tablet, Splitting: keys.Child != nil, Applied: rd.Applied(), Stop: r.limitScan(began)}
-	if _, ok := q.Ask.(tablet.AskExpired); ok { // reading the clock is a system call
+	switch q.Ask.(type) {
+	case tablet.AskExpired, tablet.AskUnfinished: // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
 	}
 	res, err := tablet.Run(&q, view, rowReader{rd, r})

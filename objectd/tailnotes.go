@@ -30,6 +30,9 @@ type tailNotes struct {
 	// holds has the time of the last renewal for each content.
 	holds map[chain.ID128]chain.Instant
 	marks map[chain.ChunkID]damageMark
+	// partStarts has the time at which each upload last began to receive a part. A slow part then holds the upload's id.
+	// Unlike a hold, a start does not delay the release of the upload's chunks.
+	partStarts map[chain.ID128]chain.Instant
 }
 
 type damageMark struct {
@@ -67,6 +70,11 @@ func (t *tailNotes) apply(q *tablet.Query, res *tablet.Result, now chain.Instant
 		t.setHeld(res.Releases.Items, now.Add(-a.HoldMs*chain.Millisecond))
 	case tablet.AskUpload:
 		t.setDamaged(res.Parts, q.Key)
+		if a.Max == 0 { // a gateway asks this before it reads a part; listings ask for parts
+			putBounded(&t.partStarts, a.Upload, now, maxHolds)
+		}
+	case tablet.AskUnfinished:
+		t.setReceiving(res.Unfinished.Uploads, now.Add(-a.HoldMs*chain.Millisecond))
 	case tablet.AskObject:
 		if a.Bytes && res.Object.Object.Layout.HasChunks() {
 			res.Object.Damaged = t.markedChunks(q.Key)
@@ -79,6 +87,7 @@ func (t *tailNotes) apply(q *tablet.Query, res *tablet.Result, now chain.Instant
 
 func (t *tailNotes) expire(before chain.Instant) {
 	maps.DeleteFunc(t.holds, func(_ chain.ID128, renewed chain.Instant) bool { return renewed < before })
+	maps.DeleteFunc(t.partStarts, func(_ chain.ID128, began chain.Instant) bool { return began < before })
 	maps.DeleteFunc(t.marks, func(_ chain.ChunkID, m damageMark) bool { return m.renewed < before })
 }
 
@@ -86,6 +95,14 @@ func (t *tailNotes) setHeld(items []tablet.ReleaseItem, since chain.Instant) {
 	for i := range items {
 		renewed, ok := t.holds[items[i].Release.Content()]
 		items[i].Held = t.tailSince > since || ok && renewed > since
+	}
+}
+
+func (t *tailNotes) setReceiving(uploads []tablet.UnfinishedUpload, since chain.Instant) {
+	for i := range uploads {
+		began, hasBegun := t.partStarts[uploads[i].ID]
+		renewed, isHeld := t.holds[uploads[i].ID]
+		uploads[i].Receiving = t.tailSince > since || hasBegun && began > since || isHeld && renewed > since
 	}
 }
 

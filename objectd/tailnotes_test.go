@@ -71,3 +71,22 @@ func TestSoleMemberStopsHoldingReleases(t *testing.T) {
 	notes.recordLease(endless, at(300))
 	require.True(t, isHeld(299), "the lease was revoked")
 }
+
+func TestTailKnowsWhichUploadsReceiveAPart(t *testing.T) {
+	var notes tailNotes
+	id, now := chain.ID128{1}, chain.Instant(chain.Second)
+	notes.recordLease(index.Serve{Until: math.MaxInt64}, now)
+	isReceivingAfter := func(seconds int64, ask tablet.Ask) bool {
+		notes.apply(&tablet.Query{Ask: ask}, &tablet.Result{}, now)
+		now = now.Add(seconds * chain.Second)
+		page := &tablet.UnfinishedResult{Uploads: []tablet.UnfinishedUpload{{ID: id}}}
+		notes.apply(&tablet.Query{Ask: tablet.AskUnfinished{HoldMs: 30_000}}, &tablet.Result{Unfinished: page}, now)
+		return page.Uploads[0].Receiving
+	}
+	for _, ask := range []tablet.Ask{tablet.AskTime{}, tablet.AskUpload{Upload: id}, tablet.AskHold{Content: id}} { // the first is for a new tail
+		require.True(t, isReceivingAfter(29, ask), "%T", ask)
+		require.False(t, isReceivingAfter(2, tablet.AskTime{}), "%T", ask)
+	}
+	require.False(t, isReceivingAfter(1, tablet.AskUpload{Upload: id, Max: 1000}), "quotas list the parts of all uploads")
+	require.False(t, isReceivingAfter(1, tablet.AskUpload{Upload: chain.ID128{2}}))
+}

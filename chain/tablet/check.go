@@ -24,6 +24,8 @@ func (c *Command) checkAction() string {
 		return first(c.checkUserKey(), a.Object.check(), c.checkData(&a.Object.Layout, a.Object.Size, a.Manifest, a.Bytes), a.checkParts())
 	case *Abort:
 		return c.checkUserKey()
+	case *AbortIdle:
+		return first(c.checkUserKey(), a.check())
 	case *DeleteObject:
 		return first(c.checkUserKey(), checkVersionID(a.Version))
 	case *UpdateObject:

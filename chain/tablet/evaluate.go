@@ -184,6 +184,8 @@ func (x *eval) action() Answer {
 		return x.complete(a)
 	case *Abort:
 		return x.abort(a)
+	case *AbortIdle:
+		return x.abortIdle(a)
 	case *ReleaseDone:
 		return x.releaseDone(a)
 	case *SetRecord:

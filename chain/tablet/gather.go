@@ -120,6 +120,9 @@ func (x *gatherer) readFor(c *Command) {
 	case *Abort:
 		x.get(uploadKey(c.Bucket, c.Key, a.Upload))
 		x.readParts(c, a.Upload, nil, anyPart)
+	case *AbortIdle:
+		x.get(uploadKey(c.Bucket, c.Key, a.Upload))
+		x.readAllParts(c, a.Upload)
 	case *ReleaseDone:
 		x.readRelease(c, a)
 	case *SetRecord:

@@ -31,7 +31,7 @@ type View struct {
 	// Splitting is set between the two entries of a split.
 	Splitting bool
 	Applied   index.Applied
-	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired uses it.
+	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired and AskUnfinished use it.
 	WallMs int64
 	// Stop is called from time to time while rows are scanned. If it returns true, the page ends
 	// early, so that the driver can limit the time. Every page advances by at least one row. May be
@@ -39,7 +39,7 @@ type View struct {
 	Stop func() bool
 }
 
-// Ask is the subject of a query: one of the types below, AskExpired or AskUnconverted.
+// Ask is the subject of a query: one of the types below, AskExpired, AskUnconverted or AskUnfinished.
 type Ask interface{ isAsk() }
 
 type (
@@ -128,7 +128,7 @@ type (
 		// HoldMs is how long a hold lasts, at most MaxHoldMs: see ReleaseItem.Held.
 		HoldMs int64
 	}
-	// AskHold notifies the tail that a read still uses a Layout.Content. The driver keeps the hold in memory.
+	// AskHold notifies the tail that a read still uses a Layout.Content, or that an upload receives a part. The driver keeps the hold in memory.
 	AskHold struct{ Content chain.ID128 }
 	// AskMarkDamaged notifies the tail that a chunk of the key has no intact copy. The driver keeps the mark in memory: see
 	// ObjectResult.Damaged.
@@ -206,6 +206,7 @@ type Result struct {
 	Setting      *Setting
 	Expired      *ExpiredResult
 	Unconverted  *UnconvertedResult
+	Unfinished   *UnfinishedResult
 	Identities   []NamedValue
 	Detail       string
 }

@@ -31,6 +31,7 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 34, &q.Ask, askHoldSchema)
 	codec.Case(v, 35, &q.Ask, askMarkDamagedSchema)
 	codec.Case(v, 36, &q.Ask, askUnconvertedSchema)
+	codec.Case(v, 37, &q.Ask, askUnfinishedSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {

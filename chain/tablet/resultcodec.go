@@ -28,6 +28,7 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	codec.Optional(v, 22, &r.Expired, expiredResultSchema)
 	codec.List(v, 23, &r.Identities, namedValueSchema)
 	codec.Optional(v, 24, &r.Unconverted, unconvertedResultSchema)
+	codec.Optional(v, 25, &r.Unfinished, unfinishedResultSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {

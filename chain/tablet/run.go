@@ -89,6 +89,8 @@ func (x *queryRun) ask() {
 		x.versions(a)
 	case AskExpired:
 		x.expired(a)
+	case AskUnfinished:
+		x.unfinished(a)
 	case AskUsage:
 		x.usage()
 	case AskUnconverted:

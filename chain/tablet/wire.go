@@ -26,6 +26,7 @@ const (
 	fieldSetIdentities
 	fieldSetCode
 	fieldConvert
+	fieldAbortIdle
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -138,6 +139,8 @@ func newAction(n codec.Number) wireAction {
 		return &Complete{Object: Object{VersionID: NullVersion}}
 	case fieldAbort:
 		return &Abort{}
+	case fieldAbortIdle:
+		return &AbortIdle{}
 	case fieldReleaseDone:
 		return &ReleaseDone{}
 	case fieldEmpty:
@@ -178,6 +181,8 @@ func (e *enc) action(a Action) {
 		e.msg(fieldComplete, a.fields)
 	case *Abort:
 		e.msg(fieldAbort, a.fields)
+	case *AbortIdle:
+		e.msg(fieldAbortIdle, a.fields)
 	case *ReleaseDone:
 		e.msg(fieldReleaseDone, a.fields)
 	case *Empty:

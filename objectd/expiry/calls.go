@@ -16,11 +16,17 @@ const (
 	maxSends = 5
 )
 
+// sender sends queries and commands. random is the source of operation ids.
+type sender struct {
+	index  Index
+	random io.Reader
+}
+
 // query sends a query. The status RefusedInvalid becomes an error.
-func (w *Worker) query(ctx context.Context, q tablet.Query) (tablet.Result, error) {
+func (s sender) query(ctx context.Context, q tablet.Query) (tablet.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	res, err := w.cfg.Index.Query(ctx, q.Owner(), q)
+	res, err := s.index.Query(ctx, q.Owner(), q)
 	if err == nil && res.Status == tablet.RefusedInvalid {
 		err = fmt.Errorf("tablet refused %T: %s", q.Ask, res.Detail)
 	}
@@ -29,14 +35,14 @@ func (w *Worker) query(ctx context.Context, q tablet.Query) (tablet.Result, erro
 
 // command sends a command. The status RefusedInvalid becomes an error, and so does an unknown outcome. That is safe because
 // all commands of a worker can be repeated.
-func (w *Worker) command(ctx context.Context, cmd tablet.Command) (tablet.Answer, error) {
+func (s sender) command(ctx context.Context, cmd tablet.Command) (tablet.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if _, err := io.ReadFull(w.cfg.Random, cmd.Op[:]); err != nil {
+	if _, err := io.ReadFull(s.random, cmd.Op[:]); err != nil {
 		return tablet.Answer{}, err
 	}
 	for range maxSends {
-		a, err := w.cfg.Index.Do(ctx, cmd.Owner(), cmd)
+		a, err := s.index.Do(ctx, cmd.Owner(), cmd)
 		if err == nil && a.Status == tablet.RefusedInvalid {
 			err = fmt.Errorf("tablet refused %T: %s", cmd.Action, a.Detail)
 		}

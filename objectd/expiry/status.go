@@ -1,6 +1,7 @@
 package expiry
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"time"
@@ -31,6 +32,8 @@ type Status struct {
 	Since           time.Time
 	// Error is the first error of the last round of work, or empty.
 	Error string
+	// UploadError is like Error for the UploadRule.
+	UploadError string `json:",omitempty"`
 	// ShortDay is Config.Day if that is shorter than a real day, and otherwise zero.
 	ShortDay time.Duration
 }
@@ -42,9 +45,7 @@ func (s *Status) Add(o Status) {
 	if s.Since.IsZero() || !o.Since.IsZero() && o.Since.Before(s.Since) {
 		s.Since = o.Since
 	}
-	if s.Error == "" {
-		s.Error = o.Error
-	}
+	s.Error, s.UploadError = cmp.Or(s.Error, o.Error), cmp.Or(s.UploadError, o.UploadError)
 	if s.ShortDay == 0 || o.ShortDay != 0 && o.ShortDay < s.ShortDay {
 		s.ShortDay = o.ShortDay
 	}
@@ -95,12 +96,18 @@ func (r *reporter) finish(id jobID) {
 	delete(r.pending, id)
 }
 
-func (r *reporter) setError(err error) {
+func (r *reporter) setErrors(ofRules, ofUploads error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.status.Error = ""; err != nil {
-		r.status.Error, _, _ = strings.Cut(err.Error(), "\n")
+	r.status.Error, r.status.UploadError = firstLine(ofRules), firstLine(ofUploads)
+}
+
+func firstLine(err error) string {
+	if err == nil {
+		return ""
 	}
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
 }
 
 // register exports the status as metrics.

@@ -12,14 +12,16 @@ import (
 	"catena/chain/tablet"
 )
 
-// Worker applies lifecycle rules. Except for Status, its methods are not safe for concurrent use.
+// Worker applies lifecycle rules and the UploadRule. Except for Status, its methods are not safe for concurrent use.
 type Worker struct {
+	sender
 	cfg Config
 	day lifecycle.Day
 	// jobs has all jobs of the last poll. queue has those with a pass under way, in the order in which those of one account take turns.
 	jobs   map[jobID]*job
 	queue  []*job
 	shares shares
+	sweep  sweepState
 	report reporter
 }
 
@@ -29,7 +31,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	w := &Worker{cfg: cfg, day: lifecycle.Day(cfg.Day.Milliseconds())}
+	w := &Worker{sender: sender{index: cfg.Index, random: cfg.Random}, cfg: cfg, day: lifecycle.Day(cfg.Day.Milliseconds())}
 	if cfg.Registry != nil {
 		w.register(cfg.Registry)
 	}
@@ -47,6 +49,7 @@ func (w *Worker) Run(ctx context.Context) {
 	for next := time.Now().Add(w.cfg.Every); sleep(ctx, time.Until(next)); {
 		errs := []error{w.poll(ctx, false)}
 		next = time.Now().Add(w.cfg.Every)
+		sweepErr := w.sweepUploads(ctx)
 		for len(w.queue) > 0 && time.Now().Before(next) && ctx.Err() == nil {
 			began := time.Now()
 			errs = append(errs, w.turn(ctx))
@@ -56,8 +59,12 @@ func (w *Worker) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if w.report.setError(err); err != nil {
+		w.report.setErrors(err, sweepErr)
+		if err != nil {
 			w.cfg.Logger.WarnContext(ctx, "expiry failed for some buckets; retrying later", "err", err)
+		}
+		if sweepErr != nil {
+			w.cfg.Logger.WarnContext(ctx, "cannot abort idle multipart uploads; retrying later", "err", sweepErr)
 		}
 	}
 }

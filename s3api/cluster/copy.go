@@ -278,6 +278,8 @@ func (c *Cluster) CopyPart(ctx context.Context, q objects.CopyPart) (objects.Par
 
 func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, up *tablet.Upload, src *source, q objects.CopyPart) (objects.Part, error) {
 	defer src.end()
+	stopHold := r.holdUpload(ref.id, id)
+	defer stopHold()
 	if err := r.beginPart(ctx, up, q.Number); err != nil {
 		return objects.Part{}, err
 	}

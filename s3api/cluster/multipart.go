@@ -124,6 +124,8 @@ func (c *Cluster) PutPart(ctx context.Context, p objects.PutPart, body objects.B
 	if err := r.beginPart(ctx, res.Upload, p.Number); err != nil {
 		return objects.Part{}, err
 	}
+	stopHold := r.holdUpload(ref.id, id)
+	defer stopHold()
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
 		return objects.Part{}, err
