@@ -26,6 +26,7 @@ import (
 type memoryCluster struct {
 	admin.Cluster
 	backend *cluster.Cluster
+	index   *clustertest.Memory
 	runner  *rewind.Runner
 	// lateUsages is the number of requests for usage whose time runs out. The request for a rewind with the number failAt fails.
 	lateUsages, rewinds, failAt atomic.Int64
@@ -37,7 +38,7 @@ func (m *memoryCluster) Usage(ctx context.Context, in admin.UsageRequest) (admin
 	if m.lateUsages.Add(-1) >= 0 {
 		cancel()
 	}
-	return operator.MeasureBuckets(ctx, m.backend, in, func(string) string { return "sales" })
+	return operator.MeasureBuckets(ctx, m.backend, m.index, in, func(string) string { return "sales" })
 }
 
 func (m *memoryCluster) Rewind(ctx context.Context, in admin.RewindRequest) (admin.Rewind, error) {
@@ -50,7 +51,7 @@ func (m *memoryCluster) Rewind(ctx context.Context, in admin.RewindRequest) (adm
 // listenInMemory serves the bucket "photos", which is an hour old and got three objects a minute ago.
 func listenInMemory(t *testing.T) (m *memoryCluster, env []string) {
 	m = &memoryCluster{}
-	m.backend, _ = clustertest.NewBackend(clustertest.Config{Now: func() time.Time { return time.Now().Add(-time.Minute) }})
+	m.backend, m.index = clustertest.NewBackend(clustertest.Config{Now: func() time.Time { return time.Now().Add(-time.Minute) }})
 	_, err := m.backend.CreateBucket(t.Context(), objects.Bucket{Name: "photos", Created: time.Now().Add(-time.Hour), Versioning: objects.VersioningEnabled})
 	require.NoError(t, err)
 	for _, key := range []string{"a", "b", "c"} {
@@ -72,11 +73,11 @@ func TestDuCommand(t *testing.T) {
 	code, out, errOut := command(t, env, "du")
 	require.Equal(t, cli.ExitOK, code, errOut)
 	require.Equal(t, admin.MaxUsageBuckets+3, strings.Count(out, "\n"))
-	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0 +sales\n\(total\) +3 +2.9KiB`, out)
+	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0 +sales +0 +0B\n\(total\) +3 +2.9KiB`, out)
 
 	code, out, errOut = command(t, env, "du", "photos", "missing", "--bytes")
 	require.Equal(t, cli.ExitFailed, code)
-	require.Regexp(t, `missing +\? .*no such bucket.\nphotos +3 +3000 +0 +0 +0 +sales\n$`, out)
+	require.Regexp(t, `missing +\? .*no such bucket.\nphotos +3 +3000 +0 +0 +0 +sales +0 +0\n$`, out)
 	require.Contains(t, errOut, "no figures for bucket missing")
 
 	m.lateUsages.Store(3)

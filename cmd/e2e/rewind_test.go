@@ -78,8 +78,8 @@ func TestBackInTime(t *testing.T) {
 	var du admin.UsageResponse
 	require.NoError(t, json.Unmarshal([]byte(catena("du", "--json")), &du))
 	require.Equal(t, []admin.BucketUsage{
-		{Name: "earlier", Account: "root", Usage: &admin.Usage{Objects: 3, Bytes: size}},
-		{Name: "photos", Account: "root", Usage: &admin.Usage{Objects: 3, Bytes: size, Versions: 6, VersionBytes: size + 51, Markers: 2}},
+		{Name: "earlier", Account: "root", Uploads: &admin.UploadTally{}, Usage: &admin.Usage{Objects: 3, Bytes: size}},
+		{Name: "photos", Account: "root", Uploads: &admin.UploadTally{}, Usage: &admin.Usage{Objects: 3, Bytes: size, Versions: 6, VersionBytes: size + 51, Markers: 2}},
 	}, du.Buckets)
 	scrapes, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

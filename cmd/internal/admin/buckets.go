@@ -23,6 +23,8 @@ type Buckets interface {
 	Usage(context.Context, UsageRequest) (UsageResponse, error)
 	// Rewind begins, advances or previews a restore or a clone.
 	Rewind(context.Context, RewindRequest) (Rewind, error)
+	// AbortUploads aborts a page of idle multipart uploads.
+	AbortUploads(context.Context, AbortUploadsRequest) (AbortedUploads, error)
 	// Fsck begins or follows a consistency check. It returns within a few seconds.
 	Fsck(context.Context, FsckRequest) (Fsck, error)
 	// Object returns the copies of an object.
@@ -47,6 +49,9 @@ type UsageResponse struct {
 type BucketUsage struct {
 	Name  string `json:"name"`
 	Usage *Usage `json:"usage"`
+	// Uploads is nil if the unfinished multipart uploads could not be counted. UploadsError is then the reason, unless Usage is nil too.
+	Uploads      *UploadTally `json:"uploads,omitempty"`
+	UploadsError string       `json:"uploads_error,omitempty"`
 	// Account is the name of the owner, or its id if the gateway knows no such account.
 	Account string `json:"account,omitempty"`
 	// Pending is set if the time of the request ran out. Another request continues the count.

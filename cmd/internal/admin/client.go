@@ -136,7 +136,7 @@ func responseError(path string, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAccounts, PathQuotas, PathIAM, PathSimulate}
+		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAbortUploads, PathAccounts, PathQuotas, PathIAM, PathSimulate}
 		if slices.Contains(needChains, path) { // the others need the masters
 			return Temporary(errors.New(p.Message))
 		}

@@ -56,6 +56,7 @@ func (a *API) endpoints() []endpoint {
 		{PathListBuckets, []string{"POST"}, a.listBuckets, make(chan struct{}, 4)},
 		{PathObject, []string{"POST"}, a.object, make(chan struct{}, 4)},
 		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
+		{PathAbortUploads, []string{"POST"}, a.abortUploads, make(chan struct{}, 4)},
 		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},
 		{PathAccounts, []string{"POST"}, a.accounts, one()},
 		{PathQuotas, []string{"POST"}, a.quotas, make(chan struct{}, 4)},

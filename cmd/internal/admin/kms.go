@@ -71,6 +71,8 @@ type Encryption struct {
 	Notes    []string `json:"notes,omitempty"`
 	// Absent has the nodes that did not respond to KMSStatus.
 	Absent []string `json:"absent,omitempty"`
+	// EncryptAll describes that setting of the gateways for people. Only KMSStatus has it.
+	EncryptAll string `json:"encrypt_all,omitempty"`
 }
 
 // Values of EncryptRequest.Action.

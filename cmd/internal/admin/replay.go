@@ -89,7 +89,7 @@ func (a *API) seenFor(r *http.Request) *seenChanges {
 	switch path := r.URL.Path; {
 	case r.Method == http.MethodGet, path == PathUsage, path == PathListBuckets, path == PathSimulate:
 		return nil
-	case path == PathRewind, path == PathConvert, path == PathFsck: // a check changes nothing, but it loads all disks
+	case path == PathRewind, path == PathAbortUploads, path == PathConvert, path == PathFsck: // a check changes nothing, but it loads all disks
 		return &a.seenJobs
 	case path == PathIAM, path == PathAccounts, path == PathQuotas, path == PathApplyBucket, path == PathKMS, path == PathEncrypt:
 		return &a.seenIAM

@@ -51,6 +51,8 @@ type Status struct {
 	Repair RepairSettings `json:"repair,omitzero"`
 	// Coding is nil unless a code is enabled.
 	Coding *Coding `json:"coding,omitempty"`
+	// Settings is zero if the nodes agree.
+	Settings HostSettings `json:"settings,omitzero"`
 	// IgnoredSettings has a line for each node whose --coded differs from the cluster.
 	IgnoredSettings []string `json:"ignored_settings,omitempty"`
 	Stores          []Store  `json:"stores"`
@@ -101,6 +103,10 @@ type Status struct {
 	Releasing *Releasing `json:"releasing,omitempty"`
 	// Expiry is nil if no bucket has lifecycle rules and no node has a shortened day.
 	Expiry *Expiry `json:"expiry,omitempty"`
+	// Uploads is nil unless a gateway responds, and all chains accept writes.
+	Uploads *Uploads `json:"uploads,omitempty"`
+	// UploadExpiryError is why a node has failed to abort idle uploads, or empty.
+	UploadExpiryError string `json:"upload_expiry_error,omitempty"`
 	// Migrations has the unfinished migrations, and those that finished within a day. Only a gateway knows them, while all chains accept writes.
 	Migrations []Migration `json:"migrations,omitempty"`
 	// CopySeconds is the estimated time for all planned copies. It is 0 if there are none, or if they are stalled.

@@ -58,6 +58,9 @@ func wireTypes() map[string]reflect.Type {
 		"RepairSettings": reflect.TypeFor[RepairSettings](), "RepairRequest": reflect.TypeFor[RepairRequest](),
 		"Maintenance": reflect.TypeFor[Maintenance](), "MaintenanceRequest": reflect.TypeFor[MaintenanceRequest](),
 		"Poll": reflect.TypeFor[activity.Poll](), "Trace": reflect.TypeFor[Trace](), "Migration": reflect.TypeFor[Migration](),
+		"Uploads": reflect.TypeFor[Uploads](), "UploadTally": reflect.TypeFor[UploadTally](), "AbortUploadsRequest": reflect.TypeFor[AbortUploadsRequest](),
+		"AbortedUploads": reflect.TypeFor[AbortedUploads](), "AbortedUpload": reflect.TypeFor[AbortedUpload](),
+		"HostSettings": reflect.TypeFor[HostSettings](), "Setting": reflect.TypeFor[Setting](), "SettingValue": reflect.TypeFor[SettingValue](),
 		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](), "MalformedRow": reflect.TypeFor[MalformedRow](),
 	}
 }

@@ -13,6 +13,8 @@ type Adapted struct {
 	Texts []string
 	// Source names the flag or variable, for Loaded.Sources and for errors.
 	Source string
+	// Apply, if set, replaces the other fields. It sets what is not a setting.
+	Apply func(*Config)
 }
 
 // adapt applies the result of Input.Adapter.
@@ -24,6 +26,10 @@ func (l *loader) adapt() []error {
 	l.Warnings = append(l.Warnings, warnings...)
 	errs := []error{err}
 	for _, v := range values {
+		if v.Apply != nil {
+			v.Apply(&l.Config)
+			continue
+		}
 		s, _ := findSetting(v.Setting)
 		l.Sources[s.name], l.places[s.name] = v.Source, v.Source
 		errs = append(errs, l.set(s, given{texts: v.Texts, where: v.Source, isList: true}))

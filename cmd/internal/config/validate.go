@@ -209,6 +209,7 @@ func (c Config) checkNumbers() (errs []error) {
 	if c.DebugLifecycleDay < time.Second || c.DebugLifecycleDay > 24*time.Hour {
 		errs = append(errs, fmt.Errorf("debug-lifecycle-day: %s is not between 1s and 24h", c.DebugLifecycleDay))
 	}
+	errs = append(errs, c.checkUploadExpiry()...)
 	if c.ReleaseGrace < time.Second {
 		errs = append(errs, fmt.Errorf("release-grace: %s is below 1s", c.ReleaseGrace))
 	}

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"catena/cmd/internal/dirfile"
 )
@@ -99,6 +100,8 @@ type Keys struct {
 	ClusterSecret [32]byte
 	// Edition is that of the release that created ClusterSecret. A cluster keeps its defaults where a later edition changes them.
 	Edition int
+	// UploadExpiry is the cluster's default of that setting, which its first start chose. Locked keys lack it.
+	UploadExpiry time.Duration
 	History
 	// envelope is set if the keys are stored and sent sealed.
 	envelope *envelope
@@ -143,12 +146,13 @@ func randomText(n int, alphabet string) string {
 }
 
 type fields struct {
-	Counter       uint64 `json:"counter"`
-	Access        string `json:"access_key"`
-	Secret        string `json:"secret_key"`
-	ClusterSecret string `json:"node_secret"`
-	FirstAccount  string `json:"first_account,omitempty"`
-	Edition       int    `json:"edition,omitempty"`
+	Counter       uint64        `json:"counter"`
+	Access        string        `json:"access_key"`
+	Secret        string        `json:"secret_key"`
+	ClusterSecret string        `json:"node_secret"`
+	FirstAccount  string        `json:"first_account,omitempty"`
+	Edition       int           `json:"edition,omitempty"`
+	UploadExpiry  time.Duration `json:"upload_expiry_ns,omitempty"`
 	History
 }
 
@@ -160,7 +164,7 @@ func (k Keys) Marshal() ([]byte, error) {
 		b, err := json.Marshal(e)
 		return append(b, '\n'), err
 	}
-	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount, k.Edition, k.History})
+	known, err := json.Marshal(fields{k.Counter, k.Access, k.Secret, hex.EncodeToString(k.ClusterSecret[:]), k.firstAccount, k.Edition, k.UploadExpiry, k.History})
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +189,10 @@ func Unmarshal(body []byte) (Keys, error) {
 	if more["sealed"] != nil {
 		return unmarshalSealed(body)
 	}
-	k := Keys{Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, Edition: f.Edition, History: f.History, firstAccount: f.FirstAccount, more: more}
+	k := Keys{
+		Pair: Pair{f.Access, f.Secret}, Counter: f.Counter, Edition: f.Edition, UploadExpiry: f.UploadExpiry, History: f.History,
+		firstAccount: f.FirstAccount, more: more,
+	}
 	secret, err := hex.DecodeString(f.ClusterSecret)
 	isMalformed := func(s []byte) bool { return len(s) != len(k.ClusterSecret) }
 	if err != nil || isMalformed(secret) || slices.ContainsFunc(k.Former, isMalformed) {
@@ -199,7 +206,7 @@ func Unmarshal(body []byte) (Keys, error) {
 		return Keys{}, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)
 	}
 	for _, name := range []string{
-		"counter", "access_key", "secret_key", "node_secret", "first_account", "edition",
+		"counter", "access_key", "secret_key", "node_secret", "first_account", "edition", "upload_expiry_ns",
 		"generation", "pair_replaced", "secret_replaced", "former_secrets", "retired_pairs", "salt",
 	} {
 		delete(k.more, name)

@@ -3,6 +3,7 @@ package keys
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"catena/cmd/internal/dirfile"
 	"catena/cmd/internal/rootkey"
@@ -15,6 +16,8 @@ type Node struct {
 	Generation   uint64
 	// Root seals the keys of a new cluster.
 	Root rootkey.Set
+	// UploadExpiry is Keys.UploadExpiry of a new cluster.
+	UploadExpiry time.Duration
 }
 
 var errForeign = errors.New("the keys have another first account, so they belong to another cluster")

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
@@ -62,7 +63,7 @@ func TestVariablesBecomeSettings(t *testing.T) {
 	want.S3, want.ConsoleAddress, want.Admin = []string{":9000"}, ":9001", config.MovedAdmin
 	want.Domains, want.Region, want.Buckets = []string{"a.example", "b.example"}, "eu-1", []string{"aaa:public", "bbb:download", "ccc"}
 	want.S3URL, want.ConsoleURL, want.CORSOrigins = "https://a.example", "https://a.example/ui", []string{"*"}
-	want.LogLevel, want.LogFormat = "warn", "json"
+	want.LogLevel, want.LogFormat, want.DefaultUploadExpiry = "warn", "json", 24*time.Hour
 	require.Equal(t, want, l.Config)
 	require.Empty(t, l.Warnings)
 }
@@ -221,4 +222,17 @@ func FuzzEnvFile(f *testing.F) {
 			require.NotContains(t, value, "\n")
 		}
 	})
+}
+
+func TestStaleUploadsExpiry(t *testing.T) {
+	require.Zero(t, mustLoad(t, "", user, password, "CATENA_ACCESS_KEY=own", "CATENA_SECRET_KEY=own-secret").DefaultUploadExpiry)
+	for text, want := range map[string]time.Duration{"72h": 72 * time.Hour, "0": 0} {
+		l := mustLoad(t, "", "MINIO_API_STALE_UPLOADS_EXPIRY="+text)
+		require.Equal(t, config.OptionalDuration{Duration: want, IsSet: true}, l.UploadExpiry)
+		require.Empty(t, l.Warnings)
+	}
+	for _, text := range []string{"24", "-1h", "1s", "soon"} {
+		_, err := load(t, "", "MINIO_API_STALE_UPLOADS_EXPIRY="+text)
+		require.ErrorContains(t, err, "MINIO_API_STALE_UPLOADS_EXPIRY", text)
+	}
 }

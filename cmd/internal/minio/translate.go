@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 	"unicode"
 
 	"catena/cmd/internal/config"
@@ -31,6 +32,7 @@ var equivalents = []struct {
 	{"MINIO_REGION", "region", nil},
 	{"MINIO_REGION_NAME", "region", nil},
 	{"MINIO_API_CORS_ALLOW_ORIGIN", "cors-origins", nil},
+	{"MINIO_API_STALE_UPLOADS_EXPIRY", "upload-expiry", nil},
 	{"MINIO_KMS_AUTO_ENCRYPTION", "encrypt-all", nil},
 	{"MINIO_DEFAULT_BUCKETS", "buckets", func(s string) []string {
 		return strings.FieldsFunc(s, func(r rune) bool { return r == ';' || unicode.IsSpace(r) })
@@ -39,6 +41,9 @@ var equivalents = []struct {
 
 // imageS3 is CATENA_S3 in Catena's image. It is a default and not the operator's choice, so MINIO_ADDRESS replaces it.
 const imageS3 = "[::]:9000"
+
+// staleUploadsExpiry is MinIO's default of MINIO_API_STALE_UPLOADS_EXPIRY.
+const staleUploadsExpiry = 24 * time.Hour
 
 // translation is the state of one call of the adapter.
 type translation struct {
@@ -147,6 +152,7 @@ func (t *translation) applyDefaults(f *Flags) {
 	if t.sourceOf("cors-origins") == "" {
 		t.set("cors-origins", source, "*")
 	}
+	t.values = append(t.values, config.Adapted{Apply: func(c *config.Config) { c.DefaultUploadExpiry = staleUploadsExpiry }})
 	cert := filepath.Join(t.environ.Get("HOME"), ".minio", "certs", certFile)
 	switch _, err := os.Stat(cert); {
 	case f.certsDir != "" || t.hasTLS():

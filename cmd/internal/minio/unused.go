@@ -74,6 +74,8 @@ func advice(name string) string {
 		return "Catena keeps copies, or erasure codes with --coded"
 	case isIn(name, "API_PORT_NUMBER", "CONSOLE_PORT_NUMBER"):
 		return "use --address and --console-address"
+	case name == "MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL":
+		return "Catena looks for idle uploads 24 times within upload-expiry, at most once a minute"
 	case name == "MINIO_OPTS":
 		return "flags count only on the command line"
 	}

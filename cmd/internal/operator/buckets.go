@@ -7,6 +7,8 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/phrase"
+	"catena/objectd/expiry"
 	"catena/s3api/cluster"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
@@ -36,7 +38,7 @@ func (o *Operator) Usage(ctx context.Context, in admin.UsageRequest) (admin.Usag
 	if err != nil {
 		return admin.UsageResponse{}, err
 	}
-	return MeasureBuckets(ctx, srv.Backend, in, srv.Access.Load().AccountName)
+	return MeasureBuckets(ctx, srv.Backend, srv.Client, in, srv.Access.Load().AccountName)
 }
 
 // AccountName returns the name of the account with a canonical id, or its id if the gateway does not know it. parts may be nil.
@@ -49,7 +51,7 @@ func (parts *Access) AccountName(canonical string) string {
 	return iam.AccountID(canonical)
 }
 
-func MeasureBuckets(ctx context.Context, s *cluster.Cluster, in admin.UsageRequest, accountName func(string) string) (out admin.UsageResponse, err error) {
+func MeasureBuckets(ctx context.Context, s *cluster.Cluster, index expiry.Index, in admin.UsageRequest, accountName func(string) string) (out admin.UsageResponse, err error) {
 	names := in.Buckets
 	if len(names) == 0 {
 		if names, out.Next, err = bucketusage.Names(ctx, s, in.After, admin.MaxUsageBuckets); err != nil {
@@ -68,6 +70,8 @@ func MeasureBuckets(ctx context.Context, s *cluster.Cluster, in admin.UsageReque
 			if bucket, err := s.Bucket(ctx, b.Name); err == nil {
 				b.Account = accountName(bucket.Owner)
 			}
+			b.Uploads, err = countUploads(ctx, index, b.Name)
+			b.UploadsError = phrase.FirstLine(err)
 		case objects.KindOf(err) == objects.KindNoSuchBucket:
 			b.Error = "no such bucket"
 		case ctx.Err() != nil:

@@ -91,7 +91,7 @@ func (srv *Server) askKeys(ctx context.Context, roles chain.Roles, in keysReques
 func (srv *Server) rootKeyStatus(ctx context.Context) *admin.Encryption {
 	views := srv.askKeys(ctx, keyRoles, keysRequest{})
 	out := status.MergeKeys(views.nodes, srv.Map())
-	out.Absent = views.absent
+	out.Absent, out.EncryptAll = views.absent, status.EncryptAllText(srv.viewsOfMap(ctx), srv.Map())
 	return out
 }
 

@@ -43,6 +43,7 @@ func (o *Operator) Status(ctx context.Context) (admin.Status, error) {
 	status.AddRestore(&out, srv.Restore())
 	o.addCodedObjects(ctx, &out)
 	o.addMigrations(ctx, &out)
+	o.addUploads(ctx, &out)
 	out.Notable = o.notableTablets(ctx, st.Notable)
 	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
 	status.OmitOldDiskRemedy(&out)

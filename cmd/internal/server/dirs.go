@@ -88,7 +88,7 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, root rootkey
 		}
 	}
 	node := KeysNode(rec)
-	node.Root = root
+	node.Root, node.UploadExpiry = root, c.DefaultUploadExpiry
 	switch {
 	case !network.HasKeys(c.Roles):
 	case rec.Shared:

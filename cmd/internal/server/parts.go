@@ -80,6 +80,7 @@ func addServer(cfg serverConfig) {
 	if srv.has(chain.RoleGateway) {
 		srv.addBucketAdmin()
 		srv.addGateway()
+		srv.addClusterSettings()
 	}
 }
 

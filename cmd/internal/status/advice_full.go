@@ -183,10 +183,10 @@ func otherFilesAdvice(sp *admin.Space, size int64) string {
 
 // deleteAdvice returns whether more objects have to be deleted, and when their space is free.
 func (f *fullness) deleteAdvice() []string {
-	more := "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor"
+	more := "to free space, delete objects, abort unfinished multipart uploads with `catena bucket abort-uploads`, add a directory, or lower the factor"
 	if f.stuck {
 		more = "no more of its replicas can move to the stores with room: they do not fit there, or their chains already have a copy on the same disk; " +
-			"to free space, delete objects, abort unfinished multipart uploads, replace it by a larger disk with `catena store replace`, " +
+			"to free space, delete objects, abort unfinished multipart uploads with `catena bucket abort-uploads`, replace it by a larger disk with `catena store replace`, " +
 			"or stop the server and copy its directory to a larger disk"
 		if f.canDrain {
 			more += "; `catena store drain` moves the replicas that fit elsewhere, even if more copies then share a disk or host"

@@ -98,6 +98,9 @@ func EncryptionText(e *admin.Encryption) string {
 	if kms.IsLocal(e.RootKey) {
 		b.WriteString("  a stolen disk has it too; --kms-key-file or Vault keeps it elsewhere: see docs/kms.md\n")
 	}
+	if e.EncryptAll != "" {
+		fmt.Fprintf(&b, "  encrypt-all is %s\n", e.EncryptAll)
+	}
 	if e.Lost > 0 {
 		fmt.Fprintf(&b, "  the objects of %s cannot be read, because their root key was given up\n", phrase.CountOf(e.Lost, "key version"))
 	}

@@ -80,6 +80,7 @@ var problemSections = []struct {
 }{
 	{Danger, printAccessProblems},
 	{Danger, printKeyProblems},
+	{Warning, printSettingDifferences},
 	{Warning, printKeyChange},
 	{Warning, printTrust},
 	{Warning, printNodeProblems},
@@ -94,7 +95,10 @@ var problemSections = []struct {
 			printExpiry(b, e)
 		}
 	}},
+	{Warning, printUploadError},
 	{Notice, printMaintenance},
+	{Notice, printForgottenUploads},
+	{Notice, printUnknownSettings},
 	{Notice, printIgnoredSettings},
 	{Notice, func(b *strings.Builder, st admin.Status) { printForced(b, st.Forced, false) }},
 }

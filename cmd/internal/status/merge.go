@@ -40,6 +40,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	addCopies(&out, st, views, m)
 	out.IgnoredSettings = codedConflicts(st, views)
+	out.Settings, out.UploadExpiryError = CompareSettings(views, m), total.Expiry.UploadError
 	addAccessProblems(&out, views)
 	addEncryption(&out, views, m)
 	for i := range st.Below {

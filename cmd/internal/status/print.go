@@ -38,6 +38,8 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printSummary(b, st, time.Now())
 	printMaintenance(b, st)
 	printTrust(b, st)
+	printSettingDifferences(b, st)
+	printUnknownSettings(b, st)
 	printIgnoredSettings(b, st)
 	chains := withoutPositions(st)
 	printMasterSection(b, st)
@@ -51,6 +53,8 @@ func printSections(b *strings.Builder, st admin.Status, all bool) {
 	printAccessProblems(b, st)
 	b.WriteString(EncryptionText(st.Encryption))
 	printExpiry(b, st.Expiry)
+	printUploads(b, st)
+	printUploadError(b, st)
 	printMigrations(b, st)
 	printPlan(b, st)
 	if st.Paused && CopiesIn(st).Stopped == 0 { // otherwise the summary says so

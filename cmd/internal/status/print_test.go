@@ -193,7 +193,7 @@ func TestAdviceForFullStores(t *testing.T) {
 	}
 	const refuses = "its 45 chains refuse new objects with 507 (small ones may still fit)"
 	const goOn = refuses + ", reads and deletes still work; "
-	const toDo = "to free space, delete objects, abort unfinished multipart uploads, add a directory, or lower the factor; "
+	const toDo = "to free space, delete objects, abort unfinished multipart uploads with `catena bucket abort-uploads`, add a directory, or lower the factor; "
 	const later = "the space of deleted objects is freed within seconds, or within a minute if they are still being read; " +
 		"objects of up to 64KiB free space once about an eighth of them is deleted; " +
 		"uploads that failed during an outage can keep their space for about 30 hours, or until the next restart"

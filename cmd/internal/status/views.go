@@ -26,7 +26,7 @@ func (v *NodeView) CleanTexts() {
 			*s = phrase.Printable(*s, "")
 		}
 	}
-	clean(&v.StateDirError, &v.Expiry.Error, &v.AuditLogError, &v.Keys.Own, &v.Keys.Root)
+	clean(&v.StateDirError, &v.Expiry.Error, &v.Expiry.UploadError, &v.AuditLogError, &v.Keys.Own, &v.Keys.Root)
 	for i := range v.DeadVoters {
 		clean(&v.DeadVoters[i].Reason)
 	}
@@ -58,6 +58,8 @@ type NodeView struct {
 	StateDirError string
 	// Coded is its setting --coded.
 	Coded chain.Code `json:",omitzero"`
+	// Protections has its settings that protect data. It is nil in earlier releases.
+	Protections map[string]string
 	// HasLeader is set if the node is in contact with a leader of the masters.
 	HasLeader bool
 	// Unreachable has the nodes that it has just failed to connect to.

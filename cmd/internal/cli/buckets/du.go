@@ -18,9 +18,10 @@ import (
 func DuCommand(env cli.Env) *cobra.Command {
 	f := &duFlags{env: env}
 	c := &cobra.Command{
-		Use: "du [BUCKET...]", Short: "Show the objects, bytes, versions and owners of buckets",
+		Use: "du [BUCKET...]", Short: "Show the objects, bytes, versions, owners and unfinished uploads of buckets",
 		Long: "Show exact figures for the named buckets, or for all. Sizes are those that clients see: one copy, whether or not objects\n" +
-			"share their bytes, and without unfinished uploads. `catena status` shows the space on the disks.\n\n" +
+			"share their bytes. `catena status` shows the space on the disks. The last two columns count the unfinished multipart\n" +
+			"uploads, which `catena bucket abort-uploads` removes.\n\n" +
 			"The first request for a bucket counts it, which takes about as long as a listing. Later ones return at once. If a bucket\n" +
 			"has no figures, the command says why, and the exit code is 1. --json prints the response to POST /v1/buckets/usage, with\n" +
 			"all pages in one." + cli.AdminHelp,
@@ -103,27 +104,42 @@ func (f *duFlags) print(all []admin.BucketUsage) error {
 		size = func(n int64) string { return fmt.Sprint(n) }
 	}
 	w := tabwriter.NewWriter(f.env.Stdout, 0, 0, 2, ' ', 0)
-	row := func(name, account string, u *admin.Usage) {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%s\n", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers, account)
+	row := func(name, account string, u *admin.Usage, uploads *admin.UploadTally) {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%s\t", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers, account)
+		if uploads == nil {
+			fmt.Fprintln(w, "?\t?")
+		} else {
+			fmt.Fprintf(w, "%d\t%s\n", uploads.Count, size(uploads.Bytes))
+		}
 	}
-	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS\tACCOUNT")
+	// New columns go to the end, because scripts count them.
+	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS\tACCOUNT\tUNFINISHED UPLOADS\tUPLOAD SIZE")
 	var sum admin.Usage
-	isExact := true
+	isExact, uploads, uploadsError := true, &admin.UploadTally{}, ""
 	for _, b := range all {
 		u := b.Usage
 		if u == nil {
 			isExact = false
-			fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t? (%s)\n", b.Name, phrase.Printable(b.Error, ""))
+			fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t?\t?\t? (%s)\n", b.Name, phrase.Printable(b.Error, ""))
 			continue
 		}
-		row(b.Name, cmp.Or(b.Account, "?"), u)
+		row(b.Name, cmp.Or(b.Account, "?"), u, b.Uploads)
 		sum = admin.Usage{
 			Objects: sum.Objects + u.Objects, Bytes: sum.Bytes + u.Bytes,
 			Versions: sum.Versions + u.Versions, VersionBytes: sum.VersionBytes + u.VersionBytes, Markers: sum.Markers + u.Markers,
 		}
+		if b.Uploads == nil {
+			uploads, uploadsError = nil, cmp.Or(b.UploadsError, "the server runs an earlier release")
+		} else if uploads != nil {
+			uploads.Add(*b.Uploads)
+		}
 	}
 	if isExact && len(all) > 1 {
-		row("(total)", "-", &sum)
+		row("(total)", "-", &sum, uploads)
 	}
-	return w.Flush()
+	err := w.Flush()
+	if uploadsError != "" {
+		fmt.Fprintf(f.env.Stderr, "not all unfinished uploads were counted: %s\n", phrase.Printable(uploadsError, ""))
+	}
+	return err
 }

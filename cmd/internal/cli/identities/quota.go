@@ -26,7 +26,7 @@ func QuotaCommand(env cli.Env) *cobra.Command {
 		}),
 		accessCommand(env, &cobra.Command{
 			Use: "list", Short: "List the quotas, and how much of each is used", Args: cli.NoArgs,
-			Long: "Unlike `catena du`, it counts unfinished multipart uploads. `aws s3api list-multipart-uploads` finds them.",
+			Long: "It counts unfinished multipart uploads too. `catena du` shows them for each bucket.",
 		},
 			func(ctx context.Context, x *iamCall, _ []string) error {
 				return x.runQuotas(ctx, admin.QuotasRequest{Action: admin.ListQuotas})

@@ -117,7 +117,7 @@ func (b bucket) isMissing() bool {
 	return web.Code(read(b, "GetBucketLocation", "location", decodeXML[string]).Err) == "NoSuchBucket"
 }
 
-// sizes returns the usage of those buckets that the user may list in full.
+// sizes returns the usage of those buckets that the user may list in full. Uploads need the right to list those.
 func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]admin.BucketUsage {
 	var names []string
 	for _, b := range buckets {
@@ -137,6 +137,12 @@ func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]admin.Buc
 			sizes[name] = admin.BucketUsage{Error: web.Message(err)}
 		} else {
 			sizes[name] = out.Buckets[i]
+		}
+	}
+	for _, b := range buckets {
+		if size, ok := sizes[b.Name]; ok && !b.May("ListBucketMultipartUploads") {
+			size.Uploads = nil
+			sizes[b.Name] = size
 		}
 	}
 	return sizes

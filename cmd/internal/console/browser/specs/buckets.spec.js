@@ -219,3 +219,20 @@ test("buckets: a form keeps all else that a client has stored", async (t) => {
   assert.equal(JSON.parse(await on.cli("coding", "bucket", "odd", "--json")).default, "replicated");
   assert.deepEqual(await state(), before);
 });
+
+test("buckets: unfinished uploads show in the list, the settings and the health", async (t) => {
+  const on = await startServer();
+  t.after(on.stop);
+  await on.s3("PUT", "dumps");
+  const id = /<UploadId>(\w+)</.exec(await (await on.s3("POST", "dumps/db.tar?uploads")).text())?.[1];
+  await on.s3("PUT", `dumps/db.tar?partNumber=1&uploadId=${id}`, "x".repeat(3 << 20));
+  const page = await open(t, "buckets", { on });
+  await see(page, "MiB unfinished");
+  await check(page, "buckets-unfinished");
+  await page.goto("bucket?bucket=dumps");
+  await see(page, "Unfinished uploads");
+  await check(page, "bucket-unfinished");
+  await page.goto("health");
+  await see(page, "Unfinished uploads: 3");
+  await check(page, "health-unfinished");
+});
