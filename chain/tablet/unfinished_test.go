@@ -23,6 +23,7 @@ func TestOnlyAnIdleUploadIsAborted(t *testing.T) {
 		require.Equal(t, NotDue, abort(), "part %d is committed", number)
 	}
 	w.WallMs++
+	w.mustOK(w.cmd("", &Empty{}))
 	w.propose(w.cmd("k", part(1, 3, 13, 1)))
 	require.Equal(t, NotDue, abort(), "a part is pending")
 	require.NoError(t, w.Commit(w.Last()))
@@ -38,6 +39,7 @@ func TestIdleAbortAfterACompletionRemovesNothing(t *testing.T) {
 	w.upload("k", 1)
 	w.mustOK(w.cmd("k", part(1, 1, 11, 6)))
 	w.WallMs += 2 * day
+	w.mustOK(w.cmd("", &Empty{}))
 	w.propose(w.cmd("k", complete(1, 6<<20, 1, 11)))
 	a, _ := w.propose(w.cmd("k", &AbortIdle{Upload: id(1), IdleMs: day}))
 	require.Equal(t, NoSuchUpload, a.Status)
