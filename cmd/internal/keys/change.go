@@ -31,6 +31,9 @@ func (k Keys) WithPair(p Pair, generation uint64, now time.Time) (Keys, error) {
 	if k.HasRetired(p) {
 		return Keys{}, errors.New("this pair was replaced earlier, and cannot be used again")
 	}
+	if err := k.checkLetters(p); err != nil {
+		return Keys{}, err
+	}
 	k = k.successor(generation)
 	k.Retired = append(slices.Clip(k.Retired), k.pairMAC(k.Pair))
 	k.Pair, k.PairReplaced = p, now

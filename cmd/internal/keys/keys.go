@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"catena/cmd/internal/dirfile"
 )
@@ -29,8 +30,9 @@ const (
 	MinSecret, MaxSecret = 8, 128
 )
 
-// edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables, and stores any valid pair.
-const edition = 1
+// edition is Keys.Edition in a new cluster. From 1 on, a server reads MinIO's variables, and stores any valid pair of ASCII.
+// From 2 on, it stores any valid pair.
+const edition = 2
 
 // Pair is an access key with its secret key.
 type Pair struct{ Access, Secret string }
@@ -57,6 +59,14 @@ func (p Pair) fitsEdition0() bool {
 	return !strings.ContainsAny(p.Access, "+@") && !strings.Contains(p.Secret, " ")
 }
 
+// checkLetters returns an error if the release that created the cluster would take a file with the pair for damaged.
+func (k Keys) checkLetters(p Pair) error {
+	if k.Edition < 2 && strings.ContainsFunc(p.Secret, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return errors.New("the release that created this cluster cannot read a secret key with characters other than ASCII: choose another")
+	}
+	return nil
+}
+
 // ValidateAccess checks an access key. It allows the same characters as IAM does for a chosen key.
 func ValidateAccess(s string) error {
 	if len(s) < MinAccess || len(s) > MaxAccess {
@@ -75,14 +85,14 @@ func ValidateAccess(s string) error {
 // notPassphrase matches a text with spaces that is probably a mistake, like an unexpanded $(openssl rand -hex 16), which others can guess.
 var notPassphrase = regexp.MustCompile(`^ | $| #|\$[({]|\{\{|^<.*>$|` + "`.*`")
 
-// ValidateSecret checks a secret key. It may contain only printable ASCII.
+// ValidateSecret checks a secret key. It may contain only printable characters, in UTF-8. As at MinIO, its length counts bytes.
 func ValidateSecret(s string) error {
 	if len(s) < MinSecret || len(s) > MaxSecret {
 		return fmt.Errorf("the secret key has %d characters, want %d to %d", len(s), MinSecret, MaxSecret)
 	}
-	for i := range len(s) {
-		if s[i] < ' ' || s[i] > '~' {
-			return fmt.Errorf("character %d of the secret key is not printable ASCII", i+1)
+	for i, r := range []rune(s) {
+		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
+			return fmt.Errorf("character %d of the secret key is not printable, or not UTF-8", i+1)
 		}
 	}
 	if strings.Contains(s, " ") && notPassphrase.MatchString(s) {

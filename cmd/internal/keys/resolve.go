@@ -96,6 +96,9 @@ func (n Node) Override(k Keys, given Pair) (Keys, error) {
 	if k.Edition == 0 && !given.fitsEdition0() {
 		return Keys{}, errors.New("the release that created this cluster cannot read an access key with + or @, or a secret key with a space: choose others")
 	}
+	if err := k.checkLetters(given); err != nil {
+		return Keys{}, err
+	}
 	k.Pair, k.Counter = given, max(k.Counter+1, n.Counter())
 	return k.Unsealed(), nil
 }
