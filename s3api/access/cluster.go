@@ -48,6 +48,14 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 // for the clients of its source.
 func (p *Permit) IsImport() bool { return p.isImport }
 
+// writer returns the canonical id of the account for which the request writes. An import writes for the owner of the bucket.
+func (p *Permit) writer() string {
+	if p.isImport {
+		return p.target.bucket.Owner
+	}
+	return p.req.Principal.ID
+}
+
 // callerKeys has the condition keys of a request without a resource.
 type callerKeys struct {
 	request  policy.Context

@@ -24,7 +24,11 @@ func (p *Permit) NewEncryption() (objects.Encryption, error) {
 }
 
 func (p *Permit) encryptionIn(b *Bucket) (objects.Encryption, error) {
-	return sse.Choose(p.req.Header, p.identity.Principal.Account, b.Encryption, b.account)
+	writer := p.identity.Principal.Account
+	if p.isImport {
+		writer = b.account
+	}
+	return sse.Choose(p.req.Header, writer, b.Encryption, b.account)
 }
 
 // checkEncryption returns an error if the result of NewEncryption no longer satisfies the bucket. An upload can take hours, and

@@ -34,7 +34,7 @@ func (p *Permit) CheckWrite(ctx context.Context, bucket string, id objects.Bucke
 	if err := p.pin(ctx, bucket, id); err != nil {
 		return err
 	}
-	if p.owner != "" && p.owner != p.target.bucket.newOwner(p.req.Principal.ID, p.acl) {
+	if p.owner != "" && p.owner != p.target.bucket.newOwner(p.writer(), p.acl) {
 		return s3err.New(s3err.ServiceUnavailable).WithCause(errOtherOwner)
 	}
 	return p.checkEncryption()

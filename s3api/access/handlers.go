@@ -119,7 +119,7 @@ func (p *Permit) Source() (bucket, key, version string) {
 func (p *Permit) NewOwner() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.owner = cmp.Or(p.owner, p.target.bucket.newOwner(p.req.Principal.ID, p.acl))
+	p.owner = cmp.Or(p.owner, p.target.bucket.newOwner(p.writer(), p.acl))
 	return p.owner
 }
 

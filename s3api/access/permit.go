@@ -232,7 +232,7 @@ func (p *Permit) checkNewACL(ctx context.Context) error {
 		tags := e.newTags()
 		return cmp.Or(e.err, p.requirePublic(ctx, &objects.Meta{Tags: tags}))
 	case createsObject(p.req.Op):
-		return b.checkNewACL(p.req.Principal.ID, p.acl)
+		return b.checkNewACL(p.writer(), p.acl)
 	case p.req.Op == route.CompleteMultipartUpload && b.ACLsEnabled() && b.Blocks().BlockPublicACLs: // the block may be newer than the upload
 		e := evaluation{p: p, ctx: ctx}
 		acl := e.newACL()

@@ -21,9 +21,12 @@ var builtinPolicies = []*Entity{
 // builtinCreated is the creation time of everything that has no record. It is the date of the policy language.
 var builtinCreated = time.Date(2012, 10, 17, 0, 0, 0, 0, time.UTC)
 
+// TrustNobody is the trust policy of a role that cannot be assumed.
+const TrustNobody = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"sts:*","Principal":{"AWS":"*"}}]}`
+
 var (
 	denyEverything = must(policy.Parse(singleStatement(`"Effect":"Deny","Action":"*","Resource":"*"`), policy.IdentityPolicy))
-	trustNobody    = must(policy.Parse(singleStatement(`"Effect":"Deny","Action":"sts:*","Principal":{"AWS":"*"}`), policy.TrustPolicy))
+	trustNobody    = must(policy.Parse(TrustNobody, policy.TrustPolicy))
 )
 
 func builtin(id, name, actions string) *Entity {

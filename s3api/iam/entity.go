@@ -61,6 +61,9 @@ type Entity struct {
 	Description string            `json:"description,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
 
+	// Imported is set if a migration from another Catena has created the entity.
+	Imported Arrival `json:"imported,omitzero"`
+
 	Canonical string      `json:"canonical,omitempty"` // of an account
 	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
 	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups

@@ -27,6 +27,8 @@ type AccessKey struct {
 	Epoch int `json:"epoch"`
 	// Generation is that of the account when the key was created or last activated.
 	Generation string `json:"generation,omitempty"`
+	// Imported is set if a migration from another Catena has created the key.
+	Imported Arrival `json:"imported,omitzero"`
 	KeyOptions
 }
 
