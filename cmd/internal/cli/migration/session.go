@@ -23,6 +23,7 @@ import (
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/phrase"
 )
@@ -46,16 +47,17 @@ type session struct {
 }
 
 func newSession(c *cobra.Command, env cli.Env) *session {
-	c.Long += sourceHelp
+	c.Long += sourceHelp + "\nTemporary keys also need " + tokenVariable + " or its _FILE. Files are read again when the keys have expired."
 	s := &session{destination: newDestination(c, env), env: env, line: cli.NewProgress(env)}
 	f := c.Flags()
 	f.StringVar(&s.from, "from", "", "`URL` of the source's S3 API; finish and verify need it only if it has changed")
 	f.StringVar(&s.ca, "source-ca", "", "PEM `file` with the certificates to trust for the source")
-	f.StringVar(&s.source.Region, "source-region", "", "the source's `region` (default: ask the source)")
+	f.StringVar(&s.source.Region, "source-region", "", "the `region` to try first; each bucket gets the one that the source names")
 	f.StringVar(&s.bandwidth, "bandwidth", "", "the most to read from the source in a second, a `size` like 50MiB")
 	f.IntVar(&s.engine.Concurrency, "concurrency", 16, "number of objects or parts in flight")
 	f.DurationVar(&s.source.RetryFor, "retry-for", time.Minute, "how long to repeat a request that fails")
-	f.BoolVar(&s.engine.NoIdentities, "no-identities", false, "leave out MinIO's users, groups and policies")
+	f.BoolVar(&s.engine.NoIdentities, "no-identities", false, "leave out the source's users, groups and policies")
+	f.BoolVar(&s.engine.AcceptRemovals, "accept-removals", false, "remove here the many objects, users or keys that the source no longer has")
 	return s
 }
 
@@ -124,11 +126,27 @@ func (s *session) parse(buckets []string) (err error) {
 		}
 	}
 	s.source.Transport = source.NewTransport(conf)
-	if s.source.Access, err = s.readKey("CATENA_SOURCE_ACCESS_KEY"); err != nil {
-		return err
+	keys, err := s.readKeys()
+	s.source.Access, s.source.Secret, s.source.Token = keys.Access, keys.Secret, keys.Token
+	if s.env.Environ.Get(tokenVariable+"_FILE") != "" {
+		s.source.ReadKeys = s.readKeys
 	}
-	s.source.Secret, err = s.readKey("CATENA_SOURCE_SECRET_KEY")
 	return err
+}
+
+const tokenVariable = "CATENA_SOURCE_SESSION_TOKEN"
+
+func (s *session) readKeys() (keys protocol.Keys, err error) {
+	keys.Access, err = s.readKey("CATENA_SOURCE_ACCESS_KEY")
+	if err != nil {
+		return keys, err
+	}
+	keys.Secret, err = s.readKey("CATENA_SOURCE_SECRET_KEY")
+	if err != nil || s.env.Environ.Get(tokenVariable) == "" && s.env.Environ.Get(tokenVariable+"_FILE") == "" {
+		return keys, err
+	}
+	keys.Token, err = s.readKey(tokenVariable)
+	return keys, err
 }
 
 func (s *session) readKey(variable string) (key string, err error) {
@@ -191,33 +209,27 @@ func (s *session) newEngine(ctx context.Context) (_ *migrate.Engine, err error) 
 		return nil, fmt.Errorf("%s is this Catena itself; give the source's present address with --from", s.source.URL)
 	}
 	cfg := s.engine
-	if len(cfg.Buckets) > 0 {
-		s.source.Sample = cfg.Buckets[0]
-	}
 	cfg.Target, cfg.Show, cfg.Say = s.client, s.show, s.say
-	carrier := carry.Config{Admin: func(ctx context.Context, request func(context.Context, admin.Client) error) error {
-		return s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), request)
-	}}
-	if cfg.Source, carrier.Source, err = dial(ctx, s.source); err != nil {
+	cfg.Source, err = source.Connect(ctx, s.source)
+	if err != nil {
 		return nil, fmt.Errorf("source %s: %w", s.source.URL, err)
 	}
-	cfg.ReadBack, carrier.Target, err = dial(ctx, source.Config{
+	cfg.ReadBack, err = source.Connect(ctx, source.Config{
 		URL: s.url, Access: s.client.AccessKey, Secret: s.client.SecretKey, Transport: s.client.Transport, RetryFor: s.source.RetryFor,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.url, err)
 	}
-	cfg.Carrier = carry.New(carrier)
+	s.client.OwnerOf = cfg.Source.Owner
+	cfg.Carrier = carry.New(carry.Config{
+		Source: cfg.Source, Target: cfg.ReadBack, Importer: s.client, SourceName: cfg.SourceName, Admin: s.callAdmin, Say: s.say,
+		AcceptRemovals: cfg.AcceptRemovals, HasOutsideRootKey: s.status.Encryption != nil && s.status.Encryption.Outside,
+	})
 	return migrate.New(cfg, s.records), nil
 }
 
-func dial(ctx context.Context, cfg source.Config) (*source.Client, carry.Endpoint, error) {
-	c, err := source.Connect(ctx, cfg)
-	if err != nil {
-		return nil, carry.Endpoint{}, err
-	}
-	sdk, err := c.SDK()
-	return c, carry.Endpoint{Client: sdk, Transport: cfg.Transport}, err
+func (s *session) callAdmin(ctx context.Context, request func(context.Context, admin.Client) error) error {
+	return s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), request)
 }
 
 func (s *session) show(sum progress.Bucket) {

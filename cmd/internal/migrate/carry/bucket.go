@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
 
 	"catena/cmd/internal/mc/dialect"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/source"
 	"catena/s3api/s3xml"
 )
 
@@ -26,8 +26,10 @@ const parallelReads = 5
 // value is a store's answer about a setting. Its zero value means "not set".
 type value struct {
 	isUnsupported, isDenied bool
-	doc                     *element
-	policy                  string
+	// refusal is any other definite error.
+	refusal error
+	doc     *element
+	policy  string
 }
 
 // parse returns an error for every response that does not clearly state the setting or its absence.
@@ -37,7 +39,7 @@ func (s *setting) parse(res response) (value, error) {
 	switch {
 	case res.isDenied():
 		return value{isDenied: true}, nil
-	case slices.Contains([]string{"NotImplemented", "MethodNotAllowed", "UnsupportedArgument"}, res.Code):
+	case res.status == http.StatusNotImplemented, slices.Contains([]string{"NotImplemented", "MethodNotAllowed", "UnsupportedArgument"}, res.Code):
 		return value{isUnsupported: true}, nil
 	case isXML && doc.name() == "ListBucketResult": // the store has ignored the query
 		return value{isUnsupported: true}, nil
@@ -49,15 +51,24 @@ func (s *setting) parse(res response) (value, error) {
 		return value{policy: dialect.Sorted(string(res.body))}, nil
 	case s.root != "" && isXML && strings.Contains(doc.name(), s.root):
 		return value{doc: doc}, nil
+	case res.isRefusal():
+		return value{refusal: res.err()}, nil
 	}
 	return value{}, res.err()
 }
 
-func (e Endpoint) readSettings(ctx context.Context, bucket string, all []*setting) (map[*setting]*value, error) {
-	req, err := e.locate(ctx, bucket)
-	if err != nil {
-		return nil, err
+// problem returns why the source has not told a setting, or "".
+func (v *value) problem() string {
+	switch {
+	case v.isDenied:
+		return deniedAtSource
+	case v.refusal != nil:
+		return "the source does not return it: " + v.refusal.Error()
 	}
+	return ""
+}
+
+func (e endpoint) readSettings(ctx context.Context, bucket string, all []*setting) (map[*setting]*value, error) {
 	values := map[*setting]*value{}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
@@ -65,7 +76,7 @@ func (e Endpoint) readSettings(ctx context.Context, bucket string, all []*settin
 		v := &value{}
 		values[s] = v
 		group.Go(func() error {
-			res, err := e.do(ctx, req.withQuery(s.query))
+			res, err := e.do(ctx, settingRequest(bucket, s.query))
 			if err == nil {
 				*v, err = s.parse(res)
 			}
@@ -96,13 +107,17 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if r.from, err = c.identify(ctx); err != nil {
 		return Result{}, err
 	}
-	if r.source, err = c.cfg.Source.readSettings(ctx, name, slices.Concat(carried, lacking)); err != nil {
+	if err := r.checkOwner(ctx); err != nil {
+		return Result{}, err
+	}
+	if r.source, err = c.sourceAPI.readSettings(ctx, name, slices.Concat(carried, lacking)); err != nil {
 		return Result{}, fmt.Errorf("read the settings of %s at the source: %w", name, err)
 	}
 	if err := r.readTarget(ctx); err != nil {
 		return Result{}, fmt.Errorf("read the settings of %s here: %w", name, err)
 	}
-	if err := errors.Join(r.dropOwnGrants(), r.dropCoding(ctx)); err != nil {
+	r.dropOwnGrants()
+	if err := r.dropCoding(ctx); err != nil {
 		return Result{}, err
 	}
 	for _, s := range carried {
@@ -111,8 +126,8 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		}
 	}
 	for _, s := range lacking {
-		if v := r.source[s]; v.isDenied {
-			r.leave(s.name, deniedAtSource)
+		if v := r.source[s]; v.problem() != "" {
+			r.leave(s.name, v.problem())
 		} else if v.doc != nil && v.doc.hasEffect() {
 			r.leave(s.name, "Catena does not have this feature")
 		}
@@ -121,6 +136,9 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
 	}
 	r.checkPublicKMS()
+	if r.source[encryption].normalize(encryption) != nil {
+		r.Notes = append(r.Notes, c.EncryptionNotes()...)
+	}
 	r.noteProxies("The policy of bucket "+name, r.source[bucketPolicy].policy)
 	r.compareRegions(ctx)
 	return r.Result, nil
@@ -131,12 +149,17 @@ const deniedAtSource = "the source does not let this key read it"
 func (r *bucketRun) readTarget(ctx context.Context) (err error) {
 	exists := true
 	if r.mode == Plan {
-		if exists, err = r.cfg.Target.Client.BucketExists(ctx, r.bucket); err != nil && minio.ToErrorResponse(err).Code != "AccessDenied" {
+		res, err := r.targetAPI.do(ctx, source.Request{Method: http.MethodHead, Bucket: r.bucket})
+		if err != nil {
 			return err
 		}
+		exists = res.status != http.StatusNotFound && res.status != http.StatusBadRequest // the engine lists an invalid name
 	}
 	if exists {
-		r.here, err = r.cfg.Target.readSettings(ctx, r.bucket, carried)
+		r.here, err = r.targetAPI.readSettings(ctx, r.bucket, carried)
+		for _, v := range r.here {
+			err = cmp.Or(err, v.refusal)
+		}
 		return err
 	}
 	r.here = map[*setting]*value{}
@@ -147,12 +170,10 @@ func (r *bucketRun) readTarget(ctx context.Context) (err error) {
 }
 
 // dropOwnGrants removes the grants with which Garage describes the rights of the key that asks.
-func (r *bucketRun) dropOwnGrants() error {
-	keys, err := r.cfg.Source.Client.GetCreds()
-	if doc := r.source[acl].doc; doc != nil && err == nil {
-		doc.find("AccessControlList").remove(func(g *element) bool { return g.find("Grantee", "ID").Text == keys.AccessKeyID })
+func (r *bucketRun) dropOwnGrants() {
+	if doc := r.source[acl].doc; doc != nil {
+		doc.find("AccessControlList").remove(func(g *element) bool { return g.find("Grantee", "ID").Text == r.cfg.Source.Keys().Access })
 	}
-	return err
 }
 
 func (r *bucketRun) leave(name, reason string) {
@@ -196,6 +217,9 @@ func (r *bucketRun) wanted(s *setting) (doc []byte) {
 }
 
 func (r *bucketRun) convertPolicy(text string) ([]byte, error) {
+	if r.movesAccounts() { // the identities that it names come along
+		return []byte(dialect.Sorted(r.mapping().Document(text))), nil
+	}
 	convert := dialect.AdoptForBucket
 	if r.from == minIO {
 		convert = dialect.TranslateForBucket
@@ -216,8 +240,8 @@ func (v *value) normalize(s *setting) (doc []byte) {
 }
 
 func (r *bucketRun) carry(ctx context.Context, s *setting) error {
-	if r.source[s].isDenied {
-		r.fail(s, deniedAtSource)
+	if problem := r.source[s].problem(); problem != "" {
+		r.fail(s, problem)
 		return nil
 	}
 	want, has := r.wanted(s), r.here[s].normalize(s)
@@ -275,13 +299,11 @@ func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (refusal,
 }
 
 func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
-	req, err := r.cfg.Target.locate(ctx, r.bucket)
-	if err != nil {
-		return nil, err
-	}
-	switch req.method, req.body = http.MethodPut, doc; {
+	req := settingRequest(r.bucket, s.query)
+	req.Method, req.Body = http.MethodPut, doc
+	switch {
 	case s == acl:
-		req.body = withOwner(doc, r.here[acl])
+		req.Body = withOwner(doc, r.here[acl])
 	case s == encryption:
 		if err := r.ensureDefaultKey(ctx, doc); isRefusal(err) {
 			return err, nil
@@ -289,9 +311,9 @@ func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) (refusal, 
 			return nil, err
 		}
 	case doc == nil:
-		req.method = http.MethodDelete
+		req.Method = http.MethodDelete
 	}
-	switch res, err := r.cfg.Target.do(ctx, req.withQuery(s.query)); {
+	switch res, err := r.targetAPI.do(ctx, req); {
 	case err != nil:
 		return nil, err
 	case !res.isOK():
@@ -312,7 +334,7 @@ func withOwner(doc []byte, current *value) []byte {
 
 // compareRegions only advises, so it ignores failures. Catena accepts signatures for any region.
 func (r *bucketRun) compareRegions(ctx context.Context) {
-	there, here := r.cfg.Source.region(ctx, r.bucket), r.cfg.Target.region(ctx, r.bucket)
+	there, here := r.sourceAPI.region(ctx, r.bucket), r.targetAPI.region(ctx, r.bucket)
 	if there != "" && there != here && (here != "" || there != defaultRegion) {
 		r.note("The source has the region %.64q. If clients check it, start Catena with the same --region.", there)
 	}
@@ -321,12 +343,8 @@ func (r *bucketRun) compareRegions(ctx context.Context) {
 const defaultRegion = "us-east-1"
 
 // region returns "" if the server does not tell it. The client would return the region with which it was configured.
-func (e Endpoint) region(ctx context.Context, bucket string) (region string) {
-	req, err := e.locate(ctx, bucket)
-	if err != nil {
-		return ""
-	}
-	if res, err := e.do(ctx, req.withQuery("location")); err != nil || !res.isOK() || xml.Unmarshal(res.body, &region) != nil {
+func (e endpoint) region(ctx context.Context, bucket string) (region string) {
+	if res, err := e.do(ctx, settingRequest(bucket, "location")); err != nil || !res.isOK() || xml.Unmarshal(res.body, &region) != nil {
 		return ""
 	}
 	return cmp.Or(strings.TrimSpace(region), defaultRegion)

@@ -219,3 +219,22 @@ func FuzzConvert(f *testing.F) {
 		}
 	})
 }
+
+func TestAnUnknownErrorOfASettingDoesNotStopTheBucket(t *testing.T) {
+	f := newFixture(t, "StorageGRID")
+	f.answers["website"], f.answers["tagging"] = failure(501, "XNotImplemented"), samples["tagging"]
+	f.converge(f.bucket)
+	for _, answer := range []string{failure(400, "InvalidRequest"), failure(403, "AllAccessDisabled"), failure(409, "Unsupported"), "405 "} {
+		f.answers["website"], f.answers["tagging"] = answer, answer
+		f.converge(f.bucket, "website", "tags")
+		require.Contains(t, f.stored("tagging"), "77")
+	}
+}
+
+func TestEncryptedBucketsNeedAnOutsideRootKey(t *testing.T) {
+	f := newFixture(t, "MinIO")
+	f.answers["encryption"] = in("ServerSideEncryptionConfiguration/Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm", "AES256")
+	require.Contains(t, fmt.Sprint(f.converge(f.bucket).Notes), "--kms-key-file")
+	f.cfg.HasOutsideRootKey = true
+	require.Empty(t, f.converge(f.bucket).Notes)
+}

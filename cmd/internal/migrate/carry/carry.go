@@ -9,14 +9,26 @@ import (
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
 )
 
-// Config names the two stores. All fields are required.
+// Config names the two stores. Fields are required unless they are options.
 type Config struct {
-	// Target has the keys of the first root.
-	Source, Target Endpoint
+	// Target reads and changes the settings here, and Importer the identities. Both have the keys of the first root.
+	Source, Target *source.Client
+	Importer       *target.Client
+	// SourceName is the URL under which the server records the source.
+	SourceName string
 	// Admin runs a request against the target's admin API.
 	Admin func(context.Context, func(context.Context, admin.Client) error) error
+	// Say receives a line for each identity that is removed or disabled.
+	Say func(string)
+	// AcceptRemovals is the option to follow a source that may have lost identities. It ends with the first Apply that succeeds,
+	// because the operator has seen only those losses.
+	AcceptRemovals bool
+	// HasOutsideRootKey is set if the key that protects encrypted objects here is not on the disks of the data.
+	HasOutsideRootKey bool
 }
 
 // Mode selects what a call does with the differences that it finds.
@@ -55,21 +67,26 @@ func (r *Result) noteProxies(subject, policy string) {
 
 // Carrier serves one migration. It is safe for concurrent use.
 type Carrier struct {
-	cfg     Config
-	product atomic.Pointer[product]
-	keys    sync.Map // has the named keys that exist here
+	cfg                  Config
+	sourceAPI, targetAPI endpoint
+	product              atomic.Pointer[product]
+	keys                 sync.Map // has the named keys that exist here
 	// defaults has the buckets for which storeDefault has succeeded.
 	defaults sync.Map
 	// refusals has Catena's error for each document that Apply could not store. Otherwise Compare would take it for a pending change.
 	refusals sync.Map
 
 	// turn is held during Identities, and guards the fields below.
-	turn        chan struct{}
-	applied     *appliedExport
-	iamRefusals map[string]string
+	turn            chan struct{}
+	acceptsRemovals bool
+	applied         *appliedExport
+	iamRefusals     map[string]string
 }
 
 // New returns a carrier. It sends no request.
 func New(cfg Config) *Carrier {
-	return &Carrier{cfg: cfg, turn: make(chan struct{}, 1), iamRefusals: map[string]string{}}
+	return &Carrier{
+		cfg: cfg, sourceAPI: endpoint{cfg.Source}, targetAPI: endpoint{cfg.Target},
+		turn: make(chan struct{}, 1), acceptsRemovals: cfg.AcceptRemovals, iamRefusals: map[string]string{},
+	}
 }

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 
 	"catena/cmd/internal/admin"
 	"catena/s3api/access"
+	"catena/s3api/iam"
 	"catena/s3api/kms"
 	"catena/s3api/policy"
 	"catena/s3api/s3xml"
@@ -29,21 +31,40 @@ func keyName(id string) (string, error) {
 // EnsureKey creates a named key like that of an SSE-KMS object, and returns its name, or "" for the default key. If that can never
 // succeed, the error is an *admin.Refusal.
 func (c *Carrier) EnsureKey(ctx context.Context, id string) (string, error) {
+	var account string
+	if parts := strings.Split(id, ":"); c.movesAccounts() && len(parts) == 6 { // a Catena names the key's account in its ARN
+		account = c.mapping().ID(parts[4])
+	}
+	return c.ensureKey(ctx, account, id)
+}
+
+// ensureKey is EnsureKey for the account with an id. The default is the first.
+func (c *Carrier) ensureKey(ctx context.Context, account, id string) (string, error) {
 	name, err := keyName(id)
 	if err != nil {
 		return "", &admin.Refusal{Reason: err.Error()}
 	}
-	if _, ok := c.keys.Load(name); ok || name == "" {
+	key := kms.Key{Account: account, Name: name}
+	if _, ok := c.keys.Load(key); ok || name == "" {
 		return name, nil
 	}
 	err = c.cfg.Admin(ctx, func(ctx context.Context, client admin.Client) error {
-		_, err := client.KMS(ctx, admin.KMSRequest{Action: admin.KMSEnsure, Name: name})
+		_, err := client.KMS(ctx, admin.KMSRequest{Action: admin.KMSEnsure, Account: account, Name: name})
 		return err
 	})
 	if err == nil {
-		c.keys.Store(name, true)
+		c.keys.Store(key, true)
 	}
 	return name, err
+}
+
+// EncryptionNotes returns the notes for a migration that copies encrypted data.
+func (c *Carrier) EncryptionNotes() []string {
+	if c.cfg.HasOutsideRootKey {
+		return nil
+	}
+	return []string{"The source has encrypted data. Here its root key is on the same disks, so a stolen disk can be read. " +
+		"--kms-key-file or Vault keeps it elsewhere: see docs/kms.md."}
 }
 
 // KMSContext returns the encryption context for the source's SSE-KMS objects. It is valid after a call of Bucket.
@@ -74,11 +95,20 @@ func convertEncryption(doc *element, omit func(string)) ([]byte, error) {
 }
 
 // ensureDefaultKey creates the key that a result of convertEncryption names.
-func (c *Carrier) ensureDefaultKey(ctx context.Context, doc []byte) error {
+func (r *bucketRun) ensureDefaultKey(ctx context.Context, doc []byte) error {
 	x, err := s3xml.DecodeBucketEncryption(bytes.NewReader(doc))
-	if err == nil {
-		_, err = c.EnsureKey(ctx, x.KeyID)
+	if err != nil {
+		return err
 	}
+	owner, err := r.cfg.Target.Owner(ctx, r.bucket)
+	if err != nil {
+		return err
+	}
+	var account string
+	if owner.Canonical != "" {
+		account = iam.AccountID(owner.Canonical)
+	}
+	_, err = r.ensureKey(ctx, account, x.KeyID)
 	return err
 }
 

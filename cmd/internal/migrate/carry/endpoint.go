@@ -1,21 +1,20 @@
 package carry
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/signer"
+	"catena/cmd/internal/migrate/source"
 )
 
 const (
@@ -23,20 +22,10 @@ const (
 	firstBackoff   = 50 * time.Millisecond
 	requestTimeout = 2 * time.Minute
 	maxResponse    = 64 << 20
-	adminPath      = "/minio/admin/v3/"
 )
 
-// Endpoint is an S3 server. Client supplies its address, keys and regions. Its typed calls would drop the elements that it does not know.
-type Endpoint struct {
-	Client    *minio.Client
-	Transport http.RoundTripper
-}
-
-type request struct {
-	method, url, region string
-	body                []byte
-	isUnsigned          bool
-}
+// endpoint is an S3 server. The client chooses the region and the keys for each bucket.
+type endpoint struct{ *source.Client }
 
 type response struct {
 	status int
@@ -52,6 +41,18 @@ func (r response) isDenied() bool {
 	return r.status == http.StatusForbidden && r.Code == "AccessDenied"
 }
 
+// requestFaults has the codes that are about a request's keys, time or bucket, and not about the setting that it names.
+var requestFaults = strings.Fields(`NoSuchBucket InvalidAccessKeyId SignatureDoesNotMatch AuthorizationHeaderMalformed ExpiredToken InvalidToken
+	RequestTimeTooSkewed RequestTimeout OperationAborted SlowDown`)
+
+// isRefusal reports whether the server will never answer this request. A 403 or 404 without a code may come from a proxy.
+func (r response) isRefusal() bool {
+	if r.Code == "" {
+		return r.status == http.StatusBadRequest || r.status == http.StatusMethodNotAllowed
+	}
+	return r.status/100 == 4 && !r.isTemporary() && !slices.Contains(requestFaults, r.Code)
+}
+
 func (r response) isTemporary() bool {
 	return r.status >= 500 && r.status != http.StatusNotImplemented || r.status == http.StatusTooManyRequests
 }
@@ -64,33 +65,18 @@ func (r response) err() error {
 	return fmt.Errorf("%.64s: %.400s", r.Code, r.Message)
 }
 
-// locate returns a request for a bucket, whose URL lacks only the query.
-func (e Endpoint) locate(ctx context.Context, bucket string) (request, error) {
-	region, err := e.Client.GetBucketLocation(ctx, bucket)
-	if err != nil {
-		return request{}, err
-	}
-	u, err := e.Client.Presign(ctx, http.MethodGet, bucket, "", time.Minute, nil) // the only way to learn the client's style of address
-	if err != nil {
-		return request{}, err
-	}
-	u.RawQuery = ""
-	return request{method: http.MethodGet, url: u.String(), region: region}, nil
+// settingRequest returns the request that reads a subresource of a bucket.
+func settingRequest(bucket, name string) source.Request {
+	return source.Request{Bucket: bucket, Query: url.Values{name: {""}}}
 }
 
-func (r request) withQuery(name string) request {
-	r.url += "?" + name + "="
-	return r
-}
-
-// get returns a request that is signed for an empty region, like those of `mc admin`.
-func (e Endpoint) get(path string) request {
-	u := e.Client.EndpointURL()
-	return request{method: http.MethodGet, url: u.Scheme + "://" + u.Host + path}
+// adminRequest returns a request for MinIO's admin API.
+func adminRequest(route string, query url.Values) source.Request {
+	return source.Request{Bucket: "minio", Key: "admin/v3/" + route, Query: query, IsAdmin: true}
 }
 
 // do repeats a request after a temporary failure. It returns an error unless the server has given a definite answer.
-func (e Endpoint) do(ctx context.Context, r request) (response, error) {
+func (e endpoint) do(ctx context.Context, r source.Request) (response, error) {
 	for attempt := 1; ; attempt++ {
 		res, err := e.doOnce(ctx, r)
 		if err == nil && res.isTemporary() {
@@ -107,38 +93,28 @@ func (e Endpoint) do(ctx context.Context, r request) (response, error) {
 	}
 }
 
-func (e Endpoint) doOnce(ctx context.Context, r request) (out response, err error) {
+func (e endpoint) doOnce(ctx context.Context, r source.Request) (out response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, r.url, bytes.NewReader(r.body))
-	if err != nil {
-		return out, err
+	if r.Body != nil {
+		sum := md5.Sum(r.Body)
+		r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
 	}
-	if r.body != nil {
-		sum := md5.Sum(r.body)
-		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	}
-	if !r.isUnsigned {
-		keys, err := e.Client.GetCreds()
-		if err != nil {
-			return out, err
+	res, err := e.Send(ctx, r)
+	if failure := source.AsError(err); failure.Status != 0 {
+		out = response{status: failure.Status, server: failure.Header.Get("Server"), body: failure.Body}
+		if json.Unmarshal(out.body, &out) != nil {
+			_ = xml.Unmarshal(out.body, &out) // the page of a proxy has no code
 		}
-		req.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256(r.body)))
-		req = signer.SignV4(*req, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, r.region)
+		return out, nil
 	}
-	res, err := e.Transport.RoundTrip(req)
 	if err != nil {
 		return out, err
 	}
 	defer res.Body.Close()
 	out.status, out.server = res.StatusCode, res.Header.Get("Server")
-	if out.body, err = io.ReadAll(http.MaxBytesReader(nil, res.Body, maxResponse)); err != nil {
-		return out, err
-	}
-	if !out.isOK() && json.Unmarshal(out.body, &out) != nil {
-		_ = xml.Unmarshal(out.body, &out) // the page of a proxy has no code
-	}
-	return out, nil
+	out.body, err = io.ReadAll(http.MaxBytesReader(nil, res.Body, maxResponse))
+	return out, err
 }
 
 // product is the software of a source.
@@ -156,16 +132,16 @@ func (c *Carrier) identify(ctx context.Context) (product, error) {
 	if p := c.product.Load(); p != nil {
 		return *p, nil
 	}
+	if c.cfg.Source.IsCatena() {
+		return catena, nil
+	}
 	p := otherS3
-	for _, path := range []string{"/", adminPath + "info"} { // a proxy may hide the header Server, or the admin API
-		r := c.cfg.Source.get(path)
-		r.isUnsigned = true
-		res, err := c.cfg.Source.do(ctx, r)
+	for _, r := range []source.Request{{}, adminRequest("info", nil)} { // a proxy may hide the header Server, or the admin API
+		r.IsUnsigned = true
+		res, err := c.sourceAPI.do(ctx, r)
 		switch server := strings.ToLower(res.server); {
 		case err != nil:
 			return p, fmt.Errorf("identify the source: %w", err)
-		case strings.HasPrefix(server, "catena"):
-			p = catena
 		case strings.HasPrefix(server, "minio"), res.isDenied() && json.Valid(res.body):
 			p = minIO
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 
 	"catena/cmd/internal/admin"
@@ -22,7 +23,7 @@ func (r *bucketRun) carryQuota(ctx context.Context) error {
 		Quota, Size, Rate, Requests uint64
 		QuotaType                   string
 	}
-	switch res, err := r.cfg.Source.do(ctx, r.cfg.Source.get(adminPath+"get-bucket-quota?bucket="+r.bucket)); {
+	switch res, err := r.sourceAPI.do(ctx, adminRequest("get-bucket-quota", url.Values{"bucket": {r.bucket}})); {
 	case err != nil:
 		return err
 	case res.Code == "XMinioAdminNoSuchQuotaConfiguration":

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/progress"
-	"catena/cmd/internal/users"
 )
 
 // appliedExport is an export for which Apply has found nothing to do.
@@ -28,11 +26,12 @@ type appliedExport struct {
 type serverRun struct {
 	*Carrier
 	Result
-	secret string // of the source
+	mode Mode
 }
 
-// Identities carries MinIO's users, groups, policies and service accounts, and lists those settings of the server that cannot move.
-// finished is when the last finished bucket of this source was opened, or zero. While the export is unchanged, Apply sends one request.
+// Identities carries the users, groups, policies and keys of a MinIO, or all accounts of a Catena, and lists those settings of the server
+// that cannot move. finished is when the last finished bucket of this source was opened, or zero. While MinIO's export is unchanged, Apply
+// sends one request. It fails with a *RemovalError if the source may have lost identities.
 func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time) (Result, error) {
 	select {
 	case c.turn <- struct{}{}:
@@ -41,25 +40,31 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 		return Result{}, context.Cause(ctx)
 	}
 	from, err := c.identify(ctx)
-	theirs, sourceErr := c.cfg.Source.Client.GetCreds()
-	ours, targetErr := c.cfg.Target.Client.GetCreds()
-	if err := errors.Join(err, sourceErr, targetErr); err != nil {
+	if err != nil {
 		return Result{}, err
 	}
-	r := &serverRun{Carrier: c, secret: theirs.SecretAccessKey}
-	switch from {
-	case otherS3:
-		r.note("The source is not MinIO, so its users, keys and quotas cannot be read. Create them here: see docs/provisioning.md.")
-	case catena:
-		err = r.listUsers(ctx)
-	case minIO:
-		err = r.carry(ctx, mode, identities.Config{
-			Admin: c.cfg.Admin, Source: c.cfg.Source.Client.EndpointURL().Host, Finished: finished, Now: time.Now(), DryRun: mode != Apply,
-			Roots: []string{theirs.AccessKeyID, ours.AccessKeyID}, Refusals: c.iamRefusals,
-		}, theirs.AccessKeyID == ours.AccessKeyID && theirs.SecretAccessKey == ours.SecretAccessKey)
+	r := &serverRun{Carrier: c, mode: mode}
+	switch {
+	case from == minIO:
+		err = r.carry(ctx, finished)
+	case c.movesAccounts():
+		err = r.carryAccounts(ctx, finished)
+	case from == catena:
+		err = r.listUnmoved(ctx)
+	default:
+		r.note("The source is neither MinIO nor Catena, so its users, keys and quotas cannot be read. Create them here: see docs/provisioning.md.")
+		r.Unknown = append(r.Unknown, otherOwners)
 	}
-	return Result{Changes: r.Changes, Leftovers: slices.Clone(r.Leftovers), Notes: slices.Clone(r.Notes)}, err
+	if err == nil && mode == Apply {
+		c.acceptsRemovals = false
+	}
+	return Result{
+		Changes: r.Changes, Leftovers: slices.Clone(r.Leftovers), Notes: slices.Clone(r.Notes),
+		Checked: slices.Clone(r.Checked), Unknown: slices.Clone(r.Unknown),
+	}, err
 }
+
+const otherOwners = "whether the source has buckets of other owners: only those that these keys own could be seen"
 
 func (r *serverRun) leave(kind, name, reason string) {
 	r.Leftovers = append(r.Leftovers, progress.Leftover{Kind: kind, Name: name, Reason: reason})
@@ -67,7 +72,7 @@ func (r *serverRun) leave(kind, name, reason string) {
 
 // read passes the response of an admin route to use. If the source refuses the request, it adds a leftover instead.
 func (r *serverRun) read(ctx context.Context, route, name string, use func(body []byte) error) error {
-	res, err := r.cfg.Source.do(ctx, r.cfg.Source.get(adminPath+route))
+	res, err := r.sourceAPI.do(ctx, adminRequest(route, nil))
 	switch {
 	case err == nil && res.isOK():
 		err = use(res.body)
@@ -80,16 +85,22 @@ func (r *serverRun) read(ctx context.Context, route, name string, use func(body 
 	return nil
 }
 
-func (r *serverRun) carry(ctx context.Context, mode Mode, cfg identities.Config, hasSameRoot bool) error {
+func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
+	theirs, ours := r.cfg.Source.Keys(), r.cfg.Target.Keys()
+	cfg := identities.Config{
+		Admin: r.cfg.Admin, Source: r.cfg.Source.URL.Host, Finished: finished, Now: time.Now(), DryRun: r.mode != Apply,
+		Roots: []string{theirs.Access, ours.Access}, Refusals: r.iamRefusals, CheckRemovals: r.checkRemovals, Announce: r.announce,
+	}
 	var export *identities.Export
 	err := r.read(ctx, "export-iam", "users, groups, policies and service accounts", func(body []byte) (err error) {
 		export, err = identities.ParseExport(body)
 		return err
 	})
 	if export == nil {
+		r.Unknown = append(r.Unknown, otherOwners)
 		return err
 	}
-	if mode == Apply && r.applied != nil && reflect.DeepEqual(r.applied.export, *export) {
+	if r.mode == Apply && r.applied != nil && reflect.DeepEqual(r.applied.export, *export) {
 		r.Result = r.applied.result
 		return nil
 	}
@@ -99,15 +110,20 @@ func (r *serverRun) carry(ctx context.Context, mode Mode, cfg identities.Config,
 		return err
 	}
 	cfg.HasPlugin = slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa")
-	r.advise(export, cfg.Roots[0], hasSameRoot)
+	r.advise(export, theirs.Access, theirs == ours)
 	if slices.Contains(features, "root_access") {
 		cfg.Roots = nil
 	}
+	r.Checked = append(r.Checked, "the users, keys and policies in the source's own export")
 	changes, leftovers, err := identities.Import(ctx, cfg, export)
-	if r.Changes, r.Leftovers = changes, append(r.Leftovers, leftovers...); err != nil {
+	r.Changes, r.Leftovers = changes, append(r.Leftovers, leftovers...)
+	if _, ok := errors.AsType[*RemovalError](err); ok {
+		return err
+	}
+	if err != nil {
 		return fmt.Errorf("import the identities: %w", err)
 	}
-	if len(changes) == 0 && mode == Apply {
+	if len(changes) == 0 && r.mode == Apply {
 		r.applied = &appliedExport{*export, r.Result}
 	}
 	return nil
@@ -131,7 +147,7 @@ func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameR
 // listFeatures adds a leftover for each tier and each feature of the server that cannot move, and returns the features.
 func (r *serverRun) listFeatures(ctx context.Context) (features []string, err error) {
 	err = r.read(ctx, "config", "configuration", func(body []byte) error {
-		text, err := sealed.Open(r.secret, body)
+		text, err := sealed.Open(r.cfg.Source.Keys().Secret, body)
 		features = enabledFeatures(string(text))
 		return err
 	})
@@ -167,24 +183,4 @@ func enabledFeatures(config string) (names []string) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-// listUsers names the users of another Catena.
-func (r *serverRun) listUsers(ctx context.Context) error {
-	r.note("Another Catena does not hand out secrets, so its keys, groups, roles and policies do not move. Create them here: see docs/provisioning.md.")
-	return r.read(ctx, "list-users", "users", func(body []byte) error {
-		var all map[string]struct{}
-		text, err := sealed.Open(r.secret, body)
-		if err == nil {
-			err = json.Unmarshal(text, &all)
-		}
-		if err != nil {
-			return err
-		}
-		missing, err := identities.MissingUsers(ctx, users.Connect(r.cfg.Admin, ""), slices.Sorted(maps.Keys(all)))
-		for _, name := range missing {
-			r.leave("user", name, "the source does not hand out its keys; create it here")
-		}
-		return err
-	})
 }

@@ -281,7 +281,7 @@ func TestOnlyMinIOSuppliesIdentities(t *testing.T) {
 	f := newFixture(t, "nginx")
 	f.key("of-root", "root", nil) // at another store, the export is an object in the bucket "minio"
 	f.answers["info"] = `{"Code":"AccessDenied"}`
-	require.Contains(t, fmt.Sprint(f.converge(f.identities).Notes), "not MinIO")
+	require.Contains(t, fmt.Sprint(f.converge(f.identities).Notes), "neither MinIO")
 	f.requireRights("of-root=")
 	f.Carrier, f.answers["info"] = New(f.cfg), `403 {"Code":"AccessDenied"}`
 	f.converge(f.identities)

@@ -9,23 +9,26 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/consoletest"
 	"catena/cmd/internal/mc/sealed"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
 )
 
 type object = map[string]any
 
-// fixture has a real Catena with the bucket "data", and a source that exists only as a transport.
+// fixture has a real Catena with the bucket "data" and a copy of "old", and a source that exists only as a transport.
 type fixture struct {
 	*Carrier
 	t    testing.TB
@@ -38,6 +41,7 @@ type fixture struct {
 	export map[string]object
 	// onAdmin is called before each request to Catena's admin API.
 	onAdmin func() error
+	said    []string
 }
 
 func newFixture(t testing.TB, server string) *fixture {
@@ -46,18 +50,38 @@ func newFixture(t testing.TB, server string) *fixture {
 	for name := range strings.FieldsSeq("policies users groups svcaccts user_mappings group_mappings stsuser_mappings") {
 		f.export[name] = object{}
 	}
-	source, err := minio.New("source.test", &minio.Options{Creds: credentials.NewStaticV4("root", secretOf("root"), ""), Region: "us-east-1", Transport: f})
-	require.NoError(t, err)
+	f.answers[""] = bucketsCreated(longAgo)
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
-	f.Carrier = New(Config{Endpoint{source, f}, Endpoint{f.here.S3, transport}, func(ctx context.Context, call func(context.Context, admin.Client) error) error {
+	root := consoletest.Root
+	cfg := Config{SourceName: "http://source.test", Say: func(text string) { f.said = append(f.said, text) }}
+	cfg.Source = connect(t, source.Config{URL: &url.URL{Scheme: "http", Host: "source.test"}, Access: "root", Secret: secretOf("root"), Transport: f})
+	cfg.Target = connect(t, source.Config{URL: f.here.S3.EndpointURL(), Access: root.Access, Secret: root.Secret, Transport: transport})
+	cfg.Importer = &target.Client{Endpoint: cfg.Target.URL.String(), AccessKey: root.Access, SecretKey: root.Secret, Transport: transport}
+	cfg.Admin = func(ctx context.Context, call func(context.Context, admin.Client) error) error {
 		if err := f.onAdmin(); err != nil {
 			return err
 		}
 		return call(ctx, f.here.Admin)
-	}})
+	}
+	f.Carrier = New(cfg)
 	require.NoError(t, f.here.S3.MakeBucket(t.Context(), "data", minio.MakeBucketOptions{}))
+	_, err := cfg.Importer.Begin(t.Context(), "old", cfg.SourceName, longAgo)
+	require.NoError(t, err)
 	return f
+}
+
+func connect(t testing.TB, cfg source.Config) *source.Client {
+	c, err := source.Connect(t.Context(), cfg)
+	require.NoError(t, err)
+	return c
+}
+
+var longAgo = time.Date(2015, 3, 4, 5, 6, 7, 8e6, time.UTC)
+
+// bucketsCreated returns a list with the bucket "old".
+func bucketsCreated(date time.Time) string {
+	return in("ListAllMyBucketsResult/Buckets/Bucket", in("Name", "old"), in("CreationDate", date.Format(time.RFC3339Nano)))
 }
 
 func secretOf(id string) string { return id + "-SECRET-1" }
@@ -68,7 +92,7 @@ func failure(status int, code string) string {
 
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	assert.Equal(f.t, http.MethodGet, r.Method)
-	name, isAdmin := strings.CutPrefix(r.URL.Path, adminPath)
+	name, isAdmin := strings.CutPrefix(r.URL.Path, "/minio/admin/v3/")
 	if !isAdmin {
 		name = strings.TrimSuffix(r.URL.RawQuery, "=")
 	}
@@ -139,11 +163,13 @@ func (f *fixture) converge(run func(Mode) (Result, error), left ...string) Resul
 
 // send makes a request such as "GET /data" to Catena. Without keys it is anonymous.
 func (f *fixture) send(id, secret, line string) response {
-	c, err := minio.New(f.here.Config.S3[0], &minio.Options{Creds: credentials.NewStaticV4(id, secret, "")})
-	require.NoError(f.t, err)
+	c := &source.Client{Config: f.cfg.Target.Config}
+	c.Access, c.Secret = id, secret
 	method, path, _ := strings.Cut(line, " ")
-	e := Endpoint{c, f.cfg.Target.Transport}
-	res, err := e.doOnce(f.t.Context(), request{method: method, url: e.get(path).url, region: "us-east-1", isUnsigned: id == ""})
+	u, err := url.Parse(path)
+	require.NoError(f.t, err)
+	bucket, key, _ := strings.Cut(u.Path[1:], "/")
+	res, err := endpoint{c}.doOnce(f.t.Context(), source.Request{Method: method, Bucket: bucket, Key: key, Query: u.Query(), IsUnsigned: id == ""})
 	require.NoError(f.t, err)
 	return res
 }

@@ -35,6 +35,7 @@ var operations = map[protocol.Op]struct {
 	serve func(*call, context.Context) error
 }{
 	protocol.OpMigrations: {onCluster, (*call).migrations},
+	protocol.OpIdentities: {onCluster, (*call).identities},
 	protocol.OpCheck:      {onBucket, (*call).check},
 	protocol.OpBegin:      {onBucket, (*call).begin},
 	protocol.OpAbandon:    {onBucket, (*call).abandon},
@@ -124,18 +125,33 @@ func (c *call) migrations(ctx context.Context) (err error) {
 	return err
 }
 
-func (c *call) newMigration() cluster.NewMigration {
-	return cluster.NewMigration{Bucket: c.Bucket, Owner: c.req.Principal.ID, Source: c.Source, Created: c.Created}
+// newMigration returns the request for Begin, if that can succeed.
+func (c *call) newMigration(ctx context.Context) (cluster.NewMigration, error) {
+	owner, err := c.chooseOwner(ctx)
+	if err != nil {
+		return cluster.NewMigration{}, err
+	}
+	c.reply.Owner = c.Owner
+	m := cluster.NewMigration{Bucket: c.Bucket, Owner: owner, Source: c.Source, Created: c.Created}
+	return m, c.Backend.CheckMigration(ctx, m)
 }
 
 func (c *call) check(ctx context.Context) error {
-	return c.Backend.CheckMigration(ctx, c.newMigration())
+	_, err := c.newMigration(ctx)
+	return err
 }
 
-func (c *call) begin(ctx context.Context) (err error) {
+func (c *call) begin(ctx context.Context) error {
 	defer c.Authorizer.Forget(c.Bucket)
+	m, err := c.newMigration(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.createOwner(ctx); err != nil {
+		return err
+	}
 	c.reply.SignBodies = c.s3.RequireSignedPayload && !c.req.TLS
-	c.reply.Run, err = c.Backend.BeginMigration(ctx, c.newMigration())
+	c.reply.Run, err = c.Backend.BeginMigration(ctx, m)
 	return err
 }
 
@@ -172,8 +188,12 @@ func (c *call) finish(ctx context.Context) error {
 }
 
 func (c *call) marker(ctx context.Context) error {
+	b, err := c.Backend.Bucket(ctx, c.Bucket)
+	if err != nil {
+		return err
+	}
 	i := objects.Import{Run: c.run, Version: &objects.ImportedVersion{ID: c.Version.ID, Modified: c.Version.Modified}}
-	return c.Backend.ImportMarker(objects.WithImport(ctx, i), c.Bucket, c.Version.Key, c.req.Principal.ID)
+	return c.Backend.ImportMarker(objects.WithImport(ctx, i), c.Bucket, c.Version.Key, b.Owner)
 }
 
 func (c *call) complete(ctx context.Context) error {
@@ -200,9 +220,13 @@ func (c *call) attributes(ctx context.Context) error {
 	if err := c.checkACL(ctx); err != nil {
 		return err
 	}
-	_, err := c.Backend.Update(ctx, objects.Update{
+	b, err := c.Backend.Bucket(ctx, c.Bucket)
+	if err != nil {
+		return err
+	}
+	_, err = c.Backend.Update(ctx, objects.Update{
 		Bucket: c.Bucket, Key: v.Key, Version: v.ID, SetTags: true, Tags: v.Tags,
-		Retention: &v.Lock.Retention, Hold: v.Lock.Hold, Bypass: true, ACL: v.ACL, IfOwner: c.req.Principal.ID,
+		Retention: &v.Lock.Retention, Hold: v.Lock.Hold, Bypass: true, ACL: v.ACL, IfOwner: b.Owner,
 	})
 	if objects.KindOf(err) == objects.KindDeleteMarker {
 		return invalid("A delete marker has no tags and no lock.")

@@ -41,7 +41,7 @@ func Attach(cfg Config, s3 edge.Config) edge.Config {
 
 func (im *importer) isExtension(h *head.Head) bool {
 	isCall := strings.HasPrefix(h.Target, protocol.CallTarget) && h.Method == http.MethodPost && h.Fields.Has(protocol.RunHeader)
-	return isCall || im.s3.IsExtension != nil && im.s3.IsExtension(h)
+	return isCall || isExport(h.Method, h.Target) || im.s3.IsExtension != nil && im.s3.IsExtension(h)
 }
 
 // runOf returns the run that a request names, or 0.
@@ -54,6 +54,9 @@ func runOf(req *edge.Request) uint64 {
 }
 
 func (im *importer) authorize(ctx context.Context, req *edge.Request) (edge.Permit, error) {
+	if isExportRequest(req) {
+		return im.authorizeExport(ctx, req)
+	}
 	if !req.Header.Has(protocol.RunHeader) {
 		return im.s3.Authorize(ctx, req)
 	}
@@ -114,6 +117,8 @@ func (im *importer) authorizeCall(ctx context.Context, req *edge.Request) (edge.
 
 func (im *importer) handle(ctx context.Context, req *edge.Request) (res *edge.Response, err error) {
 	switch {
+	case isExportRequest(req):
+		return im.serveExport(ctx, req)
 	case !req.Header.Has(protocol.RunHeader):
 		return im.s3.Handler(ctx, req)
 	case req.Op == route.Extension:

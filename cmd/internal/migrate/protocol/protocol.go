@@ -37,6 +37,7 @@ const (
 	OpAttributes Op = "Attributes"
 	OpMakeNewest Op = "MakeNewest"
 	OpRemove     Op = "Remove"
+	OpIdentities Op = "Identities"
 )
 
 // State is the state of a bucket's migration.
@@ -84,6 +85,10 @@ type Call struct {
 	Version  Version         `json:"version,omitzero"`
 	Upload   string          `json:"upload,omitempty"`
 	Parts    []StoredPart    `json:"parts,omitempty"`
+	// Owner is the account of a bucket for OpCheck and OpBegin. By default, a copy keeps its owner, and a new one belongs to the caller.
+	Owner Account `json:"owner,omitzero"`
+	// Changes is a list of Change as JSON, sealed with the caller's secret.
+	Changes []byte `json:"changes,omitempty"`
 }
 
 // Reply has the results of all operations.
@@ -95,6 +100,8 @@ type Reply struct {
 	Versions   []Version `json:"versions,omitempty"`
 	// Next is zero once OpList or OpAbandon is complete.
 	Next Cursor `json:"next,omitzero"`
+	// Owner repeats that of the call. An earlier release ignores it.
+	Owner Account `json:"owner,omitzero"`
 }
 
 // CanVerifyChecksum reports whether the gateway can compute the version's checksum from one body, or from an upload.

@@ -1,10 +1,13 @@
 package source
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -14,19 +17,22 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
 )
 
 const (
-	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	maxDocument = 64 << 20
+	// connectTime bounds the attempts of Connect. A mistyped address should fail soon.
+	connectTime = 5 * time.Second
+	// maxRoutes bounds how often one request follows a region or takes new keys.
+	maxRoutes = 4
 )
 
 // Config configures a Client.
@@ -34,9 +40,12 @@ type Config struct {
 	// URL has only a scheme and a host.
 	URL            *url.URL
 	Access, Secret string
-	// Region is asked from the server if it is empty: that of the bucket Sample, or else of the first one.
-	Region, Sample string
-	Transport      http.RoundTripper
+	// Token is set for temporary keys. ReadKeys is optional, and returns the present ones after the server has refused them.
+	Token    string
+	ReadKeys func() (protocol.Keys, error)
+	// Region is optional. It is the region that is tried first; each bucket then gets the one that the server names.
+	Region    string
+	Transport http.RoundTripper
 	// RetryFor is how long a failing request is repeated.
 	RetryFor time.Duration
 	// BytesPerSecond limits the reading of all bodies together. 0 means no limit.
@@ -47,9 +56,14 @@ type Config struct {
 type Client struct {
 	Config
 	// server is the header Server.
-	server string
-	// initial has the buckets at the time of Connect.
-	initial  bucketList
+	server                    string
+	isCatena, exportsAccounts bool
+	listed                    atomic.Pointer[listedBuckets]
+	// regions has the region of each bucket for which the server has named one.
+	regions sync.Map
+	// renewed is the last result of ReadKeys, if any. sessions has a session for other accounts of a Catena, by canonical id.
+	renewed  atomic.Pointer[protocol.Keys]
+	sessions sync.Map
 	pageSize int
 	pace     pacer
 	// unimplemented has the subresources that the server lacks.
@@ -60,13 +74,9 @@ type Client struct {
 func Connect(ctx context.Context, cfg Config) (*Client, error) {
 	c := &Client{Config: cfg, pageSize: 1000}
 	c.Region = cmp.Or(cfg.Region, s3utils.GetRegionFromURL(*cfg.URL), "us-east-1")
-	// A mistyped address should fail soon.
-	err := retry.Do(ctx, min(c.RetryFor, 5*time.Second), IsTemporary, func() error {
+	var page bucketList
+	err := retry.Do(ctx, min(c.RetryFor, connectTime), IsTemporary, func() error {
 		res, err := c.send(ctx, request{})
-		if e := AsError(err); cfg.Region == "" && e.Region != "" && e.Region != c.Region {
-			c.Region = e.Region
-			res, err = c.send(ctx, request{})
-		}
 		if e := AsError(err); e.Code == "AccessDenied" { // the keys may still read named buckets
 			c.server = e.Header.Get("Server")
 			return nil
@@ -75,46 +85,48 @@ func Connect(ctx context.Context, cfg Config) (*Client, error) {
 			return err
 		}
 		c.server = res.Header.Get("Server")
-		c.initial = bucketList{}
-		return decode(res, &c.initial)
+		page = bucketList{}
+		return decode(res, &page)
 	})
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		err = fmt.Errorf("%w; name its CA with --source-ca", err)
 	}
-	if err == nil && cfg.Region == "" {
-		c.askRegion(ctx)
+	if err != nil {
+		return c, err
 	}
-	return c, err
-}
-
-// askRegion sends a request for a bucket, since MinIO accepts any region for the list of buckets. Later requests report other failures.
-func (c *Client) askRegion(ctx context.Context) {
-	if c.Sample == "" && len(c.initial.Buckets) > 0 {
-		c.Sample = c.initial.Buckets[0].Name
+	if region, ok := c.regions.Load(""); ok && !amazonHost.MatchString(c.URL.Host) { // such a server usually has only one
+		c.Region = region.(string)
 	}
-	if c.Sample == "" {
-		return
-	}
-	_, err := fetch[struct{}](ctx, c, request{bucket: c.Sample, query: url.Values{"versioning": {""}}})
-	c.Region = cmp.Or(AsError(err).Region, c.Region)
-}
-
-// SDK returns a client of minio-go with the same transport.
-func (c *Client) SDK() (*minio.Client, error) {
-	return minio.New(c.URL.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(c.Access, c.Secret, ""), Secure: c.URL.Scheme == "https", Region: c.Region,
-		Transport: c.Transport, BucketLookup: minio.BucketLookupPath,
-	})
+	c.remember(protocol.Buckets{Buckets: page.describe()})
+	return c, c.findAccounts(ctx)
 }
 
 // Error is a response that reports a failure.
 type Error struct {
 	Status                int         `xml:"-"`
 	Header                http.Header `xml:"-"`
+	Body                  []byte      `xml:"-"`
 	Code, Message, Region string
 }
 
+// errorOf reads a response that reports a failure, and closes its body.
+func errorOf(res *http.Response) (*Error, error) {
+	defer res.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxDocument))
+	if err != nil {
+		return nil, err
+	}
+	e := &Error{Status: res.StatusCode, Header: res.Header, Body: body}
+	_ = xml.Unmarshal(body, e) // without a document, the status says enough
+	e.Region = cmp.Or(res.Header.Get("X-Amz-Bucket-Region"), e.Region)
+	return e, nil
+}
+
 func (e *Error) Error() string {
+	if e.Status/100 == 3 && e.Region != "" {
+		return fmt.Sprintf("%d %s: the bucket is in the region %.64q, which this address does not serve; give that region's address with --from",
+			e.Status, cmp.Or(e.Code, http.StatusText(e.Status)), e.Region)
+	}
 	return strings.TrimSuffix(fmt.Sprintf("%d %s: %.300s", e.Status, cmp.Or(e.Code, http.StatusText(e.Status)), e.Message), ": ")
 }
 
@@ -141,26 +153,71 @@ type request struct {
 	method, bucket, key string
 	query               url.Values
 	header              http.Header
+	body                []byte
+	// isAdmin signs for an empty region with the configured keys, like `mc admin`.
+	isAdmin, isUnsigned bool
 }
 
-// send makes one attempt. It follows no redirect.
+// Request is a request for a setting of a bucket or of the server.
+type Request struct {
+	// Method is GET by default.
+	Method, Bucket, Key string
+	Query               url.Values
+	Header              http.Header
+	Body                []byte
+	// IsAdmin signs for an empty region with the configured keys, like `mc admin`.
+	IsAdmin, IsUnsigned bool
+}
+
+// Send makes one attempt, with the region and the keys of the bucket. Any status but 200 and 206 is an *Error.
+func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
+	return c.send(ctx, request{
+		method: r.Method, bucket: r.Bucket, key: r.Key, query: r.Query, header: r.Header, body: r.Body, isAdmin: r.IsAdmin, isUnsigned: r.IsUnsigned,
+	})
+}
+
+// send makes one attempt. It repeats the request only if the response has led to another region or to newer keys.
 func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
-	u := *c.URL
-	u.Path = "/" + r.bucket
+	for n := 1; ; n++ {
+		via, err := c.route(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		res, err := c.sendVia(ctx, via, r)
+		if err != nil || res.StatusCode == http.StatusOK || res.StatusCode == http.StatusPartialContent {
+			return res, err
+		}
+		failure, err := errorOf(res)
+		if err != nil {
+			return nil, err
+		}
+		hasNewRoute, err := c.reroute(r, via, failure)
+		if err != nil {
+			return nil, err
+		}
+		if !hasNewRoute || n == maxRoutes {
+			return nil, failure
+		}
+	}
+}
+
+func (c *Client) sendVia(ctx context.Context, via route, r request) (*http.Response, error) {
+	u := url.URL{Scheme: c.URL.Scheme, Host: via.host, Path: "/" + r.bucket}
 	if r.key != "" {
 		u.Path += "/" + r.key
 	}
 	u.RawPath, u.RawQuery = s3utils.EncodePath(u.Path), s3utils.QueryEncode(r.query)
-	req := http.Request{Method: cmp.Or(r.method, http.MethodGet), URL: &u, Host: u.Host,
-		Header: http.Header{"X-Amz-Content-Sha256": {emptySHA256}, "User-Agent": {"catena-migrate"}}}
+	sum := sha256.Sum256(r.body)
+	req := &http.Request{Method: cmp.Or(r.method, http.MethodGet), URL: &u, Host: u.Host,
+		Header: http.Header{"X-Amz-Content-Sha256": {hex.EncodeToString(sum[:])}, "User-Agent": {"catena-migrate"}}}
 	maps.Copy(req.Header, r.header)
-	res, err := c.Transport.RoundTrip(signer.SignV4(req, c.Access, c.Secret, "", c.Region).WithContext(ctx))
-	if err != nil || res.StatusCode == http.StatusOK || res.StatusCode == http.StatusPartialContent {
-		return res, err
+	if len(r.body) > 0 {
+		req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(r.body)), int64(len(r.body))
 	}
-	e := &Error{Status: res.StatusCode, Header: res.Header}
-	_ = decode(res, e) // without a document, the status says enough
-	return nil, e
+	if !r.isUnsigned {
+		req = signer.SignV4(*req, via.keys.Access, via.keys.Secret, via.keys.Token, via.region)
+	}
+	return c.Transport.RoundTrip(req.WithContext(ctx))
 }
 
 // open repeats a request until it has the head of a response.
@@ -222,31 +279,62 @@ type bucketList struct {
 	ContinuationToken string
 }
 
-// Created returns the date of a bucket, or zero if it is unknown.
-func (c *Client) Created(name string) (date time.Time) {
-	for _, b := range c.initial.Buckets {
-		if b.Name == name {
-			date, _ = time.Parse(time.RFC3339, b.CreationDate)
-		}
+func (l bucketList) describe() (buckets []protocol.Bucket) {
+	for _, b := range l.Buckets {
+		created, _ := time.Parse(time.RFC3339, b.CreationDate) // zero stands for an unknown date
+		buckets = append(buckets, protocol.Bucket{Name: b.Name, Created: created})
 	}
-	return date
+	return buckets
 }
 
-// Buckets returns the names of the buckets that the keys can see.
+// listedBuckets is the last listing of buckets. It is immutable.
+type listedBuckets struct {
+	first   string
+	buckets map[string]protocol.Bucket
+}
+
+func (c *Client) remember(all protocol.Buckets) *listedBuckets {
+	l := &listedBuckets{first: all.First, buckets: map[string]protocol.Bucket{}}
+	for _, b := range all.Buckets {
+		l.buckets[b.Name] = b
+	}
+	c.listed.Store(l)
+	return l
+}
+
+// Created returns the date of a bucket at Connect or at the last call of Buckets, or zero if it is unknown.
+func (c *Client) Created(name string) time.Time {
+	return cmp.Or(c.listed.Load(), &listedBuckets{}).buckets[name].Created
+}
+
+// Buckets returns the names of the buckets that the keys can see. With ExportsAccounts, those are the buckets of all accounts.
 func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
+	all, err := c.listBuckets(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the source's buckets: %w", err)
+	}
+	c.remember(all)
+	for _, b := range all.Buckets {
+		names = append(names, b.Name)
+	}
+	return names, nil
+}
+
+func (c *Client) listBuckets(ctx context.Context) (all protocol.Buckets, err error) {
+	if c.exportsAccounts {
+		return readExport[protocol.Buckets](ctx, c, protocol.ExportBuckets, "")
+	}
 	for query := (url.Values{}); ; {
 		page, err := fetch[bucketList](ctx, c, request{query: query})
 		if err != nil {
-			return nil, fmt.Errorf("list the source's buckets: %w", err)
+			return all, err
 		}
-		for _, b := range page.Buckets {
-			names = append(names, b.Name)
-		}
+		all.Buckets = append(all.Buckets, page.describe()...)
 		if page.ContinuationToken == "" {
-			return names, nil
+			return all, nil
 		}
 		if page.ContinuationToken == query.Get("continuation-token") {
-			return nil, errStuck
+			return all, errStuck
 		}
 		query.Set("continuation-token", page.ContinuationToken)
 	}

@@ -33,6 +33,8 @@ type Client struct {
 	AccessKey, SecretKey string
 	// Transport defaults to http.DefaultTransport, which keeps too few connections for concurrent imports.
 	Transport http.RoundTripper
+	// OwnerOf is optional. It returns the account that a bucket is to belong to, or zero for the default.
+	OwnerOf func(ctx context.Context, bucket string) (protocol.Account, error)
 }
 
 // Migrations returns all migrations, including finished ones, sorted by bucket.
@@ -43,7 +45,7 @@ func (c *Client) Migrations(ctx context.Context) ([]Migration, error) {
 
 // Check returns the error that Begin would, and changes nothing.
 func (c *Client) Check(ctx context.Context, bucket, source string) error {
-	_, err := c.call(ctx, 0, protocol.OpCheck, protocol.Call{Bucket: bucket, Source: source})
+	_, err := c.callWithOwner(ctx, protocol.OpCheck, protocol.Call{Bucket: bucket, Source: source})
 	return err
 }
 
@@ -52,7 +54,7 @@ func (c *Client) Check(ctx context.Context, bucket, source string) error {
 //
 // source is stored and shown, so it must hold no secret. created is the bucket's date at the source, or zero.
 func (c *Client) Begin(ctx context.Context, bucket, source string, created time.Time) (*Run, error) {
-	reply, err := c.call(ctx, 0, protocol.OpBegin, protocol.Call{Bucket: bucket, Source: source, Created: created})
+	reply, err := c.callWithOwner(ctx, protocol.OpBegin, protocol.Call{Bucket: bucket, Source: source, Created: created})
 	if err != nil {
 		return nil, err
 	}

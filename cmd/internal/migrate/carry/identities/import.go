@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/admin"
+	"catena/cmd/internal/migrate/carry/removal"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/users"
 )
@@ -30,6 +31,10 @@ type Config struct {
 	DryRun   bool
 	// Refusals is kept between imports. A dry run takes from it the writes that Catena has refused, which it cannot foresee.
 	Refusals map[string]string
+	// CheckRemovals is called before the first write. Its error ends the import.
+	CheckRemovals func(context.Context, *removal.Tally) error
+	// Announce receives a phrase for each identity that is removed or disabled.
+	Announce func(string)
 }
 
 // standing is the relation of an identity here to the source.
@@ -58,13 +63,25 @@ type task struct {
 type step struct {
 	text string
 	do   write
+	// revocation is set if the step removes or disables the identity, and says so.
+	revocation string
 }
 
 type write func(context.Context) error
 
 func (t *task) add(text string, do write) *task {
-	t.steps = append(t.steps, step{text, do})
+	t.steps = append(t.steps, step{text: text, do: do})
 	return t
+}
+
+// remove adds the step that removes the identity.
+func (t *task) remove(do write) {
+	t.steps = append(t.steps, step{text: "remove", do: do, revocation: "removed " + t.kind + " " + t.name})
+}
+
+// disable adds the step that disables the identity.
+func (t *task) disable(do write) {
+	t.steps = append(t.steps, step{text: "disable", do: do, revocation: "disabled " + t.kind + " " + t.name})
 }
 
 // refuse keeps the first problem.
@@ -113,6 +130,7 @@ type planner struct {
 	groups   map[string]*task
 	// obsolete has the imported policies that the source has removed.
 	obsolete []users.Entry
+	tally    removal.Tally
 }
 
 func newPlanner(cfg Config, e *Export) *planner {
@@ -129,6 +147,9 @@ func Import(ctx context.Context, cfg Config, e *Export) (changes []string, lefto
 		}
 	}
 	p.listExternal()
+	if err := p.CheckRemovals(ctx, &p.tally); err != nil {
+		return nil, nil, err
+	}
 	for phase, tasks := range p.tasks {
 		for _, t := range tasks {
 			if t.checkNeeds(); phase == enabling && t.problem != "" { // the user is listed already
@@ -168,16 +189,24 @@ func (p *planner) run(ctx context.Context, t *task) (changes []string, err error
 		if s.text != "" {
 			changes = append(changes, change)
 		}
+		if s.revocation != "" {
+			p.Announce(s.revocation)
+		}
 	}
 	refusal, ok := errors.AsType[*admin.Refusal](err)
 	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
 		return changes, err
 	}
 	t.refuse("Catena refuses the change: %s", refusal.Reason)
-	if p.Refusals[change] = t.problem; t.undo != nil {
-		return append(changes, t.kind+" "+t.name+": remove"), t.undo(ctx)
+	p.Refusals[change] = t.problem
+	if t.undo == nil {
+		return changes, nil
 	}
-	return changes, nil
+	if err := t.undo(ctx); err != nil {
+		return changes, err
+	}
+	p.Announce("removed " + t.kind + " " + t.name)
+	return append(changes, t.kind+" "+t.name+": remove"), nil
 }
 
 func (p *planner) newTask(phase int, kind, name string, needs ...*task) *task {
@@ -206,6 +235,19 @@ func (p *planner) standingOf(isMarked bool, created time.Time) standing {
 		return followed
 	}
 	return inUse
+}
+
+// lose counts an imported identity that the source no longer has, and returns a task that takes it away.
+func (p *planner) lose(phase int, kind, name string, imported time.Time) *task {
+	p.tally.Lose(removal.Loss{Kind: kind, Name: name, Imported: imported})
+	return p.newTask(phase, kind, name)
+}
+
+// keep counts an identity that the source has, if it has been imported.
+func (p *planner) keep(kind string, s standing) {
+	if s == followed || s == inUse {
+		p.tally.Keep(kind)
+	}
 }
 
 // listExternal lists what belongs to an identity provider.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/mc/dialect"
+	"catena/cmd/internal/migrate/carry/removal"
 	"catena/cmd/internal/users"
 )
 
@@ -71,12 +72,14 @@ func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
 	here := map[string]users.Key{}
 	room := maxKeys
 	for _, k := range o.stored.Keys {
-		switch s := p.standingOfKey(o, k); {
+		s := p.standingOfKey(o, k)
+		p.tallyKey(o, k, s)
+		switch {
 		case s == followed && !has(want, k.ID):
-			p.newTask(revoking, "key", k.ID).add("remove", p.removeKey(k.ID))
+			p.newTask(revoking, "key", k.ID).remove(p.removeKey(k.ID))
 			continue
 		case s != local && k.Status == active && !isEnabled(want[k.ID].Status):
-			p.newTask(revoking, "key", k.ID).add("disable", func(ctx context.Context) error { return p.iam.DisableKey(ctx, k.ID) })
+			p.newTask(revoking, "key", k.ID).disable(func(ctx context.Context) error { return p.iam.DisableKey(ctx, k.ID) })
 			k.Status = "Inactive"
 		}
 		here[k.ID] = k
@@ -102,6 +105,18 @@ func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
 		}
 	}
 	return nil
+}
+
+// tallyKey counts a service account whose owner the source still has. MinIO deletes those that have expired.
+func (p *planner) tallyKey(o owner, k users.Key, s standing) {
+	hasExpired := !k.Expires.IsZero() && !k.Expires.After(p.Now)
+	switch {
+	case k.ID == o.user || hasExpired:
+	case has(p.export.accounts, k.ID):
+		p.keep("key", s)
+	case s == followed || s == inUse && k.Status == active:
+		p.tally.Lose(removal.Loss{Kind: "key", Name: k.ID, Imported: k.Created})
+	}
 }
 
 const active = "Active"
@@ -163,7 +178,7 @@ func (p *planner) planUpdate(ctx context.Context, t *task, o owner, stored users
 	s := p.standingOfKey(o, stored)
 	if t.problem != "" {
 		if s == followed { // its earlier form may allow more
-			p.newTask(revoking, "key", spec.ID).add("remove", p.removeKey(spec.ID))
+			p.newTask(revoking, "key", spec.ID).remove(p.removeKey(spec.ID))
 		}
 		return nil
 	}
@@ -173,6 +188,9 @@ func (p *planner) planUpdate(ctx context.Context, t *task, o owner, stored users
 	if hasOtherSecret || hasOtherLimits || hasOtherLabels || enabled != (stored.Status == active) {
 		t.add("set the secret, status and limits", func(ctx context.Context) error { return p.iam.ReplaceKey(ctx, o.user, spec, enabled) })
 		t.undo = p.removeKey(spec.ID)
+	}
+	if hasOtherSecret && s == followed {
+		p.tally.Lose(removal.Loss{Kind: "key", Name: spec.ID, Imported: stored.Created, IsNewSecret: true})
 	}
 	t.protect(s)
 	return err

@@ -104,6 +104,7 @@ func (p *planner) planPolicies(ctx context.Context) error {
 			t.add("set the document", func(ctx context.Context) error { return p.iam.UpdatePolicy(ctx, arn, want) })
 		}
 		t.protect(p.standingByPath(here[name]))
+		p.keep("policy", p.standingByPath(here[name]))
 		p.policies[name] = managedPolicy{t, arn}
 	}
 	for _, e := range all {
@@ -167,20 +168,25 @@ func (p *planner) planGroups(ctx context.Context) error {
 			t.refuse("it exists here with the inline policy %s, which its members would get", stored.Inline[0].Name)
 		}
 		p.planAttachments(t, users.Group, p.export.groupPolicies[name], stored.Attached)
-		if disabled := !isEnabled(p.export.groups[name].Status); disabled != stored.Disabled {
+		switch disabled := !isEnabled(p.export.groups[name].Status); {
+		case disabled == stored.Disabled:
+		case disabled && has(here, name):
+			t.disable(p.setDisabled(id, true))
+		default:
 			t.add("set the status", p.setDisabled(id, disabled))
 		}
 		t.checkNeeds()
 		t.protect(p.standingByPath(here[name]))
+		p.keep("group", p.standingByPath(here[name]))
 		p.groups[name] = t
 	}
 	for _, e := range all {
 		if !has(p.export.groups, e.Name) && p.standingByPath(e) == followed {
-			p.newTask(cleaning, "group", e.Name).add("remove", func(ctx context.Context) error { return p.removeGroup(ctx, e.Name) })
+			p.lose(cleaning, "group", e.Name, e.Created).remove(func(ctx context.Context) error { return p.removeGroup(ctx, e.Name) })
 		}
 	}
 	for _, e := range p.obsolete { // after the groups that have them
-		p.newTask(cleaning, "policy", e.Name).add("remove", func(ctx context.Context) error { return p.removePolicy(ctx, e.ARN) })
+		p.lose(cleaning, "policy", e.Name, e.Created).remove(func(ctx context.Context) error { return p.removePolicy(ctx, e.ARN) })
 	}
 	return nil
 }

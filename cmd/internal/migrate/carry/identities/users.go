@@ -30,6 +30,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 				return err
 			}
 		}
+		p.keep("user", u.standing)
 		p.planRights(u, groups[name])
 		p.planStatus(u)
 		if err := p.planKeys(ctx, u, keys[name]); err != nil {
@@ -99,7 +100,7 @@ func (p *planner) planStatus(u owner) {
 		u.add("disable", disable)
 	case u.standing == absent:
 	case is && (!want && u.standing != local || u.problem != "" && u.standing == followed):
-		p.newTask(revoking, u.kind, u.name).add("disable", disable)
+		p.newTask(revoking, u.kind, u.name).disable(disable)
 	case u.standing != followed && want != is:
 		u.refuse("it exists here with another status, and is not changed")
 	case u.standing != followed:
@@ -118,9 +119,17 @@ func (p *planner) planRemoval(ctx context.Context, e users.Entry) error {
 	case err != nil:
 		return err
 	case s == followed:
-		p.newTask(revoking, "user", e.Name).add("remove", func(ctx context.Context) error { return p.iam.Remove(ctx, id) })
+		keys, err := p.iam.Keys(ctx, e.Name)
+		if err != nil {
+			return err
+		}
+		t := p.lose(revoking, "user", e.Name, e.Created)
+		t.remove(func(ctx context.Context) error { return p.iam.Remove(ctx, id) })
+		for _, k := range keys {
+			t.steps[0].revocation += ", and its key " + k.ID
+		}
 	case s == inUse && !e.Disabled:
-		p.newTask(revoking, "user", e.Name).add("disable", p.setDisabled(id, true))
+		p.lose(revoking, "user", e.Name, e.Created).disable(p.setDisabled(id, true))
 	}
 	return nil
 }
