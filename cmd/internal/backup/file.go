@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/keys"
 	"catena/cmd/internal/pki"
 	"catena/master/state"
@@ -164,12 +165,9 @@ func compress(body []byte) []byte {
 }
 
 func decompress(body []byte) ([]byte, error) {
-	z, err := gzip.NewReader(bytes.NewReader(body))
-	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(z, maxBody))
-	}
+	data, err := input.Inflate(func() (io.ReadCloser, error) { return gzip.NewReader(bytes.NewReader(body)) }, maxBody)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", dirfile.ErrDamaged, err)
 	}
-	return body, nil
+	return data, nil
 }

@@ -145,8 +145,8 @@ func TestFileProblems(t *testing.T) {
 	}
 	_, err := Load(Input{File: "gone", ReadFile: files(nil)})
 	require.ErrorIs(t, err, fs.ErrNotExist)
-	_, err = Load(Input{File: "f", ReadFile: files(map[string]string{"f": strings.Repeat("#", maxFile+1)})})
-	require.ErrorContains(t, err, "maximum is")
+	_, err = Load(Input{File: "f", ReadFile: files(map[string]string{"f": strings.Repeat("#", 1<<20+1)})})
+	require.ErrorContains(t, err, "larger than 1MiB")
 	for _, fine := range []string{"", "# nothing\n", "---\n", "tablets: 3 # three\n"} {
 		_, err := Load(Input{File: "f", ReadFile: files(map[string]string{"f": fine})})
 		require.NoError(t, err, fine)

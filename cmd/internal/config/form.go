@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,6 +33,11 @@ func (s setting) isList() bool {
 	return ok
 }
 
+// maxItems limits a list, in which ranges and variables can multiply a short text.
+const maxItems = 10_000
+
+var errManyItems = fmt.Errorf("want at most %d items", maxItems)
+
 // items returns the items for one text of a source. A setting that is not a list has exactly one.
 func (l *loader) items(s setting, g given, text string) (items []string, err error) {
 	if g.inFile && s.form != formPath && s.form != formClass { // those expand their variables themselves
@@ -49,6 +55,9 @@ func (l *loader) items(s setting, g given, text string) (items []string, err err
 			return nil, err
 		}
 		items = append(items, more...)
+		if len(items) > maxItems {
+			return nil, errManyItems
+		}
 	}
 	if s.isList() && !g.isList { // a variable may hold several paths
 		items = split(strings.Join(items, ","))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"catena/cmd/internal/input"
+	"catena/cmd/internal/input/yamlfile"
 )
 
 // EnvPrefix is the prefix of Catena's environment variables.
@@ -137,6 +138,9 @@ type given struct {
 	inFile bool
 }
 
+// maxProblems shortens the error for a long list in which each item has a problem.
+const maxProblems = 100
+
 // Load merges the sources and validates the result. The error joins all problems. Even then,
 // the returned Loaded can be printed.
 func Load(in Input) (Loaded, error) {
@@ -157,7 +161,8 @@ func Load(in Input) (Loaded, error) {
 	}
 	errs = append(errs, l.adapt()...)
 	l.placeListeners()
-	for _, err := range slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems()) {
+	problems := slices.Concat(l.splitToken(), l.readKeyFiles(), l.problems())
+	for _, err := range problems[:min(len(problems), maxProblems)] {
 		errs = append(errs, l.locate(err))
 	}
 	if isPlaceholder(l.SecretKey) && l.Sources["secret-key"] != entries["secret-key"].source {
@@ -204,7 +209,7 @@ func (l *loader) set(s setting, g given) error {
 	var all []string
 	var errs []error
 	for _, text := range g.texts {
-		shown := fmt.Sprintf("%q", text)
+		shown := fmt.Sprintf("%.200q", text)
 		if s.secret || s.name == "join" {
 			shown = "(secret)"
 		}
@@ -221,6 +226,13 @@ func (l *loader) set(s setting, g given) error {
 			l.warn(g.where + " has " + odd)
 		}
 		all = append(all, items...)
+		if len(all) > maxItems {
+			l.invalid = append(l.invalid, s.name)
+			return fmt.Errorf("%s: %w", g.where, errManyItems)
+		}
+		if len(errs) == yamlfile.MaxErrors {
+			break
+		}
 	}
 	if items, ok := v.(*list); ok {
 		*items = all // Set would split a directory at its commas

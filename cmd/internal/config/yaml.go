@@ -8,15 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 
 	"catena/cmd/internal/input"
+	"catena/cmd/internal/input/yamlfile"
 )
-
-// maxFile is the maximum size of the config file.
-const maxFile = 1 << 20
 
 // readFile returns the entries of the file and all its problems. It walks the syntax tree
 // instead of decoding into a struct, so that each problem has a line number and settings remains
@@ -33,35 +29,41 @@ func (l *loader) readFile(path string) (map[string]given, []error) {
 	if err != nil {
 		return nil, []error{fmt.Errorf("config file: %w", err)}
 	}
-	if len(data) > maxFile {
-		return nil, []error{fmt.Errorf("config file %s: file has %d bytes, maximum is %d", path, len(data), maxFile)}
-	}
-	f := file{path: path, text: input.Decode(data), entries: map[string]given{}}
-	doc, err := parser.ParseBytes([]byte(f.text), 0)
-	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-		// The message has no source lines, which may contain a secret.
-		return nil, []error{f.errorAt(syntax.GetToken().Position.Line, "%s", syntax.GetMessage())}
-	}
-	if err != nil {
-		return nil, []error{fmt.Errorf("config file %s: %s", path, yaml.FormatError(err, false, false))}
+	text := input.Decode(data)
+	doc, err := yamlfile.Parse(text)
+	f := file{path: path, lines: yamlfile.Lines(text), entries: map[string]given{}}
+	if refusal, ok := errors.AsType[*yamlfile.Error](err); ok {
+		return nil, []error{f.explain(refusal)}
 	}
 	return f.entries, f.walk(doc)
 }
 
 // file is a config file that is being parsed.
 type file struct {
-	path, text string
-	entries    map[string]given
+	path    string
+	lines   []string
+	entries map[string]given
 }
 
 // needsQuotes matches a line whose value YAML takes for syntax, such as [::]:9000, [d{1...4}], ~ or -.
 var needsQuotes = regexp.MustCompile(`^\s*(?:[\w-]+:|-)\s+(?:\[.*(?:::|[{~])|[*&!@%~:` + "`" + `]|-$)`)
 
+// explain returns the error for a text that was not parsed.
+func (f file) explain(e *yamlfile.Error) error {
+	switch {
+	case e.Line == 0:
+		return fmt.Errorf("config file %s: %s", f.path, e.Message)
+	case e.IsExcess:
+		return fmt.Errorf("config file %s:%d: %s", f.path, e.Line, e.Message)
+	}
+	return f.errorAt(e.Line, "%s", e.Message)
+}
+
 // errorAt returns an error about a line. It adds the likely cause, if the line shows one.
 func (f file) errorAt(line int, format string, args ...any) error {
-	message, lines := fmt.Sprintf(format, args...), strings.Split(f.text, "\n")
-	line = min(max(line, 1), len(lines))
-	switch text := lines[line-1]; {
+	message := fmt.Sprintf(format, args...)
+	line = min(max(line, 1), len(f.lines))
+	switch text := f.lines[line-1]; {
 	case input.OddCharacter(text) != "":
 		message += "; the line has " + input.OddCharacter(text)
 	case strings.HasPrefix(strings.TrimLeft(text, " "), "\t"):
@@ -89,7 +91,12 @@ func (f file) walk(doc *ast.File) (errs []error) {
 			return append(errs, f.errorAt(lineOf(d.Body), "want lines of the form key: value"))
 		}
 		for _, kv := range m.Values {
-			errs = append(errs, f.addEntry(kv))
+			if err := f.addEntry(kv); err != nil {
+				errs = append(errs, err)
+			}
+			if len(errs) == yamlfile.MaxErrors {
+				return errs
+			}
 		}
 	}
 	return errs
@@ -100,7 +107,7 @@ func (f file) addEntry(kv *ast.MappingValueNode) error {
 	name, line := kv.Key.GetToken().Value, lineOf(kv.Key)
 	s, ok := findSetting(name)
 	if !ok {
-		return f.errorAt(line, "unknown key %q%s", name, suggest(name))
+		return f.errorAt(line, "unknown key %.100q%s", name, suggest(name))
 	}
 	source := fmt.Sprintf("%s:%d", f.path, line)
 	g := given{source: source, where: source + ": " + name, inFile: true}
@@ -157,8 +164,9 @@ func findSetting(name string) (setting, bool) {
 // suggest returns a hint if a setting differs from name only in case, separators or a plural s.
 func suggest(name string) string {
 	plain := func(s string) string { return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(s)) }
+	name = plain(name)
 	for _, s := range settings() {
-		if p := plain(s.name); p == plain(name) || p == plain(name)+"s" || p+"s" == plain(name) {
+		if p := plain(s.name); p == name || p == name+"s" || p+"s" == name {
 			return fmt.Sprintf(", did you mean %q?", s.name)
 		}
 	}

@@ -60,7 +60,7 @@ func TestTextInEveryEncoding(t *testing.T) {
 	}
 	require.Equal(t, "# caf\xe9", Decode([]byte("# caf\xe9")), "a comment may be in any encoding")
 	_, err := ReadText("/dev/zero")
-	require.ErrorContains(t, err, "larger than 64MiB")
+	require.ErrorContains(t, err, "larger than 8MiB")
 }
 
 func TestSizes(t *testing.T) {

@@ -12,8 +12,14 @@ import (
 	"syscall"
 )
 
-// maxPaths bounds the paths that one text stands for.
-const maxPaths = 1024
+const (
+	// maxPaths bounds the paths that one text stands for.
+	maxPaths = 1024
+	// maxPathLength is the limit of Linux.
+	maxPathLength = 4096
+)
+
+var errLongPath = fmt.Errorf("want a path of at most %d bytes", maxPathLength)
 
 var (
 	// shorthand matches a path up to the end of the first name that is not meant literally.
@@ -53,6 +59,9 @@ func (e Env) Paths(text string, warn func(string)) ([]string, error) {
 }
 
 func (e Env) paths(text string, warn func(string)) ([]string, error) {
+	if len(text) > maxPathLength {
+		return nil, errLongPath
+	}
 	name := shorthand.FindString(text)
 	_, err := ParseBool(text)
 	isWord := err == nil && len(text) > 1 || strings.EqualFold(text, "none")
@@ -99,6 +108,9 @@ func (e Env) expandPath(text string) ([]string, error) {
 		}
 		text = home + text[len(first):]
 	}
+	if len(text) > maxPathLength {
+		return nil, errLongPath
+	}
 	return expandRanges(text)
 }
 
@@ -138,12 +150,13 @@ func expandRanges(text string) ([]string, error) {
 	return paths, nil
 }
 
-// rangeItems returns the numbers or letters from first to last, or nil. Numbers have at least as many digits as first.
+// rangeItems returns the numbers or letters from first to last, or nil if there are none or too many.
+// Numbers have at least as many digits as first.
 func rangeItems(first, last string) (items []string) {
 	low, errLow := strconv.ParseUint(first, 10, 16)
 	high, errHigh := strconv.ParseUint(last, 10, 16)
 	switch {
-	case errLow == nil && errHigh == nil:
+	case errLow == nil && errHigh == nil && high < low+maxPaths:
 		for n := low; n <= high; n++ {
 			items = append(items, fmt.Sprintf("%0*d", len(first), n))
 		}

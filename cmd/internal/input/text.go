@@ -12,19 +12,31 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// maxFile keeps a device or an object that was named by mistake from filling the memory.
-const maxFile = 64 << 20
+// maxFile keeps a device or an object that was named by mistake from filling the memory. It has room for any bundle of
+// certificates, and for the largest YAML file in UTF-32.
+const maxFile = 8 << 20
 
-// ReadFile returns the bytes of a file. It may be a pipe.
-func ReadFile(path string) ([]byte, error) {
+// ReadFile returns the bytes of a file with settings, keys or certificates. It may be a pipe.
+func ReadFile(path string) ([]byte, error) { return ReadUpTo(path, maxFile) }
+
+// ReadUpTo is like ReadFile for a kind of file that has its own limit.
+func ReadUpTo(path string, limit Size) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if len(b) > maxFile {
-		return nil, fmt.Errorf("%s is larger than %s", path, Size(maxFile))
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	tooLarge := fmt.Errorf("%s is larger than %s", path, limit)
+	if info.Mode().IsRegular() && info.Size() > int64(limit) {
+		return nil, tooLarge
+	}
+	b, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if int64(len(b)) > int64(limit) {
+		return nil, tooLarge
 	}
 	return b, err
 }
@@ -39,11 +51,15 @@ func ReadText(path string) (string, error) {
 // blanks and byte order marks, which concatenated files also have in the middle. Bytes that are invalid in UTF-8 remain.
 func Decode(file []byte) string {
 	decoded, _ := encodingOf(file).NewDecoder().Bytes(file) // these decoders replace what is invalid
-	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(decoded)), "\n")
-	for i, line := range lines {
-		lines[i] = strings.TrimRight(strings.TrimLeft(line, "\ufeff"), " \t")
+	var text strings.Builder
+	text.Grow(len(decoded))
+	separator := ""
+	for line := range strings.SplitSeq(strings.ReplaceAll(strings.ReplaceAll(string(decoded), "\r\n", "\n"), "\r", "\n"), "\n") {
+		text.WriteString(separator)
+		text.WriteString(strings.TrimRight(strings.TrimLeft(line, "\ufeff"), " \t"))
+		separator = "\n"
 	}
-	return strings.Join(lines, "\n")
+	return text.String()
 }
 
 // encodingOf recognizes an encoding by its byte order mark, or by the zero byte of a first character from ASCII.

@@ -24,6 +24,9 @@ func (e Env) Get(name string) (value string) {
 // variable matches ${NAME...}, also if a second $ escapes it. No other $ is special, because secrets may contain one.
 var variable = regexp.MustCompile(`\$?\$\{([A-Za-z_]\w*)([^}]*)\}`)
 
+// maxInserted limits what the variables add to one text, which could name a large one many times.
+const maxInserted = 1 << 20
+
 // HasVariable reports whether Expand would change or refuse a text.
 func HasVariable(text string) bool { return variable.MatchString(text) }
 
@@ -32,6 +35,7 @@ func Escape(text string) string { return variable.ReplaceAllString(text, "$$$0")
 
 // Expand replaces ${NAME} and ${NAME:-DEFAULT}, and $${NAME} by ${NAME}. A variable that is unset or empty needs a default.
 func (e Env) Expand(text string) (expanded string, err error) {
+	inserted := 0
 	expanded = variable.ReplaceAllStringFunc(text, func(match string) string {
 		if match[1] == '$' {
 			return match[1:]
@@ -39,7 +43,11 @@ func (e Env) Expand(text string) (expanded string, err error) {
 		m := variable.FindStringSubmatch(match)
 		fallback, hasFallback := strings.CutPrefix(m[2], ":-")
 		value := e.Get(m[1])
+		inserted += len(value)
 		switch {
+		case inserted > maxInserted:
+			err = fmt.Errorf("the variables have more than %s together", Size(maxInserted))
+			return ""
 		case m[2] != "" && !hasFallback, strings.Contains(fallback, "${"):
 			err = errors.New("want ${NAME} or ${NAME:-DEFAULT}, or $${ for a literal ${")
 		case value == "" && !hasFallback:

@@ -67,6 +67,8 @@ func findFile(name string) string {
 	return name
 }
 
+const maxEnvFile = 1 << 20
+
 // readEnvFile adds the variables of MINIO_CONFIG_ENV_FILE. As in MinIO, they replace those of the environment.
 func (v variables) readEnvFile() error {
 	const name = "MINIO_CONFIG_ENV_FILE"
@@ -74,11 +76,11 @@ func (v variables) readEnvFile() error {
 	if path == "" {
 		return nil
 	}
-	text, err := input.ReadText(findFile(path))
+	file, err := input.ReadUpTo(findFile(path), maxEnvFile)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	items, err := parseEnvFile(text)
+	items, err := parseEnvFile(input.Decode(file))
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w", name, path, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"catena/chain"
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/pki"
 	"catena/cmd/internal/wiring"
 	masterclient "catena/master/client"
@@ -33,7 +34,7 @@ func (n *Node) newKeeper(sys *wiring.System, rotate <-chan os.Signal) (*pki.Keep
 
 // ReadJoinSecret returns the join secret that this node would have after a restart, or nil.
 func (n *Node) ReadJoinSecret() (pki.Secret, error) {
-	text, err := n.cfg.Settings.ReadJoinSecret(os.ReadFile)
+	text, err := n.cfg.Settings.ReadJoinSecret(input.ReadFile)
 	return pki.NewSecret(text), err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"catena/cmd/internal/anonymous"
 	"catena/cmd/internal/input"
+	"catena/cmd/internal/input/yamlfile"
 	"catena/cmd/internal/provision/bucketspec"
 	"catena/cmd/internal/users"
 	"catena/s3api/policy"
@@ -42,9 +43,6 @@ func Read(path string, env input.Env) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	if len(text) > maxFile {
-		return File{}, fmt.Errorf("%s is larger than %s", path, input.Size(maxFile))
-	}
 	return decode(path, text, env)
 }
 
@@ -53,7 +51,7 @@ func decode(path, text string, env input.Env) (f File, err error) {
 	if root := d.parse(text); root.value == nil {
 		d.warnings = append(d.warnings, path+" is empty")
 	} else if len(d.errs) == 0 {
-		d.read(root, fields{"buckets": list(&f.buckets, d.bucket), "policies": list(&f.policies, d.policy), "users": list(&f.users, d.user)})
+		d.read(root, fields{"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.policies, d.policy), "users": list(d, &f.users, d.user)})
 	}
 	f.warnings = d.warnings
 	return f, errors.Join(d.errs...)
@@ -95,8 +93,8 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 		"versioned":  scalar(d, &b.Versioned, optional(input.ParseBool)),
 		"quota":      scalar(d, &b.Quota, bucketspec.ParseQuota),
 		"encryption": scalar(d, &b.Encryption, bucketspec.ParseEncryption),
-		"lifecycle":  list(&b.Lifecycle, d.lifecycleRule),
-		"cors":       list(&b.CORS, d.corsRule),
+		"lifecycle":  list(d, &b.Lifecycle, d.lifecycleRule),
+		"cors":       list(d, &b.CORS, d.corsRule),
 	}, "name")
 	if ok && d.check(n, b.Validate()) {
 		d.declare(n, "bucket", b.Name)
@@ -143,7 +141,7 @@ func (d *decoder) policy(n node) (p managedPolicy) {
 }
 
 func (d *decoder) user(n node) (u user) {
-	all := fields{"name": scalar(d, &u.name, parseUserName), "policies": d.words(&u.policies, parsePolicyReference), "keys": list(&u.keys, d.key)}
+	all := fields{"name": scalar(d, &u.name, parseUserName), "policies": d.words(&u.policies, parsePolicyReference), "keys": list(d, &u.keys, d.key)}
 	for i, name := range presetNames {
 		all[name] = d.words(&u.presets[i], parsePresetBucket)
 	}
@@ -185,7 +183,9 @@ func (d *decoder) allowFile(all fields, name string, escape func(string) string)
 	}
 	all[name+"-file"] = func(n node) {
 		var text string
-		if scalar(d, &text, d.readFile)(n); text != "" {
+		scalar(d, &text, d.readFile)(n)
+		d.charge(n, text)
+		if text != "" {
 			n.value = escape(text)
 			all[name](n)
 		}
@@ -197,8 +197,9 @@ func (d *decoder) readFile(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(d.path), path)
 	}
-	text, err := input.ReadText(path)
-	if text = strings.TrimSpace(text); err == nil && text == "" {
+	file, err := input.ReadUpTo(path, yamlfile.MaxSize)
+	text := strings.TrimSpace(input.Decode(file))
+	if err == nil && text == "" {
 		err = fmt.Errorf("%s is empty", path)
 	}
 	return text, err
@@ -207,6 +208,10 @@ func (d *decoder) readFile(path string) (string, error) {
 // document returns a reader for a policy, in YAML or as a string with JSON. It expands no variables, because policies have their own.
 func (d *decoder) document(dst *string) func(node) {
 	return func(n node) {
+		if n.size() > yamlfile.MaxSize { // aliases can make it far larger than the file
+			d.failf(n, "%s: policy is larger than %s", n.name, input.Size(yamlfile.MaxSize))
+			return
+		}
 		text, isJSON := n.value.(string)
 		if !isJSON {
 			raw, _ := json.Marshal(n.plain()) // cannot fail

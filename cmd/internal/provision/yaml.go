@@ -7,18 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 
 	"catena/cmd/internal/input"
-)
-
-const (
-	maxFile = 1 << 20
-	// maxNodes and maxDepth limit what aliases expand to. One may even contain itself.
-	maxNodes, maxDepth = 1 << 20, 32
-	maxErrors          = 20
+	"catena/cmd/internal/input/yamlfile"
 )
 
 // node is a value of the file.
@@ -41,9 +33,10 @@ type decoder struct {
 	env      input.Env
 	lines    []string
 	anchors  map[string]ast.Node
-	nodes    int
 	errs     []error
 	warnings []string
+	// expanded is the size of the values so far, with their variables and files.
+	expanded int
 	// declared has the line of each bucket, policy, user and key.
 	declared map[string]int
 }
@@ -51,15 +44,29 @@ type decoder struct {
 func (d *decoder) lineOf(n node) string { return d.lines[min(max(n.line, 1), len(d.lines))-1] }
 
 func (d *decoder) failf(n node, format string, args ...any) {
+	if d.isDone() {
+		return
+	}
 	message := fmt.Sprintf(format, args...)
 	if text := d.lineOf(n); input.OddCharacter(text) != "" {
 		message += "; the line has " + input.OddCharacter(text)
 	} else if strings.HasPrefix(strings.TrimLeft(text, " "), "\t") {
 		message += "; indent with spaces, not tabs"
 	}
-	if len(d.errs) < maxErrors {
-		d.errs = append(d.errs, fmt.Errorf("%s:%d: %s", d.path, n.line, message))
+	d.errs = append(d.errs, fmt.Errorf("%s:%d: %s", d.path, n.line, message))
+}
+
+// isDone reports whether the rest of the file is skipped, because of too many errors or too much text.
+func (d *decoder) isDone() bool {
+	return len(d.errs) >= yamlfile.MaxErrors || d.expanded > yamlfile.MaxExpanded
+}
+
+// charge counts the text that a value stands for.
+func (d *decoder) charge(n node, text string) {
+	if d.expanded+len(text) > yamlfile.MaxExpanded {
+		d.failf(n, "the values, with their variables and files, are larger than %s", input.Size(yamlfile.MaxExpanded))
 	}
+	d.expanded += len(text)
 }
 
 // check records an error about a value, and reports whether there was none.
@@ -72,25 +79,17 @@ func (d *decoder) check(n node, err error) bool {
 
 // parse returns the only document of a text.
 func (d *decoder) parse(text string) (root node) {
-	d.lines, d.anchors = strings.Split(text, "\n"), map[string]ast.Node{}
-	file, err := parser.ParseBytes([]byte(text), 0)
-	if err != nil {
-		message := "not valid YAML"
-		if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-			root.line, message = syntax.GetToken().Position.Line, syntax.GetMessage()
-		}
-		message, _, _ = strings.Cut(message, `: "`) // the rest quotes a value
-		if strings.ContainsAny(d.lineOf(root), "*$|>@%") {
-			message += "; a value may need quotes"
-		}
-		d.failf(root, "%s", message)
+	file, err := yamlfile.Parse(text)
+	d.lines, d.anchors = yamlfile.Lines(text), map[string]ast.Node{}
+	if refusal, ok := errors.AsType[*yamlfile.Error](err); ok {
+		d.explain(refusal)
 		return root
 	}
 	for _, doc := range file.Docs {
 		if doc.Body == nil || doc.Body.Type() == ast.CommentType || doc.Body.Type() == ast.DirectiveType {
 			continue
 		}
-		if n := d.convert("the file", doc.Body, 0); root.value == nil {
+		if n := d.convert("the file", doc.Body); root.value == nil {
 			root = n
 		} else if n.value != nil {
 			d.failf(n, "more than one document")
@@ -99,13 +98,27 @@ func (d *decoder) parse(text string) (root node) {
 	return root
 }
 
-func (d *decoder) convert(name string, from ast.Node, depth int) node {
-	n := node{name: name, line: from.GetToken().Position.Line}
-	if d.nodes++; len(d.errs) > 0 {
-		return n
+// explain records why a text was not parsed.
+func (d *decoder) explain(e *yamlfile.Error) {
+	switch {
+	case e.Line == 0:
+		d.errs = append(d.errs, fmt.Errorf("%s: %s", d.path, e.Message))
+	case e.IsExcess:
+		d.errs = append(d.errs, fmt.Errorf("%s:%d: %s", d.path, e.Line, e.Message))
+	default:
+		n := node{line: e.Line}
+		message, _, _ := strings.Cut(e.Message, `: "`) // the rest quotes a value
+		if strings.ContainsAny(d.lineOf(n), "*$|>@%") {
+			message += "; a value may need quotes"
+		}
+		d.failf(n, "%s", message)
 	}
-	if d.nodes > maxNodes || depth > maxDepth {
-		d.failf(n, "too many aliases or levels")
+}
+
+// convert expands aliases, which yamlfile.Parse has limited.
+func (d *decoder) convert(name string, from ast.Node) node {
+	n := node{name: name, line: from.GetToken().Position.Line}
+	if len(d.errs) > 0 {
 		return n
 	}
 	switch v := from.(type) {
@@ -115,25 +128,25 @@ func (d *decoder) convert(name string, from ast.Node, depth int) node {
 	case *ast.LiteralNode:
 		n.value = strings.TrimRight(v.Value.Value, "\n")
 	case *ast.SequenceNode:
-		items := sequence{}
+		items := make(sequence, 0, len(v.Values))
 		for _, item := range v.Values {
-			items = append(items, d.convert(name, item, depth+1))
+			items = append(items, d.convert(name, item))
 		}
 		n.value = items
 	case *ast.MappingNode:
-		entries := mapping{}
+		entries := make(mapping, 0, len(v.Values))
 		for _, kv := range v.Values {
-			entry := d.convert(kv.Key.GetToken().Value, kv.Value, depth+1)
+			entry := d.convert(kv.Key.GetToken().Value, kv.Value)
 			entry.line = kv.Key.GetToken().Position.Line
 			entries = append(entries, entry)
 		}
 		n.value = entries
 	case *ast.AnchorNode:
 		d.anchors[v.Name.GetToken().Value] = v.Value
-		return d.convert(name, v.Value, depth+1)
+		return d.convert(name, v.Value)
 	case *ast.AliasNode:
 		if target, ok := d.anchors[v.Value.GetToken().Value]; ok {
-			return d.convert(name, target, depth+1)
+			return d.convert(name, target)
 		}
 		d.failf(n, "unknown alias; a value that begins with * needs quotes")
 	default:
@@ -167,11 +180,11 @@ func (d *decoder) read(n node, all fields, required ...string) bool {
 			d.failf(n, "%s: the field %s is missing", n.name, name)
 		}
 	}
-	return len(d.errs) == before
+	return len(d.errs) == before && !d.isDone()
 }
 
 // list returns a reader for a list. A single item needs no brackets, and no value is the same as no field.
-func list[T any](dst *[]T, read func(node) T) func(node) {
+func list[T any](d *decoder, dst *[]T, read func(node) T) func(node) {
 	return func(n node) {
 		if n.value == nil {
 			return
@@ -182,6 +195,9 @@ func list[T any](dst *[]T, read func(node) T) func(node) {
 		}
 		*dst = []T{}
 		for _, item := range items {
+			if d.isDone() {
+				return
+			}
 			*dst = append(*dst, read(item))
 		}
 	}
@@ -200,6 +216,7 @@ func scalar[T any](d *decoder, dst *T, parse func(string) (T, error)) func(node)
 			d.failf(n, "%s: invalid value", n.name) // failf names the character
 		default:
 			text, err := d.env.Expand(text)
+			d.charge(n, text)
 			if err == nil {
 				*dst, err = parse(text)
 			}
@@ -210,10 +227,25 @@ func scalar[T any](d *decoder, dst *T, parse func(string) (T, error)) func(node)
 
 // words returns a reader for a list of strings.
 func (d *decoder) words(dst *[]string, parse func(string) (string, error)) func(node) {
-	return list(dst, func(n node) (s string) {
+	return list(d, dst, func(n node) (s string) {
 		scalar(d, &s, parse)(n)
 		return s
 	})
+}
+
+// size returns about the size of the value as JSON.
+func (n node) size() int {
+	text, _ := n.value.(string)
+	size := len(`"",`) + len(text)
+	items, _ := n.value.(sequence)
+	for _, item := range items {
+		size += item.size()
+	}
+	entries, _ := n.value.(mapping)
+	for _, e := range entries {
+		size += len(e.name) + e.size()
+	}
+	return size
 }
 
 // plain returns the value for encoding/json.

@@ -82,6 +82,9 @@ func benchPlotCommand(env cli.Env) *cobra.Command {
 	return c
 }
 
+// maxReportFile is large, because the report of a long run has many intervals.
+const maxReportFile = 64 << 20
+
 func readReports(env cli.Env, args []string) ([]bench.Report, error) {
 	paths, err := env.Paths(args)
 	if err != nil {
@@ -89,11 +92,11 @@ func readReports(env cli.Env, args []string) ([]bench.Report, error) {
 	}
 	var reports []bench.Report
 	for _, path := range paths {
-		text, err := input.ReadText(path)
+		file, err := input.ReadUpTo(path, maxReportFile)
 		if err != nil {
 			return nil, err
 		}
-		rep, err := bench.Read(strings.NewReader(text))
+		rep, err := bench.Read(strings.NewReader(input.Decode(file)))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}

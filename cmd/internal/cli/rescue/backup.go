@@ -15,6 +15,7 @@ import (
 	"catena/cmd/internal/backup"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/input"
 )
 
 const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the root's\n" +
@@ -132,7 +133,7 @@ func saveBackup(path string, b *backup.Backup, passphrase string) error {
 }
 
 func readBackup(path string) (*backup.File, error) {
-	data, err := dirfile.OS{}.ReadFile(path, dirfile.MaxSize)
+	data, err := input.ReadUpTo(path, dirfile.MaxSize)
 	if err != nil {
 		return nil, err
 	}

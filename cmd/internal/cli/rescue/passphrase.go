@@ -22,13 +22,11 @@ const maxPassphraseFile = 1024
 // readPassphrase returns the bytes of a file without trailing newlines, which is what every release encrypts with. If the words
 // that an editor shows differ from those, it returns them too.
 func readPassphrase(path string) ([]string, error) {
-	file, err := input.ReadFile(path)
+	file, err := input.ReadUpTo(path, maxPassphraseFile)
 	exact := strings.TrimRight(string(file), "\r\n")
 	switch {
 	case err != nil:
 		return nil, cli.Usage(fmt.Errorf("passphrase-file: %w", err))
-	case len(file) > maxPassphraseFile:
-		return nil, cli.Usage(fmt.Errorf("passphrase-file: %s has more than %d bytes", path, maxPassphraseFile))
 	case len(exact) < keys.MinSecret:
 		return nil, cli.Usage(fmt.Errorf("passphrase-file: the passphrase in %s has %d bytes, want at least %d", path, len(exact), keys.MinSecret))
 	}

@@ -73,7 +73,7 @@ func TestRestoreFindsThePassphrase(t *testing.T) {
 	require.NoError(t, open())
 
 	r.passphraseFile = filepath.Join(dir, "passphrase")
-	for text, want := range map[string]string{"\n": "want at least 8", strings.Repeat("x", 1025): "more than 1024", "not this one": "wrong passphrase"} {
+	for text, want := range map[string]string{"\n": "want at least 8", strings.Repeat("x", 1025): "larger than 1KiB", "not this one": "wrong passphrase"} {
 		require.NoError(t, os.WriteFile(r.passphraseFile, []byte(text), 0o600))
 		require.ErrorContains(t, open(), want)
 	}
