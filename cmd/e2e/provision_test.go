@@ -134,6 +134,21 @@ func TestProvisionByCommand(t *testing.T) {
 	require.Empty(t, c.write(printedPair{"bob", "12345678"}, "logs"))
 }
 
+func TestApplyAboveALimitChangesNothing(t *testing.T) {
+	needGate(t)
+	c := newConsole(t)
+	withPolicy := func(size int) string {
+		const document = `{"Statement":{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::b/"}}`
+		padded := strings.Replace(document, "b/", "b/"+strings.Repeat("x", size-len(document)), 1)
+		return declaration(t, "buckets: [logs]\npolicies: {name: big, document: '"+padded+"'}\nusers: {name: ann, policies: big}")
+	}
+	for _, command := range []string{"apply --dry-run ", "apply "} {
+		c.fails(1, command+withPolicy(64<<10+1), "policy big: LimitExceeded: Cannot exceed quota for PolicySize")
+	}
+	require.Equal(t, "no buckets\n", c.run("bucket list"))
+	require.Contains(t, c.applyAsPreviewed(withPolicy(64<<10)), "attach the policy big")
+}
+
 func TestProvisionAtStart(t *testing.T) {
 	needGate(t)
 	n := newNode(t, t.TempDir(), "server", "a")

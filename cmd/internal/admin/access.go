@@ -24,6 +24,8 @@ type Access interface {
 	Quotas(context.Context, Caller, QuotasRequest) (QuotasResponse, error)
 	// IAM calls Amazon's IAM API as the root of an account.
 	IAM(context.Context, Caller, IAMRequest) (IAMResponse, error)
+	// Rehearse returns the changes that IAM would refuse. It changes nothing.
+	Rehearse(context.Context, RehearseRequest) (RehearseResponse, error)
 	// KMS manages the encryption keys of accounts, and the root key.
 	KMS(context.Context, Caller, KMSRequest) (KMSResponse, error)
 	// Encrypt controls the background encryption of a bucket.

@@ -187,12 +187,13 @@ func (a *API) dispatch(ctx context.Context, by Caller, method, path string, body
 
 // readBody reads a body with the given SHA-256.
 func readBody(r *http.Request, sum [sha256.Size]byte) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	limit := bodyLimit(r.URL.Path)
+	body, err := io.ReadAll(io.LimitReader(r.Body, int64(limit)+1))
 	switch {
 	case err != nil:
 		return nil, fail(http.StatusBadRequest, "bad_request", "cannot read the body: %v", err)
-	case len(body) > maxBody:
-		return nil, fail(http.StatusRequestEntityTooLarge, "too_large", "the body has more than %d bytes", maxBody)
+	case len(body) > limit:
+		return nil, fail(http.StatusRequestEntityTooLarge, "too_large", "the body has more than %d bytes", limit)
 	case sha256.Sum256(body) != sum:
 		return nil, fail(http.StatusUnauthorized, "unauthorized", "%v", errBody)
 	}

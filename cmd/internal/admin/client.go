@@ -133,10 +133,12 @@ func responseError(path string, status int, response []byte) error {
 	switch p.Code {
 	case "refused":
 		return &Refusal{p.Message}
+	case "not_found":
+		return unknownPathError(p.Message)
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAbortUploads, PathAccounts, PathQuotas, PathIAM, PathSimulate}
+		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAbortUploads, PathAccounts, PathQuotas, PathIAM, PathRehearse, PathSimulate}
 		if slices.Contains(needChains, path) { // the others need the masters
 			return Temporary(errors.New(p.Message))
 		}

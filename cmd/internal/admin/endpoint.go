@@ -61,6 +61,7 @@ func (a *API) endpoints() []endpoint {
 		{PathAccounts, []string{"POST"}, a.accounts, one()},
 		{PathQuotas, []string{"POST"}, a.quotas, make(chan struct{}, 4)},
 		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
+		{PathRehearse, []string{"POST"}, a.rehearse, one()},
 		{PathKMS, []string{"POST"}, a.kms, make(chan struct{}, 4)},
 		{PathEncrypt, []string{"POST"}, a.encrypt, make(chan struct{}, 4)},
 		{PathTrace, []string{"POST"}, a.trace, make(chan struct{}, 16)},

@@ -91,7 +91,7 @@ func (a *API) seenFor(r *http.Request) *seenChanges {
 		return nil
 	case path == PathRewind, path == PathAbortUploads, path == PathConvert, path == PathFsck: // a check changes nothing, but it loads all disks
 		return &a.seenJobs
-	case path == PathIAM, path == PathAccounts, path == PathQuotas, path == PathApplyBucket, path == PathKMS, path == PathEncrypt:
+	case path == PathIAM, path == PathRehearse, path == PathAccounts, path == PathQuotas, path == PathApplyBucket, path == PathKMS, path == PathEncrypt:
 		return &a.seenIAM
 	case path == PathObject:
 		return &a.seenObjects

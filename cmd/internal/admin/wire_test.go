@@ -41,6 +41,8 @@ func wireTypes() map[string]reflect.Type {
 		"DropRequest": reflect.TypeFor[DropRequest](), "DropResponse": reflect.TypeFor[DropResponse](),
 		"Scrub": reflect.TypeFor[Scrub](), "ScrubRequest": reflect.TypeFor[ScrubRequest](), "ScrubResponse": reflect.TypeFor[ScrubResponse](),
 		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),
+		"RehearseRequest": reflect.TypeFor[RehearseRequest](), "IAMChange": reflect.TypeFor[IAMChange](),
+		"RehearseResponse": reflect.TypeFor[RehearseResponse](), "RefusedChange": reflect.TypeFor[RefusedChange](),
 		"Account": reflect.TypeFor[Account](), "IAMRequest": reflect.TypeFor[IAMRequest](), "IAMResponse": reflect.TypeFor[IAMResponse](),
 		"QuotasRequest": reflect.TypeFor[QuotasRequest](), "QuotasResponse": reflect.TypeFor[QuotasResponse](), "Quota": reflect.TypeFor[Quota](),
 		"ApplyBucketRequest": reflect.TypeFor[ApplyBucketRequest](), "AppliedBucket": reflect.TypeFor[bucketspec.Result](),

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -196,11 +195,7 @@ func (o *Operator) IAM(ctx context.Context, by admin.Caller, in admin.IAMRequest
 	if err != nil {
 		return out, a.finish(e, err)
 	}
-	params := url.Values{"Action": {in.Action}}
-	for name, value := range in.Params {
-		params.Add(name, value)
-	}
-	res, err := a.Query.Do(ctx, query.Call{AsRoot: account.ID, Params: params, RequestID: e.RequestID})
+	res, err := a.Query.Do(ctx, query.Call{AsRoot: account.ID, Params: callParams(in.Action, in.Params), RequestID: e.RequestID})
 	res.Describe(e)
 	e.Sent = int64(len(res.Body))
 	return admin.IAMResponse{XML: string(res.Body)}, a.finish(e, err)

@@ -33,10 +33,12 @@ type Change struct {
 // ErrStopped means that the cluster has not answered for some entries.
 var ErrStopped = errors.New("stopped before the end of the file")
 
-// run is one call of Apply.
+// run is one pass over a file.
 type run struct {
 	Applier
 	iam users.Remote
+	// onStep is optional, and gets the kind and name of each entry before its calls.
+	onStep func(entry string)
 	// planned has the policies that were missing, and failed those that could not be applied.
 	planned, failed []string
 	errs            []error
@@ -52,6 +54,11 @@ func (a Applier) Apply(ctx context.Context, f File) error {
 	for _, b := range f.buckets {
 		r.step("bucket", b.Name, func(changeFunc) error { return a.Bucket(ctx, b, nil) })
 	}
+	r.identities(ctx, f)
+	return r.result()
+}
+
+func (r *run) identities(ctx context.Context, f File) {
 	for _, p := range f.policies {
 		if !r.step("policy", p.name, func(change changeFunc) error { return r.policy(ctx, p, change) }) {
 			r.failed = append(r.failed, p.name)
@@ -66,6 +73,9 @@ func (a Applier) Apply(ctx context.Context, f File) error {
 			r.step("key", k.ID, func(change changeFunc) error { return r.key(ctx, u.name, k, change) })
 		}
 	}
+}
+
+func (r *run) result() error {
 	if r.isStopped {
 		r.errs = append(r.errs, ErrStopped)
 	}
@@ -82,6 +92,9 @@ const raceAttempts = 4
 func (r *run) step(kind, name string, apply func(changeFunc) error) bool {
 	if r.isStopped {
 		return false
+	}
+	if r.onStep != nil {
+		r.onStep(kind + " " + name)
 	}
 	change := func(action string, write func() error) error {
 		if !r.DryRun {

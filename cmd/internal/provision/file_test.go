@@ -102,7 +102,7 @@ var mistakes = map[string]string{
 	inUser + "readonly: [*]":                                        "quotes",
 	inUser + "keys: [{access-key: ann, secret-key: 12345678,hush}]": "unknown field",
 	inKey:                              "a key needs",
-	inKey + "secret-key: hush":         "f:5: secret-key: want one line of 8",
+	inKey + "secret-key: hush":         "f:5: secret-key: want 8 to 128",
 	inKey + "secret-key: *hush-hush":   "needs quotes",
 	inKey + "secret-key: !hush-hush":   "needs quotes",
 	inKey + "secret-key: |hush-hush":   "f:5",

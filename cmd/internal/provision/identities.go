@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/users"
+	"catena/s3api/iam"
 )
 
 // findPolicy returns the ARN of the managed policy with a name or an ARN, or "". The account's own hides a built-in one.
@@ -80,7 +81,7 @@ func (r *run) user(ctx context.Context, u user, change changeFunc) error {
 	return err
 }
 
-// policiesOf returns the ARN of each managed policy of a user. It is empty for one that only a dry run has created.
+// policiesOf returns the ARN of each managed policy of a user.
 func (r *run) policiesOf(ctx context.Context, u user) (arns []string, err error) {
 	for _, name := range u.policies {
 		arn, err := r.findPolicy(ctx, name)
@@ -89,7 +90,13 @@ func (r *run) policiesOf(ctx context.Context, u user) (arns []string, err error)
 			return nil, err
 		case slices.Contains(r.failed, name):
 			return nil, refuse("skipped, because its policy %s was not applied", name)
-		case arn == "" && !slices.Contains(r.planned, name):
+		case (arn == "" || isBuiltIn(arn)) && slices.Contains(r.planned, name): // a dry run or a rehearsal has not created it
+			account, err := r.iam.Account(ctx)
+			if err != nil {
+				return nil, err
+			}
+			arn = (&iam.Entity{Kind: iam.KindPolicy, Account: account.ID, Path: "/", Name: name}).ARN()
+		case arn == "":
 			return nil, refuse("there is no policy %s: declare it in the file, or see `catena policy list`", name)
 		}
 		arns = append(arns, arn)

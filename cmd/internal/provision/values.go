@@ -3,35 +3,42 @@ package provision
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
+	"unicode"
 
 	"catena/cmd/internal/admin"
 	"catena/cmd/internal/anonymous"
 	"catena/cmd/internal/input"
 	"catena/cmd/internal/users"
+	"catena/s3api/iam/query"
 )
 
 // The server checks names and keys too. These checks find a mistake before anything is applied, and with its line.
 var (
-	parseUserName  = matching(`[\w+=,.@-]{1,64}`, "1 to 64 letters, digits and characters of _+=,.@-")
-	parseLongName  = matching(`[\w+=,.@-]{1,128}`, "1 to 128 letters, digits and characters of _+=,.@-")
-	parseAccessKey = matching(`[\w+.@-]{3,128}`, "3 to 128 letters, digits and characters of _+.@-")
-	parseWord      = matching(`[^\s\pZ\pC,]+`, "one word for each item, as in [a, b]")
+	parseUserName  = parseField(query.UserName, "letters, digits and characters of _+=,.@-")
+	parseLongName  = parseField(query.PolicyName, "letters, digits and characters of _+=,.@-")
+	parseAccessKey = parseField(query.AccessKey, "letters, digits and characters of _+.@-")
+	parseSecret    = parseField(query.SecretKey, "printable characters in one line")
 )
 
-// matching compiles its pattern at the first use, because every command would otherwise pay for it.
-func matching(pattern, want string) func(string) (string, error) {
-	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^" + pattern + "$") })
+func parseField(f query.Field, characters string) func(string) (string, error) {
 	return func(text string) (string, error) {
-		if !compiled().MatchString(text) {
-			return "", errors.New("want " + want)
+		if !f.Accepts(text) {
+			least, most := f.Length()
+			return "", fmt.Errorf("want %d to %d %s", least, most, characters)
 		}
 		return text, nil
 	}
+}
+
+func parseWord(text string) (string, error) {
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || !unicode.IsPrint(r) }
+	if text == "" || strings.ContainsFunc(text, isSeparator) {
+		return "", errors.New("want one word for each item, as in [a, b]")
+	}
+	return text, nil
 }
 
 func verbatim(text string) (string, error) { return text, nil }
@@ -93,10 +100,8 @@ func parseSecretKey(text string) (string, error) {
 		return "", errors.New("this is a placeholder that nothing has replaced: write ${NAME} for an environment variable")
 	case input.OddCharacter(text) != "":
 		return "", errors.New("the key has " + input.OddCharacter(text))
-	case len(text) < 8 || len(text) > 128 || strings.Contains(text, "\n"):
-		return "", errors.New("want one line of 8 to 128 characters")
 	}
-	return text, nil
+	return parseSecret(text)
 }
 
 // parseExpiry also accepts a date, which stands for its midnight UTC.

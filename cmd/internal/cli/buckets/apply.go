@@ -18,7 +18,8 @@ func ApplyCommand(env cli.Env) *cobra.Command {
 		Use: "apply FILE", Short: "Create the buckets, policies, users and keys that a YAML file declares", Args: cli.WantArgs(1, 1),
 		Long: "Create what FILE declares, and change the settings that differ from it. The command can be repeated. It deletes no bucket,\n" +
 			"user, key or policy, and never enables a disabled key. `catena server --provision FILE` does the same at each start.\n\n" +
-			"If the server refuses an entry, the command applies the others, and the exit code is 1. docs/provisioning.md has all fields.",
+			"If the file exceeds a limit on users, keys or policies, nothing is applied. If the server refuses an entry for another reason,\n" +
+			"the command applies the others. In both cases the exit code is 1. docs/provisioning.md has all fields.",
 		Example: "  cat >store.yaml <<'END'\n" +
 			"  buckets:\n    - {name: site, public: true}\n    - {name: backups, versioned: true, quota: 500GiB}\n" +
 			"  users:\n    - name: backup\n      readwrite: [backups]\n      keys: [{access-key: backup, secret-key-file: backup.secret}]\n" +
@@ -31,6 +32,9 @@ func ApplyCommand(env cli.Env) *cobra.Command {
 		f, err := provision.Read(path, env.Environ)
 		if err != nil {
 			return cli.Usage(err)
+		}
+		if err := a.Check(ctx, f); err != nil {
+			return err
 		}
 		return a.Apply(ctx, f)
 	})
