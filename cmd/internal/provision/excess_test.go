@@ -15,6 +15,7 @@ import (
 )
 
 func TestExcessIsRefusedInLittleMemory(t *testing.T) {
+	longtest.Skip(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(secret, []byte(strings.Repeat("x", yamlfile.MaxSize+1)), 0o600))
 	long := strings.Repeat("x", 100_000)
