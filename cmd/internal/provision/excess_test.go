@@ -54,6 +54,7 @@ func TestLargestFilesAreRead(t *testing.T) {
 		"one line":     {head: "buckets: [", item: "b%05d,", tail: "]"},
 		"empty fields": {head: "users:\n", item: "- name: u%05d\n  policies:\n  keys:\n  readonly:\n  readwrite:\n"},
 		"JSON":         {head: "{\"users\": [\n", item: "\t{\n\t\t\"name\": \"u%05d\",\n\t\t\"readonly\": [\"*\"]\n\t},\n", tail: "]}"},
+		"compact JSON": {head: `{"users":[`, item: `{"name":"u%05d","readonly":["*"],"writeonly":["*"]},`, tail: "]}"},
 		"documents":    {head: "policies:\n", item: "- name: p%05d\n  document: " + document + "\n"},
 		"blocks":       {head: "policies:\n", item: "- name: p%05d\n  document: |\n" + `    {"Statement": {"Effect": "Deny", "Action": "*", "Resource": "*"}}` + "\n\n\n"},
 		"aliases":      {head: "policies:\n- {name: p, document: &d " + document + "}\n", item: "- {name: p%05d, document: *d}\n"},

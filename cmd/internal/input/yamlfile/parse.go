@@ -54,12 +54,12 @@ func Parse(text string) (*ast.File, error) {
 	// A token takes about 200 bytes, and can be one character. So an excess at the start is refused before the rest has tokens.
 	// The added words complete an anchor at the cut, which would hide the prefix behind a mistake in the syntax.
 	for n := firstPrefix; 2*n < len(text); n *= 4 {
-		if err := checkTokens(lexer.Tokenize(text[:n] + "x x")); err != nil {
+		if _, err := tokenize(text[:n] + "x x"); err != nil {
 			return nil, err
 		}
 	}
-	tokens := lexer.Tokenize(text)
-	if err := checkTokens(tokens); err != nil {
+	tokens, err := tokenize(text)
+	if err != nil {
 		return nil, err
 	}
 	file, err := parser.Parse(tokens, 0)
@@ -70,6 +70,14 @@ func Parse(text string) (*ast.File, error) {
 		return nil, err
 	}
 	return file, nil
+}
+
+func tokenize(text string) (token.Tokens, error) {
+	if countSymbols(text) > maxSymbols {
+		return nil, excess(0, "more than %d commas, brackets and other symbols", maxSymbols)
+	}
+	tokens := lexer.Tokenize(text)
+	return tokens, checkTokens(tokens)
 }
 
 // Lines returns the lines of a text for messages. It omits what exceeds MaxSize.

@@ -7,7 +7,17 @@ const (
 	maxBlockCopies = 32 << 20
 	// maxRescans limits the characters that the lexer reads again. It may read the rest of the line at each tab and each <.
 	maxRescans = 1 << 28
+	// maxSymbols limits the tokens. It has room for a file of MaxSize that is JSON without white space.
+	maxSymbols = 300_000
 )
+
+// countSymbols returns how many characters can be a token of their own.
+func countSymbols(text string) (n int) {
+	for _, symbol := range []string{"[", "]", "{", "}", ",", ":", "?", "&", "*", "!", "%", "@", "`", "''", `""`, "- ", "-\n", "-\t"} {
+		n += strings.Count(text, symbol)
+	}
+	return n
+}
 
 // checkText refuses a text for which the lexer would be slow.
 func checkText(text string) error {
