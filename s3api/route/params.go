@@ -74,6 +74,8 @@ func Meaningful(name string) bool {
 const (
 	minVersionLength = 16
 	maxVersionLength = 1024
+	// Dell's ids are times in milliseconds.
+	minNumericVersionLength = 13
 )
 
 // ParseVersion parses a version id. It accepts the ids of other stores, because a client may have kept them from before a migration.
@@ -95,7 +97,11 @@ func ParseVersion(text string) (Version, error) {
 // and '/'. MinIO's are UUIDs.
 func isVersionID(s string) bool {
 	const alphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._+/=-"
-	return len(s) >= minVersionLength && len(s) <= maxVersionLength && strings.Trim(s, alphabet) == ""
+	least := minVersionLength
+	if strings.Trim(s, "0123456789") == "" {
+		least = minNumericVersionLength
+	}
+	return len(s) >= least && len(s) <= maxVersionLength && strings.Trim(s, alphabet) == ""
 }
 
 func (op Operation) takesVersion() bool {

@@ -116,6 +116,7 @@ func TestRefusals(t *testing.T) {
 		{"GET", "/bkt/" + strings.Repeat("%C3%A4", 513), "KeyTooLongError"},
 		{"GET", "/bkt/k?versionId=", "InvalidArgument"},
 		{"GET", "/bkt/k?versionId=garbage", "InvalidArgument"},
+		{"GET", "/bkt/k?versionId=thirteenchars", "InvalidArgument"},
 		{"GET", "/bkt/k?versionId=null&versionId=0123456789abcdef", "InvalidArgument"},
 		{"PUT", "/bkt/k?versionId=null", "InvalidArgument"},
 		{"GET", "/bkt/k?uploadId=a&uploadId=b", "InvalidArgument"},
@@ -232,6 +233,9 @@ func TestParsedParameters(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Version{Kind: ByID, ID: id}, r.Version)
 	require.Equal(t, id, r.Version.String())
+	r, err = parse("GET", "/bkt/k?versionId=1798761600000")
+	require.NoError(t, err)
+	require.Equal(t, Version{Kind: ByID, ID: "1798761600000"}, r.Version)
 	r, err = parse("HEAD", "/bkt/k?versionId=null")
 	require.NoError(t, err)
 	require.Equal(t, NullVersion, r.Version.Kind)
