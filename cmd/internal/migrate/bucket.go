@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ type bucket struct {
 	uncertain atomic.Bool
 	// transferred counts the bytes read from the source, and pending those of them whose versions are still in flight.
 	transferred, pending atomic.Int64
+	// allowance is the number of keys that may lose versions before their pass has ended. Only the running pass uses it.
+	allowance int64
 
 	mu  sync.Mutex
 	doc progress.Bucket
@@ -44,6 +47,19 @@ func (e *Engine) newBucket(name string) *bucket {
 	b := &bucket{e: e, name: name, turn: make(chan struct{}, 1)}
 	b.owned, b.disown = context.WithCancelCause(context.Background())
 	b.doc = progress.Bucket{Phase: progress.Copying, Choices: e.Choices, Total: e.earlier[name].Progress.Total}
+	return b
+}
+
+// resumeBucket returns a bucket to which the command writes. It keeps what the last complete pass has recorded, which is all that
+// is known if the source fails now.
+func (e *Engine) resumeBucket(name string) *bucket {
+	b, earlier := e.newBucket(name), e.earlier[name].Progress
+	b.doc.Arrived, b.doc.Removed = earlier.Arrived, earlier.Removed
+	b.doc.SyncedTo, b.doc.LastWrite = earlier.SyncedTo, earlier.LastWrite
+	b.doc.Leftovers, b.doc.LeftoverCount = earlier.Leftovers, earlier.LeftoverCount
+	if e.AcceptRemovals {
+		b.allowance = math.MaxInt64
+	}
 	return b
 }
 

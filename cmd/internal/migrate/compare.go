@@ -50,6 +50,12 @@ func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error
 		e.add(b)
 	}
 	defer e.watch(ctx)()
+	if err := e.examine(ctx); err != nil {
+		return e.report(), err
+	}
+	if options.mode == carry.Plan {
+		e.note(e.cautions()...)
+	}
 	result, err := e.identities(ctx, options.mode)
 	if err != nil {
 		return e.report(), err
@@ -66,6 +72,9 @@ func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error
 	if options.mode == carry.Plan {
 		report.IdentityChanges = result.Changes
 	}
+	if options.mode == carry.Compare && err == nil {
+		e.addFindings(ctx, &report, e.all())
+	}
 	return report, err
 }
 
@@ -75,6 +84,9 @@ func (k *keyPass) compareVersion(ctx context.Context, v plan.Version) error {
 	}
 	if _, err := route.ParseCopySource("bucket/" + url.PathEscape(v.Key)); err != nil { // it has the rules for all keys
 		return source.Unmovable("its key is too long, is not text, or leads out of the bucket")
+	}
+	if _, err := route.ParseVersion(v.ID); err != nil {
+		return source.Unmovable("its version id has a form that Catena cannot store")
 	}
 	here := k.history.Copy(v.ID)
 	v, err := k.inspect(ctx, v, here)
@@ -92,7 +104,7 @@ func (k *keyPass) compareVersion(ctx context.Context, v plan.Version) error {
 	}
 	switch {
 	case k.mode == carry.Plan && action == plan.Import:
-		return nil
+		return k.src.CheckArchive(ctx, v)
 	case k.mode == carry.Compare && reason != "":
 		return source.Unmovable(reason)
 	case k.data && !v.Marker:

@@ -5,7 +5,9 @@
 //
 // Invariants:
 //   - A listing never deletes. A version is removed here only after the source has denied having it.
-//   - A bucket opens only after a pass that has compared the attributes of every version, and whose listing a second one confirms.
+//   - A pass replaces and removes nothing until its listing has ended, and shows that the source has kept most of what is here.
+//   - A bucket opens only after a pass that has compared the attributes of every version, and whose listing the source's other
+//     listings, counts and directories do not contradict. Only the operator can open it without.
 //   - Each listed version has either arrived or is a leftover.
 //   - A write with an unknown outcome is fenced off by a new run before the pass that decides.
 package migrate

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/migrate/carry"
+	"catena/cmd/internal/migrate/drives"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
@@ -48,16 +49,25 @@ type Engine struct {
 	// leftovers has those of the last round that belong to no pass.
 	leftovers   []progress.Leftover
 	isFollowing bool
+	// drives is nil without SourceDirs.
+	drives *drives.Drives
+	// condition is what the source has said about itself at the start of the round.
+	condition source.Condition
+	cautioned []string
 
 	mu      sync.Mutex
 	buckets []*bucket
 	notes   []string
+	// carried is the last result for the identities.
+	carried carry.Result
 }
 
 // Record is a migration as the server knows it.
 type Record struct {
 	target.Migration
 	Progress progress.Bucket `json:"progress"`
+	// Here is Catena's own count of the bucket, which the caller adds. It is nil if it is unknown.
+	Here *progress.Count `json:"here,omitempty"`
 }
 
 // IsFinished reports whether the bucket is open.
@@ -171,6 +181,9 @@ func (e *Engine) identities(ctx context.Context, mode carry.Mode) (carry.Result,
 	}
 	result, err := e.Carrier.Identities(ctx, mode, finished)
 	e.note(result.Notes...)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.carried = result
 	return result, err
 }
 

@@ -121,7 +121,7 @@ func (p *pass) isQuiet(ctx context.Context) (bool, error) {
 	}
 	for _, after := range windows {
 		second := &pass{bucket: p.bucket, passOptions: p.passOptions, src: p.src, dropsACLs: p.dropsACLs}
-		if err := second.merge(ctx, after, limit); err != nil || second.changes+second.doubts > 0 {
+		if err := second.merge(ctx, after, limit); err != nil || second.changes+second.doubts > 0 || len(second.held) > 0 {
 			return false, err
 		}
 	}

@@ -127,6 +127,9 @@ func (e *Engine) followRound(ctx context.Context, thorough bool) (bool, error) {
 		}
 		if err == nil {
 			b.update(func() { b.doc.Phase = progress.Following })
+			if p.isAbsent {
+				err = errAbsent
+			}
 			if p.failures > 0 {
 				err = fmt.Errorf("%s failed; see `catena migrate status`", phrase.CountText(p.failures, "object has", "objects have"))
 			}
@@ -161,7 +164,7 @@ func (e *Engine) awaitSuccessor(ctx context.Context) error {
 			switch phase := doc.PhaseAt(time.Now()); {
 			case phase == progress.Copying:
 				isDone = false
-			case phase != progress.Finished || doc.LeftoverCount > 0 || doc.Error != "":
+			case phase != progress.Finished || doc.LeftoverCount > 0 || doc.Error != "" || doc.WithoutSource:
 				return fmt.Errorf("another command has taken over bucket %s (%s)", b.name, doc.Summary(time.Now()))
 			}
 		}

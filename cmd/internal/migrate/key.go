@@ -12,18 +12,23 @@ import (
 	"catena/s3api/objects"
 )
 
-var errUnlisted = errors.New("the source has it, but does not list it")
+var (
+	errUnlisted = errors.New("the source has it, but does not list it; for MinIO, add --source-dir")
+	errUnserved = errors.New("the source's directories have it, but the source does not serve it; it is damaged, or remains of a deletion")
+)
 
 // keyPass is the work of a pass on one key.
 type keyPass struct {
 	*pass
+	pair        plan.Pair
 	history     *plan.History
 	window      int
 	windowStart string
 }
 
 // sync handles the source's versions, oldest first. It returns only errors that end the pass.
-func (k *keyPass) sync(ctx context.Context, versions []plan.Version) error {
+func (k *keyPass) sync(ctx context.Context) error {
+	k.history = plan.NewHistory(k.pair)
 	handle := k.applyVersion
 	if k.mode != carry.Apply {
 		handle = k.compareVersion
@@ -33,12 +38,32 @@ func (k *keyPass) sync(ctx context.Context, versions []plan.Version) error {
 			return err
 		}
 	}
-	for _, v := range versions {
-		if err := k.judge(ctx, v, handle(ctx, v)); err != nil {
+	for _, v := range k.pair.Source {
+		v, err := k.identify(ctx, v)
+		k.countListed(v)
+		if err == nil {
+			err = handle(ctx, v)
+		}
+		if err := k.judge(ctx, v, err); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// identify completes a hidden version. The source's answer decides whether it exists, because a directory may be outdated.
+func (k *keyPass) identify(ctx context.Context, v plan.Version) (plan.Version, error) {
+	if !v.IsHidden {
+		return v, nil
+	}
+	if v.Modified.IsZero() {
+		return v, source.Unmovable("the source does not list it, and its xl.meta is damaged or older than November 2021; copy it with a client")
+	}
+	v, err := k.src.Identify(ctx, v)
+	if errors.Is(err, source.ErrChanged) {
+		return v, errUnserved
+	}
+	return v, err
 }
 
 // judge records the failure of one version as a leftover, or returns it if the others would fail too.
@@ -56,6 +81,9 @@ func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
 		} else {
 			k.doubt(k.object(v, source.ErrChanged.Error()), v.ETag, v.Modified)
 		}
+		return nil
+	case errors.Is(err, errUnserved):
+		k.doubt(k.object(v, err.Error()), v.Modified)
 		return nil
 	case errors.Is(err, target.ErrFull):
 		return fmt.Errorf("there is no space for %q: %w; add a disk or free some, and repeat the command", v.Key, err)
@@ -105,6 +133,7 @@ func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
 		return fmt.Errorf("the source has deleted it: %w", err)
 	}
 	k.changed(v, reason)
+	k.update(func() { k.doc.Removed++ })
 	return nil
 }
 

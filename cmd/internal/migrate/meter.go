@@ -88,7 +88,7 @@ func (e *Engine) count(ctx context.Context) {
 		return
 	}
 	for _, b := range e.all() {
-		if !b.document().SyncedTo.IsZero() || !e.earlier[b.name].Progress.SyncedTo.IsZero() {
+		if !b.document().SyncedTo.IsZero() {
 			continue
 		}
 		src, err := e.Source.OpenBucket(ctx, b.name)

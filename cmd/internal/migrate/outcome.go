@@ -28,6 +28,9 @@ type outcome struct {
 	fingerprint uint64
 	// windows has the keys after which some stretches with changes begin, by their number.
 	windows map[int]string
+	// isAbsent is set if the source has denied having the bucket.
+	isAbsent bool
+	findings []finding
 }
 
 func (p *pass) item(kind, name, reason string) progress.Leftover {

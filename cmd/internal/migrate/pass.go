@@ -3,7 +3,10 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"errors"
+	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,6 +25,9 @@ const (
 	windowKeys = 500
 	maxWindows = 4
 )
+
+var errAbsent = errors.New("the source no longer has it, and its copy stays; `catena migrate abandon` deletes an unfinished copy, " +
+	"and `catena migrate finish --without-source` opens it")
 
 // passOptions selects what a pass does.
 type passOptions struct {
@@ -47,6 +53,11 @@ type pass struct {
 	sample plan.Version
 	// dropsACLs is set if a setting that may restrict public objects has not arrived.
 	dropsACLs bool
+	// older counts the source's versions up to since.
+	older int64
+	// notOnDrives counts the listed keys that the source's directories lack.
+	notOnDrives atomic.Int64
+	guard
 }
 
 // runPass makes a whole pass. The caller passes it to record.
@@ -69,20 +80,27 @@ func (p *pass) record() {
 	})
 	p.update(func() {
 		d := &p.doc
-		p.last, d.Total, d.Arrived, d.LastWrite = p.outcome, p.listed, p.arrived, p.lastWrite
+		p.last = p.outcome
 		d.Leftovers, d.LeftoverCount, d.Error = p.leftovers, p.leftoverCount, ""
+		if !p.isAbsent { // the copy stays, and so do its counts
+			d.Total, d.Arrived, d.LastWrite = p.listed, p.arrived, p.lastWrite
+		}
 	})
 }
 
 func (p *pass) execute(ctx context.Context) (err error) {
 	p.src, err = p.e.Source.OpenBucket(ctx, p.name)
 	if source.AsError(err).Code == "NoSuchBucket" { // a source without its disks says the same, so the copy stays
+		p.isAbsent = true
 		if p.since.IsZero() {
-			p.doubt(p.item("bucket", p.name, "the source no longer has it; `catena migrate abandon` deletes an unfinished copy"))
+			p.doubt(p.item("bucket", p.name, errAbsent.Error()))
 		}
 		return nil
 	}
 	if err != nil {
+		return err
+	}
+	if err := p.refuseReset(ctx); err != nil {
 		return err
 	}
 	if p.since.IsZero() {
@@ -90,10 +108,21 @@ func (p *pass) execute(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := p.merge(ctx, "", -1); err != nil || !p.thorough {
+	if err := p.merge(ctx, "", -1); err != nil {
 		return err
 	}
-	return p.checkCompleteness(ctx)
+	if err := p.release(ctx); err != nil {
+		return err
+	}
+	if p.thorough {
+		if err := p.findUnlistable(ctx); err != nil {
+			return err
+		}
+	}
+	if p.thorough || !p.since.IsZero() {
+		return p.confirm(ctx)
+	}
+	return nil
 }
 
 func (p *pass) carrySettings(ctx context.Context) error {
@@ -115,24 +144,33 @@ func pendingChanges(bucket string, result carry.Result) (leftovers []progress.Le
 	return leftovers
 }
 
-// merge hands the keys after the given one to workers. It stops after limit keys, unless that is negative.
+// pairs yields the keys after the given one, with their versions on both sides.
+func (p *pass) pairs(ctx context.Context, after string) iter.Seq2[plan.Pair, error] {
+	there := prefetch(ctx, func(ctx context.Context) plan.Listing { return p.src.List(ctx, after) })
+	if p.e.drives != nil {
+		listing := there
+		there = prefetch(ctx, func(context.Context) plan.Listing {
+			return p.e.drives.AddHidden(p.name, after, listing, &p.notOnDrives)
+		})
+	}
+	here := prefetch(ctx, func(ctx context.Context) plan.Listing { return p.listHere(ctx, after) })
+	return plan.Merge(there, here)
+}
+
+// merge hands the keys after the given one to workers, except those that it holds back. It stops after limit keys, unless that is negative.
 func (p *pass) merge(ctx context.Context, after string, limit int) error {
 	g, ctx := errgroup.WithContext(ctx)
-	there := prefetch(ctx, func(ctx context.Context) plan.Listing { return p.src.List(ctx, after) })
-	here := prefetch(ctx, func(ctx context.Context) plan.Listing { return p.listHere(ctx, after) })
 	n, windowStart := 0, after
 	p.windows = map[int]string{}
-	for pair, err := range plan.Merge(there, here) {
+	for pair, err := range p.pairs(ctx, after) {
 		if err = cmp.Or(context.Cause(ctx), err); err != nil || n == limit {
 			return cmp.Or(g.Wait(), err) // the copies in flight are still good
 		}
-		p.countListed(pair.Source)
-		k := &keyPass{pass: p, history: plan.NewHistory(pair), window: n / windowKeys, windowStart: windowStart}
-		p.e.slots <- struct{}{}
-		g.Go(func() error {
-			defer func() { <-p.e.slots }()
-			return k.sync(ctx, pair.Source)
-		})
+		p.src.Count(&p.census, pair.Source...)
+		k := &keyPass{pass: p, pair: pair, window: n / windowKeys, windowStart: windowStart}
+		if !p.holdBack(k) {
+			k.start(ctx, g)
+		}
 		if n++; n%windowKeys == 0 {
 			windowStart = pair.Key
 		}
@@ -140,32 +178,32 @@ func (p *pass) merge(ctx context.Context, after string, limit int) error {
 	return g.Wait()
 }
 
-func (p *pass) countListed(versions []plan.Version) {
+// start waits for a free slot, and hands the key to a worker.
+func (k *keyPass) start(ctx context.Context, g *errgroup.Group) {
+	k.e.slots <- struct{}{}
+	g.Go(func() error {
+		defer func() { <-k.e.slots }()
+		return k.sync(ctx)
+	})
+}
+
+func (p *pass) countListed(v plan.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.src.Count(&p.census, versions...)
-	for _, v := range versions {
-		p.listed.Add(countOf(v))
-		if v.Modified.After(p.lastWrite) {
-			p.lastWrite = v.Modified
-		}
-		if p.sample.Key == "" && !v.Marker {
-			p.sample = v
-		}
+	p.listed.Add(countOf(v))
+	if !v.Modified.After(p.since) {
+		p.older++
+	}
+	if v.Modified.After(p.lastWrite) {
+		p.lastWrite = v.Modified
+	}
+	if v.ETag != "" && (p.sample.Key == "" || v.Key < p.sample.Key) {
+		p.sample = v
 	}
 }
 
-// checkCompleteness looks for what the listing has not shown.
-func (p *pass) checkCompleteness(ctx context.Context) error {
-	confirmed, err := p.src.Confirms(ctx, p.census)
-	if err != nil {
-		return err
-	}
-	if !confirmed && p.mode == carry.Plan {
-		p.e.note("bucket " + p.name + ": two listings have different keys, which is normal only while clients write")
-	} else if !confirmed {
-		p.doubt(p.item("listing", p.name, "two listings of the source have different keys"), p.census)
-	}
+// findUnlistable looks for what no listing of objects shows.
+func (p *pass) findUnlistable(ctx context.Context) error {
 	if p.sample.Key != "" {
 		hidden, err := p.src.Hidden(ctx, p.sample)
 		if err != nil {

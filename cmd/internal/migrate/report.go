@@ -10,6 +10,7 @@ import (
 
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/phrase"
 )
 
 // Report is the result of a command, even of a failed one.
@@ -23,9 +24,12 @@ type Report struct {
 	Notes         []string            `json:"notes,omitempty"`
 	// IdentityChanges is what a dry run would do to users, groups and policies.
 	IdentityChanges []string `json:"identity_changes,omitempty"`
-	// SwitchOff is set if nothing needs the source any more. KeepSource has the reasons against it that lie outside the command's scope.
+	// SwitchOff is set if nothing needs the source any more. KeepSource has the reasons against it that are no leftovers.
 	SwitchOff  bool     `json:"may_switch_off"`
 	KeepSource []string `json:"keep_source,omitempty"`
+	// Checked has the independent checks that have passed, and Unknown what no check could show.
+	Checked []string `json:"checked,omitempty"`
+	Unknown []string `json:"not_known,omitempty"`
 }
 
 // Counts has what the source lists, what of it is here, and what this command has copied.
@@ -40,6 +44,8 @@ type BucketReport struct {
 	Name string `json:"name"`
 	Open bool   `json:"open"`
 	Counts
+	// Here is Catena's own count of the bucket, which the caller adds. It is nil if it is unknown.
+	Here *progress.Count `json:"here,omitempty"`
 }
 
 func (e *Engine) report() Report {
@@ -49,10 +55,14 @@ func (e *Engine) report() Report {
 	for _, b := range buckets {
 		b.update(func() {
 			isOpen := b.doc.Phase == progress.Finished || e.earlier[b.name].IsFinished()
-			r.Buckets = append(r.Buckets, BucketReport{b.name, isOpen, Counts{b.doc.Total, b.doc.Arrived, b.copied}})
-			r.Total.Add(b.doc.Total)
-			r.Arrived.Add(b.doc.Arrived)
-			r.Copied.Add(b.copied)
+			counts := Counts{b.doc.Total, b.doc.Arrived, b.copied}
+			if b.last.isAbsent {
+				counts.Total = progress.Count{}
+			}
+			r.Buckets = append(r.Buckets, BucketReport{Name: b.name, Open: isOpen, Counts: counts})
+			r.Total.Add(counts.Total)
+			r.Arrived.Add(counts.Arrived)
+			r.Copied.Add(counts.Copied)
 			r.Leftovers, r.LeftoverCount = append(r.Leftovers, b.doc.Leftovers...), r.LeftoverCount+b.doc.LeftoverCount
 		})
 	}
@@ -69,7 +79,11 @@ func (e *Engine) conclude(ctx context.Context) (Report, error) {
 		keep = append(keep, "its users and policies were left out")
 	}
 	opened := e.all()
+	compared := slices.Clone(opened)
 	if len(opened) == 0 {
+		if err := e.examine(ctx); err != nil {
+			return e.report(), err
+		}
 		result, err := e.identities(ctx, carry.Compare)
 		if err != nil {
 			return e.report(), err
@@ -94,6 +108,7 @@ func (e *Engine) conclude(ctx context.Context) (Report, error) {
 			if err != nil {
 				return e.report(), fmt.Errorf("the buckets are open, but keep the source running: check bucket %s: %w", name, err)
 			}
+			compared = append(compared, b)
 			if isInScope {
 				e.add(b)
 			} else if b.doc.LeftoverCount > 0 {
@@ -106,10 +121,12 @@ func (e *Engine) conclude(ctx context.Context) (Report, error) {
 		}
 	}
 	r := e.report()
-	if r.KeepSource = keep; r.LeftoverCount > 0 {
+	r.KeepSource = keep
+	e.addFindings(ctx, &r, compared)
+	if r.LeftoverCount > 0 {
 		return r, errors.New("the buckets are open, but not everything has arrived; keep the source until you have dealt with the leftovers")
 	}
-	r.SwitchOff = len(keep) == 0
+	r.SwitchOff = len(r.KeepSource) == 0
 	return r, nil
 }
 
@@ -121,11 +138,21 @@ func (e *Engine) revisit(ctx context.Context, name string) (*bucket, error) {
 		since = doc.Updated
 	}
 	p, err := b.runPass(ctx, passOptions{mode: carry.Compare, since: since})
-	for _, l := range p.leftovers {
-		l.Reason = "the source has changed since the bucket was opened: " + l.Reason
-		doc.Leftovers = append(doc.Leftovers, l)
+	for i, l := range p.leftovers {
+		if l.Kind == "object" {
+			p.leftovers[i].Reason = "the source has changed since the bucket was opened, or did not list it then: " + l.Reason
+		}
 	}
+	// An old version that the source shows only now was missed by the listings from which the bucket was opened.
+	if missed := p.older - doc.Total.Objects; missed > 0 {
+		reason := phrase.CountText(missed, "older object has", "older objects have") + " never arrived; `catena migrate verify` names them"
+		p.leave(p.item("count", name, reason))
+	}
+	if doc.WithoutSource {
+		p.find(unknown, "the bucket was opened without the source; only `catena migrate verify` shows later deletions and changes of tags, locks and settings")
+	}
+	doc.Leftovers = slices.Concat(doc.Leftovers, p.leftovers)
 	doc.LeftoverCount += p.leftoverCount
-	b.doc = doc
+	b.doc, b.last = doc, p.outcome
 	return b, err
 }

@@ -89,7 +89,7 @@ func (e *Engine) adopt(ctx context.Context, isStart bool) (bool, error) {
 		if ok, err := e.admit(ctx, name); err != nil {
 			return false, err
 		} else if ok {
-			admitted = append(admitted, e.newBucket(name))
+			admitted = append(admitted, e.resumeBucket(name))
 		}
 	}
 	if isStart && len(e.leftovers) > 0 {
@@ -122,6 +122,10 @@ func eachBucket(buckets []*bucket, f func(*bucket) error) error {
 
 // round carries over the identities, and calls f for each of the buckets.
 func (e *Engine) round(ctx context.Context, buckets []*bucket, f func(*bucket) error) error {
+	if err := e.examine(ctx); err != nil {
+		return err
+	}
+	e.caution()
 	result, err := e.identities(ctx, carry.Apply)
 	if err != nil {
 		return err
@@ -156,7 +160,7 @@ func (b *bucket) apply(ctx context.Context, thorough bool) (p *pass, isSettled b
 		p.leave(p.lastChange)
 	}
 	p.record()
-	if p.failures == 0 {
+	if p.failures == 0 && !p.isAbsent && p.postponed == 0 {
 		b.update(func() { b.doc.SyncedTo = start })
 	}
 	return p, isRepeat || p.changes+p.doubts == 0, nil

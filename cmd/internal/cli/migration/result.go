@@ -55,7 +55,8 @@ func (r *result) text() string {
 	var b strings.Builder
 	rows := [][]string{{"BUCKET", "AT THE SOURCE", "HERE", "OPEN"}}
 	for _, bucket := range r.Buckets {
-		rows = append(rows, []string{bucket.Name, bucket.Total.String(), bucket.Arrived.String(), phrase.YesNo(bucket.Open)})
+		here := cmp.Or(bucket.Here, &bucket.Arrived)
+		rows = append(rows, []string{bucket.Name, bucket.Total.String(), here.String(), phrase.YesNo(bucket.Open)})
 	}
 	if len(rows) > 1 {
 		b.WriteString(phrase.FormatTable("", rows))
@@ -63,8 +64,13 @@ func (r *result) text() string {
 	b.WriteString(section("Changes to users and policies", r.IdentityChanges))
 	b.WriteString(section("Notes", r.Notes))
 	b.WriteString(section(cmp.Or(r.heading, "Leftovers"), leftoverLines(r.Leftovers, r.LeftoverCount)))
+	b.WriteString(section("Checked", r.Checked))
+	b.WriteString(section("Not known", r.Unknown))
 	b.WriteString(section("Keep the source running", r.KeepSource))
-	if r.SwitchOff {
+	switch {
+	case r.SwitchOff && len(r.Unknown) > 0:
+		b.WriteString("All that the source shows has arrived. You may switch off the source. Keep its data until you are sure of what is not known.\n")
+	case r.SwitchOff:
 		b.WriteString("Everything has arrived. You may switch off the source.\n")
 	}
 	return b.String() + r.verdict
@@ -74,7 +80,7 @@ func section(title string, lines []string) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	return title + ":\n  " + strings.Join(lines, "\n  ") + "\n"
+	return title + ":\n  " + phrase.Printable(strings.Join(lines, "\n  "), "\n") + "\n"
 }
 
 func leftoverLines(leftovers []progress.Leftover, count int64) (lines []string) {

@@ -29,6 +29,7 @@ func statusCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		d.countRecords(c.Context(), records)
 		var text strings.Builder
 		for i, r := range records {
 			records[i].Progress.Phase = r.Progress.PhaseAt(time.Now())
@@ -37,6 +38,9 @@ func statusCommand(env cli.Env) *cobra.Command {
 				summary = "partly deleted; repeat `catena migrate abandon`"
 			}
 			fmt.Fprintf(&text, "%s from %s, %s\n", r.Bucket, r.Source, summary)
+			if r.Here != nil && *r.Here != r.Progress.Arrived {
+				fmt.Fprintf(&text, "  the bucket here has %s\n", r.Here)
+			}
 			for _, line := range leftoverLines(r.Progress.Leftovers, r.Progress.LeftoverCount) {
 				fmt.Fprintf(&text, "  %s\n", line)
 			}

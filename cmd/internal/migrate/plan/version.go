@@ -20,6 +20,10 @@ type Version struct {
 	Size     int64
 	// ETag has no quotes.
 	ETag string
+	// Class is the storage class that the source lists.
+	Class string
+	// IsHidden is set for a version that the source's directories have, but its listing lacks.
+	IsHidden bool
 	// Details is nil if they have not been read.
 	*Details
 }

@@ -85,6 +85,10 @@ type Bucket struct {
 	Error string `json:"error,omitempty"`
 	// LastWrite is the date of the newest version that the last pass has seen, on the source's clock.
 	LastWrite time.Time `json:"last_write,omitzero"`
+	// Removed counts the versions that were here until the source deleted them.
+	Removed int64 `json:"removed_objects,omitempty"`
+	// WithoutSource is set if the bucket was opened without a last pass.
+	WithoutSource bool `json:"without_source,omitempty"`
 	Choices
 }
 
@@ -94,6 +98,8 @@ type Choices struct {
 	AllBuckets   bool `json:"all_buckets,omitempty"`
 	NoIdentities bool `json:"no_identities,omitempty"`
 	IgnoreETags  bool `json:"ignore_etags,omitempty"`
+	// SourceDirs has the absolute paths of MinIO's drives.
+	SourceDirs []string `json:"source_dirs,omitempty"`
 }
 
 // PhaseAt returns the phase, or Stopped if the command no longer reports.
@@ -121,6 +127,9 @@ func (b Bucket) Summary(now time.Time) string {
 	}
 	if phase != Finished && !b.SyncedTo.IsZero() {
 		text += ", lag " + max(0, now.Sub(b.SyncedTo)).Round(time.Second).String()
+	}
+	if b.WithoutSource {
+		text += ", opened without the source"
 	}
 	if b.LeftoverCount > 0 {
 		text += ", " + phrase.CountText(b.LeftoverCount, "leftover", "leftovers")

@@ -38,7 +38,7 @@ func (r *Body) Read(p []byte) (n int, err error) {
 	if c.BytesPerSecond > 0 { // small steps keep all connections alive
 		p = p[:min(int64(len(p)), c.BytesPerSecond/64+1)]
 	}
-	err = retry.Do(r.ctx, c.RetryFor, func(err error) bool { return !errors.Is(err, ErrChanged) && IsTemporary(err) }, func() error {
+	err = retry.Do(r.ctx, c.RetryFor, mayResume, func() error {
 		if err := r.resume(); err != nil {
 			return err
 		}
@@ -57,6 +57,11 @@ func (r *Body) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
+func mayResume(err error) bool {
+	_, isUnmovable := errors.AsType[Unmovable](err)
+	return !isUnmovable && !errors.Is(err, ErrChanged) && IsTemporary(err)
+}
+
 // resume requests the rest of a broken stream. It checks the ETag itself, since not all servers honour If-Match.
 func (r *Body) resume() error {
 	if r.stream != nil {
@@ -64,9 +69,12 @@ func (r *Body) resume() error {
 	}
 	req := r.b.request(r.v)
 	req.header.Set("Range", fmt.Sprintf("bytes=%d-%d", r.offset, r.end-1))
+	if r.v.Details != nil && strings.Contains(r.v.Headers["content-encoding"], "gzip") { // see openStored
+		req.header.Set("Accept-Encoding", "gzip")
+	}
 	res, err := r.b.c.send(r.ctx, req)
 	if err != nil {
-		return explain(err)
+		return explain(r.v, err)
 	}
 	r.stream = res.Body
 	switch {

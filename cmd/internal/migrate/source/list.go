@@ -3,9 +3,7 @@ package source
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"net/url"
-	"slices"
 	"strings"
 
 	"catena/cmd/internal/migrate/plan"
@@ -33,7 +31,7 @@ func (b *Bucket) List(ctx context.Context, after string) plan.Listing {
 		case b.c.isSeaweed():
 			err = (&seaweedWalk{b, visit, after}).walk(ctx, "")
 		default:
-			err = b.walk(ctx, versionsQuery("", after), visit)
+			err = (&folderWalk{b: b, visit: visit, done: after}).walk(ctx, "")
 		}
 		if err != nil && !errors.Is(err, errEnough) {
 			yield(plan.Version{}, err)
@@ -61,6 +59,21 @@ func setOrOmit(query url.Values, name, value string) {
 
 // walk visits the entries of all pages.
 func (b *Bucket) walk(ctx context.Context, query url.Values, visit func(plan.Version) error) error {
+	return b.pages(ctx, query, func(p *page) error { return visitAll(p.versions, visit) })
+}
+
+func visitAll(versions []plan.Version, visit func(plan.Version) error) error {
+	for _, v := range versions {
+		if err := visit(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pages visits the pages of a listing, from marker to marker.
+func (b *Bucket) pages(ctx context.Context, query url.Values, visit func(*page) error) error {
+	var last lastKey
 	for {
 		p, err := b.page(ctx, query)
 		if err == nil && *p.IsTruncated && len(p.versions) < b.c.pageSize {
@@ -73,10 +86,9 @@ func (b *Bucket) walk(ctx context.Context, query url.Values, visit func(plan.Ver
 		if err != nil {
 			return err
 		}
-		for _, v := range p.versions {
-			if err := visit(v); err != nil {
-				return err
-			}
+		p.versions = last.dropRepeats(p.versions)
+		if err := visit(p); err != nil {
+			return err
 		}
 		if !*p.IsTruncated {
 			return nil
@@ -89,6 +101,32 @@ func (b *Bucket) walk(ctx context.Context, query url.Values, visit func(plan.Ver
 			return errStuck
 		}
 	}
+}
+
+// lastKey has the key at which the pages have arrived, and the ids that they have shown for it.
+type lastKey struct {
+	key string
+	ids map[string]bool
+}
+
+// dropRepeats returns a page without its leading versions that earlier pages have shown.
+// After the marker "null", MinIO before April 2024 lists the marker's key again.
+func (l *lastKey) dropRepeats(page []plan.Version) []plan.Version {
+	for len(page) > 0 && page[0].Key == l.key && l.ids[page[0].ID] {
+		page = page[1:]
+	}
+	if len(page) == 0 {
+		return nil
+	}
+	if key := page[len(page)-1].Key; key != l.key {
+		l.key, l.ids = key, map[string]bool{}
+	}
+	for _, v := range page {
+		if v.Key == l.key {
+			l.ids[v.ID] = true
+		}
+	}
+	return page
 }
 
 // versionsOf returns the versions of one key, newest first.
@@ -112,49 +150,6 @@ func (b *Bucket) leading(ctx context.Context, key string, query url.Values) (ver
 		err = nil
 	}
 	return versions, err
-}
-
-var censusSeed = maphash.MakeSeed()
-
-// Census summarizes the keys of the current objects in a listing, whatever their order.
-type Census struct {
-	sum  uint64
-	last string
-	// exempt has the hashes of keys with an old null version, which ListObjectsV2 of SeaweedFS shows as if it were current.
-	exempt map[uint64]bool
-}
-
-// Count adds the versions of a key, oldest first, to a census.
-func (b *Bucket) Count(c *Census, versions ...plan.Version) {
-	if len(versions) == 0 {
-		return
-	}
-	old, v := versions[:len(versions)-1], versions[len(versions)-1]
-	hash := maphash.String(censusSeed, v.Key)
-	if b.c.isSeaweed() && slices.ContainsFunc(old, isNull) {
-		if c.exempt == nil {
-			c.exempt = map[uint64]bool{}
-		}
-		c.exempt[hash] = true
-	}
-	c.last = v.Key
-	if !v.Marker && !c.exempt[hash] && !strings.HasSuffix(v.Key, "/") { // a server's listings may disagree on folders
-		c.sum += hash
-	}
-}
-
-// Confirms reports whether ListObjectsV2 finds the same keys as a finished listing. On MinIO, where that would double the pause of
-// the writers, it only checks that the listing has reached the end.
-func (b *Bucket) Confirms(ctx context.Context, listed Census) (bool, error) {
-	second := Census{exempt: listed.exempt}
-	if b.c.isMinIO() {
-		second = listed
-	}
-	err := b.walk(ctx, currentQuery(second.last), func(v plan.Version) error {
-		b.Count(&second, v)
-		return nil
-	})
-	return second.sum == listed.sum, err
 }
 
 func isNull(v plan.Version) bool { return v.ID == plan.NullID }

@@ -70,18 +70,91 @@ func (b *Bucket) read(ctx context.Context, method string, v plan.Version, thorou
 	r := b.request(v)
 	r.method = method
 	r.header.Set("X-Amz-Checksum-Mode", "ENABLED")
-	res, err := b.c.open(ctx, r)
+	res, err := b.openStored(ctx, r, v)
 	if err == nil {
 		if v, err = b.describe(ctx, v, res, thorough); err != nil {
 			_ = res.Body.Close() // it was only read
 		}
 	}
-	return v, res, explain(err)
+	return v, res, explain(v, err)
+}
+
+// openStored opens the bytes of a version as they are stored. Some servers unpack an object with "Content-Encoding: gzip" unless the
+// request accepts gzip. The first request does not accept it, because a proxy would then pack other objects.
+func (b *Bucket) openStored(ctx context.Context, r request, v plan.Version) (*http.Response, error) {
+	res, err := b.c.open(ctx, r)
+	if err != nil || res.ContentLength == v.Size && !strings.HasPrefix(res.Header.Get("Etag"), "W/") {
+		return res, err
+	}
+	r.header.Set("Accept-Encoding", "gzip")
+	packed, err := b.c.open(ctx, r)
+	if err == nil && packed.ContentLength != v.Size {
+		return res, packed.Body.Close()
+	}
+	_ = res.Body.Close() // it was only read
+	return packed, err
+}
+
+// Identify returns a version with its size and ETag, if the source serves it with the same id and date.
+func (b *Bucket) Identify(ctx context.Context, v plan.Version) (plan.Version, error) {
+	r := b.request(v)
+	r.method = http.MethodHead
+	res, err := b.c.open(ctx, r)
+	if AsError(err).Status == http.StatusBadRequest { // only a GET tells the reason
+		r.method = http.MethodGet
+		res, err = b.c.open(ctx, r)
+	}
+	if v.Marker && AsError(err).Status == http.StatusMethodNotAllowed {
+		return v, nil
+	}
+	if err != nil {
+		return v, explain(v, err)
+	}
+	defer res.Body.Close()
+	if v.Marker || !hasDate(res, v.Modified) {
+		return v, ErrChanged
+	}
+	v.Size, v.ETag = res.ContentLength, etagOf(res)
+	return v, nil
+}
+
+// Serves reports whether the source answers a request for a version at once, with the same date and ETag.
+func (b *Bucket) Serves(ctx context.Context, v plan.Version) bool {
+	r := b.request(v)
+	r.method = http.MethodHead
+	res, err := b.c.send(ctx, r)
+	if err != nil {
+		return false
+	}
+	defer res.Body.Close()
+	return hasDate(res, v.Modified) && etagOf(res) == v.ETag
+}
+
+// hasDate reports whether a response has a date, which its header gives in whole seconds.
+func hasDate(res *http.Response, date time.Time) bool {
+	header, err := http.ParseTime(res.Header.Get("Last-Modified"))
+	return err == nil && header.Sub(date).Abs() < time.Second
+}
+
+// CheckArchive returns an error if a version must be restored before it can be read. A HEAD succeeds even then.
+func (b *Bucket) CheckArchive(ctx context.Context, v plan.Version) error {
+	if v.Size == 0 || !slices.Contains([]string{"GLACIER", "DEEP_ARCHIVE", "INTELLIGENT_TIERING"}, v.Class) {
+		return nil
+	}
+	r := b.request(v)
+	r.header.Set("Range", "bytes=0-0")
+	res, err := b.c.open(ctx, r)
+	if err != nil {
+		return explain(v, err)
+	}
+	return res.Body.Close()
 }
 
 // explain translates the failures that are due to the state of a version.
-func explain(err error) error {
+func explain(v plan.Version, err error) error {
 	switch e := AsError(err); {
+	case e.Code == "InvalidObjectState":
+		return Unmovable(fmt.Sprintf("it is archived in the storage class %.64q; restore it at the source", v.Class))
 	case e.Status == http.StatusNotFound, e.Status == http.StatusMethodNotAllowed, e.Status == http.StatusPreconditionFailed,
 		e.Status == http.StatusRequestedRangeNotSatisfiable:
 		return ErrChanged

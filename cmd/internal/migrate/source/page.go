@@ -27,6 +27,8 @@ type page struct {
 	// Entries keeps versions and delete markers in their common order.
 	Entries  []entry `xml:",any"`
 	versions []plan.Version
+	// folders has the common prefixes.
+	folders []string
 }
 
 type entry struct {
@@ -36,6 +38,9 @@ type entry struct {
 	LastModified time.Time
 	Size         int64
 	IsLatest     bool
+	StorageClass string
+	// Prefix is the only field of a common prefix.
+	Prefix string
 	// Only MinIO lists metadata and tags.
 	UserMetadata *struct {
 		Fields []struct {
@@ -82,8 +87,15 @@ func (p *page) parse(root string) (err error) {
 	if p.XMLName.Local != root || p.IsTruncated == nil {
 		return fmt.Errorf("the response is not a whole %s", root)
 	}
-	if p.NextKeyMarker, err = p.unescape(p.NextKeyMarker); err != nil {
-		return err
+	for _, e := range p.Entries {
+		if e.XMLName.Local != "CommonPrefixes" {
+			continue
+		}
+		folder, err := p.unescape(e.Prefix)
+		if err != nil {
+			return err
+		}
+		p.folders = append(p.folders, folder)
 	}
 	entries := slices.DeleteFunc(p.Entries, func(e entry) bool {
 		return e.XMLName.Local != "Version" && e.XMLName.Local != "Contents" && !e.isMarker()
@@ -101,7 +113,11 @@ func (p *page) parse(root string) (err error) {
 		p.versions = append(p.versions, e.version())
 	}
 	p.Entries = nil
-	return nil
+	if len(p.versions) > 0 && p.NextKeyMarker == p.versions[len(p.versions)-1].Key { // Ceph does not encode the marker
+		return nil
+	}
+	p.NextKeyMarker, err = p.unescape(p.NextKeyMarker)
+	return err
 }
 
 // interleave restores the order of a page that lists all delete markers before or after all versions, as some servers do.
@@ -138,7 +154,7 @@ func (e *entry) version() plan.Version {
 	if v.Marker {
 		return v
 	}
-	v.Size, v.ETag = e.Size, strings.Trim(e.ETag, `"`)
+	v.Size, v.ETag, v.Class = e.Size, strings.Trim(e.ETag, `"`), e.StorageClass
 	if e.UserMetadata == nil {
 		return v
 	}

@@ -1,0 +1,107 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/cmd/internal/migrate/carry"
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/phrase"
+)
+
+const (
+	// maxHeld bounds the keys that a pass keeps in memory until its listing has ended.
+	maxHeld = 10_000
+	// maxWitnesses is the number of versions that a pass asks for before it lists the bucket to rule out a reset.
+	maxWitnesses = 8
+)
+
+// guard keeps a pass from following a source that has lost data. Only the end of a listing shows how much is missing.
+type guard struct {
+	losses plan.Losses
+	// held has the keys that would lose a version here. postponed counts those beyond maxHeld, which the next pass handles.
+	held      []*keyPass
+	postponed int64
+}
+
+// LossError stops a pass that would remove much of a copy.
+type LossError struct{ plan.Losses }
+
+func (e LossError) Error() string {
+	return fmt.Sprintf("the source no longer lists %d of the %s here, so it may have lost data, and the copy keeps them. "+
+		"If clients have deleted them, repeat the command with --accept-removals. "+
+		"If the source is broken, repair it, or open the copy with `catena migrate finish --without-source`",
+		e.Gone, phrase.CountText(e.Total(), "object", "objects"))
+}
+
+// holdBack reports whether a key must wait for the end of the listing.
+func (p *pass) holdBack(k *keyPass) bool {
+	if p.mode != carry.Apply || !p.losses.Add(k.pair) {
+		return false
+	}
+	switch {
+	case p.allowance > 0:
+		p.allowance--
+		return false
+	case len(p.held) < maxHeld:
+		p.held = append(p.held, k)
+	default:
+		p.postponed++
+	}
+	return true
+}
+
+// release handles the keys that the pass has held back, unless the source seems to have lost data.
+func (p *pass) release(ctx context.Context) error {
+	// A source that cannot write has deleted nothing, and may deny having the objects that were on its missing drives.
+	isSuspicious := p.losses.IsSuspicious() || p.losses.Gone > 0 && p.e.condition.LacksQuorum
+	if isSuspicious && len(p.held) > 0 {
+		p.allowance = 0
+		return LossError{p.losses}
+	}
+	p.allowance = p.postponed // this also ends the effect of AcceptRemovals, which must not cover a later loss
+	if p.postponed > 0 {
+		reason := phrase.CountText(p.postponed, "changed key waits", "changed keys wait") + " for the next pass"
+		p.doubt(p.item("listing", p.name, reason), p.postponed)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for _, k := range p.held {
+		k.start(ctx, g)
+	}
+	return g.Wait()
+}
+
+// refuseReset returns a LossError if the source has none of the versions that are here. It precedes all writes of a pass,
+// because a bucket that a script has created again would also replace the settings, and add objects that do not belong.
+func (p *pass) refuseReset(ctx context.Context) error {
+	if p.mode != carry.Apply || p.allowance > 0 {
+		return nil
+	}
+	var page []target.Version
+	err := p.e.call(ctx, func() (err error) {
+		page, _, err = p.e.Target.List(ctx, p.name, "", target.Cursor{})
+		return err
+	})
+	if err != nil || len(page) == 0 {
+		return err
+	}
+	for i := 0; i < len(page); i += len(page)/maxWitnesses + 1 {
+		if p.src.Serves(ctx, fromTarget(page[i])) {
+			return nil
+		}
+	}
+	var losses plan.Losses
+	for pair, err := range p.pairs(ctx, "") {
+		losses.Add(pair)
+		if err != nil || losses.Kept > 0 {
+			return err
+		}
+	}
+	if losses.IsSuspicious() {
+		return LossError{losses}
+	}
+	return nil
+}

@@ -1,0 +1,32 @@
+package migrate
+
+import (
+	"context"
+	"time"
+
+	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/migrate/target"
+)
+
+// OpenWithoutSource opens a bucket as it is. A new run first fences off a command that still copies, and aborts its uploads.
+// The record keeps the date and the leftovers of the last complete pass.
+func OpenWithoutSource(ctx context.Context, c *target.Client, r Record, retryFor time.Duration) error {
+	var run *target.Run
+	err := retry.Do(ctx, retryFor, isBusy, func() (err error) {
+		run, err = c.Begin(ctx, r.Bucket, r.Source, time.Time{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	doc := r.Progress
+	doc.Phase, doc.Updated, doc.WithoutSource = progress.Stopped, time.Now(), true
+	doc.Error, doc.Checked = "", 0
+	// Finish stores its document after it has opened the bucket, so a crash in between would lose the mark.
+	if err := retry.Do(ctx, retryFor, isBusy, func() error { return run.SaveProgress(ctx, doc) }); err != nil {
+		return err
+	}
+	doc.Phase = progress.Finished
+	return retry.Do(ctx, retryFor, isBusy, func() error { return run.Finish(ctx, doc) })
+}
