@@ -41,11 +41,15 @@ need_deb() {
 need_conda() {
   local package dir
   for package; do
-    dir=${XDG_CACHE_HOME:-$HOME/.cache}/catena-conda/$package
-    [ -d "$dir/bin" ] || micromamba create -q -y -p "$dir" -c conda-forge "$package"
-    PATH=$PATH:$dir/bin
+    dir=$(conda_bin "$package")
+    [ -d "$dir" ] || micromamba create -q -y -p "${dir%/bin}" -c conda-forge "$package"
+    PATH=$PATH:$dir
   done
 }
+
+# Prints the directory with the programs that need_conda installs.
+# Usage: conda_bin PACKAGE
+conda_bin() { echo "${XDG_CACHE_HOME:-$HOME/.cache}/catena-conda/$1/bin"; }
 
 # Installs a set of real clients, and runs tests with them. CATENA_CI_CACHE is their directory, outside the repository.
 # Usage: with_clients SET COMMAND...

@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,6 +30,8 @@ type foreignStore struct {
 	program, dir string
 	env          []string
 	log          harness.Log
+	// kill ends the process that was started last.
+	kill func()
 }
 
 func newForeignStore(t *testing.T, program string) *foreignStore {
@@ -57,7 +61,11 @@ func (s *foreignStore) start(line string) {
 	cmd := s.command(line)
 	cmd.Stdout, cmd.Stderr = &s.log, &s.log
 	require.NoError(s.t, cmd.Start())
-	s.t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
+	s.kill = sync.OnceFunc(func() {
+		_ = cmd.Process.Kill() // the end of the test may have done it
+		_ = cmd.Wait()
+	})
+	s.t.Cleanup(s.kill)
 }
 
 func (s *foreignStore) poll(check func() error) {
@@ -78,25 +86,39 @@ func (s s3Side) fillPages(t *testing.T, bucket string) []string {
 	for i := range 1100 {
 		keys = append(keys, fmt.Sprint("a/", i), fmt.Sprint("k-", i))
 	}
+	s.putAll(t, bucket, keys)
+	return keys
+}
+
+// putAll writes each key as its own body. A folder stays empty.
+func (s s3Side) putAll(t *testing.T, bucket string, keys []string) {
 	var g errgroup.Group
 	g.SetLimit(8)
 	for _, key := range keys {
 		g.Go(func() error {
-			_, _, err := s.try("PUT", bucket+"/"+key, "", key)
+			body := key
+			if strings.HasSuffix(key, "/") {
+				body = ""
+			}
+			_, _, err := s.try("PUT", bucket+"/"+key, "", body)
 			return err
 		})
 	}
 	require.NoError(t, g.Wait())
-	return keys
 }
 
 func (m *moveRig) requireKeys(t *testing.T, bucket string, want []string) {
-	var keys []string
-	for o := range m.to.sdk(t).ListObjectsIter(t.Context(), bucket, minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
+	t.Helper()
+	require.Equal(t, slices.Sorted(slices.Values(want)), m.to.keysOf(t, bucket))
+}
+
+// keysOf returns the key of each version, as an ordinary client lists them.
+func (s s3Side) keysOf(t *testing.T, bucket string) (keys []string) {
+	for o := range s.sdk(t).ListObjectsIter(t.Context(), bucket, minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
 		require.NoError(t, o.Err)
 		keys = append(keys, o.Key)
 	}
-	require.ElementsMatch(t, want, keys)
+	return keys
 }
 
 func (m *moveRig) requireCustomerKeyIsNamed(t *testing.T) {
