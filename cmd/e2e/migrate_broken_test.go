@@ -77,6 +77,25 @@ func TestMigrateKeepsWhatTheSourceHasLost(t *testing.T) {
 	m.run(t, "finish --without-source --yes", 1, "no such migration is unfinished")
 }
 
+// Both kinds of listing lack the same object, so only the source's count shows it.
+func TestMigrateHeedsTheCountOfCatena(t *testing.T) {
+	longtest.Skip(t)
+	m := betweenCatenas(t)
+	m.from.put(t, "bucket", "")
+	m.from.putAll(t, "bucket", []string{"listed", "unlisted"})
+	m.inject(t, func(res *http.Response) {
+		if isVersionPage(res) || res.Request.URL.Query().Has("list-type") {
+			editResponse(res, 200, func(b []byte) []byte {
+				return regexp.MustCompile(`<(Version|Contents)><Key>unlisted</Key>.*</(Version|Contents)>`).ReplaceAll(b, nil)
+			})
+		}
+	})
+	m.run(t, "FROM", 1, "counts 1 object more than it lists", "stay closed")
+	m.heal()
+	m.run(t, "finish", 0, "own count of objects agrees", "Everything has arrived")
+	m.requireSame(t, "bucket")
+}
+
 func TestMigrateAcceptsRemovalsOnce(t *testing.T) {
 	longtest.Skip(t)
 	m := betweenCatenas(t)

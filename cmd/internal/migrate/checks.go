@@ -10,7 +10,6 @@ import (
 
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/drives"
-	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/phrase"
 )
 
@@ -49,11 +48,7 @@ func (e *Engine) examine(ctx context.Context) error {
 	if !isMinIO && e.drives != nil {
 		return fmt.Errorf("--source-dir reads MinIO's directories, but %s is not MinIO", e.Source.URL)
 	}
-	if !isMinIO {
-		e.condition = source.Condition{}
-		return nil
-	}
-	e.condition = e.Source.ExamineMinIO(ctx)
+	e.condition = e.Source.Examine(ctx, isMinIO)
 	return nil
 }
 

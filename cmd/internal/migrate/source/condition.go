@@ -36,15 +36,30 @@ func (c Condition) IsHealthy() bool {
 	return len(c.Drives) > 0 && c.Ill+c.Full == 0 && !c.LacksQuorum
 }
 
-// ExamineMinIO asks MinIO for its health and its counts. A question that fails leaves its fields empty, since the server may be ill.
-func (c *Client) ExamineMinIO(ctx context.Context) Condition {
+// Examine asks the server for its health and its counts. A question that fails leaves its fields empty, since the server may be ill.
+func (c *Client) Examine(ctx context.Context, isMinIO bool) (condition Condition) {
+	if isMinIO {
+		return c.examineMinIO(ctx)
+	}
+	counts, err := c.OwnCounts(ctx)
+	if err != nil || counts == nil {
+		return condition
+	}
+	condition.Counts = map[string]Tally{}
+	for name, count := range counts {
+		condition.Counts[name] = Tally{Versions: count.Objects}
+	}
+	return condition
+}
+
+func (c *Client) examineMinIO(ctx context.Context) Condition {
 	ctx, cancel := context.WithTimeout(ctx, examineTime)
 	defer cancel()
 	condition := Condition{IsMinIO: true}
 	var wg sync.WaitGroup
 	wg.Go(func() { c.askDrives(ctx, &condition) })
 	wg.Go(func() { c.askCounts(ctx, &condition) })
-	res, err := c.send(ctx, request{bucket: "minio", key: "health/cluster"})
+	res, err := c.send(ctx, request{bucket: "minio", key: "health/cluster", isAdmin: true})
 	if err == nil {
 		_ = res.Body.Close() // it is empty
 	}
@@ -55,7 +70,7 @@ func (c *Client) ExamineMinIO(ctx context.Context) Condition {
 
 // askAdmin reads a document of MinIO's admin API, and reports whether that has succeeded.
 func (c *Client) askAdmin(ctx context.Context, route string, document any) bool {
-	res, err := c.send(ctx, request{bucket: "minio", key: "admin/v3/" + route})
+	res, err := c.send(ctx, request{bucket: "minio", key: "admin/v3/" + route, isAdmin: true})
 	if err != nil {
 		return false
 	}
