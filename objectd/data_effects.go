@@ -46,6 +46,7 @@ func (r *dataReplica) do(effect data.Effect) {
 		}
 		r.local = append(r.local, data.Cloned{Token: e.Token, Err: r.asRefusal(err)})
 	case data.PersistRemove:
+		r.removals.add(e.Chunks)
 		st.Append(r.durable(e.Token), store.Remove(r.key, e.Chunks))
 	case data.Quarantine:
 		st.Quarantine(r.key, e.Chunks, "joining: chunk is missing or different on the source", r.durable(e.Token))

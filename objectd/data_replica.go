@@ -33,6 +33,8 @@ type dataReplica struct {
 	hasExtra, wasComplete atomic.Bool
 	// rebuilt has the ids of the shards that the audit is writing. They are no work of clients.
 	rebuilt sync.Map
+	// removals has the shards that the audit must not restore.
+	removals removalWatch
 
 	// Only the actor's goroutine uses the fields below.
 	waiting map[uint64]chan<- error
@@ -45,7 +47,7 @@ type dataReplica struct {
 	gate flow.Gate[any]
 }
 
-// chunkRequest is a request to the machine. newEvent returns its event.
+// chunkRequest is a request to the machine. newEvent returns its event, or nil if its chunk was removed. It runs in the actor's goroutine.
 type chunkRequest struct {
 	newEvent func(id uint64) data.Event
 	reply    chan<- error
@@ -108,8 +110,13 @@ func (r *dataReplica) dispatch(item any) {
 	switch it := item.(type) {
 	case chunkRequest:
 		r.nextID++
+		event := it.newEvent(r.nextID)
+		if event == nil {
+			it.reply <- r.refusal(chain.RefusedGone, "the chunk was removed")
+			return
+		}
 		r.waiting[r.nextID] = it.reply
-		if event := it.newEvent(r.nextID); r.needsLinks(event) {
+		if r.needsLinks(event) {
 			r.gate.Push(r.elapsed(), event)
 		} else {
 			r.dispatch(event)

@@ -87,6 +87,8 @@ func (mc *memberClient) List(c *chain.Config, after chain.ChunkID) ([]data.Heade
 
 // checkPage restores the absent shards of the next page that an object needs, or may need.
 func (s *shardPass) checkPage(comparison *coded.Comparison) error {
+	s.member.removals.begin()
+	defer s.member.removals.end()
 	page, err := comparison.Next()
 	if err != nil {
 		return err
@@ -121,7 +123,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	if s.hasLeft() {
 		return errMemberDown
 	}
-	if s.isRemovedFrom(holders, h) { // the page may be minutes old, and a failed attempt would waste a turn
+	if s.member.removals.has(h.ID) || s.isRemovedFrom(holders, h) { // the page may be minutes old, and a failed attempt would waste a turn
 		return nil
 	}
 	s.lacksChunks.Store(true)
@@ -134,7 +136,7 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 		s.member.noteProgress()
 	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil || s.hasLeft():
 		return errMemberDown
-	case !s.hasSettled(h, holders):
+	case !s.member.removals.has(h.ID) && !s.hasSettled(h, holders):
 		s.recordUnrestored(h, err)
 	}
 	return nil
@@ -200,7 +202,7 @@ func (s *shardPass) restoreShard(h data.Header) error {
 	old.Lock()
 	defer old.Unlock()
 	if from := old.id; from != (chain.ChunkID{}) {
-		if s.ask(func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from} }) == nil {
+		if s.create(h, func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from} }) == nil {
 			return nil
 		}
 	}
@@ -289,7 +291,7 @@ func (s *shardPass) urgency() sched.Urgency {
 func (s *shardPass) write(h data.Header, b []byte) error {
 	s.member.rebuilt.Store(h.ID, true)
 	defer s.member.rebuilt.Delete(h.ID)
-	if err := s.ask(func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
+	if err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
 		return err
 	}
 	defer s.member.box.Post(data.Abort{Chunk: h.ID}) // has no effect after the seal
@@ -305,6 +307,17 @@ func (s *shardPass) write(h data.Header, b []byte) error {
 
 // epoch returns the member's newest epoch. A shard never changes, so a pass can continue in a later one.
 func (s *shardPass) epoch() chain.Epoch { return s.member.config().Epoch }
+
+// create is like ask for the event that begins a shard, but refuses one that was removed. The actor checks that in the same step, so a
+// removal either prevents the event or follows it.
+func (s *shardPass) create(h data.Header, newEvent func(id uint64) data.Event) error {
+	return s.ask(func(id uint64) data.Event {
+		if s.member.removals.has(h.ID) {
+			return nil
+		}
+		return newEvent(id)
+	})
+}
 
 func (s *shardPass) ask(newEvent func(id uint64) data.Event) error {
 	return s.replicas.request(context.WithoutCancel(s.background), s.chain, s.member.addr.replica, newEvent)

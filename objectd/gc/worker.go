@@ -286,22 +286,34 @@ func (w *Worker) ask(ctx context.Context, j *job) error {
 
 // remove removes the chunks of all jobs. If a removal fails, all jobs with
 // chunks on that chain fail.
+//
+// It removes shards twice. A position that the first round reaches early may restore its shard from the siblings that it reaches
+// late. After that round, they have nothing left to decode.
 func (p *pass) remove(ctx context.Context, jobs []*job) {
-	byChain := map[chain.ChainID][]chain.ChunkID{}
+	all, shards := map[chain.ChainID][]chain.ChunkID{}, map[chain.ChainID][]chain.ChunkID{}
 	for _, j := range jobs {
 		if j.err != nil || j.work == nil {
 			continue
 		}
-		for _, e := range tablet.Stored(j.work.Extents) {
-			byChain[e.Chain] = append(byChain[e.Chain], e.Chunk)
+		for _, e := range j.work.Extents {
+			for _, stored := range e.Stored() {
+				all[stored.Chain] = append(all[stored.Chain], stored.Chunk)
+				if !e.Code.IsZero() {
+					shards[stored.Chain] = all[stored.Chain]
+				}
+			}
 		}
 	}
-	chains, errs := slices.Collect(maps.Keys(byChain)), make([]error, len(byChain))
-	parallel(len(chains), p.w.cfg.Parallel, func(i int) { errs[i] = p.removeFrom(ctx, chains[i], byChain[chains[i]]) })
-	failed := map[chain.ChainID]error{}
-	for i, c := range chains {
-		failed[c] = errs[i]
+	failed := p.removeEverywhere(ctx, all)
+	for c, ids := range all {
+		if failed[c] != nil {
+			delete(shards, c)
+			continue
+		}
+		p.chunks.Add(int64(len(ids)))
+		p.w.m.chunks.Add(float64(len(ids)))
 	}
+	maps.Copy(failed, p.removeEverywhere(ctx, shards))
 	for _, j := range jobs {
 		if j.err == nil && j.work != nil {
 			p.noteRemoval(j, failed)
@@ -309,13 +321,22 @@ func (p *pass) remove(ctx context.Context, jobs []*job) {
 	}
 }
 
+// removeEverywhere removes chunks from their chains, and returns the result of each chain.
+func (p *pass) removeEverywhere(ctx context.Context, byChain map[chain.ChainID][]chain.ChunkID) map[chain.ChainID]error {
+	chains, errs := slices.Collect(maps.Keys(byChain)), make([]error, len(byChain))
+	parallel(len(chains), p.w.cfg.Parallel, func(i int) { errs[i] = p.removeFrom(ctx, chains[i], byChain[chains[i]]) })
+	results := map[chain.ChainID]error{}
+	for i, c := range chains {
+		results[c] = errs[i]
+	}
+	return results
+}
+
 func (p *pass) removeFrom(ctx context.Context, c chain.ChainID, ids []chain.ChunkID) error {
 	for batch := range slices.Chunk(ids, maxRemove) {
 		if err := p.w.cfg.Chunks.Remove(ctx, c, batch); err != nil {
 			return fmt.Errorf("chain %d: %w", c, err)
 		}
-		p.chunks.Add(int64(len(batch)))
-		p.w.m.chunks.Add(float64(len(batch)))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
@@ -25,6 +26,8 @@ type Disk struct {
 	fault       *vfs.Fault
 	image       *vfs.Mem // image after a power cut
 	frozen      atomic.Pointer[chan struct{}]
+	// slowReads is the nanoseconds that each large read of a segment takes.
+	slowReads atomic.Int64
 	// syncTime is the nanoseconds that each sync of a log takes.
 	syncTime atomic.Int64
 	out      bool // pulled out
@@ -43,8 +46,11 @@ func (d *Disk) Freeze() (thaw func()) {
 	return func() { close(c) }
 }
 
-// waitForThaw delays only some syncs. Other calls can hold a mutex, which stops the clock of a bubble.
+// waitForThaw delays only some syncs and reads. Other calls can hold a mutex, which stops the clock of a bubble.
 func (d *Disk) waitForThaw(op vfs.Op) error {
+	if op.Kind == vfs.OpRead && op.N >= data.BlockSize && strings.Contains(op.Name, "/seg/") {
+		time.Sleep(time.Duration(d.slowReads.Load()))
+	}
 	hangs := op.Kind == vfs.OpSyncData && strings.Contains(op.Name, "/seg/") ||
 		op.Kind&vfs.OpSyncs != 0 && (strings.Contains(op.Name, "/raft/") || strings.Contains(op.Name, store.ProbeFile))
 	if !hangs {

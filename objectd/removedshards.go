@@ -1,0 +1,45 @@
+package objectd
+
+import (
+	"sync"
+
+	"catena/chain"
+)
+
+// removalWatch records the chunks that a member removes while it compares a page with its siblings. The page still lists them, and
+// their bytes may have been read already, but the member must not restore them: nothing would remove them again.
+type removalWatch struct {
+	mu sync.Mutex
+	// removed is nil between pages.
+	removed map[chain.ChunkID]bool
+}
+
+// begin starts to record removals. A member has one comparison at a time.
+func (w *removalWatch) begin() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.removed = map[chain.ChunkID]bool{}
+}
+
+func (w *removalWatch) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.removed = nil
+}
+
+func (w *removalWatch) add(ids []chain.ChunkID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.removed == nil {
+		return
+	}
+	for _, id := range ids {
+		w.removed[id] = true
+	}
+}
+
+func (w *removalWatch) has(id chain.ChunkID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.removed[id]
+}
