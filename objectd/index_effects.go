@@ -61,13 +61,17 @@ func (r *indexReplica) do(effect index.Effect) {
 	switch e := effect.(type) {
 	case index.PersistEntry:
 		r.waiting.assignToken(e.Token)
-		st.Append(r.countEntry(e.Entry, r.durable(e.Token)), store.Entry(r.key, e.Entry))
+		write := st.Append
+		if r.core.AwaitsLease() {
+			write = st.AppendVital
+		}
+		write(r.countEntry(e.Entry, r.durable(e.Token)), store.Entry(r.key, e.Entry))
 	case index.PersistState:
 		r.pending[e.Token] = e.State.Config.Epoch
 		r.updateConfig(e.State.Config) // it may come from a neighbour, while no map arrives
 		c := &e.State.Config
 		st.KeepBacklog(r.key, c.Position(r.addr.replica) >= 0 && (len(c.Serving) < int(c.Factor) || len(c.Syncing) > 0))
-		st.Append(r.durable(e.Token), store.State(r.key, chain.KindIndex, index.MarshalState(e.State)))
+		st.AppendVital(r.durable(e.Token), store.State(r.key, chain.KindIndex, index.MarshalState(e.State)))
 	case index.PersistTruncate:
 		st.Append(r.durable(e.Token), store.Truncate(r.key, e.Seq, e.Rev))
 	case index.BeginInstall:

@@ -2,6 +2,7 @@ package index
 
 import (
 	"math"
+	"slices"
 
 	"catena/chain"
 )
@@ -192,6 +193,18 @@ func (r *Replica) mayRead() (chain.Instant, bool) {
 		return noExpiry, true
 	}
 	return r.lease.until, r.lease.until > r.now.Mono
+}
+
+// AwaitsLease reports whether the lease of this epoch has yet to reach this tail, or to pass this member. The tail must commit the
+// entries that arrive meanwhile before it serves reads; see DESIGN.md, rule 25.
+func (r *Replica) AwaitsLease() bool {
+	switch {
+	case !r.isServing() || r.lease.isClosed():
+		return false
+	case r.isTail():
+		return !r.isHead() && !r.lease.heldOnce
+	}
+	return !slices.ContainsFunc(r.grants, func(g grant) bool { return !g.restart && g.cfg.Epoch == r.state.Config.Epoch })
 }
 
 // publishLease informs the driver if the lease has changed.

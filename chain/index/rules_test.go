@@ -340,6 +340,31 @@ func TestNewEpochServesReadsWithoutATick(t *testing.T) {
 	}
 }
 
+// A full disk must take the entries that arrive while its replica awaits the lease, and need not take later ones.
+func TestReplicasAwaitTheLeaseUntilTheTailServes(t *testing.T) {
+	p := serving(t, 1)
+	awaiting := func() (ids []byte) {
+		for id := byte(1); id <= 3; id++ {
+			if p.r[rid(id)].AwaitsLease() {
+				ids = append(ids, id)
+			}
+		}
+		return ids
+	}
+	require.Empty(t, awaiting())
+	p.drop = func(env chain.Envelope) bool { _, isRequest := env.Msg.(*LeaseRequest); return isRequest }
+	p.configure(conf(2, 1, 2, 3), 1, 2, 3)
+	require.Equal(t, []byte{1, 2, 3}, awaiting())
+	p.drop = nil
+	p.pass(100 * chain.Millisecond)
+	s := p.serve[rid(3)]
+	require.True(t, s.IsValid(p.now))
+	require.Empty(t, awaiting())
+	p.step(rid(3), Drain{})
+	p.run()
+	require.Empty(t, awaiting(), "no lease follows a hand-back")
+}
+
 // Regression: if all members renewed their leases at the same moment, each granted only the rest of its old one. The
 // lease of a fourth member, which every move adds, then expired before each renewal.
 func TestLongChainKeepsItsLease(t *testing.T) {

@@ -11,7 +11,16 @@ import (
 // done runs in a goroutine of the store, possibly before Append returns. It must not block,
 // but may call Append.
 func (s *Store) Append(done func(error), recs ...Record) {
-	it := wal.Item{Done: done}
+	s.admitAndPut(wal.Item{Done: done}, recs)
+}
+
+// AppendVital is like Append, for records of an index replica without which its chain serves no reads. They may use the room that the
+// log keeps while it waits for disk space.
+func (s *Store) AppendVital(done func(error), recs ...Record) {
+	s.admitAndPut(wal.Item{Done: done, Vital: true}, recs)
+}
+
+func (s *Store) admitAndPut(it wal.Item, recs []Record) {
 	for i := range recs {
 		if it.Err = s.admit(&recs[i]); it.Err != nil {
 			for j := range recs[:i] {

@@ -26,11 +26,10 @@ func closeSoon(t *testing.T, s *Store) error {
 	}
 }
 
-// starve appends entries until the log waits for space, and then some more. dones receives the
-// result of each Append in order.
+// starve appends a group of entries and fills the disk. It appends more until the log waits for space, and then some more.
+// dones receives the result of each Append in order.
 func starve(t *testing.T, s *Store, mem *vfs.Mem, group int) (dones chan error, sent uint64) {
 	t.Helper()
-	mem.SetCapacity(1) // less than what is in use
 	dones = make(chan error, 1<<16)
 	more := func() {
 		recs := make([]Record, group)
@@ -40,6 +39,9 @@ func starve(t *testing.T, s *Store, mem *vfs.Mem, group int) (dones chan error, 
 		}
 		s.Append(func(err error) { dones <- err }, recs...)
 	}
+	more()
+	require.Eventually(t, func() bool { return len(dones) > 0 }, time.Minute, time.Millisecond)
+	mem.SetCapacity(1) // less than what is in use
 	require.Eventually(t, func() bool { more(); return s.WaitingForSpace() }, time.Minute, time.Millisecond)
 	for range 20 {
 		more()

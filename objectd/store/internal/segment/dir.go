@@ -102,8 +102,12 @@ func (d *Dir) replaceHeader(g *File, h Header, update func()) error {
 func (d *Dir) Take(kind Kind, keep int) (*File, error) {
 	g := d.takeFree(keep)
 	if g == nil {
+		var thin int64
+		if kind == Record && d.isAlmostEmpty(0) {
+			thin = d.thinBytes()
+		}
 		var err error
-		if g, err = d.create(kind == Record && d.isAlmostEmpty(0)); err != nil {
+		if g, err = d.create(thin); err != nil {
 			return nil, err
 		}
 	}
@@ -132,7 +136,7 @@ func (d *Dir) DiskHolds() int64 {
 
 // AddFree creates a free segment, as a reserve. If the disk is full, the error is storeerr.Full.
 func (d *Dir) AddFree() error {
-	g, err := d.create(false /* thin */)
+	g, err := d.create(0 /* thin */)
 	if err != nil {
 		return err
 	}
@@ -158,12 +162,12 @@ func (d *Dir) Avoid(slot uint32) {
 	d.avoided[slot] = true
 }
 
-// create creates and preallocates a segment file.
-func (d *Dir) create(thin bool) (*File, error) {
+// create creates a segment file. It preallocates the first thin bytes, or all if that is 0.
+func (d *Dir) create(thin int64) (*File, error) {
 	d.mu.Lock()
 	g := &File{dir: d, Slot: d.takeSlot()}
 	g.length.Store(uint32(d.cfg.Size))
-	g.thin.Store(thin)
+	g.thin.Store(uint32(thin))
 	g.allocated = uint32(d.Writable(g))
 	d.link(g)
 	d.mu.Unlock()

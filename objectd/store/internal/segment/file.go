@@ -38,8 +38,8 @@ type File struct {
 	// allocated is the result of Allocated.
 	allocated uint32
 	length    atomic.Uint32
-	// thin is set while only the beginning of the file is allocated.
-	thin atomic.Bool
+	// thin is the size of the allocated beginning of the file, or 0 if all of it is allocated.
+	thin atomic.Uint32
 	// unconfirmed is set while the header is known only from the catalog.
 	unconfirmed atomic.Bool
 	// written is set after each write and sync, and cleared by Dir.TakeWritten.

@@ -30,7 +30,7 @@ func (l *Log) split(it Item) (parts []Item) {
 		if i > from && part.size+n > l.maxGroup() {
 			part.Records, part.Done = it.Records[from:i], nil
 			parts = append(parts, part)
-			part, from = Item{Done: it.Done, Bulk: it.Bulk}, i
+			part, from = Item{Done: it.Done, Bulk: it.Bulk, Vital: it.Vital}, i
 		}
 		part.size += n
 	}
@@ -61,25 +61,27 @@ func (l *Log) writeItems() {
 			return
 		}
 		for rest := items; len(rest) > 0; {
-			rest = rest[l.writeGroup(rest):]
+			rest = l.writeGroup(rest)
 		}
 		clear(items)
 		spare = items
 	}
 }
 
-// writeGroup commits the first items, and returns their number.
-func (l *Log) writeGroup(items []Item) (n int) {
+// writeGroup commits the first items, or waits until there is room for them. It returns the items that are left.
+func (l *Log) writeGroup(items []Item) (rest []Item) {
 	n, size := l.group(items)
-	if size > 0 && items[0].urgent {
-		if full := l.ensureRoom(size); full != nil {
-			l.commit(items[:1]) // the others wait
-			l.awaitRoom(0, full)
-			return 1
-		}
-	} else if size > 0 {
-		l.awaitRoom(size, nil)
+	var full error
+	if size > 0 {
+		full = l.ensureRoom(size)
 	}
-	l.commit(items[:n])
-	return n
+	switch {
+	case full == nil:
+		l.commit(items[:n])
+		return items[n:]
+	case items[0].urgent:
+		l.commit(items[:1]) // the others wait
+		return l.awaitRoom(items[1:], 0, full, true /* lent */)
+	}
+	return l.awaitRoom(items, size, full, false /* lent */)
 }

@@ -23,6 +23,8 @@ type Item struct {
 	// Prepare, if set, completes the records just before they are encoded. Everything before
 	// them is durable and published then.
 	Prepare func()
+	// Vital is set if reads stop until the item is durable: see vital.go.
+	Vital bool
 	// urgent is set for items of maintenance, which may use the last free segment.
 	urgent bool
 	// size is an upper bound of the size of Records, or 0 if the item is refused.
@@ -79,6 +81,14 @@ func (q *queue) take(spare []Item) (items []Item, ok bool) {
 	}
 	items, q.items = q.items, spare[:0]
 	return items, len(items) > 0
+}
+
+// poll returns the items that are in the queue, without waiting for any.
+func (q *queue) poll() (items []Item) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	items, q.items = q.items, nil
+	return items
 }
 
 func (q *queue) close() {

@@ -94,31 +94,28 @@ func (l *Log) checkSpace() error {
 // lentFor is how long other items wait for maintenance to free a segment after it last wrote to the log.
 const lentFor = 5 * time.Second
 
-// awaitRoom returns when there is room for a group of this size that is not from maintenance. Meanwhile it writes
-// the items of maintenance. Once it has written some, others also wait until maintenance has freed a segment: they must
+// awaitRoom returns when there is room for a group of this size that is not from maintenance. Meanwhile it writes vital items and
+// those of maintenance. Once it has written the latter, others also wait until maintenance has freed a segment: they must
 // not fill the one that it took. awaitRoom also returns if the store fails, or if it closes, which ends the log.
 //
-// full is set if maintenance has just written without room for others.
-func (l *Log) awaitRoom(size int64, full error) {
-	lent, lentAt := full != nil, time.Now()
-	if !lent {
-		if full = l.ensureRoom(size); full == nil {
-			return
-		}
-	}
+// items are those that the writer has taken, and the result is what it has to write next. lent is set if maintenance has just
+// written without room for others.
+func (l *Log) awaitRoom(items []Item, size int64, full error, lent bool) (rest []Item) {
+	lentAt := time.Now()
 	defer l.starve(full)()
 	select {
 	case <-l.supply.freed: // before the wait
 	default:
 	}
 	for lent && time.Since(lentAt) < lentFor || l.ensureRoom(size) != nil {
+		items = l.writeVital(items)
 		l.cfg.Wake()
 		select {
 		case <-l.cfg.Failure.Done():
-			return
+			return items
 		case <-l.cfg.Closing:
 			l.abandon()
-			return
+			return items
 		case it := <-l.supply.urgent:
 			l.commit([]Item{it})
 			lent, lentAt = true, time.Now()
@@ -127,18 +124,23 @@ func (l *Log) awaitRoom(size int64, full error) {
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
+	return items
 }
 
-// ensureRoom prepares the next segment, unless there is enough room for a group of this size. It returns
-// storeerr.Full if only the last free segment is left.
+// ensureRoom makes room for a group of this size, which leaves vitalRoom. It returns storeerr.Full if that would take the last
+// free segment.
 func (l *Log) ensureRoom(size int64) error {
-	if l.endError() != nil || l.Room() >= l.roomFor(size) || l.supply.prepared.Load() != nil {
+	least := spaceFor(size) + l.vitalRoom()
+	if g := l.supply.active.Load(); g != nil && l.Room() < least && l.endError() == nil {
+		_ = l.cfg.Segments.Grow(g.File, l.cfg.Segments.SegmentSize()) // after an error, the store has failed
+	}
+	if l.endError() != nil || l.hasRoom(size, least) {
 		return nil
 	}
 	if err := l.checkSpace(); err != nil {
 		// Other stores may have just taken the space that this one counted on. Without a free file, it needs the rest
 		// of its segment for deletes.
-		if l.IsFrugal() && l.Room() >= 2*(size+markReserve) {
+		if l.IsFrugal() && l.Room() >= least {
 			return nil
 		}
 		return err
@@ -156,6 +158,19 @@ func (l *Log) ensureRoom(size int64) error {
 		l.supply.prepared.Store(g)
 	}
 	return nil // after another error, the store has failed
+}
+
+// hasRoom reports whether the log needs no other segment for a group of this size. A thin segment is much smaller than the largest
+// group, so it only has to have the least room.
+func (l *Log) hasRoom(size, least int64) bool {
+	g := l.supply.active.Load()
+	switch {
+	case l.supply.prepared.Load() != nil:
+		return true
+	case g != nil && g.IsThin():
+		return l.Room() >= least
+	}
+	return l.Room() >= l.roomFor(size)
 }
 
 // starve marks the log as waiting for space, and returns a function that ends that. Both are logged.
@@ -244,8 +259,8 @@ func (l *Log) WaitingForSpace() bool { return l.supply.starving.Load() }
 // Room returns how many bytes fit in the segments that the log already has.
 func (l *Log) Room() (bytes int64) {
 	size := l.cfg.Segments.SegmentSize()
-	if l.supply.active.Load() != nil {
-		bytes = size - l.supply.end.Load()
+	if g := l.supply.active.Load(); g != nil {
+		bytes = l.cfg.Segments.Writable(g.File) - l.supply.end.Load()
 	}
 	if l.supply.prepared.Load() != nil {
 		bytes += size

@@ -68,13 +68,20 @@ func TestDiskWithoutSpaceForItsLog(t *testing.T) {
 	}
 }
 
-// starve writes new generations of an unused bucket, until a disk has no space for them.
+// starve writes until the status shows a disk without space.
 func starve(t *testing.T, p *Process) {
+	t.Helper()
+	writeUntil(t, p, func(error) bool { return p.Masters.Status().BelowFactor > 0 })
+}
+
+// writeUntil writes new generations of an unused bucket, which a full store accepts. isDone gets the result of each write.
+func writeUntil(t *testing.T, p *Process, isDone func(error) bool) {
 	t.Helper()
 	learned := int64(0)
 	began := time.Now()
-	for gen := uint64(1); p.Masters.Status().BelowFactor == 0; gen++ {
-		require.Less(t, time.Since(began), 5*time.Minute, "the status shows the disk without space")
+	for {
+		require.Less(t, time.Since(began), 5*time.Minute, "the writes never end")
+		gen := uint64(time.Now().UnixNano())
 		cmd := tablet.Command{
 			ObservedTime: learned, Stamp: max(learned, 1), Bucket: chain.BucketID{0xEE},
 			Action: &tablet.SetBucket{Row: tablet.BucketRow{Generation: gen}},
@@ -87,6 +94,9 @@ func starve(t *testing.T, p *Process) {
 			learned = a.Time
 		}
 		time.Sleep(time.Millisecond)
+		if isDone(err) {
+			return
+		}
 	}
 }
 

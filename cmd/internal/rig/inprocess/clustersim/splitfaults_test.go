@@ -148,10 +148,7 @@ func TestASplitOnFullDisks(t *testing.T) {
 				ctx, c := testContext(t), build(t, Config{Tablets: 1, DataChains: 1})
 				l, _ := startCluster(t, c, 1)
 				p, bucket := c.Process(), l.Bucket()
-				for range 20 { // an almost empty store has allocated only the beginning of its log
-					require.NoError(t, putSmall(ctx, p, bucket, "a"))
-				}
-				require.NoError(t, errors.Join(putSmall(ctx, p, bucket, "z"), p.BeginSplit(ctx, bucket, "m")))
+				require.NoError(t, errors.Join(putSmall(ctx, p, bucket, "a"), putSmall(ctx, p, bucket, "z"), p.BeginSplit(ctx, bucket, "m")))
 				for _, d := range c.Disks()[:full] {
 					d.Fill(256 << 10)
 				}
