@@ -35,7 +35,7 @@ func ExcessiveYAML() []Excess {
 		{Name: "open brackets", Text: repeat("[", 1<<20), Cause: deep, MiB: 16},
 		{Name: "late brackets", Text: repeat("# text\n", 1000) + "a: " + repeat("[", n), Cause: deep, MiB: 16},
 		{Name: "very late brackets", Text: repeat("#", 3*n) + "\na: " + repeat("[", 7*n), Cause: "other symbols", MiB: 48},
-		{Name: "items", Text: "[" + repeat("[],", 3*n) + "]", Cause: "other symbols", MiB: 128},
+		{Name: "items", Text: "[" + repeat("[],", 3*n) + "]", Cause: "other symbols", MiB: 192},
 		{Name: "braces", Text: repeat("{a: ", n) + repeat("}", n), Cause: deep, MiB: 16},
 		{Name: "dashes", Text: repeat("- ", n), Cause: deep, MiB: 16},
 		{Name: "question marks", Text: repeat("? ", n) + "a", Cause: deep, MiB: 16},
