@@ -164,7 +164,8 @@ func TestComingFromMinIO(t *testing.T) {
 	require.True(t, p.beside.accepts(pairOf("app"), "GET /photos/later"))
 }
 
-// The rights that a migration brings may differ from MinIO's only as those that the same script sets up here.
+// The rights that a migration brings may differ from MinIO's only as those that the same script sets up here, and in
+// anonymous multipart uploads.
 func TestRightsFromMinIO(t *testing.T) {
 	p := newMinIOPage(t)
 	theirs, ours := p.public, p.beside
@@ -173,13 +174,13 @@ func TestRightsFromMinIO(t *testing.T) {
 	require.NoError(t, err)
 	theirs.run("sh", script, theirs.url, theirs.root.access, theirs.root.secret)
 	status, body := theirs.send(theirs.root, `PUT /data?policy {"Version":"2012-10-17","Statement":[
-		{"Effect":"Allow","Principal":"*","Action":["s3:PutObject","s3:ListBucket"],"Resource":["arn:aws:s3:::data","arn:aws:s3:::data/home/*"]},
+		{"Effect":"Allow","Principal":"*","Action":["s3:PutObject","s3:ListBucket"],"Resource":["arn:aws:s3:::data","arn:aws:s3:::data/*"]},
 		{"Effect":"Allow","Principal":{"AWS":["arn:aws:iam:::user/readonly"]},"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::data/*"},
 		{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::data/home/*"}]}`)
 	require.Equal(t, 204, status, body)
 	p.startCatena(startCatena)
 	require.Contains(t, p.run("catena migrate --from "+theirs.url), "You may switch off the source.")
-	compareScriptRights(theirs, ours)
+	compareScriptRights(theirs, ours, "testdata/from-minio.differences")
 }
 
 func TestPublicEncryptedObjectsFromMinIO(t *testing.T) {

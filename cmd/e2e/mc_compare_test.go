@@ -125,12 +125,16 @@ func (c *comparison) compare(name string, keys printedPair, probes []string) {
 	}
 }
 
-// check requires that the regular expressions in a file explain all differences, and that each explains one.
-func (c *comparison) check(file string) {
+// check requires that the regular expressions in some files explain all differences, and that each explains one.
+func (c *comparison) check(files ...string) {
 	t := c.ours.t
 	t.Logf("%d requests, %d allowed by both, %d differ", c.total, c.allowed, len(c.differences))
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
+	var text []byte
+	for _, file := range files {
+		lines, err := os.ReadFile(file)
+		require.NoError(t, err)
+		text = append(text, lines...)
+	}
 	left := slices.Sorted(slices.Values(c.differences))
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {

@@ -107,8 +107,8 @@ func TestMCScriptGivesTheSameRightsAsAtMinIO(t *testing.T) {
 	compareScriptRights(theirs, ours)
 }
 
-// compareScriptRights compares the rights of the keys of mc-init.sh.
-func compareScriptRights(theirs, ours mcStore) {
+// compareScriptRights compares the rights of the keys of mc-init.sh. The files list more known differences.
+func compareScriptRights(theirs, ours mcStore, files ...string) {
 	c := newComparison(theirs, ours)
 	probes := slices.Concat(s3Probes, otherBucketProbes, adminProbes)
 	c.compare("anonymous", printedPair{}, probes)
@@ -119,7 +119,7 @@ func compareScriptRights(theirs, ours mcStore) {
 		key-expiring key-own`) {
 		c.compare(name, printedPair{name, name + "-secret"}, probes)
 	}
-	c.check("testdata/mc-script.differences")
+	c.check(append(files, "testdata/mc-script.differences")...)
 }
 
 func TestMCPoliciesAllowNoMoreThanAtMinIO(t *testing.T) {
