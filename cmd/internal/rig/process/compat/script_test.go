@@ -20,6 +20,9 @@ import (
 
 const bench = "bench --endpoint $S3 --ops put --size 1KiB --objects 2 --concurrency 1 --bucket bucket --keep --quiet"
 
+const migrate = "CATENA_ADMIN=$ADMIN CATENA_ACCESS_KEY=$ACCESS CATENA_SECRET_KEY=$SECRET " +
+	"CATENA_SOURCE_ACCESS_KEY=$ACCESS CATENA_SOURCE_SECRET_KEY=$SECRET migrate "
+
 // script ties commands to their JSON, which TestJSONDocuments cannot, and covers the fields that are keys of maps.
 // Only the newest release must be able to run all lines. Words with = before the command are its only variables.
 var script = []string{
@@ -34,6 +37,15 @@ var script = []string{
 	"group add staff --json", "group add-user staff ann --json", "group list --json", "group show staff --json",
 	"policy add reader policy.json --json", "policy attach reader --user ann --json", "policy list --json", "policy show reader --json",
 	"policy simulate s3:GetObject bucket/key --user ann --json", "policy detach reader --user ann --json", "user remove ann --json",
+	"apply store.yaml --dry-run --json", "apply store.yaml --json", "user disable bob --json", "user enable bob --json", "key update bob-key --name ci --json",
+	"group disable staff --json", "group enable staff --json", "repair --json", "repair set --share 60 --json",
+	"bucket create site --encryption sse-s3 --json", "bucket publish site --json", "bucket list --json", "bucket unpublish site --json",
+	"bucket encryption site sse-kms --json",
+	"kms create invoices --json", "kms rotate invoices --json", "kms disable invoices --json", "kms enable invoices --json", "kms list --json",
+	"kms status --json", "kms rewrap --json", "kms encrypt logs --json", "kms encrypt logs --show --json", "kms encrypt logs --stop --json",
+	"secrets --json", "secrets replace tokens --json", "secrets replace gossip-key --json", "secrets replace ca --json",
+	migrate + "--from $SOURCE moved --dry-run --json", migrate + "--from $SOURCE moved --json", "migrate status --json",
+	migrate + "verify moved --data --json", migrate + "finish moved --json",
 	"AWS_ACCESS_KEY_ID=$ACCESS AWS_SECRET_ACCESS_KEY=$SECRET status --admin $ADMIN --json",
 	"AWS_ACCESS_KEY_ID=$ACCESS AWS_SECRET_ACCESS_KEY=$SECRET " + bench + " --json -",
 	"CATENA_BENCH_ACCESS_KEY=$ACCESS CATENA_BENCH_SECRET_KEY=$SECRET " + bench + " --json -",
@@ -48,17 +60,25 @@ const stopServer = "stop"
 
 const policy = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}`
 
+const provisioning = `
+buckets: [logs]
+users: [{name: bob, readonly: [logs], keys: [{access-key: bob-key, secret-key: bob-secret}]}]
+`
+
 func TestScript(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old *tree) {
 		var was map[string]result
 		var wg sync.WaitGroup
-		before := old.start(t, old, false)
-		wg.Go(func() { was = runScript(t, old, before) })
+		before, source := old.start(t, old, false), ""
+		if old.commands["catena migrate"] != "" {
+			source = startSource(t, old)
+		}
+		wg.Go(func() { was = runScript(t, old, before, source) })
 		// The release's commands show that today's server still understands their requests.
 		clients, after := []*tree{today, old}, []server{today.start(t, old, false), today.start(t, old, false)}
 		is := make([]map[string]result, len(clients))
 		for i, client := range clients {
-			wg.Go(func() { is[i] = runScript(t, client, after[i]) })
+			wg.Go(func() { is[i] = runScript(t, client, after[i], source) })
 		}
 		wg.Wait()
 		for line, want := range was {
@@ -75,8 +95,9 @@ func TestScript(t *testing.T) {
 	})
 }
 
-// runScript runs the script with the binary of client, and returns the result of each line.
-func runScript(t *testing.T, client *tree, s server) map[string]result {
+// runScript runs the script with the binary of client, and returns the result of each line. source is the URL for a migration.
+func runScript(t *testing.T, client *tree, s server, source string) map[string]result {
+	assert.NoError(t, os.WriteFile(filepath.Join(s.dir, "store.yaml"), []byte(provisioning), 0o600))
 	assert.NoError(t, os.WriteFile(filepath.Join(s.dir, "policy.json"), []byte(policy), 0o600))
 	assert.NoError(t, os.WriteFile(filepath.Join(s.dir, "secret"), []byte(s.SecretKey), 0o600))
 	results := map[string]result{}
@@ -86,7 +107,7 @@ func runScript(t *testing.T, client *tree, s server) map[string]result {
 			continue
 		}
 		values := map[string]string{
-			"S3": s.S3, "ALIAS": strings.Replace(s.S3, "127.0.0.1", "localhost", 1), "ADMIN": s.Admin,
+			"S3": s.S3, "ALIAS": strings.Replace(s.S3, "127.0.0.1", "localhost", 1), "ADMIN": s.Admin, "SOURCE": source,
 			"ACCESS": s.AccessKey, "SECRET": s.SecretKey, "NOW": time.Now().UTC().Format(time.RFC3339Nano),
 		}
 		words := strings.Fields(os.Expand(line, func(name string) string { return values[name] }))

@@ -38,17 +38,30 @@ func (t *tree) start(tb testing.TB, old *tree, useTLS bool) server {
 	s, err := harness.Start(tb.Context(), o)
 	require.NoError(tb, err, "server of %s:\n%s", t.name, log)
 	tb.Cleanup(s.Kill)
+	started := server{s, dir}
+	started.fill(tb, "bucket", old.commands["catena bucket clone"] != "")
+	return started
+}
+
+// startSource starts a server of a release with the object moved/key, and returns its URL.
+func startSource(tb testing.TB, old *tree) string {
+	s := old.start(tb, old, false)
+	s.fill(tb, "moved", true)
+	return s.Endpoint()
+}
+
+// fill creates a bucket with the object "key".
+func (s server) fill(tb testing.TB, bucket string, isVersioned bool) {
 	c, err := minio.New(s.S3, &minio.Options{
-		Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, ""), Region: "us-east-1", Secure: useTLS,
+		Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, ""), Region: "us-east-1", Secure: s.TLS,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, // self-signed, on loopback
 	})
 	require.NoError(tb, err)
-	require.NoError(tb, c.MakeBucket(tb.Context(), "bucket", minio.MakeBucketOptions{}))
-	if old.commands["catena bucket clone"] != "" {
-		require.NoError(tb, c.EnableVersioning(tb.Context(), "bucket"))
+	require.NoError(tb, c.MakeBucket(tb.Context(), bucket, minio.MakeBucketOptions{}))
+	if isVersioned {
+		require.NoError(tb, c.EnableVersioning(tb.Context(), bucket))
 	}
 	body := strings.Repeat("x", 1<<17)
-	_, err = c.PutObject(tb.Context(), "bucket", "key", strings.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
+	_, err = c.PutObject(tb.Context(), bucket, "key", strings.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
 	require.NoError(tb, err)
-	return server{s, dir}
 }

@@ -20,6 +20,7 @@ type Release struct {
 var All = []Release{
 	{Commit: "4ac685bf", Level: 0},
 	{Commit: "e37a88b6", Level: 14},
+	{Commit: "4dee19fd", Level: 21},
 }
 
 // Newest returns the last release.

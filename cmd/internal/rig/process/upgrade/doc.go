@@ -5,8 +5,9 @@
 //
 //	go test -tags upgrade -count=1 ./cmd/internal/rig/process/upgrade
 //
-// LONG_TESTS=1 adds a cluster that is upgraded host by host. With CATENA_E2E, which names the directory of cmd/e2e/install.sh,
-// it also adds large files and a restic repository.
+// LONG_TESTS=1 adds the remaining paths through the releases, and a cluster that is upgraded host by host. With CATENA_E2E, which
+// names the directory of cmd/e2e/install.sh, it also adds large files and a restic repository. With CATENA_E2E_MINIO, it adds
+// a migration from MinIO.
 //
 // A new kind of row or file, or a new size threshold, needs a write in objects_test.go or features_test.go.
 package upgrade

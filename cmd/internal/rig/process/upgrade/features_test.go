@@ -31,13 +31,17 @@ var features = []struct {
 	{chain.FeatureKeepVersions, (*writer).writeKeptVersions},
 	{chain.FeatureKeys, (*writer).writeKeyOptions},
 	{chain.FeatureEncryption, (*writer).writeEncrypted},
+	{chain.FeatureEncryption, (*writer).writeNamedKeys},
+	{chain.FeatureEncryption, (*writer).writeCustomerKeys},
+	{chain.FeatureEncryption, (*writer).writeEncryptedLater},
+	{chain.FeatureEncryption, (*writer).writeProvisioned},
 	{chain.FeatureImport, (*writer).writeImports},
 }
 
-// writeFeatures uses all features of the cluster's level.
-func (w *writer) writeFeatures() {
+// writeFeatures uses all features of the cluster's level, except for those of the omitted levels.
+func (w *writer) writeFeatures(omitted ...uint32) {
 	for _, f := range features {
-		if f.level <= w.level {
+		if f.level <= w.level && !slices.Contains(omitted, f.level) {
 			f.write(w)
 		}
 	}

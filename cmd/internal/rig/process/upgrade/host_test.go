@@ -5,9 +5,7 @@ package upgrade
 import (
 	"encoding/json"
 	"math"
-	"regexp"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -21,6 +19,9 @@ import (
 const patience = 5 * time.Minute
 
 // shortGrace makes a server remove released chunks at once. Without it, they stay for longer than a test runs.
+//
+// A release may restore a shard while it removes the others, and so leave an orphan. A test that ends with an audit
+// therefore gives this flag to a release only while no coded chunk awaits its removal.
 const shortGrace = "--release-grace=1s"
 
 // A host runs one binary after the other on the same directories and ports.
@@ -31,8 +32,6 @@ type host struct {
 	opts harness.Options
 	// log has the output of the last process.
 	log harness.Log
-	// restoredBefore is restoredShards when the last process started.
-	restoredBefore int
 }
 
 func newHost(t *testing.T, dirs int, args ...string) *host {
@@ -60,7 +59,6 @@ func (h *host) launch(b binary, args ...string) {
 	h.t.Helper()
 	h.kill()
 	h.t.Logf("%s: start %s", time.Now().Format(time.TimeOnly), b.name)
-	h.restoredBefore = h.restoredShards()
 	h.log.Reset()
 	o := h.opts
 	o.Binary, o.Args = b.path, slices.Concat(o.Args, args)
@@ -68,16 +66,6 @@ func (h *host) launch(b binary, args ...string) {
 	var err error
 	h.Server, err = harness.Launch(o)
 	require.NoError(h.t, err)
-}
-
-// restoredShards returns the number of shards that all processes have restored.
-func (h *host) restoredShards() int {
-	n := h.restoredBefore
-	for _, m := range regexp.MustCompile(`"restored shards".*"shards":(\d+)`).FindAllStringSubmatch(h.log.String(), -1) {
-		shards, _ := strconv.Atoi(m[1]) // only digits
-		n += shards
-	}
-	return n
 }
 
 // start is like launch, but waits until the server is ready.

@@ -46,6 +46,8 @@ type object struct {
 	// parts has one element unless the object is multipart.
 	parts       []content
 	isMultipart bool
+	// customerKey has the headers of SSE-C, which each read needs.
+	customerKey []string
 	// header and attributes are what the writer has returned.
 	header     http.Header
 	attributes string
@@ -66,6 +68,8 @@ type upload struct {
 	bucket, key, id string
 	// parts has the parts, from number 1.
 	parts []part
+	// customerKey has the headers of SSE-C, which each part needs.
+	customerKey []string
 }
 
 func (u *upload) target() string { return pathOf(u.bucket, u.key) + "?uploadId=" + u.id }
@@ -90,6 +94,8 @@ type ledger struct {
 	objects []*object
 	uploads []*upload
 	facts   []fact
+	// provisioned has the paths of the provisioning files that were applied.
+	provisioned []string
 	// writers and bodies count those so far, so that each gets other names or bytes.
 	writers, bodies int
 }

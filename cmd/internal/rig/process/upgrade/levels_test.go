@@ -29,26 +29,56 @@ func foundSmall(t *testing.T, b binary) (h *host, l *ledger, bucket string) {
 	return h, l, bucket
 }
 
-// TestFailedReturn goes back to the releases before the newest. They cannot apply the masters' commands, and must lose nothing.
+// TestFailedReturn goes back to the first release. It cannot apply the masters' commands, and must lose nothing.
 func TestFailedReturn(t *testing.T) {
 	t.Parallel()
-	all := releases(t)
-	for _, b := range all[:len(all)-1] {
+	first := releases(t)[0]
+	h, l, _ := foundSmall(t, first)
+	h.start(today)
+	w := newWriter(h, l)
+	w.writeSizes(w.makeBucket("bucket"))
+
+	h.launch(first, shortGrace)
+	isReady := func() bool { return h.CheckReady(t.Context()) == nil }
+	h.await("the release to fail", func() bool { return h.CheckAlive() != nil || isReady() || h.log.Matches("unknown field") })
+	require.False(t, isReady(), "the manual says that this return does not work")
+	require.Contains(t, h.log.String(), "unknown field", "the manual names this message")
+
+	h.start(today, shortGrace)
+	h.run("upgrade")
+	h.audit(l)
+}
+
+// TestReturn goes back to each later release, which must read and remove the shards of today's binary.
+// After `catena upgrade`, the release must refuse the directories.
+func TestReturn(t *testing.T) {
+	t.Parallel()
+	for _, b := range releasesWith(t, chain.FeatureCoding) {
 		t.Run(b.name, func(t *testing.T) {
-			h, l, _ := foundSmall(t, b)
+			t.Parallel()
+			h, l := newHost(t, 3), &ledger{}
+			h.start(b)
+			h.awaitCopies()
 			h.start(today)
 			w := newWriter(h, l)
-			w.writeSizes(w.makeBucket("bucket"))
+			w.writeVersions()
+			w.writeCoded()
 
-			h.launch(b, shortGrace)
-			isReady := func() bool { return h.CheckReady(t.Context()) == nil }
-			h.await("the release to fail", func() bool { return h.CheckAlive() != nil || isReady() || h.log.Matches("unknown field") })
-			require.False(t, isReady(), "the manual says that this return does not work")
-			require.Contains(t, h.log.String(), "unknown field", "the manual names this message")
+			h.start(b, shortGrace)
+			h.awaitCollection()
+			require.Zero(t, h.gcCount("failures"), "failures of garbage collection")
+			require.Positive(t, h.gcCount("chunks_removed"))
+			h.verify(l)
 
-			h.start(today, shortGrace)
+			h.start(today)
 			h.run("upgrade")
-			h.audit(l)
+			h.verify(l)
+			h.fsck()
+			if b.level < today.level {
+				for _, dir := range h.Dirs {
+					requireRefusal(h, b, dir)
+				}
+			}
 		})
 	}
 }

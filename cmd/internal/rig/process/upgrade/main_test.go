@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"catena/chain"
@@ -48,5 +49,10 @@ func releases(t *testing.T) (all []binary) {
 	return all
 }
 
-// reads reports whether b serves all objects of another binary. Releases before today's misread some manifests of level 0.
-func (b binary) reads(writer binary) bool { return b == today || b == writer || writer.level > 0 }
+// releasesWith returns the releases that support a feature level.
+func releasesWith(t *testing.T, level uint32) []binary {
+	return slices.DeleteFunc(releases(t), func(b binary) bool { return b.level < level })
+}
+
+// reads reports whether b serves all objects of another binary. The second release misreads some manifests of level 0.
+func (b binary) reads(writer binary) bool { return b.level != chain.FeatureCoding || writer.level > 0 }

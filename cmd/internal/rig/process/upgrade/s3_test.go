@@ -9,6 +9,7 @@ import (
 	"encoding/xml"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,6 +91,15 @@ func (h *host) do(method, target string, body []byte, headers ...string) respons
 	resp := h.ask(request{method: method, target: target, body: body, headers: headers})
 	require.True(h.t, resp.StatusCode < 300 && resp.element("Code") == "", "%s: %s %s: %s %.500s", h.bin.name, method, target, resp.Status, resp.text)
 	return resp
+}
+
+// with returns a copy of some headers, and more.
+func with(headers []string, more ...string) []string { return slices.Concat(headers, more) }
+
+// head returns the headers of an object, with its checksum.
+func (h *host) head(o *object) http.Header {
+	h.t.Helper()
+	return h.do("HEAD", o.target(), nil, with(o.customerKey, "X-Amz-Checksum-Mode", "ENABLED")...).Header
 }
 
 // configure puts a document, such as the tags of an object.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/longtest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -55,13 +56,16 @@ func upgradeToToday(h *host, l *ledger) {
 	h.audit(l)
 }
 
-// TestFromEachRelease goes from a release straight to today's binary, back to the newest release, and forward for good.
+// TestFromEachRelease goes from a release straight to today's binary, back to a release, and forward for good.
 func TestFromEachRelease(t *testing.T) {
 	t.Parallel()
 	all := releases(t)
 	newest := all[len(all)-1]
 	for _, b := range all {
 		t.Run(b.name, func(t *testing.T) {
+			if b != all[0] && b != newest {
+				longtest.Skip(t) // TestThroughLaterReleases has its data, and TestReturn the way back
+			}
 			t.Parallel()
 			h, l := found(t, b)
 			newWriter(h, l).writeLarge()
@@ -77,14 +81,25 @@ func TestFromEachRelease(t *testing.T) {
 			h.audit(l)
 			assert.Positive(t, h.gcCount("chunks_removed"))
 
+			// Today's binary removes the shards that it releases, and leaves all other garbage for the return.
+			w := newWriter(h, l)
+			w.inherit()
+			if w.level >= chain.FeatureCoding {
+				w.writeCoded()
+			}
+			h.awaitCollection()
 			h.start(today)
-			writeAll(h, l)
+			w.writeObjects()
+			w.writeFeatures(chain.FeatureCoding)
 			if b == newest {
-				w := newWriter(h, l)
 				bucket := w.makeBucket("large")
 				w.writeTwoGroups(bucket, w.put(bucket, "source", maxChunk))
 			}
-			h.start(newest, shortGrace)
+			back := b
+			if b.level == 0 { // see TestFailedReturn
+				back = newest
+			}
+			h.start(back, shortGrace)
 			h.awaitCollection()
 			assert.Zero(t, h.gcCount("failures"), "failures of garbage collection after the return")
 			h.verify(l)
@@ -111,21 +126,28 @@ func restore(h *host, backup string) {
 	require.EqualValues(h.t, 1, chain.RecoveryOf(h.status().MapVersion))
 }
 
-// TestThroughLaterReleases lets each later release open the directories, collect garbage and write, before today's binary does.
+// TestThroughLaterReleases lets each later release open the directories and write, before today's binary does.
+// Until there are coded objects, the releases also collect the garbage.
 func TestThroughLaterReleases(t *testing.T) {
 	t.Parallel()
 	all := releases(t)
 	for i, first := range all[:len(all)-1] {
 		for _, upgrades := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/upgrades=%t", first.name, upgrades), func(t *testing.T) {
+				if i > 0 || !upgrades {
+					longtest.Skip(t) // the remaining path has every release write at its own level
+				}
 				t.Parallel()
 				h, l := found(t, first)
 				for _, b := range all[i+1:] {
-					h.start(b, shortGrace)
+					if h.status().Feature < chain.FeatureCoding {
+						h.start(b, shortGrace)
+						h.awaitCollection()
+					}
+					h.start(b)
 					if upgrades {
 						h.run("upgrade")
 					}
-					h.awaitCollection()
 					writeAll(h, l)
 					if upgrades {
 						newWriter(h, l).splitTablets()

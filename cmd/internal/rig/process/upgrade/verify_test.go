@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"catena/chain"
 	"catena/cmd/internal/admin"
 )
 
@@ -43,12 +42,15 @@ func (h *host) verify(l *ledger) {
 	for _, f := range l.facts {
 		assert.Equal(h.t, f.answer, h.answer(f.request), "%s: %s %s", h.bin.name, f.request.method, f.request.target)
 	}
+	for _, file := range l.provisioned {
+		assert.Empty(h.t, h.apply(file, "--dry-run"), "%s would change what was provisioned", h.bin.name)
+	}
 }
 
 // verifyObject reads an object whole, by range and by part, and returns the first difference.
 func (h *host) verifyObject(o *object) error {
 	all := o.content()
-	if err := h.read(o.target(), all); err != nil {
+	if err := h.read(o.target(), all, o.customerKey...); err != nil {
 		return err
 	}
 	offset := 0
@@ -56,18 +58,18 @@ func (h *host) verifyObject(o *object) error {
 		// The range crosses the end of the part.
 		offset += p.size()
 		if from, to := max(offset-50, 0), min(offset+50, all.size()); from < to {
-			if err := h.read(o.target(), all.slice(from, to-from), "Range", byteRange(from, to-from)); err != nil {
+			if err := h.read(o.target(), all.slice(from, to-from), with(o.customerKey, "Range", byteRange(from, to-from))...); err != nil {
 				return err
 			}
 		}
 		// The attributes cover the sizes of the parts that are far from each threshold.
 		if n := i + 1; o.isMultipart && (n <= 2 || n == maxInRow || n >= len(o.parts)-1) {
-			if err := h.read(fmt.Sprint(o.target(), "&partNumber=", n), p); err != nil {
+			if err := h.read(fmt.Sprint(o.target(), "&partNumber=", n), p, o.customerKey...); err != nil {
 				return err
 			}
 		}
 	}
-	header := h.do("HEAD", o.target(), nil, "X-Amz-Checksum-Mode", "ENABLED").Header
+	header := h.head(o)
 	for name, want := range o.header {
 		if !slices.Equal(want, header[name]) {
 			return fmt.Errorf("header %s is %q, want %q", name, header[name], want)
@@ -107,7 +109,7 @@ func (h *host) read(target string, want content, headers ...string) error {
 // attributesOf returns the response to GetObjectAttributes in a form that does not depend on the order of its elements.
 func (h *host) attributesOf(o *object) string {
 	var a minio.ObjectAttributesResponse
-	resp := h.do("GET", o.target()+"&attributes", nil, "X-Amz-Object-Attributes", "ETag,Checksum,ObjectParts,StorageClass,ObjectSize")
+	resp := h.do("GET", o.target()+"&attributes", nil, with(o.customerKey, "X-Amz-Object-Attributes", "ETag,Checksum,ObjectParts,StorageClass,ObjectSize")...)
 	require.NoError(h.t, xml.Unmarshal([]byte(resp.text), &a))
 	if h.bin.level == 0 { // the first release shows the uploaded numbers, and later ones the positions
 		for i, p := range a.ObjectParts.Parts {
@@ -195,10 +197,8 @@ func (h *host) audit(l *ledger) {
 
 	// Inline bodies are not in chunks, and shards are padded. Together they are smaller than any omitted part.
 	report := h.fsck()
-	assert.GreaterOrEqual(h.t, report.ChunkBytes, int64(l.size())-minPart*9/10, "bytes in chunks")
-	assert.LessOrEqual(h.t, report.ChunkBytes, int64(l.size())+minPart*9/10+report.Unreferenced*chain.MaxChunk, "bytes in chunks")
-	// A comparison that races with a removal restores a shard that nothing needs (chain/CODING.md).
-	assert.LessOrEqual(h.t, int(report.Unreferenced), h.restoredShards(), "chunks without a row")
+	assert.InDelta(h.t, l.size(), report.ChunkBytes, minPart*0.9, "bytes in chunks")
+	assert.Zero(h.t, report.Unreferenced, "chunks without a row")
 	h.scrub()
 	if h.t.Failed() {
 		h.t.FailNow()

@@ -51,7 +51,7 @@ func (w *writer) record(o *object, ack response) *object {
 
 // describe records the headers and attributes of an object that was written or changed.
 func (w *writer) describe(o *object) {
-	o.header = storedHeader(w.do("HEAD", o.target(), nil, "X-Amz-Checksum-Mode", "ENABLED").Header)
+	o.header = storedHeader(w.head(o))
 	o.attributes = w.attributesOf(o)
 }
 
@@ -68,12 +68,13 @@ func (w *writer) put(bucket, key string, size int, headers ...string) *object {
 }
 
 func (w *writer) putBody(bucket, key string, body []byte, headers ...string) *object {
-	return w.record(&object{bucket: bucket, key: key, parts: []content{{body}}}, w.do("PUT", pathOf(bucket, key), body, headers...))
+	o := &object{bucket: bucket, key: key, parts: []content{{body}}, customerKey: customerKeyIn(headers)}
+	return w.record(o, w.do("PUT", pathOf(bucket, key), body, headers...))
 }
 
 func (w *writer) copy(bucket, key string, from *object, headers ...string) *object {
 	ack := w.do("PUT", pathOf(bucket, key), nil, append(headers, "X-Amz-Copy-Source", from.target())...)
-	return w.record(&object{bucket: bucket, key: key, parts: from.parts, isMultipart: from.isMultipart}, ack)
+	return w.record(&object{bucket: bucket, key: key, parts: from.parts, isMultipart: from.isMultipart, customerKey: customerKeyIn(headers)}, ack)
 }
 
 // remove deletes a version for good.
@@ -88,7 +89,8 @@ func (w *writer) mark(bucket, key string) {
 }
 
 func (w *writer) begin(bucket, key string, headers ...string) *upload {
-	u := &upload{bucket: bucket, key: key, id: w.do("POST", pathOf(bucket, key)+"?uploads", nil, headers...).element("UploadId")}
+	ack := w.do("POST", pathOf(bucket, key)+"?uploads", nil, headers...)
+	u := &upload{bucket: bucket, key: key, id: ack.element("UploadId"), customerKey: customerKeyIn(headers)}
 	w.uploads = append(w.uploads, u)
 	return u
 }
@@ -97,11 +99,12 @@ func (u *upload) nextTarget() string { return fmt.Sprint(u.target(), "&partNumbe
 
 func (w *writer) putPart(u *upload, size int) {
 	body := w.newBody(size)
-	u.parts = append(u.parts, part{content: content{body}, etag: w.do("PUT", u.nextTarget(), body, "Content-MD5", contentMD5(string(body))).Header.Get("ETag")})
+	ack := w.do("PUT", u.nextTarget(), body, with(u.customerKey, "Content-MD5", contentMD5(string(body)))...)
+	u.parts = append(u.parts, part{content: content{body}, etag: ack.Header.Get("ETag")})
 }
 
 func (w *writer) copyPart(u *upload, from *object, offset, size int) {
-	ack := w.do("PUT", u.nextTarget(), nil, "X-Amz-Copy-Source", from.target(), "X-Amz-Copy-Source-Range", byteRange(offset, size))
+	ack := w.do("PUT", u.nextTarget(), nil, with(u.customerKey, "X-Amz-Copy-Source", from.target(), "X-Amz-Copy-Source-Range", byteRange(offset, size))...)
 	p := part{content: from.content().slice(offset, size), etag: ack.element("ETag")}
 	if sum := ack.element("ChecksumCRC32C"); sum != "" {
 		p.checksum = "<ChecksumCRC32C>" + sum + "</ChecksumCRC32C>"
@@ -113,7 +116,7 @@ func byteRange(offset, size int) string { return fmt.Sprintf("bytes=%d-%d", offs
 
 // complete completes an upload without the parts that have the omitted numbers.
 func (w *writer) complete(u *upload, omitted ...int) *object {
-	o := &object{bucket: u.bucket, key: u.key, isMultipart: true}
+	o := &object{bucket: u.bucket, key: u.key, isMultipart: true, customerKey: u.customerKey}
 	var list strings.Builder
 	for i, p := range u.parts {
 		if !slices.Contains(omitted, i+1) {
