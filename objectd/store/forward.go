@@ -31,6 +31,8 @@ type copying struct {
 	// live is the size of these records at the start, and writtenAt the number of bytes that had been
 	// written to the log. mayGrow is the number of bytes that other writes may add until the end.
 	live, writtenAt, mayGrow int64
+	// onlyErases is set if Erase is the only reason for the copies. They then free little space, and need not hurry for it.
+	onlyErases bool
 }
 
 // isBehind reports whether the log grows too fast. written is the number of bytes written to it.
@@ -40,15 +42,15 @@ func (c *copying) isBehind(written int64) bool {
 }
 
 // forwardOldest begins to copy the live records of the oldest segments to the end of the log, if that is
-// worthwhile for all ended segments, or repairs the log.
+// worthwhile for all ended segments, or repairs or erases the log.
 //
 // A copy keeps the rev and the number of the original record. It is written only if its row is
 // still current: no newer row has replaced it, and no pending entry changes it. Otherwise the
 // record that deletes the row could precede the copy in the log and be freed first, and a
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
-	mustRepair := m.s.logRepair.Count(old) > 0
-	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !m.s.log.IsFrugal() {
+	mustRepair, mustErase := m.s.logRepair.Count(old) > 0, m.countToErase(old) > 0
+	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !mustErase && !m.s.log.IsFrugal() {
 		return
 	}
 	if old[0].Inc <= m.unread && time.Since(m.unreadAt) < rereadAfter {
@@ -63,8 +65,9 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	oldest, all := liveIn(old[:n], live), liveIn(old, live)
 	dead := int64(len(old))*size - all.bytes
 	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
-	if mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size) {
-		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest,
+	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size)
+	if isNeeded || mustErase {
+		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest, onlyErases: !isNeeded,
 			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}
 }
@@ -92,7 +95,7 @@ func (m *maintenance) copyForward() error {
 	}
 	m.noteCompaction()
 	rest := 3 * time.Since(start)
-	if m.s.NearlyFull() || c.isBehind(m.s.log.Written()) {
+	if m.s.NearlyFull() && !c.onlyErases || c.isBehind(m.s.log.Written()) {
 		rest = 0
 	}
 	if c.next == nil { // the next round frees the segments

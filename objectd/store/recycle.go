@@ -49,6 +49,8 @@ type maintenance struct {
 	grown    int64
 	// dead is the space that compaction of the whole log would have freed at the last scan.
 	dead atomic.Int64
+	// eraseUntil is the incarnation of the newest record segment that Erase needs freed, or 0.
+	eraseUntil atomic.Uint64
 	// replayed is the last record that Open has read from the log.
 	replayed uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.

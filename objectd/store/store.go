@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"catena/chain"
 	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/openchunk"
@@ -53,6 +54,7 @@ type Store struct {
 	fileChecks  fileChecks
 	computed    computedSums
 	sizes       sizeTracker
+	erasures    erasures
 
 	damaged damage.Chunks
 	// damagedReads is not reset by repairs.
@@ -115,7 +117,7 @@ func newStore(cfg Config) *Store {
 	cfg.setDefaults()
 	s := &Store{
 		cfg: cfg, opened: cfg.Now(), replicas: replicaTable{byKey: map[Key]*replica{}}, pins: pins{count: map[uint64]int{}},
-		closingSoon: make(chan struct{}),
+		closingSoon: make(chan struct{}), erasures: erasures{token: make(chan struct{}, 1)},
 	}
 	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
 	s.access = access{dir: cfg.Dir, logger: cfg.Logger, failure: s.failure}
@@ -239,6 +241,16 @@ func (s *Store) Replicas() []Recovered {
 	f := s.found
 	s.found = nil
 	return f
+}
+
+// Keys returns the replicas of a kind that exist now, in order. It never waits for the disk.
+func (s *Store) Keys(kind chain.Kind) (keys []Key) {
+	for _, r := range s.replicas.list() {
+		if r.kind == kind {
+			keys = append(keys, r.key)
+		}
+	}
+	return keys
 }
 
 // Stats returns current statistics. It may wait for the disk.

@@ -65,10 +65,7 @@ func (d *DB) purge(ctx context.Context) {
 			return
 		}
 		began := time.Now()
-		_ = d.guard("compact rows", func() error {
-			_ = d.Compact(ctx, keys.Start, keys.End, false) // backgroundError handles its errors
-			return nil
-		})
+		_ = d.compact(ctx, keys.Start, keys.End) // a later scan reports the range again
 		select {
 		case <-time.After(max(purgePause, (purgeShare-1)*time.Since(began))):
 		case <-ctx.Done():

@@ -54,6 +54,8 @@ type Dir struct {
 	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher
 	// one.
 	incarnation uint64
+	// noReuseUpTo is the result of StopReuse, or 0.
+	noReuseUpTo uint64
 }
 
 // Open finds the segment files, and reads the headers that the catalog does not have.
@@ -217,7 +219,7 @@ func (d *Dir) createFile(g *File) error {
 }
 
 // Free ends the use of a segment. It keeps the file for reuse unless keep others are
-// free already, the file was truncated, or the disk is too full to fill its holes.
+// free already, StopReuse forbids it, the file was truncated, or the disk is too full to fill its holes.
 func (d *Dir) Free(g *File, keep int) error {
 	stays, err := d.refill(g, keep)
 	if err != nil {
@@ -268,8 +270,9 @@ func (d *Dir) RemoveFree() (removed bool, err error) {
 func (d *Dir) refill(g *File, keep int) (bool, error) {
 	d.mu.RLock()
 	n := len(d.reusable(d.cfg.Size, keep))
+	mayReuse := g.Inc > d.noReuseUpTo
 	d.mu.RUnlock()
-	if n >= keep || g.Length() != d.cfg.Size {
+	if n >= keep || !mayReuse || g.Length() != d.cfg.Size {
 		return false, nil
 	}
 	return d.fill(g)
