@@ -76,6 +76,8 @@ type disk struct {
 	// sched decides when copies use the disk, and copies measures how fast it receives them.
 	sched  sched.Disk
 	copies copies
+	// erasing has the requests of Node.Erase.
+	erasing eraseTasks
 	// scrubber is nil until it has loaded its state.
 	scrubber atomic.Pointer[scrub.Scrubber]
 	// hungFor is the number of seconds for which calls were in flight and none finished. stalledFor is that, or the

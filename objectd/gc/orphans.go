@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -41,8 +42,9 @@ func (w *Worker) scanPeriodically(ctx context.Context) {
 	}
 }
 
-// earlierScan schedules RemoveEarlierOrphans. Only the goroutine of Run changes it.
+// earlierScan schedules RemoveEarlierOrphans. Only the goroutine of Run changes it, except for isRequested.
 type earlierScan struct {
+	isRequested atomic.Bool
 	// hasBegun is set while a scan runs, and after one has succeeded.
 	hasBegun bool
 	// ended receives whether a scan has succeeded.
@@ -52,9 +54,14 @@ type earlierScan struct {
 	backoff time.Duration
 }
 
-// isEarlierScanDue reports whether to run RemoveEarlierOrphans now. It runs on a nearly full disk, until it has succeeded once.
+// RequestEarlierScan makes Run remove the orphans of earlier processes even if no disk is nearly full. It has no effect
+// without Config.InUse. It is safe for concurrent use.
+func (w *Worker) RequestEarlierScan() { w.earlier.isRequested.Store(w.cfg.InUse != nil) }
+
+// isEarlierScanDue reports whether to run RemoveEarlierOrphans now. It runs on a nearly full disk or on request, until it has succeeded once.
 func (w *Worker) isEarlierScanDue() bool {
-	return !w.earlier.hasBegun && w.nearlyFull() && w.cfg.Lister != nil && len(w.cfg.DataChains()) > 0 && !w.cfg.Now().Before(w.earlier.next)
+	isWanted := w.nearlyFull() || w.earlier.isRequested.Load()
+	return !w.earlier.hasBegun && isWanted && w.cfg.Lister != nil && len(w.cfg.DataChains()) > 0 && !w.cfg.Now().Before(w.earlier.next)
 }
 
 // scanEarlier starts RemoveEarlierOrphans if it is due.

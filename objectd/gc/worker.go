@@ -17,8 +17,8 @@ import (
 	"catena/chain/tablet"
 )
 
-// Worker handles release rows and removes orphans. Except for PendingRelease and MakeRoom, its methods are
-// not safe for concurrent use.
+// Worker handles release rows and removes orphans. Its methods are not safe for concurrent use,
+// unless they say so.
 type Worker struct {
 	cfg Config
 	m   *metrics
@@ -57,8 +57,8 @@ func (w *Worker) Run(ctx context.Context) {
 		case <-fullChecks.C:
 			if w.nearlyFull() {
 				w.runPass(ctx, w.Pass)
-				w.scanEarlier(ctx)
 			}
+			w.scanEarlier(ctx)
 		case <-w.room.requested:
 			w.makeRoom(ctx)
 		case ok := <-w.earlier.ended:
@@ -173,7 +173,7 @@ func (p *pass) mayBeRead(ctx context.Context, item tablet.ReleaseItem) bool {
 }
 
 // forEachReleasePage calls page with the release rows in the range of a tablet and the tablet's time,
-// until page returns false. If the tablet was split, it queries all tablets that cover
+// until page returns false. A page may be empty. If the tablet was split, it queries all tablets that cover
 // the range now.
 func (w *Worker) forEachReleasePage(ctx context.Context, t chain.Tablet, ask tablet.AskReleases, page func(items []tablet.ReleaseItem, time int64) bool) error {
 	start := t.Start
@@ -187,7 +187,7 @@ func (w *Worker) forEachReleasePage(ctx context.Context, t chain.Tablet, ask tab
 		if err != nil {
 			return err
 		}
-		if len(res.Releases.Items) > 0 && !page(res.Releases.Items, res.Time) {
+		if !page(res.Releases.Items, res.Time) {
 			return nil
 		}
 		if res.Releases.More {

@@ -95,6 +95,7 @@ func New(cfg Config) (*Router, error) {
 		cfg.Endpoint.Handle(serviceCall, callers, r.handle)
 		transport.HandleJSON(cfg.Endpoint, serviceTablets, callers, maxTabletsRequest, r.serveTablets)
 		transport.HandleJSON(cfg.Endpoint, serviceExamine, callers, maxExamineRequest, r.serveExamine)
+		transport.HandleJSON(cfg.Endpoint, serviceErase, chain.RoleGateway, maxEraseRequest, r.serveErase)
 		cfg.Switch.SetForward(r.sendEnvelope)
 		cfg.Local.SetPeers(r)
 	}
