@@ -4,4 +4,5 @@
 // A worker keeps no durable state, because the rows record what is left. So it can be killed at any time.
 //
 // An Encrypter uses the same steps to encrypt the versions of a bucket. Its job is a setting of the bucket, with a cursor.
+// It then has the stores erase the plaintext (erasure.go).
 package conversion

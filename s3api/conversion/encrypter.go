@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"catena/s3api/objects"
@@ -15,6 +16,8 @@ import (
 // EncrypterConfig configures an Encrypter. Only Store is required.
 type EncrypterConfig struct {
 	Store EncryptionStore
+	// Eraser removes the plaintext after a pass. Without it, jobs end with their pass.
+	Eraser Eraser
 	// Allowed reports whether the cluster's feature level allows encryption. Until then, the Encrypter sends nothing. The default is true.
 	Allowed func() bool
 	// BytesPerSecond is as in Config.
@@ -56,13 +59,14 @@ func NewEncrypter(cfg EncrypterConfig) *Encrypter {
 
 // Run works until ctx ends. It logs errors and retries the work later.
 func (e *Encrypter) Run(ctx context.Context) {
+	var erasures sync.WaitGroup
+	defer erasures.Wait()
+	if e.cfg.Eraser != nil {
+		erasures.Go(func() { e.runErasures(ctx) })
+	}
 	for sleep(ctx, pollEvery) == nil {
-		if e.cfg.Allowed != nil && !e.cfg.Allowed() {
-			continue
-		}
-		revs, err := e.cfg.Store.SettingRevs(ctx, jobSetting)
-		if err != nil { // most clusters have no job, and the status reports the system tablet
-			e.cfg.Logger.DebugContext(ctx, "cannot list encryption jobs", "err", err)
+		revs := e.listJobs(ctx)
+		if revs == nil {
 			continue
 		}
 		maps.DeleteFunc(e.seen, func(bucket string, s sighting) bool { return revs[bucket] != s.rev })
@@ -73,6 +77,19 @@ func (e *Encrypter) Run(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// listJobs returns the rev of each bucket's job, or nil if they are unknown.
+func (e *Encrypter) listJobs(ctx context.Context) map[string]uint64 {
+	if e.cfg.Allowed != nil && !e.cfg.Allowed() {
+		return nil
+	}
+	revs, err := EncryptedBuckets(ctx, e.cfg.Store)
+	if err != nil { // most clusters have no job, and the status reports the system tablet
+		e.cfg.Logger.DebugContext(ctx, "cannot list encryption jobs", "err", err)
+		return nil
+	}
+	return revs
 }
 
 // isJobLost reports whether a job was stopped, replaced or taken over.
@@ -91,7 +108,8 @@ func (e *Encrypter) serve(ctx context.Context, bucket string) (err error) {
 		}
 		e.seen[bucket] = s
 	}
-	if !s.isRunning() || time.Since(s.since) < e.delayOf(&s.storedJob) {
+	hasPass := s.isRunning() || s.stage() == stageRecheck
+	if !hasPass || time.Since(s.since) < e.delayOf(&s.storedJob) {
 		return nil
 	}
 	s.Worker = e.id

@@ -26,9 +26,11 @@ type EncryptionStore interface {
 type EncryptionJob struct {
 	Mode    objects.EncryptionMode `json:"mode"`
 	KeyName string                 `json:"key_name,omitempty"`
-	// Started is zero if there is no job, and Finished while it runs.
+	// Started is zero if there is no job, and Finished while its pass runs.
 	Started  time.Time `json:"started,omitzero"`
 	Finished time.Time `json:"finished,omitzero"`
+	// Erased is zero until no file of any store has the plaintext of the encrypted versions: see Eraser.
+	Erased time.Time `json:"erased,omitzero"`
 	// Versions and Bytes are what the bucket had at the start, without delete markers.
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes"`
@@ -54,6 +56,9 @@ type storedJob struct {
 	// AfterKey and AfterVersion are the cursor.
 	AfterKey     []byte `json:"after_key,omitempty"`
 	AfterVersion string `json:"after_version,omitempty"`
+	// Stage can be empty at first: see the method stage. ReleasedUpTo is the tablet time of the releases that it waits for, or 0.
+	Stage        stage `json:"stage,omitempty"`
+	ReleasedUpTo int64 `json:"released_up_to,omitempty"`
 
 	// rev is the Rev of the setting from which the job was loaded.
 	rev uint64
@@ -83,7 +88,7 @@ func StartEncryption(ctx context.Context, s EncryptionStore, bucket string, e ob
 			job = old.EncryptionJob
 			return err
 		}
-		return saveJob(ctx, s, bucket, storedJob{EncryptionJob: job, ID: rand.Text(), rev: old.rev})
+		return saveJob(ctx, s, bucket, storedJob{EncryptionJob: job, ID: erasingPrefix + rand.Text(), rev: old.rev})
 	})
 	return job, err
 }

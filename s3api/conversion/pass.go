@@ -81,7 +81,8 @@ func (p *pass) save(ctx context.Context) error {
 		return err
 	}
 	j := p.snapshot()
-	if j.rev = old.rev; old.ID != j.ID || old.Worker != j.Worker {
+	hasEnded := !old.isRunning() && old.stage() != stageRecheck // by a save whose reply was lost
+	if j.rev = old.rev; old.ID != j.ID || old.Worker != j.Worker || hasEnded {
 		return &objects.Error{Kind: objects.KindConflict, Op: "save encryption job", Bucket: p.bucket}
 	}
 	return saveJob(ctx, p.e.cfg.Store, p.bucket, j)
@@ -99,7 +100,7 @@ func (p *pass) scan(ctx context.Context) error {
 			return err
 		}
 		if page.NextKey == "" {
-			p.change(func(j *storedJob) { j.Finished, j.Error = time.Now().UTC().Truncate(time.Second), "" })
+			p.change(func(j *storedJob) { j.endPass(time.Now()) })
 			break
 		}
 		p.change(func(j *storedJob) { j.AfterKey, j.AfterVersion = []byte(page.NextKey), page.NextVersion })
@@ -157,7 +158,9 @@ func (p *pass) finish(ctx context.Context, t *task, err error) error {
 		}
 		for ; len(p.pending) > 0 && p.pending[0].isDone; p.pending = p.pending[1:] {
 			first := p.pending[0]
-			j.Checked, j.CheckedBytes = j.Checked+1, j.CheckedBytes+first.Size
+			if j.isRunning() { // the second pass does not count them again
+				j.Checked, j.CheckedBytes = j.Checked+1, j.CheckedBytes+first.Size
+			}
 			j.AfterKey, j.AfterVersion, j.Error = []byte(first.Key), first.VersionID, ""
 			if first.hasFailed {
 				j.Failed++

@@ -73,6 +73,9 @@ type Encryption struct {
 	Absent []string `json:"absent,omitempty"`
 	// EncryptAll describes that setting of the gateways for people. Only KMSStatus has it.
 	EncryptAll string `json:"encrypt_all,omitempty"`
+	// Jobs has the background encryption of each bucket, for KMSStatus on a gateway. JobsError is why it may be incomplete.
+	Jobs      []EncryptJob `json:"jobs,omitempty"`
+	JobsError string       `json:"jobs_error,omitempty"`
 }
 
 // Values of EncryptRequest.Action.
@@ -93,9 +96,11 @@ type EncryptRequest struct {
 
 // EncryptJob is the state of a bucket's background encryption. Started is zero if there is none.
 type EncryptJob struct {
+	Bucket string `json:"bucket"`
 	// Key is empty for SSE-S3.
-	Key      string    `json:"key,omitempty"`
-	Started  time.Time `json:"started,omitzero"`
+	Key     string    `json:"key,omitempty"`
+	Started time.Time `json:"started,omitzero"`
+	// Finished is zero until the stores have erased the plaintext of the encrypted versions, unless PlaintextLeft is set.
 	Finished time.Time `json:"finished,omitzero"`
 	// Total counts the versions at the start.
 	Total     Tally  `json:"total"`
@@ -103,6 +108,18 @@ type EncryptJob struct {
 	Encrypted int64  `json:"encrypted"`
 	Failed    int64  `json:"failed"`
 	Error     string `json:"error,omitempty"`
+	// Waits is what must happen before no file has the plaintext. It is empty until all versions are checked, and once the job has ended.
+	Waits []EncryptWait `json:"waits,omitempty"`
+	// PlaintextLeft is set if the job has ended with failed versions, or if an older release has run it, which erased nothing.
+	PlaintextLeft bool `json:"plaintext_left,omitempty"`
+}
+
+// EncryptWait is something that an EncryptJob waits for.
+type EncryptWait struct {
+	Reason string `json:"reason"`
+	Detail string `json:"detail"`
+	// Until is about when it ends, or zero if that is unknown.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // KMS manages named keys and the root key.

@@ -3,6 +3,9 @@ package operator
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"time"
 
 	"catena/cmd/internal/admin"
 	"catena/s3api/access"
@@ -19,11 +22,11 @@ func (o *Operator) Encrypt(ctx context.Context, by admin.Caller, in admin.Encryp
 	if err != nil {
 		return admin.EncryptJob{}, err
 	}
-	var job conversion.EncryptionJob
+	var job conversion.Erasure
 	switch in.Action {
 	case admin.ShowEncrypt:
-		job, err = conversion.EncryptionProgress(ctx, a.srv.Backend, in.Bucket)
-		return encryptJobOf(job), bucketError(err)
+		job, err = conversion.ErasureProgress(ctx, a.srv.Backend, a.srv.Eraser, in.Bucket)
+		return encryptJobOf(in.Bucket, job), bucketError(err)
 	case admin.StartEncrypt:
 		job, err = a.startEncryption(ctx, in)
 	default:
@@ -31,16 +34,16 @@ func (o *Operator) Encrypt(ctx context.Context, by admin.Caller, in admin.Encryp
 	}
 	e := a.newKMSEntry(by, in.Action+"-encryption")
 	e.Resource = route.ARN(in.Bucket, "")
-	return encryptJobOf(job), a.finishKMS(e, err)
+	return encryptJobOf(in.Bucket, job), a.finishKMS(e, err)
 }
 
 // startEncryption sets the bucket's default first, so that no plain object appears behind the pass.
-func (a accessAdmin) startEncryption(ctx context.Context, in admin.EncryptRequest) (job conversion.EncryptionJob, err error) {
+func (a accessAdmin) startEncryption(ctx context.Context, in admin.EncryptRequest) (job conversion.Erasure, err error) {
 	b, err := a.Authorizer.LoadBucket(ctx, in.Bucket)
 	if err != nil {
 		return job, err
 	}
-	want := b.Encryption
+	want, hadDefault := b.Encryption, b.Encryption.Algorithm != ""
 	if want.Algorithm = cmp.Or(want.Algorithm, "AES256"); in.Key != "" {
 		want.Algorithm, want.KeyID = "aws:kms", in.Key
 	}
@@ -57,12 +60,50 @@ func (a accessAdmin) startEncryption(ctx context.Context, in admin.EncryptReques
 	if err := a.Authorizer.Edit(ctx, in.Bucket, func(s *access.Settings) error { s.Encryption = want; return nil }); err != nil {
 		return job, err
 	}
-	return conversion.StartEncryption(ctx, a.srv.Backend, in.Bucket, mode)
+	job, err = conversion.ErasureProgress(ctx, a.srv.Backend, a.srv.Eraser, in.Bucket)
+	isSame := job.Mode == mode.Mode && job.KeyName == mode.KeyName
+	if err == nil && isSame && hadDefault && len(job.Waits) > 0 && job.Failed == 0 { // a new job would repeat the erasure
+		return job, nil
+	}
+	started, err := conversion.StartEncryption(ctx, a.srv.Backend, in.Bucket, mode)
+	return conversion.Erasure{EncryptionJob: started}, err
 }
 
-func encryptJobOf(job conversion.EncryptionJob) admin.EncryptJob {
-	return admin.EncryptJob{
-		Key: job.KeyName, Started: job.Started, Finished: job.Finished, Encrypted: job.Encrypted, Failed: job.Failed, Error: job.Error,
+// encryptJobsTimeout limits the search for jobs, because the status of the root key must come even if the system tablet is down.
+const encryptJobsTimeout = 8 * time.Second
+
+// addEncryptJobs adds the jobs of all buckets to a status, if this node is a gateway.
+func (srv *Server) addEncryptJobs(ctx context.Context, e *admin.Encryption) {
+	if srv.Backend == nil || e == nil || e.Keys == 0 { // a job needs a named key
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, encryptJobsTimeout)
+	defer cancel()
+	revs, err := conversion.EncryptedBuckets(ctx, srv.Backend)
+	if err != nil {
+		e.JobsError = err.Error()
+		return
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(revs)) {
+		job, err := conversion.ErasureProgress(ctx, srv.Backend, srv.Eraser, bucket)
+		if err != nil {
+			e.JobsError = err.Error()
+		} else if !job.Started.IsZero() {
+			e.Jobs = append(e.Jobs, encryptJobOf(bucket, job))
+		}
+	}
+}
+
+func encryptJobOf(bucket string, job conversion.Erasure) admin.EncryptJob {
+	out := admin.EncryptJob{
+		Bucket: bucket, Key: job.KeyName, Started: job.Started, Encrypted: job.Encrypted, Failed: job.Failed, Error: job.Error,
 		Total: admin.Tally{Objects: job.Versions, Bytes: job.Bytes}, Checked: admin.Tally{Objects: job.Checked, Bytes: job.CheckedBytes},
 	}
+	for _, w := range job.Waits {
+		out.Waits = append(out.Waits, admin.EncryptWait{Reason: w.Reason, Detail: w.Detail, Until: w.Until.UTC().Truncate(time.Second)})
+	}
+	if len(job.Waits) == 0 && !job.Finished.IsZero() {
+		out.Finished, out.PlaintextLeft = cmp.Or(job.Erased, job.Finished), job.Erased.IsZero() || job.Failed > 0
+	}
+	return out
 }

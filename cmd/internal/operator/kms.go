@@ -19,6 +19,7 @@ func (o *Operator) KMS(ctx context.Context, by admin.Caller, in admin.KMSRequest
 	out.Keys = []admin.KMSKey{}
 	if srv := o.server.Load(); srv != nil && in.Action == admin.KMSStatus { // a master can answer this too
 		out.Status = srv.rootKeyStatus(ctx)
+		srv.addEncryptJobs(ctx, out.Status)
 		return out, nil
 	}
 	a, err := o.accessAdmin()

@@ -89,7 +89,7 @@ func (s *System) StartRemoval() {
 	}
 	if s.Backend != nil && s.cfg.Backend.Keys != nil {
 		e := conversion.NewEncrypter(conversion.EncrypterConfig{
-			Store: s.Backend, BytesPerSecond: s.cfg.Conversion.BytesPerSecond, Logger: s.cfg.Logger,
+			Store: s.Backend, Eraser: s.Eraser, BytesPerSecond: s.cfg.Conversion.BytesPerSecond, Logger: s.cfg.Logger,
 			Allowed: func() bool { return s.feature() >= chain.FeatureEncryption },
 		})
 		workers.Go(func() { e.Run(ctx) })

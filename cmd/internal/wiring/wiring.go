@@ -78,6 +78,8 @@ type System struct {
 	Expiry *expiry.Worker
 	// Conversion converts versions to and from erasure coding. It starts and stops with Removal too.
 	Conversion *conversion.Worker
+	// Eraser removes the plaintext of encrypted objects from all stores. It exists with Backend.
+	Eraser conversion.Eraser
 
 	// link and router reach the masters and the stores of other nodes. They are nil without a network.
 	link   *masterclient.Client
@@ -180,9 +182,13 @@ func (s *System) StartStores() (err error) {
 			return err
 		}
 	}
-	if s.has(chain.RoleGateway) {
-		s.Backend, err = s.newBackend(s.cfg.Backend, inUse)
+	if !s.has(chain.RoleGateway) {
+		return nil
 	}
+	if s.Backend, err = s.newBackend(s.cfg.Backend, inUse); err != nil {
+		return err
+	}
+	s.Eraser, err = s.newEraser()
 	return err
 }
 

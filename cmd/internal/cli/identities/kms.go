@@ -100,7 +100,7 @@ func rewrapCommand(env cli.Env) *cobra.Command {
 
 // printRootKey returns an error unless the root key works everywhere, so that a script does not retire a key too early.
 func (x *iamCall) printRootKey(e *admin.Encryption, skipAbsent bool) error {
-	switch err := x.Print(e, status.EncryptionText(e)); {
+	switch err := x.Print(e, status.EncryptionText(e)+encryptJobsText(e)); {
 	case err != nil:
 		return err
 	case len(e.Problems) > 0:

@@ -17,12 +17,13 @@ func encryptCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "encrypt BUCKET", Short: "Encrypt the new and the existing objects of a bucket", Args: cli.WantArgs(1, 1),
 		Long: "It sets the bucket's default encryption. The servers then encrypt all plain versions in the background, and continue after a restart.\n" +
-			"Versions that are encrypted already keep their key.",
+			"Versions that are encrypted already keep their key. Afterwards each store erases the plaintext from its files.\n" +
+			"The job has finished only when all have done so, which takes at least --release-grace unless all objects are small.",
 	}
 	key := c.Flags().String("key", "", "use SSE-KMS with the key of this `name` (default: the bucket's default encryption, or else SSE-S3)")
 	show := c.Flags().Bool("show", false, "only show the progress")
 	stop := c.Flags().Bool("stop", false, "stop encrypting existing objects; the default for new ones stays")
-	wait := c.Flags().Bool("wait", false, "wait for the end, and fail if a version could not be encrypted")
+	wait := c.Flags().Bool("wait", false, "wait until no file has the plaintext, and fail if some is left")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		in := admin.EncryptRequest{Action: admin.StartEncrypt, Bucket: args[0], Key: *key}
 		switch {
@@ -40,10 +41,10 @@ func encryptCommand(env cli.Env) *cobra.Command {
 		}
 		job, err := x.followEncryption(ctx, in, *wait)
 		if err == nil {
-			err = x.Print(job, encryptionText(in.Bucket, job))
+			err = x.Print(job, encryptionText(in.Bucket, job)+encryptionAdvice(in.Bucket, job))
 		}
-		if err == nil && *wait && (job.Finished.IsZero() || job.Failed > 0) {
-			return fmt.Errorf("plain versions may be left: run `catena kms encrypt %s`", in.Bucket)
+		if err == nil && *wait && (job.Finished.IsZero() || job.Failed > 0 || job.PlaintextLeft) {
+			return fmt.Errorf("plaintext may be left: run `catena kms encrypt %s`", in.Bucket)
 		}
 		return err
 	})
@@ -61,7 +62,7 @@ func (x *iamCall) followEncryption(ctx context.Context, in admin.EncryptRequest,
 		if err != nil || !wait || job.Started.IsZero() || !job.Finished.IsZero() {
 			return job, err
 		}
-		progress.Show(encryptionProgress(job))
+		progress.Show(encryptionStep(job))
 		in = admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: in.Bucket}
 	}
 	return job, err
@@ -77,6 +78,26 @@ func encryptionProgress(job admin.EncryptJob) string {
 	return text
 }
 
+// encryptionStep returns one line about a running job.
+func encryptionStep(job admin.EncryptJob) string {
+	switch len(job.Waits) {
+	case 0:
+		return encryptionProgress(job)
+	case 1:
+		return waitText(job.Waits[0])
+	}
+	return fmt.Sprintf("%s (and %d more: see --show)", waitText(job.Waits[0]), len(job.Waits)-1)
+}
+
+func waitText(w admin.EncryptWait) string {
+	text := "waiting for " + phrase.Printable(w.Detail, "")
+	if !w.Until.IsZero() {
+		text += "; until about " + w.Until.Format(time.RFC3339)
+	}
+	return text
+}
+
+// encryptionText uses the word "finished" only if no file has the plaintext.
 func encryptionText(bucket string, job admin.EncryptJob) string {
 	mode := "SSE-S3"
 	if job.Key != "" {
@@ -86,8 +107,44 @@ func encryptionText(bucket string, job admin.EncryptJob) string {
 	case job.Started.IsZero():
 		return fmt.Sprintf("no background encryption runs in %s\n", bucket)
 	case job.Finished.IsZero():
-		return fmt.Sprintf("encrypting %s with %s since %s: %s\n`catena kms encrypt %[1]s --show --wait` follows it\n",
-			bucket, mode, job.Started.Format(time.RFC3339), encryptionProgress(job))
+		text := fmt.Sprintf("encrypting %s with %s since %s: %s\n", bucket, mode, job.Started.Format(time.RFC3339), encryptionProgress(job))
+		if len(job.Waits) > 0 {
+			text += "  files may still have the plaintext\n"
+		}
+		for _, w := range job.Waits {
+			text += "  " + waitText(w) + "\n"
+		}
+		return text
+	case job.PlaintextLeft:
+		cause := "an older release did not erase the plaintext from the files"
+		if job.Failed > 0 {
+			cause = "the failed versions are still plain, and the server's log names them"
+		}
+		return fmt.Sprintf("stopped encrypting %s with %s at %s: %s\n  %s: run `catena kms encrypt %[1]s` again\n",
+			bucket, mode, job.Finished.Format(time.RFC3339), encryptionProgress(job), cause)
 	}
 	return fmt.Sprintf("finished encrypting %s with %s at %s: %s\n", bucket, mode, job.Finished.Format(time.RFC3339), encryptionProgress(job))
+}
+
+// encryptionAdvice returns how to follow a job, or what it could not erase.
+func encryptionAdvice(bucket string, job admin.EncryptJob) string {
+	switch {
+	case job.Started.IsZero() || job.PlaintextLeft:
+		return ""
+	case job.Finished.IsZero():
+		return fmt.Sprintf("`catena kms encrypt %s --show --wait` follows it\n", bucket)
+	}
+	return "No file of any store has the bucket's plaintext any more. It can remain in the free blocks of the disks, in snapshots and\n" +
+		"backups, on disks that were replaced or removed, and in copies of the objects in other buckets.\n"
+}
+
+// encryptJobsText describes the jobs of all buckets.
+func encryptJobsText(e *admin.Encryption) (text string) {
+	for _, job := range e.Jobs {
+		text += encryptionText(job.Bucket, job)
+	}
+	if e.JobsError != "" {
+		text += "cannot read the progress of `catena kms encrypt`: " + phrase.Printable(e.JobsError, "") + "\n"
+	}
+	return text
 }

@@ -23,7 +23,7 @@ test("encryption: a new key encrypts a bucket, and is rotated and disabled", asy
   await press(page, "Encrypt");
   await press(page, "Start encrypting");
   await check(page, "bucket-encrypting");
-  await see(page, "Encrypted 1 version");
+  await page.getByText("Encrypted 1 version").first().waitFor({ timeout: 120_000 }); // the stores rewrite their files first
   assert.match((await server.s3("HEAD", "wages/old.txt")).headers.get("x-amz-server-side-encryption-aws-kms-key-id") ?? "", /finance$/);
 
   await page.goto("encryption");

@@ -166,12 +166,13 @@ func TestLostClusterSecret(t *testing.T) {
 }
 
 // launchCluster returns three hosts with the local root key.
-func launchCluster(t *testing.T) []*host {
+func launchCluster(t *testing.T, args ...string) []*host {
 	hosts, peers := []*host{newHost(t), newHost(t), newHost(t)}, []string{freeAddr(t), freeAddr(t), freeAddr(t)}
 	secret := writeFile(t, newKey())
 	for i, h := range hosts {
 		h.stored = hosts[0].stored
 		h.opts.Args = append(h.opts.Args, fmt.Sprint("--host=h", i), "--listen", peers[i], "--peers", strings.Join(peers, ","), "--join-secret-file", secret)
+		h.opts.Args = append(h.opts.Args, args...)
 		h.launch("--buckets=" + bucket)
 	}
 	return hosts

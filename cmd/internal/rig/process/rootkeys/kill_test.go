@@ -55,6 +55,7 @@ func TestKillDuringRotation(t *testing.T) {
 
 func TestKillDuringBackgroundEncryption(t *testing.T) {
 	h := newHost(t)
+	h.opts.Args = append(h.opts.Args, "--release-grace=1s")
 	h.start()
 	for i := range 603 {
 		size := []int64{0, 300, 20 << 10, 300 << 10}[i%4]
