@@ -45,10 +45,10 @@ func newMinIOPage(t *testing.T) *minioPage {
 		addrs[i], err = harness.FreeAddr()
 		require.NoError(t, err)
 	}
-	root := printedPair{"admin", "change-this-now"}
+	root, minioDir := printedPair{"admin", "change-this-now"}, t.TempDir()
 	return &minioPage{
-		t: t, public: newMCStore(t, addrs[0], root), beside: newMCStore(t, addrs[1], root), minioDir: t.TempDir(),
-		local: strings.NewReplacer("127.0.0.1:9000", addrs[0], "127.0.0.1:9100", addrs[1], "127.0.0.1:9101", addrs[2], "/srv/catena", t.TempDir()),
+		t: t, public: newMCStore(t, addrs[0], root), beside: newMCStore(t, addrs[1], root), minioDir: minioDir,
+		local: strings.NewReplacer("127.0.0.1:9000", addrs[0], "127.0.0.1:9100", addrs[1], "127.0.0.1:9101", addrs[2], "/srv/catena", t.TempDir(), "/srv/minio", minioDir),
 		env:   []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(bin) + ":" + filepath.Join(clients, "bin") + ":" + os.Getenv("PATH")},
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,8 +29,10 @@ type bucket struct {
 	uncertain atomic.Bool
 	// transferred counts the bytes read from the source, and pending those of them whose versions are still in flight.
 	transferred, pending atomic.Int64
-	// allowance is the number of keys that may lose versions before their pass has ended. Only the running pass uses it.
-	allowance int64
+	// acceptsRemovals holds until the first complete pass, so that it does not cover a later loss. allowance is the number of keys
+	// that the last pass has approved, but postponed. Only the running pass uses them.
+	acceptsRemovals bool
+	allowance       int64
 
 	mu  sync.Mutex
 	doc progress.Bucket
@@ -57,9 +58,7 @@ func (e *Engine) resumeBucket(name string) *bucket {
 	b.doc.Arrived, b.doc.Removed = earlier.Arrived, earlier.Removed
 	b.doc.SyncedTo, b.doc.LastWrite = earlier.SyncedTo, earlier.LastWrite
 	b.doc.Leftovers, b.doc.LeftoverCount = earlier.Leftovers, earlier.LeftoverCount
-	if e.AcceptRemovals {
-		b.allowance = math.MaxInt64
-	}
+	b.acceptsRemovals = e.AcceptRemovals
 	return b
 }
 

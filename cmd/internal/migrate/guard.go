@@ -39,7 +39,7 @@ func (e LossError) Error() string {
 
 // holdBack reports whether a key must wait for the end of the listing.
 func (p *pass) holdBack(k *keyPass) bool {
-	if p.mode != carry.Apply || !p.losses.Add(k.pair) {
+	if p.mode != carry.Apply || p.acceptsRemovals || !p.losses.Add(k.pair) {
 		return false
 	}
 	switch {
@@ -58,11 +58,11 @@ func (p *pass) holdBack(k *keyPass) bool {
 func (p *pass) release(ctx context.Context) error {
 	// A source that cannot write has deleted nothing, and may deny having the objects that were on its missing drives.
 	isSuspicious := p.losses.IsSuspicious() || p.losses.Gone > 0 && p.e.condition.LacksQuorum
-	if isSuspicious && len(p.held) > 0 {
+	if isSuspicious {
 		p.allowance = 0
 		return LossError{p.losses}
 	}
-	p.allowance = p.postponed // this also ends the effect of AcceptRemovals, which must not cover a later loss
+	p.allowance = p.postponed
 	if p.postponed > 0 {
 		reason := phrase.CountText(p.postponed, "changed key waits", "changed keys wait") + " for the next pass"
 		p.doubt(p.item("listing", p.name, reason), p.postponed)
@@ -77,7 +77,7 @@ func (p *pass) release(ctx context.Context) error {
 // refuseReset returns a LossError if the source has none of the versions that are here. It precedes all writes of a pass,
 // because a bucket that a script has created again would also replace the settings, and add objects that do not belong.
 func (p *pass) refuseReset(ctx context.Context) error {
-	if p.mode != carry.Apply || p.allowance > 0 {
+	if p.mode != carry.Apply || p.acceptsRemovals {
 		return nil
 	}
 	var page []target.Version

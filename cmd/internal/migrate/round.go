@@ -127,12 +127,13 @@ func (e *Engine) round(ctx context.Context, buckets []*bucket, f func(*bucket) e
 	}
 	e.caution()
 	result, err := e.identities(ctx, carry.Apply)
-	if err != nil {
+	// The passes run even so. The operator must see all that --accept-removals would remove.
+	if _, isLoss := errors.AsType[*carry.RemovalError](err); err != nil && !isLoss {
 		return err
 	}
 	e.leftovers = append(e.leftovers, result.Leftovers...)
 	defer e.followIdentities(ctx)()
-	return eachBucket(buckets, f)
+	return errors.Join(err, eachBucket(buckets, f))
 }
 
 // followIdentities carries over the identities in the background.
@@ -160,6 +161,7 @@ func (b *bucket) apply(ctx context.Context, thorough bool) (p *pass, isSettled b
 		p.leave(p.lastChange)
 	}
 	p.record()
+	b.acceptsRemovals = false
 	if p.failures == 0 && !p.isAbsent && p.postponed == 0 {
 		b.update(func() { b.doc.SyncedTo = start })
 	}

@@ -19,7 +19,7 @@ const sourceHelp = "\n\nThe source's keys are in CATENA_SOURCE_ACCESS_KEY and CA
 func MigrateCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "migrate --from URL [BUCKET...]", Short: "Move buckets here from MinIO or another S3 server", Args: cobra.ArbitraryArgs,
-		Long: "Copy the named buckets, or all, with their versions, dates, ETags and settings. From MinIO, users and policies come along.\n" +
+		Long: "Copy the named buckets, or all, with their versions, dates, ETags and settings. From MinIO or Catena, users and policies come along.\n" +
 			"The buckets refuse other writers until a whole pass has found no change. With --follow, they do until `catena migrate finish`.\n\n" +
 			"Repeat the command to resume. The exit code is 0 only if everything has arrived. See docs/migrate.md.",
 		Example: "  catena migrate --from http://minio:9000 --dry-run\n  catena migrate --from http://minio:9000 --follow\n" +
