@@ -232,7 +232,7 @@ test("buckets: unfinished uploads show in the list, the settings and the health"
   await page.goto("bucket?bucket=dumps");
   await see(page, "Unfinished uploads");
   await check(page, "bucket-unfinished");
-  await page.goto("health");
+  await page.goto("cluster");
   await see(page, "Unfinished uploads: 3");
   await check(page, "health-unfinished");
 });
