@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"catena/chain"
@@ -49,8 +50,8 @@ func TestFailedReturn(t *testing.T) {
 	h.audit(l)
 }
 
-// TestReturn goes back to each later release, which must read and remove the shards of today's binary.
-// After `catena upgrade`, the release must refuse the directories.
+// TestReturn goes back to each later release, which must read and remove the shards of today's binary, and ignore its settings.
+// Once `catena upgrade` has raised the level, the release must refuse the directories.
 func TestReturn(t *testing.T) {
 	t.Parallel()
 	for _, b := range releasesWith(t, chain.FeatureCoding) {
@@ -59,16 +60,18 @@ func TestReturn(t *testing.T) {
 			h, l := newHost(t, 3), &ledger{}
 			h.start(b)
 			h.awaitCopies()
-			h.start(today)
+			h.start(today, "--upload-expiry=24h")
 			w := newWriter(h, l)
 			w.writeVersions()
 			w.writeCoded()
+			h.await("the stored setting", func() bool { return strings.Contains(h.run("status"), "without activity") })
 
 			h.start(b, shortGrace)
 			h.awaitCollection()
 			require.Zero(t, h.gcCount("failures"), "failures of garbage collection")
 			require.Positive(t, h.gcCount("chunks_removed"))
 			h.verify(l)
+			h.fsck("--quick")
 
 			h.start(today)
 			h.run("upgrade")

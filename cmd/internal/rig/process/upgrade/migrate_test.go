@@ -108,8 +108,9 @@ func (w *writer) changeHistory(bucket string) {
 	w.put(bucket, "deleted later", 1000)
 }
 
-// TestMigrationsOfARelease lets a release's own command finish one migration, follow a source in another, and die within an
-// object of a third. Today's binary must keep the first, and finish the others. The source's ledger then describes the copies.
+// TestMigrationsOfARelease lets a release's own command finish one migration, follow the source in two, and die within an object
+// of a fourth. Today's binary must keep the first and finish the others, one of them after the source has died.
+// The source's ledger then describes the copies.
 func TestMigrationsOfARelease(t *testing.T) {
 	t.Parallel()
 	for _, b := range releasesWith(t, chain.FeatureImport) {
@@ -119,6 +120,7 @@ func TestMigrationsOfARelease(t *testing.T) {
 			source.start(today)
 			w := newWriter(source, l)
 			finished, followed, interrupted := w.writeHistory("finished"), w.writeHistory("followed"), w.writeHistory("interrupted")
+			stranded := w.writeHistory("stranded")
 			proxy := &stallingProxy{next: httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: source.S3})}
 			front := httptest.NewServer(proxy)
 			t.Cleanup(front.Close)
@@ -132,7 +134,7 @@ func TestMigrationsOfARelease(t *testing.T) {
 			h.start(b)
 			h.migrate(from, finished)
 			newWriter(h, l).put(finished, "written here", 10)
-			h.migrateUntil(hasCaughtUp, from, "--follow", followed)
+			h.migrateUntil(hasCaughtUp, from, "--follow", followed, stranded)
 			proxy.isArmed.Store(true)
 			h.migrateUntil(func(*harness.Log) bool { return proxy.hasStalled.Load() }, from, "--concurrency=1", interrupted)
 			proxy.isArmed.Store(false)
@@ -156,6 +158,9 @@ func TestMigrationsOfARelease(t *testing.T) {
 			w.changeHistory(followed)
 			require.Equal(t, 2, h.migrate("finish", followed).Copied.Objects)
 			h.migrate("verify", "--data", followed, interrupted)
+			source.kill()
+			requireClosed(stranded)
+			h.run("migrate", "finish", stranded, "--without-source", "--yes")
 			here := newWriter(h, l)
 			for _, bucket := range l.buckets {
 				here.changeHistory(bucket)
