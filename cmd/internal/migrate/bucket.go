@@ -138,6 +138,9 @@ func (b *bucket) document() progress.Bucket {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	doc := b.doc
+	if loss := b.e.identityLoss.Load(); loss != nil && doc.Error == "" && doc.Phase != progress.Finished {
+		doc.Error = loss.Error()
+	}
 	doc.Updated, doc.Error = time.Now(), fmt.Sprintf("%.1000s", doc.Error)
 	if p := b.current; p != nil {
 		if !doc.SyncedTo.IsZero() {

@@ -76,6 +76,9 @@ func (t *transfer) importVerified(ctx context.Context) error {
 	digits, _, isMultipart := strings.Cut(v.ETag, "-")
 	sum, err := hex.DecodeString(digits)
 	v.VerifyETag = err == nil && len(sum) == md5.Size && isMultipart == (len(parts) > 0) && !t.e.IgnoreETags
+	if v.Encryption != "" {
+		t.e.note(t.e.Carrier.EncryptionNotes()...)
+	}
 	if v.Encryption == "aws:kms" {
 		v.VerifyETag, v.KMSContext = false, t.e.Carrier.KMSContext()
 		if v.KMSKey, err = t.e.Carrier.EnsureKey(ctx, t.v.KMSKey); err != nil {

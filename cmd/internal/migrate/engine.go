@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/cmd/internal/migrate/carry"
@@ -54,6 +55,8 @@ type Engine struct {
 	// condition is what the source has said about itself at the start of the round.
 	condition source.Condition
 	cautioned []string
+	// identityLoss is why the round has not carried over the identities, or nil.
+	identityLoss atomic.Pointer[carry.RemovalError]
 
 	mu      sync.Mutex
 	buckets []*bucket

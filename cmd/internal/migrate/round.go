@@ -127,10 +127,12 @@ func (e *Engine) round(ctx context.Context, buckets []*bucket, f func(*bucket) e
 	}
 	e.caution()
 	result, err := e.identities(ctx, carry.Apply)
-	// The passes run even so. The operator must see all that --accept-removals would remove.
-	if _, isLoss := errors.AsType[*carry.RemovalError](err); err != nil && !isLoss {
+	// After a loss of identities, the passes still run. The operator must see all that --accept-removals would remove.
+	loss, isLoss := errors.AsType[*carry.RemovalError](err)
+	if err != nil && !isLoss {
 		return err
 	}
+	e.identityLoss.Store(loss)
 	e.leftovers = append(e.leftovers, result.Leftovers...)
 	defer e.followIdentities(ctx)()
 	return errors.Join(err, eachBucket(buckets, f))

@@ -90,6 +90,7 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 	cfg := identities.Config{
 		Admin: r.cfg.Admin, Source: r.cfg.Source.URL.Host, Finished: finished, Now: time.Now(), DryRun: r.mode != Apply,
 		Roots: []string{theirs.Access, ours.Access}, Refusals: r.iamRefusals, CheckRemovals: r.checkRemovals, Announce: r.announce,
+		Rehearses: r.mode == Plan, Note: func(text string) { r.note("%s", text) },
 	}
 	var export *identities.Export
 	err := r.read(ctx, "export-iam", "users, groups, policies and service accounts", func(body []byte) (err error) {

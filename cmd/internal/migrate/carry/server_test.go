@@ -161,6 +161,21 @@ func TestARefusalIsNoDifference(t *testing.T) {
 	f.converge(f.identities, "key of-root", "group team", "policy not-b")
 }
 
+func TestADryRunForeseesRefusals(t *testing.T) {
+	f := newMinIO(t)
+	f.user("ann", "readwrite")
+	f.group("team", "not-b", "ann")
+	f.key("fits", "ann", object{"status": "off"})
+	f.key("too-long", "ann", object{"description": strings.Repeat("x", 2000)})
+	planned, err := f.identities(Plan)
+	require.NoError(t, err)
+	require.Len(t, planned.Leftovers, 1)
+	f.requireRights("ann=")
+	applied, err := f.identities(Apply)
+	require.NoError(t, err)
+	require.Equal(t, applied.Leftovers, planned.Leftovers)
+}
+
 // A Deny moves between a user's policy and its group. The import fails at each request in turn.
 func TestAnInterruptedImportNeverAllowsMore(t *testing.T) {
 	f := newMinIO(t)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/input"
 	"catena/cmd/internal/mc/dialect"
 )
 
@@ -90,12 +91,7 @@ func ParseExport(archive []byte) (*Export, error) {
 }
 
 func readJSON(files fs.FS, name string, v any) error {
-	f, err := files.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile))
+	text, err := input.Inflate(func() (io.ReadCloser, error) { return files.Open(name) }, maxFile)
 	if err == nil && json.Unmarshal(text, v) != nil {
 		return errors.New("unexpected content")
 	}

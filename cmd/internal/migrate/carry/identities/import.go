@@ -29,7 +29,10 @@ type Config struct {
 	Finished time.Time
 	Now      time.Time
 	DryRun   bool
-	// Refusals is kept between imports. A dry run takes from it the writes that Catena has refused, which it cannot foresee.
+	// Rehearses makes a dry run check its writes against IAM's limits. Note receives a remark if that is incomplete.
+	Rehearses bool
+	Note      func(string)
+	// Refusals is kept between imports. A dry run takes from it the writes that Catena has refused, which it cannot always foresee.
 	Refusals map[string]string
 	// CheckRemovals is called before the first write. Its error ends the import.
 	CheckRemovals func(context.Context, *removal.Tally) error
@@ -73,6 +76,9 @@ func (t *task) add(text string, do write) *task {
 	t.steps = append(t.steps, step{text: text, do: do})
 	return t
 }
+
+// describe returns the phrase for a step, under which its refusal is kept.
+func (t *task) describe(s step) string { return fmt.Sprintf("%s %s: %s", t.kind, t.name, s.text) }
 
 // remove adds the step that removes the identity.
 func (t *task) remove(do write) {
@@ -150,6 +156,11 @@ func Import(ctx context.Context, cfg Config, e *Export) (changes []string, lefto
 	if err := p.CheckRemovals(ctx, &p.tally); err != nil {
 		return nil, nil, err
 	}
+	if p.Rehearses {
+		if err := p.rehearse(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
 	for phase, tasks := range p.tasks {
 		for _, t := range tasks {
 			if t.checkNeeds(); phase == enabling && t.problem != "" { // the user is listed already
@@ -170,6 +181,8 @@ func Import(ctx context.Context, cfg Config, e *Export) (changes []string, lefto
 	return changes, leftovers, nil
 }
 
+const refusalPrefix = "Catena refuses the change: "
+
 // run turns a refusal into the task's problem.
 func (p *planner) run(ctx context.Context, t *task) (changes []string, err error) {
 	if t.problem != "" {
@@ -177,7 +190,8 @@ func (p *planner) run(ctx context.Context, t *task) (changes []string, err error
 	}
 	var change string
 	for _, s := range t.steps {
-		if change = fmt.Sprintf("%s %s: %s", t.kind, t.name, s.text); p.DryRun {
+		change = t.describe(s)
+		if p.DryRun {
 			t.problem = p.Refusals[change]
 		} else {
 			delete(p.Refusals, change)
@@ -197,7 +211,7 @@ func (p *planner) run(ctx context.Context, t *task) (changes []string, err error
 	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
 		return changes, err
 	}
-	t.refuse("Catena refuses the change: %s", refusal.Reason)
+	t.refuse("%s%s", refusalPrefix, refusal.Reason)
 	p.Refusals[change] = t.problem
 	if t.undo == nil {
 		return changes, nil
