@@ -241,6 +241,7 @@ func TestMigrateKeepsTheAccountsOfAResetCatena(t *testing.T) {
 	old.srv = serveKillable(t, options)
 	m.from.put(t, "fresh", "")
 	m.run(t, "finish", 1, "looks empty or reset", `user "ann"`, `account "sales"`, "--accept-removals")
+	m.run(t, "status", 0, "looks empty or reset")
 	require.True(t, sales.at(m.srv).canGet("invoices/key"))
 	require.Contains(t, here.run("user list"), "ann")
 
