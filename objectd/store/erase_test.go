@@ -377,7 +377,9 @@ func TestEraseKeepsClonesAndQuarantineButNoBacklog(t *testing.T) {
 		e.s.KeepBacklog(ix, true)
 		body := e.body(10_000, false)
 		source, quarantined := e.write(body)(), e.write(body)()
-		require.NoError(t, wait(func(done func(error)) { require.NoError(t, e.s.Clone(dt, headerOf(1000, 100), chunkID(source), 7, done)) }))
+		require.NoError(t, wait(func(done func(error)) {
+			require.NoError(t, e.s.Clone(dt, headerOf(1000, 100), chunkID(source), 7, done))
+		}))
 		require.NoError(t, wait(func(done func(error)) { e.s.Quarantine(dt, []chain.ChunkID{chunkID(quarantined)}, "test", done) }))
 		e.remove(source, quarantined)
 		e.chunks[1000] = body[7:107]
