@@ -4,26 +4,33 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"catena/chain"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 )
 
-// chunkErasure zeroes the dead space of chunk segments, in passes. A pass scans the rows and then visits each segment that is left.
-// A segment whose chunks have changed since the scan stays for the next pass.
+// maxPassExtents limits the memory of an erasure. An extent takes 32 bytes, and a large disk has tens of millions.
+const maxPassExtents = 1 << 20
+
+// chunkErasure zeroes the dead space of chunk segments, in passes. A pass scans the rows and then visits as many segments as it
+// could keep the extents of. A segment whose chunks have changed since the scan stays for a later pass.
 type chunkErasure struct {
-	// left has the segments that are not zeroed yet, with the extents that the last scan has found.
-	left map[segment.Use][]space.Extent
-	// queue has those that the pass has yet to visit.
-	queue []segment.Use
+	// left has the segments that are not zeroed yet.
+	left map[segment.Use]bool
+	// queue has those that the pass has yet to visit, and found has their extents. These are at most maxExtents, unless one segment has more.
+	queue      []segment.Use
+	found      map[segment.Use][]space.Extent
+	maxExtents int
 }
 
 // begin selects the segments up to an incarnation.
 func (c *chunkErasure) begin(segs *segment.Dir, until uint64) {
-	c.left = map[segment.Use][]space.Extent{}
+	c.left, c.maxExtents = map[segment.Use]bool{}, maxPassExtents
 	for _, use := range segs.UsesUpTo(segment.Chunk, until) {
-		c.left[use] = nil
+		c.left[use] = true
 	}
 }
 
@@ -37,7 +44,8 @@ func (c *chunkErasure) step(ctx context.Context, s *Store) (stepResult, error) {
 	}
 	use := c.queue[0]
 	c.queue = c.queue[1:]
-	ok, err := s.space.Erase(use.Slot, use.Inc, c.left[use])
+	ok, err := s.space.Erase(use.Slot, use.Inc, c.found[use])
+	delete(c.found, use)
 	if err != nil {
 		return stageWaits, fmt.Errorf("erase %s: %w", segment.Name(use.Slot), err)
 	}
@@ -55,21 +63,29 @@ func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
 	if err := s.maintenance.round(duty{flush: true}); err != nil {
 		return err
 	}
-	for use := range c.left {
-		c.left[use] = nil
+	// The order is random, so that segments which keep changing do not fill every pass.
+	queue := slices.Collect(maps.Keys(c.left))
+	found, count := map[segment.Use][]space.Extent{}, 0
+	for _, use := range queue {
+		found[use] = nil
 	}
 	err := s.eachExtent(ctx, func(e space.Extent) {
 		use := segment.Use{Slot: e.Slot, Inc: e.Inc}
-		if found, isLeft := c.left[use]; isLeft {
-			c.left[use] = append(found, e)
+		if extents, isQueued := found[use]; isQueued {
+			found[use] = append(extents, e)
+			count++
+		}
+		for count > c.maxExtents && len(queue) > 1 {
+			last := queue[len(queue)-1]
+			queue = queue[:len(queue)-1]
+			count -= len(found[last])
+			delete(found, last)
 		}
 	})
 	if err != nil {
 		return s.readError("scan chunks", Key{}, err)
 	}
-	for use := range c.left {
-		c.queue = append(c.queue, use)
-	}
+	c.queue, c.found = queue, found
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -215,6 +216,26 @@ func TestEraseLeavesDeletedBytesInNoFile(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestErasureKeepsFewExtentsInMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newErasable(t, vfs.NewMem(), 1)
+		defer e.s.Close()
+		e.churn(8)
+		var c chunkErasure
+		c.begin(e.s.segs, math.MaxUint64)
+		c.maxExtents = 1
+		require.Greater(t, len(c.left), 2)
+		for steps := 0; len(c.left) > 0; steps++ {
+			require.Less(t, steps, 1000)
+			_, err := c.step(t.Context(), e.s)
+			require.NoError(t, err)
+			extents := slices.Concat(slices.Collect(maps.Values(c.found))...)
+			require.True(t, len(extents) <= c.maxExtents || len(c.found) == 1, "%d extents of %d segments", len(extents), len(c.found))
+		}
+		e.requireLive(e.s)
+	})
 }
 
 // The secrets are in many tables of the last level, and their deletes above it.
