@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,8 +14,11 @@ import (
 // EraseRequest asks all disks of a node for one of the two steps that remove old content from their files. The node works in the
 // background, as long as the request is repeated. It forgets the work when it restarts, and then begins again.
 type EraseRequest struct {
-	// Job identifies the work. Its first request counts, and later ones only ask for the progress.
-	Job string `json:"job"`
+	// Job identifies the work. Its first request counts, and later ones only ask for the progress. It ends the earlier job of Bucket.
+	Bucket string `json:"bucket"`
+	Job    string `json:"job"`
+	// Skip has the stores that have reported EraseDone. They do not begin again after a restart, and report nothing.
+	Skip []chain.StoreID `json:"skip,omitempty"`
 	// Leftovers selects the first step, which changes nothing. If it is nil, the disks run store.Store.Erase.
 	Leftovers *LeftoverCheck `json:"leftovers,omitempty"`
 }
@@ -55,21 +59,19 @@ type EraseState struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// eraseExpiry is how long a disk continues and remembers a request that is not repeated.
-const eraseExpiry = 10 * time.Minute
+// eraseExpiry is how long a disk continues and remembers a request that is not repeated. The work can take days, so it must
+// outlast an outage of the gateways.
+const eraseExpiry = 24 * time.Hour
 
 // eraseTasks has the EraseRequests of one disk.
 type eraseTasks struct {
-	mu    sync.Mutex
-	byKey map[eraseKey]*eraseTask
-}
-
-type eraseKey struct {
-	job     string
-	isCheck bool
+	mu       sync.Mutex
+	byBucket map[string]*eraseTask
 }
 
 type eraseTask struct {
+	job    string
+	cancel context.CancelFunc
 	expiry *time.Timer
 	// state is nil until the task has a result, or has found something to wait for.
 	state atomic.Pointer[EraseState]
@@ -78,6 +80,9 @@ type eraseTask struct {
 // Erase begins or continues a request on all disks, and returns their states. It never waits for a disk.
 func (n *Node) Erase(q EraseRequest) (states []EraseState) {
 	for _, d := range n.disks() {
+		if slices.Contains(q.Skip, d.id) {
+			continue
+		}
 		state := n.eraseOn(d, q)
 		state.Store, state.Dir = d.id, d.dir
 		states = append(states, state)
@@ -100,23 +105,27 @@ func (n *Node) eraseOn(d *disk, q EraseRequest) EraseState {
 
 // renewEraseTask returns the task of a request, and starts it if it is new.
 func (n *Node) renewEraseTask(d *disk, q EraseRequest) *eraseTask {
-	tasks, key := &d.erasing, eraseKey{q.Job, q.Leftovers != nil}
+	tasks := &d.erasing
 	tasks.mu.Lock()
 	defer tasks.mu.Unlock()
-	if t := tasks.byKey[key]; t != nil && t.expiry.Stop() {
-		t.expiry.Reset(eraseExpiry)
-		return t
+	if old := tasks.byBucket[q.Bucket]; old != nil {
+		isLive := old.expiry.Stop()
+		if isLive && old.job == q.Job {
+			old.expiry.Reset(eraseExpiry)
+			return old
+		}
+		old.cancel()
 	}
 	ctx, cancel := context.WithCancel(n.background)
-	t := &eraseTask{}
+	t := &eraseTask{job: q.Job, cancel: cancel}
 	t.expiry = time.AfterFunc(eraseExpiry, func() {
 		cancel()
-		tasks.forget(key, t)
+		tasks.forget(q.Bucket, t)
 	})
-	if tasks.byKey == nil {
-		tasks.byKey = map[eraseKey]*eraseTask{}
+	if tasks.byBucket == nil {
+		tasks.byBucket = map[string]*eraseTask{}
 	}
-	tasks.byKey[key] = t
+	tasks.byBucket[q.Bucket] = t
 	if q.Leftovers != nil {
 		go n.awaitLeftovers(ctx, d, *q.Leftovers, &t.state)
 	} else {
@@ -126,11 +135,11 @@ func (n *Node) renewEraseTask(d *disk, q EraseRequest) *eraseTask {
 }
 
 // forget removes a task, unless a new one has replaced it.
-func (tasks *eraseTasks) forget(key eraseKey, t *eraseTask) {
+func (tasks *eraseTasks) forget(bucket string, t *eraseTask) {
 	tasks.mu.Lock()
 	defer tasks.mu.Unlock()
-	if tasks.byKey[key] == t {
-		delete(tasks.byKey, key)
+	if tasks.byBucket[bucket] == t {
+		delete(tasks.byBucket, bucket)
 	}
 }
 

@@ -72,6 +72,47 @@ func TestCheckFindsEachKindOfLeftover(t *testing.T) {
 	})
 }
 
+func TestCheckWaitsForOpenChunks(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		_, n, _ := startWith(t, 2, func(*Config) {})
+		defer func() { require.NoError(t, n.Stop()) }()
+		putChunk(t, n, on(0), 1, 1, []byte("the chain serves"))
+		h := data.Header{ID: chain.ChunkID{Blob: chain.BlobID{2}}, Bucket: chain.BucketID{1}, Key: "slow", Stamp: 1, Size: 100}
+		require.NoError(t, n.OpenChunk(t.Context(), dataChain, on(0), chain.Epoch{N: 1}, h))
+		require.NoError(t, n.WriteChunk(t.Context(), dataChain, on(0), h.ID, 0, []byte("the first bytes")))
+		time.Sleep(time.Second)
+		q := EraseRequest{Job: "job", Leftovers: &LeftoverCheck{Bucket: h.Bucket, Before: 2}}
+		n.Erase(q)
+		time.Sleep(time.Second)
+		states := n.Erase(q)
+		require.Equal(t, []EraseReason{EraseOrphan, EraseOrphan}, []EraseReason{states[0].Reason, states[1].Reason})
+	})
+}
+
+func TestCheckKeepsItsProgress(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		const chunks = 5
+		var queries atomic.Int32
+		_, n, _ := startWith(t, 2, func(cfg *Config) {
+			cfg.IsReferenced = func(data.Header) (bool, error) {
+				if queries.Add(1)%2 == 0 {
+					return false, errors.New("every second query fails")
+				}
+				return true, nil
+			}
+		})
+		defer func() { require.NoError(t, n.Stop()) }()
+		for i := range byte(chunks) {
+			putChunk(t, n, on(0), 1, i+1, []byte("content"))
+		}
+		q := EraseRequest{Job: "job", Leftovers: &LeftoverCheck{Before: math.MaxInt64}, Skip: []chain.StoreID{disk1(1)}}
+		require.Equal(t, [2]EraseReason{EraseDone, ""}, reasonsAfter(n, q))
+		time.Sleep(time.Hour)
+		require.Equal(t, EraseDone, n.Erase(q)[0].Reason)
+		require.EqualValues(t, 2*chunks-1, queries.Load())
+	})
+}
+
 func TestClosedDiskIsNotErased(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		_, n, _ := startWith(t, 2, func(*Config) {})

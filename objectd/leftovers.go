@@ -35,9 +35,13 @@ var errOldMap = errors.New("the node has no current map yet")
 
 // awaitLeftovers repeats a check until it finds nothing, and stores each result in state.
 func (n *Node) awaitLeftovers(ctx context.Context, d *disk, q LeftoverCheck, state *atomic.Pointer[EraseState]) {
+	awaitRetry := func(err error) bool {
+		state.Store(&EraseState{Reason: EraseWorking, Detail: err.Error()})
+		return !d.hasFailed() && n.pauseUnless(ctx.Done(), leftoverPause)
+	}
 	for {
 		began := time.Now()
-		found, err := n.findLeftover(ctx, d, q)
+		found, err := n.findLeftover(ctx, d, q, awaitRetry)
 		if err != nil {
 			found = EraseState{Reason: EraseWorking, Detail: err.Error()}
 		}
@@ -48,8 +52,9 @@ func (n *Node) awaitLeftovers(ctx context.Context, d *disk, q LeftoverCheck, sta
 	}
 }
 
-// findLeftover returns the first leftover of a disk, or EraseDone. It looks at the quarantine last, because chunks move there.
-func (n *Node) findLeftover(ctx context.Context, d *disk, q LeftoverCheck) (EraseState, error) {
+// findLeftover returns the first leftover of a disk, or EraseDone. It looks at the open chunks, the sealed ones and the quarantine in
+// this order, because chunks move that way. A check can take days, so a failed query is repeated for as long as awaitRetry returns true.
+func (n *Node) findLeftover(ctx context.Context, d *disk, q LeftoverCheck, awaitRetry func(error) bool) (EraseState, error) {
 	m := n.currentMap()
 	if m == nil || m.Version < q.MapVersion {
 		return EraseState{}, errOldMap
@@ -60,7 +65,15 @@ func (n *Node) findLeftover(ctx context.Context, d *disk, q LeftoverCheck) (Eras
 		}
 	}
 	for _, key := range d.st.Keys(chain.KindData) {
-		found, err := n.hasOrphan(ctx, d, key, q)
+		for _, h := range d.st.OpenChunks(key) {
+			found, err := n.isLeftover(h, q)
+			if found || err != nil {
+				return EraseState{Reason: EraseOrphan, Chain: key.Chain}, err
+			}
+		}
+	}
+	for _, key := range d.st.Keys(chain.KindData) {
+		found, err := n.hasOrphan(ctx, d, key, q, awaitRetry)
 		if err != nil {
 			return EraseState{}, err
 		}
@@ -73,7 +86,12 @@ func (n *Node) findLeftover(ctx context.Context, d *disk, q LeftoverCheck) (Eras
 		}
 		return EraseState{Reason: reason, Chain: key.Chain}, nil
 	}
-	return n.findQuarantinedLeftover(d, q)
+	for {
+		state, err := n.findQuarantinedLeftover(d, q)
+		if err == nil || !awaitRetry(err) {
+			return state, err
+		}
+	}
 }
 
 // currentMap returns the newest map, or nil until a leader has confirmed one.
@@ -99,7 +117,7 @@ func (n *Node) whyNotServing(m *chain.Map, d *disk, key store.Key) EraseReason {
 }
 
 // hasOrphan reports whether a data replica has a chunk that isLeftover selects.
-func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q LeftoverCheck) (bool, error) {
+func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q LeftoverCheck, awaitRetry func(error) bool) (bool, error) {
 	for after, more := (chain.ChunkID{}), true; more; {
 		began := time.Now()
 		var chunks []data.Chunk
@@ -110,11 +128,23 @@ func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q Leftover
 		if err != nil {
 			return false, err
 		}
+		var found bool
 		for i := range chunks {
-			after = chunks[i].Header.ID
-			if found, err := n.isLeftover(chunks[i].Header, q); found || err != nil {
-				return found, err
+			found, err = n.isLeftover(chunks[i].Header, q)
+			if found {
+				return true, nil
 			}
+			if err != nil {
+				break
+			}
+			after = chunks[i].Header.ID
+		}
+		if err != nil {
+			if !awaitRetry(err) {
+				return false, err
+			}
+			more = true // it lists the chunk again, which may be gone by now
+			continue
 		}
 		if !n.pauseUnless(ctx.Done(), leftoverRestFactor*time.Since(began)) {
 			return false, store.ErrClosed

@@ -11,7 +11,8 @@ import (
 // serviceErase takes an objectd.EraseRequest and returns the states of the node's disks. A node of an older release refuses it.
 const serviceErase = "chain.erase"
 
-const maxEraseRequest = 1 << 10
+// maxEraseRequest has room for the ids of all stores of a cluster.
+const maxEraseRequest = 1 << 20
 
 // Erase calls objectd.Node.Erase on a node with stores, which may be this one.
 func (r *Router) Erase(ctx context.Context, node chain.NodeID, q objectd.EraseRequest) ([]objectd.EraseState, error) {

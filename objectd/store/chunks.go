@@ -85,6 +85,20 @@ func (s *Store) openChunk(op string, k Key, id chain.ChunkID) (*replica, *opench
 	return r, r.open[id], nil
 }
 
+// OpenChunks returns the headers of a data replica's reserved chunks. A chunk stays open until List returns it.
+func (s *Store) OpenChunks(k Key) (headers []data.Header) {
+	r := s.replicas.get(k)
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, oc := range r.open {
+		headers = append(headers, oc.Header())
+	}
+	return headers
+}
+
 // WriteFrame writes the next bytes of a reserved chunk. offset must be the end of the previous
 // frame. After the last frame, WriteFrame returns the chunk's checksums.
 //

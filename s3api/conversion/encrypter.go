@@ -108,8 +108,8 @@ func (e *Encrypter) serve(ctx context.Context, bucket string) (err error) {
 		}
 		e.seen[bucket] = s
 	}
-	hasPass := s.isRunning() || s.stage() == stageRecheck
-	if !hasPass || time.Since(s.since) < e.delayOf(&s.storedJob) {
+	canRun := s.isRunning() || s.hasPass() && e.cfg.Eraser != nil
+	if !canRun || time.Since(s.since) < e.delayOf(&s.storedJob) {
 		return nil
 	}
 	s.Worker = e.id

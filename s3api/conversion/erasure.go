@@ -2,8 +2,11 @@ package conversion
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
+
+	"catena/chain"
 )
 
 // The pass of an EncryptionJob leaves the plaintext in the files of the stores. The stages after it remove that. Each stage waits for a
@@ -26,12 +29,14 @@ const (
 	stageLeftovers stage = "leftovers"
 	// stageErase waits until all stores have erased what they have deleted.
 	stageErase stage = "erase"
-	stageDone  stage = "done"
+	// stageVerify is a last pass, which changes no version. If it finds an unencrypted one, the stages begin again.
+	stageVerify stage = "verify"
+	stageDone   stage = "done"
 )
 
 var nextStage = map[stage]stage{
 	stageUploads: stageWrites, stageWrites: stageRecheck, stageRecheck: stageReleases, stageReleases: stageLeftovers,
-	stageLeftovers: stageErase, stageErase: stageDone,
+	stageLeftovers: stageErase, stageErase: stageVerify, stageVerify: stageDone,
 }
 
 // erasingPrefix begins the id of a job that has these stages. A gateway of an older release can run its pass. It then drops the
@@ -46,15 +51,30 @@ func (j *storedJob) stage() stage {
 	return j.Stage
 }
 
+// hasPass reports whether the next step of a job is a pass over the versions.
+func (j *storedJob) hasPass() bool {
+	return j.isRunning() || j.stage() == stageRecheck || j.stage() == stageVerify
+}
+
 // advance moves a job to its next stage.
 func (j *storedJob) advance(now time.Time) {
 	j.Stage = nextStage[j.stage()]
+	if j.Stage == stageVerify && j.Failed > 0 { // it would find the failed versions forever, and such a job promises nothing
+		j.Stage = stageDone
+	}
+	j.AfterKey, j.AfterVersion, j.DoneStores = nil, "", nil
 	switch j.Stage {
 	case stageRecheck:
-		j.AfterKey, j.AfterVersion, j.Failed = nil, "", 0 // it meets the failed versions again
+		j.Failed = 0 // it meets the failed versions again
 	case stageDone:
 		j.Erased = now.UTC().Truncate(time.Second)
 	}
+}
+
+// repeatStages returns a job to its first stage.
+func (j *storedJob) repeatStages() {
+	j.Stage, j.ReleasedUpTo = stageUploads, 0
+	j.Round++
 }
 
 // endPass records the end of the first or the second pass.
@@ -67,9 +87,6 @@ func (j *storedJob) endPass(now time.Time) {
 	j.Error = ""
 }
 
-// plainBefore returns the time from which on all gateways encrypt new writes. Started is rounded down.
-func (j *storedJob) plainBefore() time.Time { return j.Started.Add(time.Second + settleTime) }
-
 // Wait is something that must happen before no file has a bucket's plaintext.
 type Wait struct {
 	// Reason is a fixed word for programs. Detail completes the sentence "It waits for", for people.
@@ -81,17 +98,26 @@ type Wait struct {
 // Eraser finds and removes the plaintext that a pass has left. A method returns no Wait and no error once its condition
 // holds. It does not block until then.
 type Eraser interface {
-	// Uploads waits until a bucket has no unencrypted multipart upload from before a time.
-	Uploads(ctx context.Context, bucket string, before time.Time) ([]Wait, error)
-	// TabletTime returns a tablet time that none of the bucket's release rows exceeds.
+	// Uploads waits until a bucket has no unencrypted multipart upload.
+	Uploads(ctx context.Context, bucket string) ([]Wait, error)
+	// TabletTime returns a tablet time that none of the bucket's release rows and stamps exceeds.
 	TabletTime(ctx context.Context, bucket string) (int64, error)
 	// Releases waits until the bucket has no release row up to a tablet time.
 	Releases(ctx context.Context, bucket string, upTo int64) ([]Wait, error)
-	// Leftovers waits until no store keeps content of the bucket that was written before a time, and that no row refers to.
-	// A store that has found none need not look again for the same job.
-	Leftovers(ctx context.Context, job, bucket string, before time.Time) ([]Wait, error)
-	// Erase waits until no file of any store has what was deleted before the first call for the job.
-	Erase(ctx context.Context, job string) ([]Wait, error)
+	// Leftovers waits until no store keeps content of the task's bucket that has a stamp up to a tablet time, and that no row refers to.
+	Leftovers(ctx context.Context, task *StoreTask, upTo int64) ([]Wait, error)
+	// Erase waits until no file of any store has what was deleted before the first call for the task.
+	Erase(ctx context.Context, task *StoreTask) ([]Wait, error)
+	// IsEncrypted reports whether all of a version is encrypted.
+	IsEncrypted(ctx context.Context, bucket, key, version string) (bool, error)
+}
+
+// StoreTask is work that each store must complete once.
+type StoreTask struct {
+	// ID identifies the task among those of Bucket, which has one at a time.
+	Bucket, ID string
+	// Done has the stores that have completed it. The Eraser adds to them, and does not ask them again.
+	Done []chain.StoreID
 }
 
 // Erasure is a job, and the state of the removal of its plaintext.
@@ -99,6 +125,8 @@ type Erasure struct {
 	EncryptionJob
 	// Waits is empty unless the pass has finished and the removal is under way.
 	Waits []Wait
+	// CoversNewWrites is set if the job will still encrypt and erase all that is written until now.
+	CoversNewWrites bool
 }
 
 // ErasureProgress returns the last job of a bucket, and asks what it waits for now.
@@ -114,7 +142,7 @@ func ErasureProgress(ctx context.Context, s EncryptionStore, e Eraser, bucket st
 	if len(waits) == 0 {
 		waits = []Wait{{Reason: "next_step", Detail: "its next step, which begins within seconds unless the disks are full"}}
 	}
-	return Erasure{EncryptionJob: j.EncryptionJob, Waits: waits}, nil
+	return Erasure{EncryptionJob: j.EncryptionJob, Waits: waits, CoversNewWrites: j.stage() == stageUploads}, nil
 }
 
 // EncryptedBuckets returns the buckets that have a job, with the revs of their jobs.
@@ -122,11 +150,16 @@ func EncryptedBuckets(ctx context.Context, s EncryptionStore) (map[string]uint64
 	return s.SettingRevs(ctx, jobSetting)
 }
 
-// waits returns what the stage of a job waits for. It sets ReleasedUpTo if the stage needs that.
+// waits returns what the stage of a job waits for. It adds what it learns to the job.
 func (j *storedJob) waits(ctx context.Context, e Eraser, bucket string) (waits []Wait, err error) {
+	task := &StoreTask{Bucket: bucket, ID: fmt.Sprintf("%s/%d/%s", j.ID, j.Round, j.stage()), Done: j.DoneStores}
 	switch j.stage() {
 	case stageUploads:
-		return e.Uploads(ctx, bucket, j.plainBefore())
+		waits, err = e.Uploads(ctx, bucket)
+		if err == nil && len(waits) == 0 {
+			j.PlainUpTo, err = e.TabletTime(ctx, bucket)
+		}
+		return waits, err
 	case stageReleases:
 		if j.ReleasedUpTo == 0 {
 			j.ReleasedUpTo, err = e.TabletTime(ctx, bucket)
@@ -138,15 +171,20 @@ func (j *storedJob) waits(ctx context.Context, e Eraser, bucket string) (waits [
 	case stageRecheck:
 		return []Wait{{Reason: "recheck", Detail: "a second pass, which finds versions that were being written during the first"}}, nil
 	case stageWrites, stageLeftovers:
-		return e.Leftovers(ctx, j.ID+"/"+string(j.stage()), bucket, j.plainBefore())
+		waits, err = e.Leftovers(ctx, task, j.PlainUpTo)
+		j.DoneStores = task.Done
+		return waits, err
 	case stageErase:
-		return e.Erase(ctx, j.ID)
+		waits, err = e.Erase(ctx, task)
+		j.DoneStores = task.Done
+		return waits, err
+	case stageVerify:
+		return []Wait{{Reason: "recheck", Detail: "a last pass, which checks that no unencrypted version has appeared"}}, nil
 	}
 	return []Wait{{Reason: "host", Detail: "a gateway of the newer release that has continued this job"}}, nil
 }
 
-// runErasures advances the stages of all jobs until ctx ends. It runs beside the passes, because the stores stop erasing unless
-// they are asked regularly.
+// runErasures advances the stages of all jobs until ctx ends. It runs beside the passes, so that a long pass delays no other job.
 func (e *Encrypter) runErasures(ctx context.Context) {
 	idle := map[string]uint64{} // the revs of the jobs that have no stage to wait for
 	for sleep(ctx, pollEvery) == nil {
@@ -175,12 +213,13 @@ func (e *Encrypter) advanceStages(ctx context.Context, bucket string) (isIdle bo
 		if err != nil {
 			return false, err
 		}
-		if j.stage() == "" || j.stage() == stageRecheck || j.stage() == stageDone {
+		if j.stage() == "" || j.hasPass() || j.stage() == stageDone {
 			return true, nil
 		}
-		storedUpTo := j.ReleasedUpTo
+		stored := j
 		waits, err := j.waits(ctx, e.cfg.Eraser, bucket)
-		if err != nil || len(waits) > 0 && j.ReleasedUpTo == storedUpTo {
+		hasLearned := j.ReleasedUpTo != stored.ReleasedUpTo || len(j.DoneStores) != len(stored.DoneStores)
+		if err != nil || len(waits) > 0 && !hasLearned {
 			return false, err
 		}
 		if len(waits) == 0 {

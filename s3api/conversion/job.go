@@ -59,6 +59,11 @@ type storedJob struct {
 	// Stage can be empty at first: see the method stage. ReleasedUpTo is the tablet time of the releases that it waits for, or 0.
 	Stage        stage `json:"stage,omitempty"`
 	ReleasedUpTo int64 `json:"released_up_to,omitempty"`
+	// PlainUpTo is the tablet time at the end of stageUploads. Until then, parts of older uploads can add unencrypted chunks.
+	PlainUpTo int64 `json:"plain_up_to,omitempty"`
+	// Round counts how often the stages have begun again. DoneStores has the stores that have completed the present one.
+	Round      int             `json:"round,omitempty"`
+	DoneStores []chain.StoreID `json:"done_stores,omitempty"`
 
 	// rev is the Rev of the setting from which the job was loaded.
 	rev uint64

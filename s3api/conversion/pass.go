@@ -21,6 +21,9 @@ const (
 	maxLostRaces = 20
 )
 
+// errUnencrypted ends the pass of stageVerify.
+var errUnencrypted = errors.New("an unencrypted version has appeared")
+
 // pass is one turn of an EncryptionJob.
 type pass struct {
 	e      *Encrypter
@@ -81,7 +84,7 @@ func (p *pass) save(ctx context.Context) error {
 		return err
 	}
 	j := p.snapshot()
-	hasEnded := !old.isRunning() && old.stage() != stageRecheck // by a save whose reply was lost
+	hasEnded := !old.hasPass() // by a save whose reply was lost
 	if j.rev = old.rev; old.ID != j.ID || old.Worker != j.Worker || hasEnded {
 		return &objects.Error{Kind: objects.KindConflict, Op: "save encryption job", Bucket: p.bucket}
 	}
@@ -96,7 +99,17 @@ func (p *pass) scan(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := p.encryptPage(ctx, page.Versions, j.encryption()); err != nil {
+		step := func(ctx context.Context, t *task) error { return p.encrypt(ctx, t, j.encryption()) }
+		if j.stage() == stageVerify {
+			step = p.verify
+		}
+		err = p.visitPage(ctx, page.Versions, step)
+		if errors.Is(err, errUnencrypted) {
+			p.e.cfg.Logger.WarnContext(ctx, "an unencrypted version has appeared; encrypting and erasing again", "bucket", p.bucket)
+			p.change((*storedJob).repeatStages)
+			break
+		}
+		if err != nil {
 			return err
 		}
 		if page.NextKey == "" {
@@ -108,14 +121,14 @@ func (p *pass) scan(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) encryptPage(ctx context.Context, versions []objects.ListedVersion, e objects.Encryption) error {
+func (p *pass) visitPage(ctx context.Context, versions []objects.ListedVersion, step func(context.Context, *task) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelVersions)
 	for _, v := range versions {
 		if !v.IsMarker {
 			t := &task{ListedVersion: v}
 			p.change(func(*storedJob) { p.pending = append(p.pending, t) })
-			g.Go(func() error { return p.finish(ctx, t, p.encrypt(ctx, t, e)) })
+			g.Go(func() error { return p.finish(ctx, t, step(ctx, t)) })
 		}
 	}
 	return g.Wait()
@@ -137,6 +150,22 @@ func (p *pass) encrypt(ctx context.Context, t *task, e objects.Encryption) error
 	return ctx.Err()
 }
 
+// verify returns errUnencrypted for an unencrypted version, and otherwise what encrypt would. It does not encrypt, because a crash
+// could then lose the fact that there is new plaintext to erase.
+func (p *pass) verify(ctx context.Context, t *task) error {
+	if err := p.e.pacer.wait(ctx, stepBytes); err != nil {
+		return err
+	}
+	isEncrypted, err := p.e.cfg.Eraser.IsEncrypted(ctx, p.bucket, t.Key, t.VersionID)
+	switch {
+	case err != nil:
+		return err
+	case isEncrypted:
+		return cluster.ErrEncrypted
+	}
+	return errUnencrypted
+}
+
 func isGone(err error) bool {
 	kind := objects.KindOf(err)
 	return kind == objects.KindNoSuchVersion || kind == objects.KindDeleteMarker || kind == objects.KindNoSuchBucket
@@ -146,6 +175,8 @@ func isGone(err error) bool {
 func (p *pass) finish(ctx context.Context, t *task, err error) error {
 	switch kind := objects.KindOf(err); {
 	case err == nil, errors.Is(err, cluster.ErrEncrypted), isGone(err):
+	case errors.Is(err, errUnencrypted):
+		return err
 	case ctx.Err() == nil && (kind == objects.KindDamaged || kind == objects.KindInternal || errors.Is(err, cluster.ErrSuperseded)):
 		t.hasFailed = true
 		p.e.cfg.Logger.ErrorContext(ctx, "version stays unencrypted", "bucket", p.bucket, "key", t.Key, "version", t.VersionID, "err", err)
@@ -158,7 +189,7 @@ func (p *pass) finish(ctx context.Context, t *task, err error) error {
 		}
 		for ; len(p.pending) > 0 && p.pending[0].isDone; p.pending = p.pending[1:] {
 			first := p.pending[0]
-			if j.isRunning() { // the second pass does not count them again
+			if j.isRunning() { // the later passes do not count them again
 				j.Checked, j.CheckedBytes = j.Checked+1, j.CheckedBytes+first.Size
 			}
 			j.AfterKey, j.AfterVersion, j.Error = []byte(first.Key), first.VersionID, ""

@@ -100,7 +100,7 @@ type EncryptJob struct {
 	// Key is empty for SSE-S3.
 	Key     string    `json:"key,omitempty"`
 	Started time.Time `json:"started,omitzero"`
-	// Finished is zero until the stores have erased the plaintext of the encrypted versions, unless PlaintextLeft is set.
+	// Finished is zero until the job has ended. Only Erased says that it has succeeded.
 	Finished time.Time `json:"finished,omitzero"`
 	// Total counts the versions at the start.
 	Total     Tally  `json:"total"`
@@ -110,8 +110,8 @@ type EncryptJob struct {
 	Error     string `json:"error,omitempty"`
 	// Waits is what must happen before no file has the plaintext. It is empty until all versions are checked, and once the job has ended.
 	Waits []EncryptWait `json:"waits,omitempty"`
-	// PlaintextLeft is set if the job has ended with failed versions, or if an older release has run it, which erased nothing.
-	PlaintextLeft bool `json:"plaintext_left,omitempty"`
+	// Erased is set once no file has the plaintext. It stays unset if versions have failed, or if an older release runs or reports the job.
+	Erased bool `json:"erased,omitempty"`
 }
 
 // EncryptWait is something that an EncryptJob waits for.

@@ -62,7 +62,7 @@ func (a accessAdmin) startEncryption(ctx context.Context, in admin.EncryptReques
 	}
 	job, err = conversion.ErasureProgress(ctx, a.srv.Backend, a.srv.Eraser, in.Bucket)
 	isSame := job.Mode == mode.Mode && job.KeyName == mode.KeyName
-	if err == nil && isSame && hadDefault && len(job.Waits) > 0 && job.Failed == 0 { // a new job would repeat the erasure
+	if err == nil && isSame && hadDefault && job.CoversNewWrites { // a new job would only repeat the first pass
 		return job, nil
 	}
 	started, err := conversion.StartEncryption(ctx, a.srv.Backend, in.Bucket, mode)
@@ -103,7 +103,7 @@ func encryptJobOf(bucket string, job conversion.Erasure) admin.EncryptJob {
 		out.Waits = append(out.Waits, admin.EncryptWait{Reason: w.Reason, Detail: w.Detail, Until: w.Until.UTC().Truncate(time.Second)})
 	}
 	if len(job.Waits) == 0 && !job.Finished.IsZero() {
-		out.Finished, out.PlaintextLeft = cmp.Or(job.Erased, job.Finished), job.Erased.IsZero() || job.Failed > 0
+		out.Finished, out.Erased = cmp.Or(job.Erased, job.Finished), !job.Erased.IsZero() && job.Failed == 0
 	}
 	return out
 }

@@ -35,7 +35,7 @@ func (s *System) newEraser() (conversion.Eraser, error) {
 }
 
 // Uploads implements conversion.Eraser.
-func (e eraser) Uploads(ctx context.Context, bucket string, before time.Time) ([]conversion.Wait, error) {
+func (e eraser) Uploads(ctx context.Context, bucket string) ([]conversion.Wait, error) {
 	list := objects.ListUploads{Bucket: bucket, Max: uploadsPage}
 	for {
 		page, err := e.s.Backend.ListUploads(ctx, list)
@@ -43,10 +43,10 @@ func (e eraser) Uploads(ctx context.Context, bucket string, before time.Time) ([
 			return nil, err
 		}
 		for _, listed := range page.Uploads {
-			if !listed.Initiated.Before(before) {
+			u, err := e.s.Backend.Upload(ctx, bucket, listed.Key, listed.ID) // the listing does not show the encryption
+			if objects.KindOf(err) == objects.KindNoSuchUpload {
 				continue
 			}
-			u, err := e.s.Backend.Upload(ctx, bucket, listed.Key, listed.ID) // the listing does not show the encryption
 			if err != nil {
 				return nil, err
 			}
@@ -97,18 +97,22 @@ func (e eraser) Releases(ctx context.Context, bucket string, upTo int64) ([]conv
 }
 
 // Leftovers implements conversion.Eraser.
-func (e eraser) Leftovers(ctx context.Context, job, bucket string, before time.Time) ([]conversion.Wait, error) {
-	id, err := e.bucketID(ctx, bucket)
+func (e eraser) Leftovers(ctx context.Context, task *conversion.StoreTask, upTo int64) ([]conversion.Wait, error) {
+	id, err := e.bucketID(ctx, task.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	check := &objectd.LeftoverCheck{Bucket: id, Before: before.UnixMilli(), MapVersion: e.s.Map().Version}
-	return e.askStores(ctx, objectd.EraseRequest{Job: job, Leftovers: check})
+	return e.askStores(ctx, task, &objectd.LeftoverCheck{Bucket: id, Before: upTo + 1, MapVersion: e.s.Map().Version})
 }
 
 // Erase implements conversion.Eraser.
-func (e eraser) Erase(ctx context.Context, job string) ([]conversion.Wait, error) {
-	return e.askStores(ctx, objectd.EraseRequest{Job: job})
+func (e eraser) Erase(ctx context.Context, task *conversion.StoreTask) ([]conversion.Wait, error) {
+	return e.askStores(ctx, task, nil)
+}
+
+// IsEncrypted implements conversion.Eraser.
+func (e eraser) IsEncrypted(ctx context.Context, bucket, key, version string) (bool, error) {
+	return e.s.Backend.IsEncrypted(ctx, bucket, key, version)
 }
 
 // nodeReply is a node's answer to an objectd.EraseRequest.
@@ -117,13 +121,16 @@ type nodeReply struct {
 	err    error
 }
 
-// askStores sends a request to all stores. Each store of the map must report that it is done, unless it was replaced: silence proves nothing.
-func (e eraser) askStores(ctx context.Context, q objectd.EraseRequest) (waits []conversion.Wait, err error) {
+// askStores sends a task to the stores. Each store of the map must report once that it is done, unless it was replaced: silence proves nothing.
+func (e eraser) askStores(ctx context.Context, task *conversion.StoreTask, check *objectd.LeftoverCheck) (waits []conversion.Wait, err error) {
 	m := e.s.Map()
 	if m == nil {
 		return nil, errNoMap
 	}
-	stores := slices.DeleteFunc(slices.Clone(m.Stores), func(s chain.Store) bool { return s.State == chain.StoreReplaced })
+	stores := slices.DeleteFunc(slices.Clone(m.Stores), func(s chain.Store) bool {
+		return s.State == chain.StoreReplaced || slices.Contains(task.Done, s.ID)
+	})
+	q := objectd.EraseRequest{Bucket: task.Bucket, Job: task.ID, Leftovers: check, Skip: task.Done}
 	replies := e.askNodes(ctx, stores, q)
 	for _, s := range stores {
 		reply := replies[s.Node]
@@ -138,7 +145,9 @@ func (e eraser) askStores(ctx context.Context, q objectd.EraseRequest) (waits []
 		if state.Reason == objectd.EraseOrphan && q.Leftovers != nil {
 			state.Until = e.removeOrphans(q.Leftovers.Before)
 		}
-		if state.Reason != objectd.EraseDone {
+		if state.Reason == objectd.EraseDone {
+			task.Done = append(task.Done, s.ID)
+		} else {
 			waits = append(waits, storeWait(m, s, state, e.s.cfg.QuarantineGrace))
 		}
 	}

@@ -43,7 +43,7 @@ func encryptCommand(env cli.Env) *cobra.Command {
 		if err == nil {
 			err = x.Print(job, encryptionText(in.Bucket, job)+encryptionAdvice(in.Bucket, job))
 		}
-		if err == nil && *wait && (job.Finished.IsZero() || job.Failed > 0 || job.PlaintextLeft) {
+		if err == nil && *wait && !job.Erased {
 			return fmt.Errorf("plaintext may be left: run `catena kms encrypt %s`", in.Bucket)
 		}
 		return err
@@ -115,8 +115,8 @@ func encryptionText(bucket string, job admin.EncryptJob) string {
 			text += "  " + waitText(w) + "\n"
 		}
 		return text
-	case job.PlaintextLeft:
-		cause := "an older release did not erase the plaintext from the files"
+	case !job.Erased:
+		cause := "an older release does not erase the plaintext from the files, so all servers need this one"
 		if job.Failed > 0 {
 			cause = "the failed versions are still plain, and the server's log names them"
 		}
@@ -129,10 +129,12 @@ func encryptionText(bucket string, job admin.EncryptJob) string {
 // encryptionAdvice returns how to follow a job, or what it could not erase.
 func encryptionAdvice(bucket string, job admin.EncryptJob) string {
 	switch {
-	case job.Started.IsZero() || job.PlaintextLeft:
+	case job.Started.IsZero():
 		return ""
 	case job.Finished.IsZero():
 		return fmt.Sprintf("`catena kms encrypt %s --show --wait` follows it\n", bucket)
+	case !job.Erased:
+		return ""
 	}
 	return "No file of any store has the bucket's plaintext any more. It can remain in the free blocks of the disks, in snapshots and\n" +
 		"backups, on disks that were replaced or removed, and in copies of the objects in other buckets.\n"

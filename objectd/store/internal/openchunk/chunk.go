@@ -53,6 +53,9 @@ func (o *Chunk) writeBack() {
 	}
 }
 
+// Header returns the header of the chunk, which never changes.
+func (o *Chunk) Header() data.Header { return o.header }
+
 // Abandon releases the chunk unless its seal is queued, and reports whether it is released.
 func (o *Chunk) Abandon() bool {
 	o.mu.Lock()

@@ -133,12 +133,12 @@ func TestFinishedEncryptionLeavesPlaintextInNoFile(t *testing.T) {
 
 	h.run("kms encrypt bucket")
 	h.awaitWait("upload")
+	require.Contains(t, h.run("kms encrypt bucket"), "waiting for", "the same command must not begin again")
 	_, err = core.CompleteMultipartUpload(t.Context(), bucket, "late", upload, []minio.CompletePart{{PartNumber: 1, ETag: part.ETag}}, minio.PutObjectOptions{})
 	require.NoError(t, err)
 	h.stored["late"] = body
 	h.awaitWait("release_grace")
 	require.Regexp(t, "waiting for --release-grace.* until about", h.run("kms status"))
-	require.Contains(t, h.run("kms encrypt bucket"), "waiting for", "the same command must not begin again")
 
 	// A file that a salvage has set aside holds the job at its last step. The server is killed there.
 	setAside := filepath.Join(h.opts.Dirs[1], "store", "seg", "00000099.seg.1.damaged")
