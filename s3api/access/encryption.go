@@ -44,7 +44,8 @@ func (p *Permit) checkEncryption() error {
 	if used, err := p.encryptionIn(p.encryptedFor); err != nil || used == wanted {
 		return err
 	}
-	return s3err.NewMessage(s3err.ServiceUnavailable, "The bucket's default encryption has changed during the request. Please try again.")
+	return s3err.NewMessage(s3err.ServiceUnavailable, "The bucket's default encryption has changed during the request. Please try again.").
+		WithCause(objects.ErrEncryptionChanged)
 }
 
 // checkDecryption returns an error if the request would decrypt an object or its checksum with the key of another account.

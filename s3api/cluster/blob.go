@@ -145,6 +145,9 @@ func (r *request) storeAsIs(ctx context.Context, bucket chain.BucketID, body io.
 		r: r, ctx: ctx, headers: &headers{blob: id, bucket: bucket, key: r.key, stamp: stamp},
 		slots: make(chan struct{}, r.c.cfg.Inflight), release: release, form: form,
 	}
+	if form == plaintext {
+		body = &plainReader{from: body, r: r, ctx: ctx, bucket: bucket, checked: r.c.cfg.Now()}
+	}
 	return w.copy(body, size)
 }
 

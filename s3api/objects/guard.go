@@ -2,12 +2,16 @@ package objects
 
 import (
 	"context"
+	"errors"
 
 	"catena/chain"
 )
 
 // BucketID identifies a bucket. Unlike a name, it is never reused.
 type BucketID = chain.BucketID
+
+// ErrEncryptionChanged is the cause of an error from CheckWrite if the bucket now wants another encryption for the body.
+var ErrEncryptionChanged = errors.New("the bucket's default encryption has changed")
 
 // Guard ties the decision to allow a request to what the request really reads and writes. The decision is based on names
 // and on cached records, and an upload can take hours. An error from the Guard ends the Backend's call, which returns it
@@ -18,6 +22,7 @@ type Guard interface {
 	// CheckObject is called with the Owner, ACL, Tags and Encryption of a version that was read, before it is used.
 	CheckObject(ctx context.Context, bucket, key string, m Meta) error
 	// CheckWrite is called before a change is sent to a bucket. The body has arrived by then.
+	// It is also called while a slow unencrypted body arrives, where only ErrEncryptionChanged ends the request.
 	CheckWrite(ctx context.Context, bucket string, id BucketID) error
 	// Caller returns who has sent the request, or nil for the server's own work.
 	Caller() *Caller

@@ -43,14 +43,15 @@ func (e eraser) Uploads(ctx context.Context, bucket string) ([]conversion.Wait, 
 			return nil, err
 		}
 		for _, listed := range page.Uploads {
-			u, err := e.s.Backend.Upload(ctx, bucket, listed.Key, listed.ID) // the listing does not show the encryption
+			// The listing does not show the encryption. Backend.Upload would count as the start of a part, and keep the upload from expiring.
+			parts, err := e.s.Backend.ListParts(ctx, objects.ListParts{Bucket: bucket, Key: listed.Key, UploadID: listed.ID, Max: 1})
 			if objects.KindOf(err) == objects.KindNoSuchUpload {
 				continue
 			}
 			if err != nil {
 				return nil, err
 			}
-			if u.Meta.Encryption.Mode == objects.Unencrypted {
+			if u := parts.Upload; u.Meta.Encryption.Mode == objects.Unencrypted {
 				return []conversion.Wait{uploadWait(u)}, nil
 			}
 		}

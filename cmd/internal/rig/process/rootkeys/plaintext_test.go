@@ -166,3 +166,32 @@ func TestEncryptionWaitsForAnAbsentHost(t *testing.T) {
 	late.start()
 	first.requireErased(hosts...)
 }
+
+// One upload was forgotten, and another has stalled since before the job.
+func TestUploadsFromBeforeAnEncryptionLeaveNoPlaintext(t *testing.T) {
+	h := newHost(t)
+	h.start("--release-grace=1s", "--upload-expiry=10s", "--body-timeout=10m")
+	h.putMarked("")
+	core, body := minio.Core{Client: h.s3()}, markedBody(4<<20)
+	upload, err := core.NewMultipartUpload(t.Context(), bucket, "forgotten", minio.PutObjectOptions{})
+	require.NoError(t, err)
+	_, err = core.PutObjectPart(t.Context(), bucket, "forgotten", upload, 1, bytes.NewReader(body), int64(len(body)), minio.PutObjectPartOptions{})
+	require.NoError(t, err)
+
+	reader, writer := io.Pipe()
+	defer reader.Close()
+	stalled := make(chan error, 1)
+	go func() {
+		_, err := core.PutObject(t.Context(), bucket, "stalled", reader, int64(len(body)), "", "", minio.PutObjectOptions{DisableContentSha256: true})
+		reader.Close()
+		stalled <- err
+	}()
+	_, err = writer.Write(body[:100<<10])
+	require.NoError(t, err)
+
+	h.run("kms encrypt bucket")
+	h.requireErased(h)
+	_, _ = writer.Write(body[100<<10:]) // the server may refuse it early
+	require.Error(t, <-stalled)
+	require.Empty(t, filesWithMarker(t, h))
+}
