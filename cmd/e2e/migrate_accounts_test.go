@@ -200,6 +200,10 @@ func TestOnlyTheFirstRootExportsAccounts(t *testing.T) {
 			require.ErrorContains(t, err, "403", "%s as %q", export, caller.access)
 		}
 	}
+	for _, op := range []string{"List", "Abandon"} {
+		_, _, err := operator.try("POST", "", "catena-migration="+op, `{"bucket":"invoices"}`, "X-Amz-Catena-Migration", "0")
+		require.ErrorContains(t, err, "Only the root keys", op)
+	}
 	_, body := m.from.do(t, "GET", "", "catena-export=Identities", "")
 	require.NotContains(t, body, sales.secret)
 	require.False(t, json.Valid([]byte(body)))
@@ -294,4 +298,24 @@ func TestMigrateWithARootPasswordBeyondASCII(t *testing.T) {
 	m.from.put(t, "bucket/key", "x")
 	m.run(t, "FROM", 0, switchOffAdvice)
 	m.requireSame(t, "bucket")
+}
+
+func TestMigrateGivesNoRightsToNamesakesOrRemovedUsers(t *testing.T) {
+	longtest.Skip(t)
+	m, old, here := betweenTenants(t)
+	m.from.put(t, "one", "")
+	m.from.put(t, "two", "")
+	old.addUser("", "ann")
+	old.addUser("", "bob")
+	here.addUser("", "ann")
+	m.run(t, "FROM one", 1, "same names", "user ann")
+	require.NotContains(t, here.run("user list"), "bob")
+	here.run("user remove ann")
+	m.run(t, "FROM one", 0)
+
+	here.run("user remove bob")
+	old.addUser("", "cid")
+	m.run(t, "FROM two", 1, `user "bob": it seems to have been removed here`)
+	require.NotContains(t, here.run("user list"), "bob")
+	require.Contains(t, here.run("user list"), "cid")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"catena/cmd/internal/mc/sealed"
@@ -39,6 +40,10 @@ func (r *serverRun) carryAccounts(ctx context.Context, finished time.Time) error
 		cfg.Finished = finished
 		plan := accounts.NewPlan(cfg)
 		r.Result = Result{Changes: r.Changes, Leftovers: plan.Leftovers}
+		if len(plan.Clashes) > 0 && r.mode == Apply {
+			return fmt.Errorf("the source's policies would give rights to other identities here with the same names; remove or rename them here: %s",
+				strings.Join(plan.Clashes, ", "))
+		}
 		r.adviseOnAccounts(cfg)
 		if err := r.checkRemovals(ctx, &plan.Tally); err != nil {
 			return err

@@ -88,3 +88,17 @@ func (c *call) identities(ctx context.Context) error {
 		return nil
 	})
 }
+
+// checkAccount keeps all but the first root from the buckets of other accounts.
+func (c *call) checkAccount(ctx context.Context) error {
+	b, err := c.Backend.Bucket(ctx, c.Bucket)
+	switch {
+	case objects.KindOf(err) == objects.KindNoSuchBucket: // the operation answers that in its own way
+		return nil
+	case err != nil:
+		return err
+	case b.Owner != c.req.Principal.ID:
+		return c.requireFirstRoot(ctx, c.req)
+	}
+	return nil
+}

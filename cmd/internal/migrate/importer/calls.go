@@ -157,6 +157,9 @@ func (c *call) begin(ctx context.Context) error {
 
 func (c *call) abandon(ctx context.Context) (err error) {
 	defer c.Authorizer.Forget(c.Bucket)
+	if err := c.checkAccount(ctx); err != nil {
+		return err
+	}
 	c.reply.Next.Key, c.reply.Next.Version, err = c.Backend.AbandonMigration(ctx, c.Bucket, c.After.Key, c.After.Version)
 	if objects.KindOf(err) == objects.KindNoSuchBucket {
 		return nil
@@ -165,6 +168,9 @@ func (c *call) abandon(ctx context.Context) (err error) {
 }
 
 func (c *call) list(ctx context.Context) error {
+	if err := c.checkAccount(ctx); err != nil {
+		return err
+	}
 	page, err := c.Backend.ListImported(ctx, objects.ListVersions{
 		Bucket: c.Bucket, Prefix: c.Prefix, AfterKey: c.After.Key, AfterVersion: c.After.Version, Max: tablet.MaxPage,
 	})

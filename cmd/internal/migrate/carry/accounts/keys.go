@@ -49,6 +49,8 @@ func (p *planner) withKeys(want, has iam.Portable, isFollowed func(iam.AccessKey
 			p.leave("key", k.ID, "the source cannot decrypt its secret; replace the key")
 		case isTaken:
 			p.leave("key", k.ID, "another identity here has a key with this id")
+		case p.mayBeRevoked(k.Created):
+			p.leave("key", k.ID, removedHere)
 		default:
 			k.Imported, want.Secrets[k.ID] = iam.Arrival{Source: p.Source}, secret
 			want.Entity.Keys = append(want.Entity.Keys, k)

@@ -41,6 +41,8 @@ type Plan struct {
 	Steps     []Step
 	Leftovers []progress.Leftover
 	Tally     removal.Tally
+	// Clashes has the source's users and roles whose names others have here. Imported policies would give those others their rights.
+	Clashes []string
 }
 
 // planner has the state of one call of NewPlan.
@@ -54,6 +56,8 @@ type planner struct {
 	names, keys map[string]string
 	// blocked has the accounts that cannot move.
 	blocked map[string]bool
+	// hasImports is set if an earlier pass has brought identities from the source.
+	hasImports bool
 }
 
 // NewPlan compares both clusters.
@@ -65,6 +69,8 @@ func NewPlan(cfg Config) Plan {
 	for _, e := range cfg.Here.Entities {
 		p.here[e.ID] = e
 		p.claim(e)
+		hasImportedKey := slices.ContainsFunc(e.Entity.Keys, func(k iam.AccessKey) bool { return p.isImported(k.Imported) })
+		p.hasImports = p.hasImports || p.isImported(e.Entity.Imported) || hasImportedKey
 	}
 	mapping := Mapping{From: cfg.There.First, To: cfg.Here.First}
 	var wanted []iam.Portable
@@ -125,6 +131,13 @@ func (p *planner) isImported(a iam.Arrival) bool { return a.Source == p.Source }
 
 // isFollowed reports whether an entity or key has been imported, and is not yet in use.
 func (p *planner) isFollowed(a iam.Arrival) bool { return p.isImported(a) && a.At.After(p.Finished) }
+
+const removedHere = "it seems to have been removed here since a bucket was opened, so it is not created again; remove it at the source"
+
+// mayBeRevoked reports whether an identity of the source with that date has been here before, and has been in use.
+func (p *planner) mayBeRevoked(created time.Time) bool {
+	return p.hasImports && created.Before(p.Finished)
+}
 
 func isSame(a, b iam.Entity) bool {
 	x, _ := json.Marshal(a) // both were decoded from JSON
@@ -191,6 +204,12 @@ func (p *planner) planWrite(want iam.Portable) {
 		p.planFirst(want, has)
 	case !exists && isNameTaken:
 		p.refuse(want, fmt.Sprintf("another %s here has its name; remove that one%s", want.Kind, consequence(want.Kind)))
+		p.blocked[want.ID] = true
+		if want.Kind == iam.KindUser || want.Kind == iam.KindRole {
+			p.Clashes = append(p.Clashes, p.label(want))
+		}
+	case !exists && p.mayBeRevoked(want.Entity.Created):
+		p.refuse(want, removedHere)
 		p.blocked[want.ID] = true
 	case !exists:
 		want.Entity.Imported = iam.Arrival{Source: p.Source}

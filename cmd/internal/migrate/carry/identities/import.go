@@ -206,6 +206,9 @@ func (p *planner) run(ctx context.Context, t *task) (changes []string, err error
 		if s.revocation != "" {
 			p.Announce(s.revocation)
 		}
+		if s.text == "create" && !p.Finished.IsZero() { // the operator may have removed it here, which the export cannot tell
+			p.Announce("created " + t.kind + " " + t.name)
+		}
 	}
 	refusal, ok := errors.AsType[*admin.Refusal](err)
 	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
