@@ -96,6 +96,26 @@ func TestMigrateHeedsTheCountOfCatena(t *testing.T) {
 	m.requireSame(t, "bucket")
 }
 
+func TestMigrateTellsANewBucketFromANewObject(t *testing.T) {
+	longtest.Skip(t)
+	m := betweenCatenas(t)
+	m.from.put(t, "state", "")
+	m.from.put(t, "state/first", "x")
+	m.catchUp(t, "")
+	m.from.put(t, "state/db", "real data")
+	m.from.deleteAll(t, "state", []string{"first"})
+	m.catchUp(t, "")
+	m.requireSame(t, "state")
+
+	m.from.deleteAll(t, "state", []string{"db"})
+	m.from.do(t, "DELETE", "state", "", "")
+	m.from.put(t, "state", "")
+	m.from.put(t, "state/db", "seed")
+	m.run(t, "finish", 1, "has created the bucket again")
+	_, body := m.to.do(t, "GET", "state/db", "", "")
+	require.Equal(t, "real data", body)
+}
+
 func TestMigrateAcceptsRemovalsOnce(t *testing.T) {
 	longtest.Skip(t)
 	m := betweenCatenas(t)

@@ -77,8 +77,13 @@ func (s *illMinIO) lose(n int) {
 	}
 	s.drives = s.drives[n:]
 	s.poll(func() error {
-		if _, _, err := s.try("GET", "minio/health/cluster", "", ""); err == nil {
-			return fmt.Errorf("still healthy")
+		res, err := http.Get("http://" + s.addr + "/minio/health/cluster")
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		if res.StatusCode != http.StatusServiceUnavailable {
+			return fmt.Errorf("its health is %s", res.Status)
 		}
 		return nil
 	})
@@ -105,13 +110,14 @@ func randomKeys(seed uint64) (keys []string) {
 }
 
 func TestMigrateRandomTreesFromIllMinIO(t *testing.T) {
-	for i, name := range []string{"healthy", "full", "degraded", "old", "old and full"} {
+	for i, name := range []string{"healthy", "full", "degraded", "old", "old and full", "old and degraded"} {
 		t.Run(name, func(t *testing.T) {
 			program := "minio"
 			if strings.Contains(name, "old") {
 				program = oldMinIO()
 			}
-			s := startIllMinIO(t, program, map[bool]int{false: 1, true: 4}[name == "degraded"])
+			isDegraded := strings.Contains(name, "degraded")
+			s := startIllMinIO(t, program, map[bool]int{false: 1, true: 4}[isDegraded])
 			m := s.rig()
 			keys := randomKeys(uint64(i))
 			s.put(t, "tree", "")
@@ -123,21 +129,19 @@ func TestMigrateRandomTreesFromIllMinIO(t *testing.T) {
 			switch {
 			case strings.Contains(name, "full"):
 				s.fill("tree")
-			case name == "degraded":
+			case isDegraded:
 				s.lose(2)
 			}
 			if name == "full" || name == "degraded" {
 				require.Less(t, len(s.keysOf(t, "tree")), len(keys), "an ordinary listing must end early, or this test shows nothing")
 			}
 
-			out := m.run(t, "FROM", 0, "Checked:", "Not known:", "hides")
-			m.requireKeys(t, "tree", keys)
-			if name == "degraded" {
-				require.NotContains(t, out, switchOffAdvice)
-				require.Contains(t, out, "2 of 4 are offline")
+			if isDegraded {
+				m.run(t, "FROM", 1, "lost too many drives", "stay closed")
 			} else {
-				require.Contains(t, out, switchOffAdvice)
+				m.run(t, "FROM", 0, "Checked:", "Not known:", "hides", switchOffAdvice)
 			}
+			m.requireKeys(t, "tree", keys)
 			m.run(t, "finish"+s.dirFlags(), 0, switchOffAdvice, "hidden ones too")
 		})
 	}
@@ -210,6 +214,14 @@ func TestMigrateHiddenKeysOfMinIO(t *testing.T) {
 			m.run(t, "finish"+s.dirFlags(), 1, "never arrived")
 			m.run(t, "verify"+s.dirFlags(), 1, `"reports/2026.pdf"`)
 
+			// A drive that lacks a listed key cannot vouch for the hidden ones.
+			stale := t.TempDir()
+			require.NoError(t, os.CopyFS(filepath.Join(stale, "docs/reports"), os.DirFS(filepath.Join(s.drives[0], "docs/reports"))))
+			require.NoError(t, os.Mkdir(filepath.Join(stale, ".minio.sys"), 0o700))
+			writeText(t, stale, ".minio.sys/format.json", readText(t, filepath.Join(s.drives[0], ".minio.sys/format.json")))
+			m = newMoveRig(t, s.s3Side, serveKillable(t, harness.Options{}))
+			m.run(t, "FROM --source-dir "+stale, 1, "lack keys that the source lists", "stay closed")
+
 			// An object that has lost three of its four drives is named.
 			for _, drive := range s.drives[1:] {
 				require.NoError(t, os.RemoveAll(filepath.Join(drive, "docs/reports-old")))
@@ -225,7 +237,7 @@ func TestMigrateHeedsTheCountsOfMinIO(t *testing.T) {
 	s := startIllMinIO(t, "minio", 1)
 	m := s.rig()
 	s.put(t, "bucket", "")
-	s.putAll(t, "bucket", []string{"a", "b/c", "d", "e"})
+	s.putAll(t, "bucket", []string{"a", "b/c", "d", "e", "f"})
 	count := func(counts map[string]int) {
 		usage := map[string]any{}
 		for name, n := range counts {
@@ -240,13 +252,23 @@ func TestMigrateHeedsTheCountsOfMinIO(t *testing.T) {
 			}
 		})
 	}
-	count(map[string]int{"bucket": 5})
+	count(map[string]int{"bucket": 6})
 	m.run(t, "FROM", 1, "counts 1 object more than it lists", "stay closed")
 	m.run(t, "verify", 1, "counts 1 object more")
 	m.run(t, "verify"+s.dirFlags(), 0, "its directories have no more objects")
+
+	// A deletion that MinIO has counted explains no later difference.
+	s.startUpload(t, "bucket/keeps-it-closed")
+	s.do(t, "DELETE", "bucket/f", "", "")
+	count(map[string]int{"bucket": 4})
+	m.run(t, "finish", 1, "removed 1 object")
+	count(map[string]int{"bucket": 5})
+	m.run(t, "finish", 1, "counts 1 object more")
+	require.NoError(t, s.sdk(t).RemoveIncompleteUpload(t.Context(), "bucket", "keeps-it-closed"))
+
 	count(map[string]int{"bucket": 4, "unlisted": 7})
 	s.do(t, "DELETE", "bucket/e", "", "")
-	require.NotContains(t, m.run(t, "finish", 0, "deleted during the migration", "folder by folder", "a bucket unlisted"), switchOffAdvice)
+	require.NotContains(t, m.run(t, "finish", 0, "seen as many deletions", "folder by folder", "a bucket unlisted"), switchOffAdvice)
 
 	m.heal()
 	s.poll(func() error { // the real counts have the same form

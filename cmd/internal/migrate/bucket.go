@@ -30,9 +30,10 @@ type bucket struct {
 	// transferred counts the bytes read from the source, and pending those of them whose versions are still in flight.
 	transferred, pending atomic.Int64
 	// acceptsRemovals holds until the first complete pass, so that it does not cover a later loss. allowance is the number of keys
-	// that the last pass has approved, but postponed. Only the running pass uses them.
+	// after allowedAfter that the last pass has approved, but postponed. Only the running pass uses them.
 	acceptsRemovals bool
 	allowance       int64
+	allowedAfter    string
 
 	mu  sync.Mutex
 	doc progress.Bucket

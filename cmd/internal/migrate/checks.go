@@ -91,6 +91,9 @@ func (p *pass) confirm(ctx context.Context) error {
 		return err
 	}
 	isOnDrives := p.confirmDrives()
+	if isCounted && surplus <= 0 { // the deletions so far must not explain a later difference
+		p.update(func() { p.doc.Removed = 0 })
+	}
 	agrees := isCounted && surplus == 0 && (count.Keys == p.census.Keys || !condition.IsMinIO)
 	switch {
 	case agrees:
@@ -100,8 +103,8 @@ func (p *pass) confirm(ctx context.Context) error {
 	case condition.Counts != nil && !isOnDrives:
 		p.find(unknown, "the source's own count of objects is too old to confirm its listing")
 	}
-	if condition.LacksQuorum && !agrees && !isOnDrives {
-		p.find(warning, "it has lost too many drives to vouch for its listings; `catena migrate finish` with --source-dir checks the remaining ones")
+	if condition.LacksQuorum && !agrees && !isOnDrives && p.mode != carry.Plan {
+		p.leave(p.item("listing", p.name, "the source has lost too many drives to vouch for it; bring them back, or name the remaining ones with --source-dir"))
 	}
 	return nil
 }
@@ -131,7 +134,7 @@ func (p *pass) confirmListing(ctx context.Context, isDoubtful bool) error {
 // disagree records a contradiction that a writer may have caused.
 func (p *pass) disagree(kind, reason string, state any) {
 	if p.mode == carry.Plan {
-		p.e.note("bucket " + p.name + ": " + reason + ", which is normal only while clients write")
+		p.e.note("bucket " + p.name + ": " + reason + ". That is normal only while clients write.")
 		return
 	}
 	p.doubt(p.item(kind, p.name, reason), state)
@@ -144,7 +147,7 @@ func (p *pass) confirmDrives() bool {
 	case p.e.drives == nil:
 		p.find(unknown, "whether MinIO hides an object a/b below an object a; `catena migrate verify` with "+p.e.dirsFlag()+" looks for those")
 	case p.notOnDrives.Load() > 0:
-		p.find(unknown, "whether MinIO hides objects on other drives: those in --source-dir lack keys that it lists")
+		p.disagree("listing", "the drives in --source-dir lack keys that the source lists; name a current drive of each erasure set", p.notOnDrives.Load())
 	default:
 		p.find(checked, "each key in the source's directories was compared, hidden ones too")
 		return true
@@ -162,7 +165,7 @@ func (p *pass) explainSurplus(surplus int64, isOnDrives bool) {
 	case isOnDrives && condition.Ill == 0:
 		p.find(checked, "the source's own count is higher, but its directories have no more objects")
 	case surplus <= p.document().Removed:
-		p.find(checked, "the source's own count is higher only by objects that it has deleted during the migration")
+		p.find(unknown, "whether the source's own count is higher only because it lags; the migration has seen as many deletions")
 	default:
 		reason += fmt.Sprintf(", as of %s. It has lost them, or has not yet counted their deletion: wait for its next counts, "+
 			"or check its drives with %s", condition.Counted.Local().Format(time.DateTime), p.e.dirsFlag())

@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -31,10 +32,17 @@ type guard struct {
 type LossError struct{ plan.Losses }
 
 func (e LossError) Error() string {
-	return fmt.Sprintf("the source no longer lists %d of the %s here, so it may have lost data, and the copy keeps them. "+
-		"If clients have deleted them, repeat the command with --accept-removals. "+
-		"If the source is broken, repair it, or open the copy with `catena migrate finish --without-source`",
-		e.Gone, phrase.CountText(e.Total(), "object", "objects"))
+	here := phrase.CountText(e.Total(), "object", "objects")
+	what := fmt.Sprintf("no longer lists %d of the %s here", e.Gone, here)
+	switch {
+	case e.Reverted > 0:
+		what = fmt.Sprintf("has an older state of %d of the %s here, and lacks %d", e.Reverted, here, e.Gone)
+	case e.Gone == 0:
+		what = "has created the bucket again, and has other contents for the " + here + " here"
+	}
+	return "the source " + what + ", so it may have lost data, and the copy keeps them. " +
+		"If clients have done that, repeat the command with --accept-removals. " +
+		"If the source is broken, repair it, or open the copy with `catena migrate finish --without-source`"
 }
 
 // holdBack reports whether a key must wait for the end of the listing.
@@ -43,7 +51,7 @@ func (p *pass) holdBack(k *keyPass) bool {
 		return false
 	}
 	switch {
-	case p.allowance > 0:
+	case p.allowance > 0 && k.pair.Key > p.allowedAfter && !p.e.condition.LacksQuorum:
 		p.allowance--
 		return false
 	case len(p.held) < maxHeld:
@@ -64,6 +72,7 @@ func (p *pass) release(ctx context.Context) error {
 	}
 	p.allowance = p.postponed
 	if p.postponed > 0 {
+		p.allowedAfter = p.held[len(p.held)-1].pair.Key
 		reason := phrase.CountText(p.postponed, "changed key waits", "changed keys wait") + " for the next pass"
 		p.doubt(p.item("listing", p.name, reason), p.postponed)
 	}
@@ -93,7 +102,8 @@ func (p *pass) refuseReset(ctx context.Context) error {
 			return nil
 		}
 	}
-	var losses plan.Losses
+	p.losses.Origin = p.origin(ctx)
+	losses := p.losses
 	for pair, err := range p.pairs(ctx, "") {
 		losses.Add(pair)
 		if err != nil || losses.Kept > 0 {
@@ -104,4 +114,18 @@ func (p *pass) refuseReset(ctx context.Context) error {
 		return LossError{losses}
 	}
 	return nil
+}
+
+// origin compares the creation dates of the bucket. A copy gets that of its source.
+func (p *pass) origin(ctx context.Context) plan.Origin {
+	_, thereErr := p.e.Source.Buckets(ctx)
+	_, hereErr := p.e.ReadBack.Buckets(ctx)
+	there, here := p.e.Source.Created(p.name).Truncate(time.Millisecond), p.e.ReadBack.Created(p.name)
+	switch {
+	case thereErr != nil, hereErr != nil, there.IsZero(), here.IsZero(), there.Before(here):
+		return plan.UnknownOrigin
+	case there.Equal(here):
+		return plan.Original
+	}
+	return plan.Recreated
 }

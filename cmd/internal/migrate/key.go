@@ -133,7 +133,10 @@ func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
 		return fmt.Errorf("the source has deleted it: %w", err)
 	}
 	k.changed(v, reason)
-	k.update(func() { k.doc.Removed++ })
+	k.update(func() {
+		k.removed++
+		k.doc.Removed++
+	})
 	return nil
 }
 

@@ -28,6 +28,8 @@ type outcome struct {
 	fingerprint uint64
 	// windows has the keys after which some stretches with changes begin, by their number.
 	windows map[int]string
+	// removed counts the versions that the pass has removed here.
+	removed int64
 	// isAbsent is set if the source has denied having the bucket.
 	isAbsent bool
 	findings []finding

@@ -16,6 +16,7 @@ import (
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/phrase"
 )
 
 const (
@@ -68,6 +69,9 @@ func (b *bucket) runPass(ctx context.Context, options passOptions) (*pass, error
 	p := &pass{bucket: b, passOptions: options}
 	b.update(func() { b.current = p })
 	err := p.execute(ctx)
+	if p.removed > 0 {
+		b.e.Say("bucket " + b.name + ": removed " + phrase.CountText(p.removed, "object", "objects") + " that the source no longer has")
+	}
 	doc := b.document()
 	b.update(func() { b.current, b.doc.Total, b.doc.Arrived = nil, doc.Total, doc.Arrived })
 	return p, cmp.Or(context.Cause(b.owned), err)

@@ -54,6 +54,9 @@ func (r *result) judgeDryRun(st admin.Status) error {
 func (r *result) text() string {
 	var b strings.Builder
 	rows := [][]string{{"BUCKET", "AT THE SOURCE", "HERE", "OPEN"}}
+	if r.Error != "" { // a pass that has failed leaves the counts of an earlier one
+		rows[0][1] = "LAST SEEN AT THE SOURCE"
+	}
 	for _, bucket := range r.Buckets {
 		here := cmp.Or(bucket.Here, &bucket.Arrived)
 		rows = append(rows, []string{bucket.Name, bucket.Total.String(), here.String(), phrase.YesNo(bucket.Open)})

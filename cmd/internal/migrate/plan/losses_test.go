@@ -14,7 +14,8 @@ func TestLossesOfAKey(t *testing.T) {
 	require.False(t, l.Add(Pair{Source: []Version{version("a", 1), version("new", 2)}, Here: []Version{version("a", 1)}}))
 	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 2)}, Here: []Version{version(NullID, 1)}}))
 	require.True(t, l.Add(Pair{Source: []Version{version("b", 2)}, Here: []Version{version("a", 1), version("b", 2), version("c", 3)}}))
-	require.Equal(t, Losses{Kept: 2, Replaced: 1, Gone: 2}, l)
+	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 1)}, Here: []Version{version(NullID, 2)}}))
+	require.Equal(t, Losses{Kept: 2, Replaced: 1, Reverted: 1, Gone: 2, Added: 2}, l)
 }
 
 func TestSuspiciousLosses(t *testing.T) {
@@ -26,6 +27,9 @@ func TestSuspiciousLosses(t *testing.T) {
 		"the only object is replaced":  {Losses{Replaced: 1}, false},
 		"the only object is gone":      {Losses{Gone: 1}, true},
 		"set up again with some keys":  {Losses{Replaced: 1, Gone: 3}, true},
+		"set up again with all keys":   {Losses{Replaced: 2, Origin: Recreated}, true},
+		"a queue moves on":             {Losses{Gone: 1, Added: 1, Origin: Original}, false},
+		"an older snapshot":            {Losses{Kept: 1000, Reverted: 1}, true},
 		"a few of a small bucket":      {Losses{Kept: 1, Gone: 9}, false},
 		"most of a small bucket":       {Losses{Kept: 5, Gone: 10}, true},
 		"a twentieth of a large one":   {Losses{Kept: 19_000, Gone: 1000}, false},

@@ -85,7 +85,7 @@ type Bucket struct {
 	Error string `json:"error,omitempty"`
 	// LastWrite is the date of the newest version that the last pass has seen, on the source's clock.
 	LastWrite time.Time `json:"last_write,omitzero"`
-	// Removed counts the versions that were here until the source deleted them.
+	// Removed counts the versions that the source has deleted since its own count last did not exceed its listing.
 	Removed int64 `json:"removed_objects,omitempty"`
 	// WithoutSource is set if the bucket was opened without a last pass.
 	WithoutSource bool `json:"without_source,omitempty"`

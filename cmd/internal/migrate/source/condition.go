@@ -59,12 +59,13 @@ func (c *Client) examineMinIO(ctx context.Context) Condition {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.askDrives(ctx, &condition) })
 	wg.Go(func() { c.askCounts(ctx, &condition) })
-	res, err := c.send(ctx, request{bucket: "minio", key: "health/cluster", isAdmin: true})
+	res, err := c.send(ctx, request{bucket: "minio", key: "health/cluster", isAdmin: true, isUnsigned: true}) // old releases refuse a signature
 	if err == nil {
 		_ = res.Body.Close() // it is empty
 	}
-	condition.LacksQuorum = AsError(err).Status == http.StatusServiceUnavailable
 	wg.Wait()
+	hasLostHalf := condition.Ill > 0 && 2*condition.Ill >= len(condition.Drives) // a proxy may hide the route of the health check
+	condition.LacksQuorum = AsError(err).Status == http.StatusServiceUnavailable || hasLostHalf
 	return condition
 }
 
