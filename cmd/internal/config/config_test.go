@@ -244,7 +244,7 @@ func TestPrintMasksAndIsReadBack(t *testing.T) {
 }
 
 func TestSecretIsNotInFileErrors(t *testing.T) {
-	for _, text := range []string{"secret-key: hush-hush-77: x\naccess-key: abc", "secret-key: [hush-hush-77]", "secret-key: {hush-hush-77: 1}", "secret-key: \"hush-hush-77", "secret-key: 'hush-hush-77\u00e9'\naccess-key: abc"} {
+	for _, text := range []string{"secret-key: hush-hush-77: x\naccess-key: abc", "secret-key: [hush-hush-77]", "secret-key: {hush-hush-77: 1}", "secret-key: \"hush-hush-77", "secret-key: 'hush-hush-77\u200b'\naccess-key: abc"} {
 		_, err := Load(Input{File: "f", ReadFile: files(map[string]string{"f": text})})
 		require.Error(t, err, text)
 		require.NotContains(t, err.Error(), "hush", text)
