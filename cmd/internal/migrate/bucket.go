@@ -41,12 +41,14 @@ type bucket struct {
 	current *pass
 	last    outcome
 	copied  progress.Count
-	meter   meter
-	saved   time.Time
+	// unserved has the versions that were on the source's drives, and that it has denied having.
+	unserved map[versionName]bool
+	meter    meter
+	saved    time.Time
 }
 
 func (e *Engine) newBucket(name string) *bucket {
-	b := &bucket{e: e, name: name, turn: make(chan struct{}, 1)}
+	b := &bucket{e: e, name: name, turn: make(chan struct{}, 1), unserved: map[versionName]bool{}}
 	b.owned, b.disown = context.WithCancelCause(context.Background())
 	b.doc = progress.Bucket{Phase: progress.Copying, Choices: e.Choices, Total: e.earlier[name].Progress.Total}
 	return b

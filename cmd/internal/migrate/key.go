@@ -12,10 +12,7 @@ import (
 	"catena/s3api/objects"
 )
 
-var (
-	errUnlisted = errors.New("the source has it, but does not list it; for MinIO, add --source-dir")
-	errUnserved = errors.New("the source's directories have it, but the source does not serve it; it is damaged, or remains of a deletion")
-)
+var errUnlisted = errors.New("the source has it, but does not list it; for MinIO, add --source-dir")
 
 // keyPass is the work of a pass on one key.
 type keyPass struct {
@@ -51,21 +48,6 @@ func (k *keyPass) sync(ctx context.Context) error {
 	return nil
 }
 
-// identify completes a hidden version. The source's answer decides whether it exists, because a directory may be outdated.
-func (k *keyPass) identify(ctx context.Context, v plan.Version) (plan.Version, error) {
-	if !v.IsHidden {
-		return v, nil
-	}
-	if v.Modified.IsZero() {
-		return v, source.Unmovable("the source does not list it, and its xl.meta is damaged or older than November 2021; copy it with a client")
-	}
-	v, err := k.src.Identify(ctx, v)
-	if errors.Is(err, source.ErrChanged) {
-		return v, errUnserved
-	}
-	return v, err
-}
-
 // judge records the failure of one version as a leftover, or returns it if the others would fail too.
 func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
 	_, isUnmovable := errors.AsType[source.Unmovable](err)
@@ -82,8 +64,7 @@ func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
 			k.doubt(k.object(v, source.ErrChanged.Error()), v.ETag, v.Modified)
 		}
 		return nil
-	case errors.Is(err, errUnserved):
-		k.doubt(k.object(v, err.Error()), v.Modified)
+	case errors.Is(err, errUnserved): // the end of the pass reports it
 		return nil
 	case errors.Is(err, target.ErrFull):
 		return fmt.Errorf("there is no space for %q: %w; add a disk or free some, and repeat the command", v.Key, err)
@@ -120,6 +101,9 @@ func (k *keyPass) removeVersion(ctx context.Context, v plan.Version) error {
 		if k.mode == carry.Compare && k.since.IsZero() {
 			return source.Unmovable(reason)
 		}
+		return nil
+	}
+	if k.isUnserved(v) { // the copy may be the only good one
 		return nil
 	}
 	isGone, err := k.src.IsGone(ctx, v)

@@ -118,6 +118,7 @@ func (p *pass) execute(ctx context.Context) (err error) {
 	if err := p.release(ctx); err != nil {
 		return err
 	}
+	p.leaveUnserved()
 	if p.thorough {
 		if err := p.findUnlistable(ctx); err != nil {
 			return err

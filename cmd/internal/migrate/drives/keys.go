@@ -132,6 +132,16 @@ func (d *Drives) walk(dir directory, prefix, after string, visit func(object) bo
 	return nil
 }
 
+// Has reports whether a drive has a version now.
+func (d *Drives) Has(bucket string, v plan.Version) bool {
+	path := v.Key
+	if folder, ok := strings.CutSuffix(v.Key, "/"); ok {
+		path = folder + folderSuffix
+	}
+	isSame := func(stored plan.Version) bool { return stored.ID == v.ID && stored.Modified.Equal(v.Modified) }
+	return slices.ContainsFunc(d.versions(object{v.Key, filepath.Join(bucket, path)}), isSame)
+}
+
 // versions returns the versions of an object on any drive, newest first. It returns none if the object has just been deleted.
 func (d *Drives) versions(o object) []plan.Version {
 	var order []string
