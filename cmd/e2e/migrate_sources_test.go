@@ -217,7 +217,7 @@ func TestMigrateObjectsOfMinIO(t *testing.T) {
 	m.inject(t, func(res *http.Response) {
 		if u := res.Request.URL; strings.HasPrefix(u.Path, "/pages/") && u.Path != "/pages/" {
 			requests.Add(1)
-		} else if u.Query().Has("list-type") {
+		} else if u.Query().Has("list-type") && strings.HasPrefix(u.Path, "/pages") {
 			censuses.Add(1)
 		}
 	})
