@@ -237,7 +237,7 @@ func checkAccountCommands(t *testing.T, c console) {
 	require.Equal(t, "NoSuchKey", c.read(user, "leads"))
 	require.Equal(t, "AccessDenied", c.write(user, "one"))
 	require.Contains(t, c.run("account show sales"), "buckets: leads\n")
-	require.Regexp(t, `leads .* sales\none .* root\n`, c.run("du leads one"))
+	require.Regexp(t, `leads .* sales +0 +0B\none .* root +0 +0B\n`, c.run("du leads one"))
 	c.run("policy simulate s3:ListBucket leads --root --account sales")
 	c.fails(4, "policy simulate s3:ListBucket leads --root", "denied")
 
