@@ -459,14 +459,15 @@ func TestOldestStampCoversEachChunkOfTheProcess(t *testing.T) {
 }
 
 func TestRequestLongerThanADayFails(t *testing.T) {
-	now := time.Now()
-	c, mem := clustertest.NewBackend(clustertest.Config{Now: func() time.Time { return now }}, small)
+	start := time.Now()
+	var elapsed atomic.Int64 // a seal runs beside the reading of the body
+	c, mem := clustertest.NewBackend(clustertest.Config{Now: func() time.Time { return start.Add(time.Duration(elapsed.Load())) }}, small)
 	f := &fixture{t: t, Cluster: c, mem: mem}
 	_, err := c.CreateBucket(ctx, objects.Bucket{Name: "b"})
 	require.NoError(t, err)
 	mem.SetFault(func(s clustertest.Step, _ chain.ChainID, h data.Header) (error, bool) {
 		if s == clustertest.StepSeal && h.Key == "k" {
-			now = now.Add(25 * time.Hour)
+			elapsed.Add(int64(25 * time.Hour))
 			f.put("other", []byte("x"))
 		}
 		return nil, false
