@@ -56,7 +56,8 @@ func newFixture(t testing.TB, server string) *fixture {
 	root := consoletest.Root
 	cfg := Config{SourceName: "http://source.test", Say: func(text string) { f.said = append(f.said, text) }}
 	cfg.Source = connect(t, source.Config{URL: &url.URL{Scheme: "http", Host: "source.test"}, Access: "root", Secret: secretOf("root"), Transport: f})
-	cfg.Target = connect(t, source.Config{URL: f.here.S3.EndpointURL(), Access: root.Access, Secret: root.Secret, Transport: transport})
+	// A server that has just started answers 503 until it has read its users.
+	cfg.Target = connect(t, source.Config{URL: f.here.S3.EndpointURL(), Access: root.Access, Secret: root.Secret, Transport: transport, RetryFor: time.Minute})
 	cfg.Importer = &target.Client{Endpoint: cfg.Target.URL.String(), AccessKey: root.Access, SecretKey: root.Secret, Transport: transport}
 	cfg.Admin = func(ctx context.Context, call func(context.Context, admin.Client) error) error {
 		if err := f.onAdmin(); err != nil {
