@@ -13,7 +13,7 @@ import (
 	"catena/cmd/internal/phrase"
 )
 
-// verdict says how a finding bears on the advice to switch off the source.
+// verdict is the effect of a finding on the advice to switch off the source.
 type verdict int
 
 const (
@@ -64,7 +64,7 @@ func (e *Engine) cautions() (texts []string) {
 	return texts
 }
 
-// caution says each new caution at once, because the report comes too late for it.
+// caution prints each new caution at once, because the report comes too late for it.
 func (e *Engine) caution() {
 	for _, text := range e.cautions() {
 		if !slices.Contains(e.cautioned, text) {

@@ -25,7 +25,7 @@ type rescue struct {
 	Opened     []string         `json:"opened"`
 }
 
-// finishWithoutSource says what the unfinished copies have, and opens them if that is confirmed.
+// finishWithoutSource prints what the unfinished copies have, and opens them if that is confirmed.
 func (s *session) finishWithoutSource(ctx context.Context, buckets []string, isConfirmed bool) error {
 	if err := s.connect(ctx); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *session) unfinished(buckets []string) ([]migrate.Record, error) {
 	return records, nil
 }
 
-// describeCopies says how current each copy is.
+// describeCopies returns a text that shows how current each copy is.
 func describeCopies(records []migrate.Record, now time.Time) string {
 	rows := [][]string{{"BUCKET", "HERE", "LAST SEEN AT THE SOURCE", "LAST COMPLETE PASS"}}
 	var leftovers, incomplete []string
