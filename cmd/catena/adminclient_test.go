@@ -14,30 +14,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/secrets/keys"
 	"catena/cmd/internal/server"
-	"catena/cmd/internal/tlsconf"
 )
 
 // fakeCluster is a cluster of three stores, two of which are permanently lost.
 type fakeCluster struct {
-	admin.Membership
-	admin.Coder
-	admin.Planner
-	admin.Repairer
-	admin.Disks
-	admin.Backups
-	admin.Keyring
-	admin.Buckets
-	admin.BucketSetup
-	admin.Access
-	admin.Tracer
-	st     admin.Status
-	forced []admin.ForceRequest
+	adminapi.Membership
+	adminapi.Coder
+	adminapi.Planner
+	adminapi.Repairer
+	adminapi.Disks
+	adminapi.Backups
+	adminapi.Keyring
+	adminapi.Buckets
+	adminapi.BucketSetup
+	adminapi.Access
+	adminapi.Tracer
+	st     adminapi.Status
+	forced []adminapi.ForceRequest
 	// dropped is set once the copies in quarantine were dropped.
 	dropped bool
 	// slow makes requests end before they have dropped a copy.
@@ -46,31 +46,31 @@ type fakeCluster struct {
 
 func newFakeCluster() *fakeCluster {
 	id := func(n byte) chain.StoreID { return chain.StoreID{n, 0xab, 15: n} }
-	rep := func(n byte, inc uint64) admin.Replica { return admin.Replica{Store: id(n), Incarnation: inc} }
-	return &fakeCluster{st: admin.Status{
+	rep := func(n byte, inc uint64) adminapi.Replica { return adminapi.Replica{Store: id(n), Incarnation: inc} }
+	return &fakeCluster{st: adminapi.Status{
 		Software: "catena test", Cluster: "c1", Host: "here", Leader: id(1).String(), Factor: 3, VotersWanted: 3, VotersReady: 2,
 		Tablets: 1, DataChains: 1, Chains: 2, Below: 1, Unwritable: 1,
-		Masters: []admin.Master{{Store: id(1).String(), Role: "leader"}, {Store: id(2).String(), Role: "dead", Reason: "input/output error"}},
-		Stores: []admin.Store{
-			{ID: id(1).String(), Path: "/d1", State: "live", Alive: true, Replicas: 2, Space: &admin.Space{Used: 64 << 20, Free: 3 << 30}},
+		Masters: []adminapi.Master{{Store: id(1).String(), Role: "leader"}, {Store: id(2).String(), Role: "dead", Reason: "input/output error"}},
+		Stores: []adminapi.Store{
+			{ID: id(1).String(), Path: "/d1", State: "live", Alive: true, Replicas: 2, Space: &adminapi.Space{Used: 64 << 20, Free: 3 << 30}},
 			{ID: id(2).String(), Path: "/d2", State: "failed", Reason: "input/output error"},
 		},
-		Trouble: []admin.Chain{{
-			ID: 7, Kind: "index", Epoch: chain.Epoch{N: 4}, Serving: []admin.Replica{rep(2, 1)}, Recoverable: []admin.Replica{rep(2, 1)},
-			Former: []admin.Replica{rep(1, 3)}, FormerUntil: []chain.Epoch{{N: 3}}, Next: "no member serves", Unwritable: true,
+		Trouble: []adminapi.Chain{{
+			ID: 7, Kind: "index", Epoch: chain.Epoch{N: 4}, Serving: []adminapi.Replica{rep(2, 1)}, Recoverable: []adminapi.Replica{rep(2, 1)},
+			Former: []adminapi.Replica{rep(1, 3)}, FormerUntil: []chain.Epoch{{N: 3}}, Next: "no member serves", Unwritable: true,
 		}},
 		Plan:   []string{"chain 9: fill it"},
-		Forced: []admin.Forced{{Chain: 3, Epoch: chain.Epoch{N: 2}, Replica: rep(1, 1), Reason: "burnt"}},
+		Forced: []adminapi.Forced{{Chain: 3, Epoch: chain.Epoch{N: 2}, Replica: rep(1, 1), Reason: "burnt"}},
 	}}
 }
 
-func (f *fakeCluster) Status(context.Context) (admin.Status, error) { return f.st, nil }
+func (f *fakeCluster) Status(context.Context) (adminapi.Status, error) { return f.st, nil }
 
-func (f *fakeCluster) PreviewFactor(_ context.Context, to int) (admin.FactorChange, error) {
+func (f *fakeCluster) PreviewFactor(_ context.Context, to int) (adminapi.FactorChange, error) {
 	if to > 3 {
-		return admin.FactorChange{}, &admin.Refusal{Reason: "too few stores"}
+		return adminapi.FactorChange{}, &adminapi.Refusal{Reason: "too few stores"}
 	}
-	return admin.FactorChange{From: f.st.Factor, To: to, MinAck: 2, Shrink: 2}, nil
+	return adminapi.FactorChange{From: f.st.Factor, To: to, MinAck: 2, Shrink: 2}, nil
 }
 
 func (f *fakeCluster) SetFactor(_ context.Context, to int) error {
@@ -78,18 +78,18 @@ func (f *fakeCluster) SetFactor(_ context.Context, to int) error {
 	return nil
 }
 
-func (f *fakeCluster) Force(_ context.Context, r admin.ForceRequest) error {
+func (f *fakeCluster) Force(_ context.Context, r adminapi.ForceRequest) error {
 	f.forced = append(f.forced, r)
 	return nil
 }
 
 // listen serves a cluster's API and returns its address. If dir is set, it uses TLS with a
 // self-signed certificate in dir.
-func listen(t *testing.T, c admin.Cluster, k keys.Keys, dir string) string {
+func listen(t *testing.T, c adminapi.Cluster, k keys.Keys, dir string) string {
 	t.Helper()
-	api, err := admin.NewAPI(admin.APIConfig{Cluster: c, Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
+	api, err := adminapi.NewAPI(adminapi.APIConfig{Cluster: c, Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
 	require.NoError(t, err)
-	cfg := admin.Config{
+	cfg := adminapi.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(), API: api,
 		Ready: func(context.Context) error { return nil },
 	}
@@ -100,7 +100,7 @@ func listen(t *testing.T, c admin.Cluster, k keys.Keys, dir string) string {
 		require.NoError(t, err)
 		cfg.TLS = f.TLS()
 	}
-	s, err := admin.New(cfg)
+	s, err := adminapi.New(cfg)
 	require.NoError(t, err)
 	require.NoError(t, s.Start(func(err error) { t.Error(err) }))
 	t.Cleanup(func() { require.NoError(t, s.Stop(context.Background())) })
@@ -147,7 +147,7 @@ func TestStatusCommand(t *testing.T) {
 // An older client prints the fields of a newer server.
 func TestStatusJSONKeepsUnknownFields(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		require.Equal(t, admin.PathStatus, r.URL.Path)
+		require.Equal(t, adminapi.PathStatus, r.URL.Path)
 		_, _ = w.Write([]byte(`{"factor":3,"new_field":[1.50,"<"]}` + "\n"))
 	}))
 	defer srv.Close()
@@ -191,7 +191,7 @@ type stallingCluster struct {
 	answered atomic.Bool
 }
 
-func (c *stallingCluster) Status(ctx context.Context) (admin.Status, error) {
+func (c *stallingCluster) Status(ctx context.Context) (adminapi.Status, error) {
 	st, err := c.fakeCluster.Status(ctx)
 	if st.Factor == 2 && c.answered.Swap(true) {
 		<-ctx.Done()

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
@@ -24,7 +24,7 @@ import (
 
 // memoryCluster answers the requests about buckets from a backend in memory. Each step of a job does one key.
 type memoryCluster struct {
-	admin.Cluster
+	adminapi.Cluster
 	backend *cluster.Cluster
 	index   *clustertest.Memory
 	runner  *rewind.Runner
@@ -32,7 +32,7 @@ type memoryCluster struct {
 	lateUsages, rewinds, failAt atomic.Int64
 }
 
-func (m *memoryCluster) Usage(ctx context.Context, in admin.UsageRequest) (admin.UsageResponse, error) {
+func (m *memoryCluster) Usage(ctx context.Context, in adminapi.UsageRequest) (adminapi.UsageResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if m.lateUsages.Add(-1) >= 0 {
@@ -41,9 +41,9 @@ func (m *memoryCluster) Usage(ctx context.Context, in admin.UsageRequest) (admin
 	return operator.MeasureBuckets(ctx, m.backend, m.index, in, func(string) string { return "sales" })
 }
 
-func (m *memoryCluster) Rewind(ctx context.Context, in admin.RewindRequest) (admin.Rewind, error) {
+func (m *memoryCluster) Rewind(ctx context.Context, in adminapi.RewindRequest) (adminapi.Rewind, error) {
 	if m.rewinds.Add(1) == m.failAt.Load() {
-		return admin.Rewind{}, errors.New("the server stops")
+		return adminapi.Rewind{}, errors.New("the server stops")
 	}
 	return operator.RewindBucket(ctx, m.runner, in)
 }
@@ -66,13 +66,13 @@ func listenInMemory(t *testing.T) (m *memoryCluster, env []string) {
 
 func TestDuCommand(t *testing.T) {
 	m, env := listenInMemory(t)
-	for i := range admin.MaxUsageBuckets {
+	for i := range adminapi.MaxUsageBuckets {
 		_, err := m.backend.CreateBucket(t.Context(), objects.Bucket{Name: fmt.Sprint("empty", i)})
 		require.NoError(t, err)
 	}
 	code, out, errOut := command(t, env, "du")
 	require.Equal(t, cli.ExitOK, code, errOut)
-	require.Equal(t, admin.MaxUsageBuckets+3, strings.Count(out, "\n"))
+	require.Equal(t, adminapi.MaxUsageBuckets+3, strings.Count(out, "\n"))
 	require.Regexp(t, `photos +3 +2.9KiB +0 +0B +0 +sales +0 +0B\n\(total\) +3 +2.9KiB`, out)
 
 	code, out, errOut = command(t, env, "du", "photos", "missing", "--bytes")

@@ -15,9 +15,9 @@ import (
 	"catena/chain"
 	"catena/chain/lifecycle"
 	"catena/chain/tablet"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
@@ -26,14 +26,14 @@ import (
 
 // convertingCluster marks one version of a backend in memory for each request. The request with the number failAt fails.
 type convertingCluster struct {
-	admin.Cluster
+	adminapi.Cluster
 	backend          *cluster.Cluster
 	requests, failAt atomic.Int64
 }
 
-func (c *convertingCluster) Convert(ctx context.Context, in admin.ConvertRequest) (admin.Conversion, error) {
+func (c *convertingCluster) Convert(ctx context.Context, in adminapi.ConvertRequest) (adminapi.Conversion, error) {
 	if c.requests.Add(1) == c.failAt.Load() {
-		return admin.Conversion{}, errors.New("the server stops")
+		return adminapi.Conversion{}, errors.New("the server stops")
 	}
 	return operator.MarkVersions(ctx, c.backend, in, 1, 0)
 }
@@ -81,10 +81,10 @@ func TestConvertCommandMarksAllVersionsUnderAPrefix(t *testing.T) {
 
 	code, out, errOut = command(t, env, "coding", "convert", "cold", "--to", "STANDARD_IA", "--json")
 	require.Equal(t, cli.ExitOK, code, errOut)
-	var got admin.Conversion
+	var got adminapi.Conversion
 	require.NoError(t, json.Unmarshal([]byte(out), &got))
-	require.Equal(t, admin.Conversion{
-		Marked: admin.Tally(u.Coding.ToReplicate), Unchanged: admin.Tally{Objects: 1, Bytes: chain.MinCoded}, Small: admin.Tally{Objects: 1, Bytes: 10},
+	require.Equal(t, adminapi.Conversion{
+		Marked: adminapi.Tally(u.Coding.ToReplicate), Unchanged: adminapi.Tally{Objects: 1, Bytes: chain.MinCoded}, Small: adminapi.Tally{Objects: 1, Bytes: 10},
 	}, got)
 }
 

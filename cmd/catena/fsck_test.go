@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 )
 
-type partlyCheckedCluster struct{ admin.Cluster }
+type partlyCheckedCluster struct{ adminapi.Cluster }
 
-func (partlyCheckedCluster) Fsck(_ context.Context, in admin.FsckRequest) (admin.Fsck, error) {
-	return admin.Fsck{Job: "j", Done: in.Job == "j", Unchecked: []string{"chain 3: \x1bno answer"}}, nil
+func (partlyCheckedCluster) Fsck(_ context.Context, in adminapi.FsckRequest) (adminapi.Fsck, error) {
+	return adminapi.Fsck{Job: "j", Done: in.Job == "j", Unchecked: []string{"chain 3: \x1bno answer"}}, nil
 }
 
 func TestAnIncompleteFsckFails(t *testing.T) {

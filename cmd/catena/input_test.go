@@ -16,8 +16,8 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/secrets/keys"
 )
 
 func writeFile(t *testing.T, name, text string) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"catena/cmd/internal/buildinfo"
+	"catena/cmd/internal/base/buildinfo"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/cli/benchmark"
 	"catena/cmd/internal/cli/buckets"
@@ -19,7 +19,7 @@ import (
 	"catena/cmd/internal/cli/rescue"
 	"catena/cmd/internal/cli/secrets"
 	"catena/cmd/internal/cli/serve"
-	"catena/cmd/internal/minio"
+	"catena/cmd/internal/minio/minioenv"
 	"catena/cmd/internal/server"
 )
 
@@ -30,7 +30,7 @@ func main() {
 		StdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())), StderrIsTerminal: term.IsTerminal(int(os.Stderr.Fd())),
 		Probe: new(server.Prober).ProbeDisk,
 	}
-	os.Exit(cli.Run(context.Background(), newRoot, env, minio.TrimProgram(os.Args[1:])))
+	os.Exit(cli.Run(context.Background(), newRoot, env, minioenv.TrimProgram(os.Args[1:])))
 }
 
 func newRoot(env cli.Env) *cobra.Command {

@@ -18,14 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/logging"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/logging"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/cmd/internal/server"
 )
 
@@ -144,7 +144,7 @@ func TestEmptyDirectoryArgumentIsRefused(t *testing.T) {
 func openAndClose(t *testing.T, c config.Config) (keys.Decision, string) {
 	t.Helper()
 	var log bytes.Buffer
-	set, k, err := server.OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, identity.Overrides{}, nil)
+	set, k, err := server.OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	require.True(t, set.Record().Formed)
 	set.Close()
@@ -162,7 +162,7 @@ func TestNewStoreMustBeAGivenDirectory(t *testing.T) {
 
 func TestHealthcheck(t *testing.T) {
 	ready := errors.New("no map")
-	s, err := admin.New(admin.Config{
+	s, err := adminapi.New(adminapi.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(),
 		Ready: func(context.Context) error { return ready },
 	})
@@ -201,7 +201,7 @@ func startServer(t *testing.T, c config.Config) (reg *prometheus.Registry, stop 
 	t.Cleanup(queue.Close)
 	reg, signals, ended := prometheus.NewRegistry(), make(chan os.Signal, 1), make(chan error, 1)
 	go func() {
-		ended <- server.Run(context.Background(), server.Process{Log: log, LogQueue: queue, Metrics: reg, Signals: signals}, config.Loaded{Config: c}, identity.Overrides{})
+		ended <- server.Run(context.Background(), server.Process{Log: log, LogQueue: queue, Metrics: reg, Signals: signals}, config.Loaded{Config: c}, datadir.Overrides{})
 	}()
 	for {
 		if code, _, _ := command(t, nil, "healthcheck", "--admin", c.Admin); code == cli.ExitOK {
@@ -221,7 +221,7 @@ func serveOnce(t *testing.T, dirs ...string) chain.ClusterID {
 	c.Dirs, c.StateDir = dirs, t.TempDir()
 	_, stop := startServer(t, c)
 	stop()
-	set, err := identity.Open(identity.Config{Dirs: dirs})
+	set, err := datadir.Open(datadir.Config{Dirs: dirs})
 	require.NoError(t, err)
 	defer set.Close()
 	return set.Record().Cluster

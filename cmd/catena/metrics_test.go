@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 const metricsDocument = "../../docs/reference/metrics.md"

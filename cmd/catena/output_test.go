@@ -12,7 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/fixture"
 )
 

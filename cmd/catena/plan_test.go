@@ -9,33 +9,33 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
-	"catena/cmd/internal/status"
 )
 
 // plannedCluster records the requests to its planner, and answers each with the same plan.
 type plannedCluster struct {
 	*fakeCluster
-	plan     admin.Plan
-	requests []admin.PlanRequest
+	plan     adminapi.Plan
+	requests []adminapi.PlanRequest
 	without  []chain.NodeID
 	// after, if set, changes the status when a request is carried out.
-	after func(*admin.Status)
+	after func(*adminapi.Status)
 	// isRemoved makes the node answer like one that has left the cluster.
 	isRemoved bool
 }
 
-func (c *plannedCluster) Status(context.Context) (admin.Status, error) {
+func (c *plannedCluster) Status(context.Context) (adminapi.Status, error) {
 	if c.isRemoved {
-		return admin.Status{}, admin.ErrRemoved
+		return adminapi.Status{}, adminapi.ErrRemoved
 	}
 	return c.st, nil
 }
 
-func (c *plannedCluster) Plan(_ context.Context, in admin.PlanRequest) (admin.Plan, error) {
+func (c *plannedCluster) Plan(_ context.Context, in adminapi.PlanRequest) (adminapi.Plan, error) {
 	c.requests = append(c.requests, in)
 	if c.after != nil && !in.DryRun {
 		c.after(&c.st)
@@ -43,20 +43,20 @@ func (c *plannedCluster) Plan(_ context.Context, in admin.PlanRequest) (admin.Pl
 	return c.plan, nil
 }
 
-func (c *plannedCluster) Upgrade(_ context.Context, without []chain.NodeID) (admin.UpgradeResponse, error) {
+func (c *plannedCluster) Upgrade(_ context.Context, without []chain.NodeID) (adminapi.UpgradeResponse, error) {
 	c.without = without
-	return admin.UpgradeResponse{From: 8, To: 9}, nil
+	return adminapi.UpgradeResponse{From: 8, To: 9}, nil
 }
 
 // listenPlanned serves TwoHosts with a plan that empties h1:/d2. The function runs a command that must succeed.
 func listenPlanned(t *testing.T) (c *plannedCluster, env []string, succeed func(args string) string) {
-	c = &plannedCluster{fakeCluster: &fakeCluster{st: fixture.TwoHosts()}, plan: admin.Plan{
-		Moves: []admin.Move{
+	c = &plannedCluster{fakeCluster: &fakeCluster{st: fixture.TwoHosts()}, plan: adminapi.Plan{
+		Moves: []adminapi.Move{
 			{Chain: 7, Kind: "data", From: fixture.FullID("aaaa2"), To: fixture.FullID("aaaa1"), Bytes: 9 << 30, Reason: "drain", Running: true},
 			{Chain: 12, Kind: "index", To: fixture.FullID("aaaa1"), Bytes: 1 << 30, Reason: "repair"},
 		},
 		Bytes: 10 << 30, Seconds: 180, Rate: 57 << 20, Basis: "assumed", Notes: []string{"host h1 gets \x1b[31mfull"}, Reverts: "use store aaaa2000 again",
-		Stores: []admin.PlannedStore{
+		Stores: []adminapi.PlannedStore{
 			{ID: fixture.FullID("aaaa1"), Capacity: 100 << 30, BytesNow: 20 << 30, BytesAfter: 30 << 30, ReplicasNow: 20, ReplicasAfter: 30},
 			{ID: fixture.FullID("d1bb"), Capacity: 100 << 30, BytesNow: 30 << 30, BytesAfter: 30 << 30, ReplicasNow: 30, ReplicasAfter: 30},
 			{ID: fixture.FullID("aaaa2"), Capacity: 100 << 30, BytesNow: 10 << 30, ReplicasNow: 10},
@@ -74,13 +74,13 @@ func listenPlanned(t *testing.T) (c *plannedCluster, env []string, succeed func(
 func TestPlanCommandsSendTheirRequests(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	d2, h2 := []string{fixture.FullID("aaaa2")}, fixture.FullID("2222")
-	for args, want := range map[string]admin.PlanRequest{
+	for args, want := range map[string]adminapi.PlanRequest{
 		"plan":                                {},
 		"plan drain /d2":                      {Action: "drain", Stores: d2, DryRun: true},
 		"plan drain --node h2":                {Action: "drain", Node: h2, DryRun: true},
 		"plan factor 3":                       {Action: "factor", Factor: 3, DryRun: true},
-		"plan add 1TiB --host h2":             {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 40, Host: "h2", Zone: "z-h2"}}, DryRun: true},
-		"plan add 1GiB --class ssd":           {Action: "add", Add: []admin.ProposedStore{{Capacity: 1 << 30, Host: "new", Class: "ssd"}}, DryRun: true},
+		"plan add 1TiB --host h2":             {Action: "add", Add: []adminapi.ProposedStore{{Capacity: 1 << 40, Host: "h2", Zone: "z-h2"}}, DryRun: true},
+		"plan add 1GiB --class ssd":           {Action: "add", Add: []adminapi.ProposedStore{{Capacity: 1 << 30, Host: "new", Class: "ssd"}}, DryRun: true},
 		"plan stop":                           {Action: "stop"},
 		"plan resume":                         {Action: "resume"},
 		"plan revert":                         {Action: "revert"},
@@ -138,9 +138,9 @@ note: host h1 gets ?[31mfull
 nothing was changed; to do it: catena store drain aaaa2000
 `, succeed("plan drain /d2 --moves"))
 
-	c.plan.Stores = append(c.plan.Stores, admin.PlannedStore{ID: fixture.FullID("ffff"), Capacity: 1 << 40, ReplicasAfter: 9})
+	c.plan.Stores = append(c.plan.Stores, adminapi.PlannedStore{ID: fixture.FullID("ffff"), Capacity: 1 << 40, ReplicasAfter: 9})
 	require.Regexp(t, `\n  new 1 +1.0TiB +0 -> 9`, succeed("plan add 1TiB"))
-	c.plan = admin.Plan{Paused: true}
+	c.plan = adminapi.Plan{Paused: true}
 	require.Equal(t, "nothing to move\n\n"+status.PausedNote, succeed("plan"))
 }
 
@@ -170,8 +170,8 @@ store aaaa2000 is drained: it is safe to unplug its disk
 
 func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
-	c.after = func(st *admin.Status) {
-		st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
+	c.after = func(st *adminapi.Status) {
+		st.Stores[2] = adminapi.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
 	}
 	require.Contains(t, succeed("store remove /d2 --wait"), "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n")
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
@@ -206,7 +206,7 @@ func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
 
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 	c, env, succeed := listenPlanned(t)
-	c.after = func(*admin.Status) { c.isRemoved = true }
+	c.after = func(*adminapi.Status) { c.isRemoved = true }
 	require.Contains(t, succeed("node remove h1 --wait --accept-host-risk"), "node 11110000 (h1) is removed: it is safe to switch off its host\n")
 
 	c.isRemoved = false
@@ -226,7 +226,7 @@ func TestUpgradeWithoutANode(t *testing.T) {
 func TestABlockedDrainSaysSo(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	require.Contains(t, succeed("plan drain --node h2"), "BLOCKED: 30 replicas", "beside other moves")
-	c.plan = admin.Plan{Stores: c.plan.Stores[1:2]}
+	c.plan = adminapi.Plan{Stores: c.plan.Stores[1:2]}
 	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 replicas cannot move now")
 	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
 }

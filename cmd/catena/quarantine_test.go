@@ -9,15 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 )
 
 // Quarantine returns two copies on the first store, unless they were dropped. If a chain is
 // selected, that chain lacks a member.
-func (f *fakeCluster) Quarantine(_ context.Context, s admin.Selection, max int) (admin.Quarantine, error) {
-	out := admin.Quarantine{BelowFactor: []chain.ChainID{}, Listed: []admin.QuarantinedCopy{}}
+func (f *fakeCluster) Quarantine(_ context.Context, s adminapi.Selection, max int) (adminapi.Quarantine, error) {
+	out := adminapi.Quarantine{BelowFactor: []chain.ChainID{}, Listed: []adminapi.QuarantinedCopy{}}
 	if f.dropped || !s.Store.IsZero() && s.Store.String() != f.st.Stores[0].ID {
 		return out, nil
 	}
@@ -27,7 +27,7 @@ func (f *fakeCluster) Quarantine(_ context.Context, s admin.Selection, max int) 
 	}
 	since := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	for i := range min(max, 2) {
-		out.Listed = append(out.Listed, admin.QuarantinedCopy{
+		out.Listed = append(out.Listed, adminapi.QuarantinedCopy{
 			Store: f.st.Stores[0].ID, Chain: 7, Chunk: chain.ChunkID{Ordinal: uint32(i)}.String(), Bytes: 1 << 20, Why: "test",
 			Since: since, DropAfter: since.Add(24 * time.Hour), ChainFull: i == 0,
 		})
@@ -35,7 +35,7 @@ func (f *fakeCluster) Quarantine(_ context.Context, s admin.Selection, max int) 
 	return out, nil
 }
 
-func (f *fakeCluster) DropQuarantined(context.Context, admin.Selection, bool) error {
+func (f *fakeCluster) DropQuarantined(context.Context, adminapi.Selection, bool) error {
 	f.dropped = !f.slow
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/cli/serve"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated parts of docs/reference")

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestBadSettingsOfRepairAreExplained(t *testing.T) {
@@ -35,6 +35,6 @@ func TestStatusMentionsACapWhileCopiesRun(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	c.st.Repair.Cap = 100 << 20
 	require.NotContains(t, succeed("status"), "--cap none")
-	c.st.Copies = &admin.Copies{Repairs: 1}
+	c.st.Copies = &adminapi.Copies{Repairs: 1}
 	require.Contains(t, succeed("status"), "a cap limits each disk to 100.0MiB/s")
 }

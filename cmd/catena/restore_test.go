@@ -9,13 +9,13 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
-	"catena/cmd/internal/backup"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/node/backup"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/secrets/keys"
 	"catena/cmd/internal/server"
 	"catena/master"
 )
@@ -28,8 +28,8 @@ func backupFor(t *testing.T, cluster chain.ClusterID) []byte {
 }
 
 // formedDirs returns three locked directories whose masters have logs.
-func formedDirs(t *testing.T) *identity.Set {
-	set, err := identity.Open(identity.Config{Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}})
+func formedDirs(t *testing.T) *datadir.Set {
+	set, err := datadir.Open(datadir.Config{Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}})
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
 	rec := set.Record()
@@ -74,7 +74,7 @@ func TestRestoreRefusesMistakes(t *testing.T) {
 	}
 	code, stderr := restore(good, dirs[0])
 	require.Equal(t, cli.ExitOK, code, stderr)
-	set, err := identity.Open(identity.Config{Dirs: dirs[:1]})
+	set, err := datadir.Open(datadir.Config{Dirs: dirs[:1]})
 	require.NoError(t, err, "the directory that is left can start alone")
 	defer set.Close()
 	r := backup.Load(set, quiet())
@@ -118,22 +118,22 @@ func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 	longtest.Skip(t)
 	dirs, stateDir, file := []string{t.TempDir(), t.TempDir(), t.TempDir()}, t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, os.WriteFile(file, backupFor(t, serveOnce(t, dirs...)), 0o600))
-	start := func(o identity.Overrides, dirs ...string) {
+	start := func(o datadir.Overrides, dirs ...string) {
 		t.Helper()
-		set, err := identity.Open(identity.Config{Dirs: dirs, StateDir: stateDir, Overrides: o})
+		set, err := datadir.Open(datadir.Config{Dirs: dirs, StateDir: stateDir, Overrides: o})
 		require.NoError(t, err)
 		defer set.Close()
 		require.NoError(t, set.RecordStart())
 	}
-	start(identity.Overrides{}, dirs...)
-	start(identity.Overrides{}, dirs[:2]...)
+	start(datadir.Overrides{}, dirs...)
+	start(datadir.Overrides{}, dirs[:2]...)
 
 	env, args := operatorEnv("127.0.0.1:1"), []string{"restore", file, dirs[2], "--state-dir", stateDir}
 	code, _, stderr := command(t, env, args...)
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "give --older-state to `catena restore` first")
 
-	files := filepath.Join(dirs[2], identity.StoreFolder)
+	files := filepath.Join(dirs[2], datadir.StoreFolder)
 	require.NoError(t, os.Rename(files, files+".away"))
 	code, _, stderr = command(t, env, append(args, "--older-state")...)
 	require.Equal(t, cli.ExitFailed, code, "it must not give up the only stores with data")
@@ -143,6 +143,6 @@ func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 	code, stdout, stderr := command(t, env, append(args, "--older-state")...)
 	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Contains(t, stdout, "catena server --older-state --state-dir "+phrase.ShellQuote(stateDir)+" "+phrase.ShellQuote(dirs[2]))
-	start(identity.Overrides{OlderState: true}, dirs[2])
-	start(identity.Overrides{}, dirs[2])
+	start(datadir.Overrides{OlderState: true}, dirs[2])
+	start(datadir.Overrides{}, dirs[2])
 }

@@ -3,9 +3,9 @@ package main
 import (
 	"context"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
-func (f *fakeCluster) Scrub(context.Context, admin.ScrubRequest) (admin.ScrubResponse, error) {
-	return admin.ScrubResponse{}, nil
+func (f *fakeCluster) Scrub(context.Context, adminapi.ScrubRequest) (adminapi.ScrubResponse, error) {
+	return adminapi.ScrubResponse{}, nil
 }

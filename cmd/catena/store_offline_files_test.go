@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 )
 
 func TestStoreCheckVerifiesTheFilesBesideTheStore(t *testing.T) {
@@ -16,9 +16,9 @@ func TestStoreCheckVerifiesTheFilesBesideTheStore(t *testing.T) {
 	code, out, stderr := command(t, nil, "store", "check", dir)
 	require.Zero(t, code, out+stderr)
 
-	logs, err := filepath.Glob(filepath.Join(dir, identity.RaftFolder, "log-*"))
+	logs, err := filepath.Glob(filepath.Join(dir, datadir.RaftFolder, "log-*"))
 	require.NoError(t, err)
-	for _, name := range []string{"identity", "identity.spare", "keys", filepath.Join(identity.RaftFolder, filepath.Base(logs[0]))} {
+	for _, name := range []string{"identity", "identity.spare", "keys", filepath.Join(datadir.RaftFolder, filepath.Base(logs[0]))} {
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE, 0o600)
 		require.NoError(t, err)
 		_, err = f.WriteAt([]byte("XXXX"), 100)

@@ -9,14 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 	"catena/s3api/objects"
 )
 
-func (m *memoryCluster) AbortUploads(ctx context.Context, in admin.AbortUploadsRequest) (admin.AbortedUploads, error) {
+func (m *memoryCluster) AbortUploads(ctx context.Context, in adminapi.AbortUploadsRequest) (adminapi.AbortedUploads, error) {
 	return operator.AbortIdleUploads(ctx, m.index, in)
 }
 
@@ -53,7 +53,7 @@ func TestAbortUploadsCommand(t *testing.T) {
 	require.Regexp(t, `dumps .* 0 +0B\nphotos +3 .* 1 +1.0KiB\n`, run(cli.ExitOK, "du"))
 
 	for _, after := range [][]byte{{1}, make([]byte, 33), make([]byte, 2000)} {
-		_, err := m.AbortUploads(t.Context(), admin.AbortUploadsRequest{Bucket: "photos", IdleSeconds: new(int64(0)), After: after})
-		require.ErrorAs(t, err, new(*admin.Refusal))
+		_, err := m.AbortUploads(t.Context(), adminapi.AbortUploadsRequest{Bucket: "photos", IdleSeconds: new(int64(0)), After: after})
+		require.ErrorAs(t, err, new(*adminapi.Refusal))
 	}
 }

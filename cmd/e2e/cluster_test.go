@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -89,7 +89,7 @@ func (n *clusterNode) invite(args ...string) string {
 }
 
 // await waits until the node's status meets a condition.
-func (n *clusterNode) await(met func(admin.Status) bool) admin.Status {
+func (n *clusterNode) await(met func(adminapi.Status) bool) adminapi.Status {
 	n.t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if st := status(n.t, n.Server); met(st) {
@@ -109,9 +109,9 @@ func (n *clusterNode) statusText() string {
 }
 
 // isHealthy reports whether the cluster has three copies of everything, three voters, and no absent node.
-func isHealthy(st admin.Status) bool {
+func isHealthy(st adminapi.Status) bool {
 	return st.Factor == 3 && st.Chains > 0 && st.Below == 0 && st.VotersReady == 3 &&
-		!slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive || n.Error != "" })
+		!slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return !n.Alive || n.Error != "" })
 }
 
 // writeSome writes a small and a large object through a node.
@@ -143,7 +143,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	st := b.await(isHealthy) // the factor rises by itself
 	t.Log(b.statusText())
 	for i, n := range []*clusterNode{a, b, c} {
-		s := st.Stores[slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Host == n.host })]
+		s := st.Stores[slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.Host == n.host })]
 		require.Equal(t, n.Dirs[0], s.Path, i)
 		require.NotNil(t, s.Space, i)
 		require.NotContains(t, n.log.String(), strings.Split(join, "@")[0])
@@ -161,7 +161,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	a.Kill()
 	objects.writeSome(b)
 	objects.readThrough(c)
-	c.await(func(st admin.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
+	c.await(func(st adminapi.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
 	out = c.statusText()
 	t.Log(out)
 	require.Contains(t, out, "start catena on host a")
@@ -170,12 +170,12 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	a.start()
 	objects.readThrough(a)
 	st = c.await(isHealthy)
-	require.True(t, slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Address == a.listen }))
+	require.True(t, slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Address == a.listen }))
 
 	// The only disk of a host fails and returns. The node cannot record that, but the masters remember it.
 	require.NoError(t, os.Rename(c.Dirs[0], c.Dirs[0]+".away"))
-	b.await(func(st admin.Status) bool {
-		return slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.State == "failed" && strings.Contains(s.Next, "on host c") })
+	b.await(func(st adminapi.Status) bool {
+		return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.State == "failed" && strings.Contains(s.Next, "on host c") })
 	})
 	c.Kill()
 	require.NoError(t, os.Rename(c.Dirs[0]+".away", c.Dirs[0]))
@@ -202,7 +202,7 @@ func TestClusterOfSeparateRoles(t *testing.T) {
 	g.refuses("does not allow these roles", "--join", join)
 	g.start("--join", m.invite("--roles", "s3api"))
 	objects.writeSome(g)
-	st := g.await(func(st admin.Status) bool { return st.Below == 0 })
+	st := g.await(func(st adminapi.Status) bool { return st.Below == 0 })
 	t.Log(g.statusText())
 	require.Len(t, st.Nodes, 5)
 	require.Len(t, st.Stores, 3)

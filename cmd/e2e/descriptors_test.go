@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 
@@ -115,7 +115,7 @@ const segmentFiller = 200_000
 // smallSegmentDirs returns three directories whose stores have segments of 256 KiB.
 func smallSegmentDirs(t *testing.T) []string {
 	dirs := threeDirs(t)
-	set, err := identity.Open(identity.Config{Dirs: dirs, SegmentSize: 256 << 10})
+	set, err := datadir.Open(datadir.Config{Dirs: dirs, SegmentSize: 256 << 10})
 	require.NoError(t, err)
 	set.Close()
 	return dirs

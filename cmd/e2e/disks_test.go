@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/stretchr/testify/require"
 )
 
 // liveDirs returns the directories of the stores that work on a host.
-func liveDirs(st admin.Status, host string) (dirs []string) {
+func liveDirs(st adminapi.Status, host string) (dirs []string) {
 	for _, s := range st.Stores {
 		if s.Host == host && s.State == "live" && s.Alive {
 			dirs = append(dirs, s.Path)
@@ -28,7 +28,7 @@ func liveDirs(st admin.Status, host string) (dirs []string) {
 // awaitDirs waits until the cluster is healthy, and exactly these directories work on a host.
 func (n *clusterNode) awaitDirs(host string, dirs ...string) {
 	n.t.Helper()
-	n.await(func(st admin.Status) bool { return isHealthy(st) && slices.Equal(liveDirs(st, host), dirs) })
+	n.await(func(st adminapi.Status) bool { return isHealthy(st) && slices.Equal(liveDirs(st, host), dirs) })
 }
 
 func (n *clusterNode) must(args ...string) string {
@@ -59,13 +59,13 @@ func TestDisksChangeWithoutARestart(t *testing.T) {
 	// The only disk of a node is lost, and an empty directory appears in its place.
 	require.NoError(t, os.Rename(b1, b1+".lost"))
 	require.NoError(t, os.Mkdir(b1, 0o700))
-	a.await(func(st admin.Status) bool { return len(st.Stores) == 5 })
+	a.await(func(st adminapi.Status) bool { return len(st.Stores) == 5 })
 	a.awaitDirs("b", b1)
 	require.False(t, b.hasOpenFileIn(b1+".lost"), "the old disk could not be unmounted")
 
 	// A working disk is replaced and deleted. The command line still names it, and lacks its successor.
 	require.Contains(t, a.must("store", "replace", b1, b2), "will be drained")
-	a.await(func(admin.Status) bool { left, _ := os.ReadDir(b1); return len(left) == 0 })
+	a.await(func(adminapi.Status) bool { left, _ := os.ReadDir(b1); return len(left) == 0 })
 	require.NoError(t, b.Stop(30*time.Second))
 	b.start()
 	a.awaitDirs("b", b2)
@@ -88,20 +88,20 @@ func TestARemovedHostThatKeepsItsFilesDoesNotServe(t *testing.T) {
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "objectd", "b").start("--join", a.invite())
 	c := newNode(t, root, "objectd", "c").start("--join", a.invite())
-	a.await(func(st admin.Status) bool { return len(liveDirs(st, "b"))+len(liveDirs(st, "c")) == 2 })
+	a.await(func(st adminapi.Status) bool { return len(liveDirs(st, "b"))+len(liveDirs(st, "c")) == 2 })
 	a.must("factor", "2", "--wait", "1m")
 	a.must("plan", "wait")
 	require.NoError(t, b.Stop(30*time.Second))
 	a.must("node", "remove", "b", "--wait", "--accept-host-risk")
 	c.Kill()
-	a.await(func(st admin.Status) bool { return st.Below > st.Confirming })
+	a.await(func(st adminapi.Status) bool { return st.Below > st.Confirming })
 
 	b.launch()
 	store := filepath.Join(b.Dirs[0], "store")
-	a.await(func(admin.Status) bool {
+	a.await(func(adminapi.Status) bool {
 		return strings.Contains(b.log.String(), "keeps its files") && !b.hasOpenFileIn(store)
 	})
-	a.await(func(admin.Status) bool {
+	a.await(func(adminapi.Status) bool {
 		out, err := operate(t, b.Server, "healthcheck")
 		return err != nil && strings.Contains(out, "this node was removed")
 	})
@@ -138,7 +138,7 @@ func TestANodeReportsItsOwnRemoval(t *testing.T) {
 	root := t.TempDir()
 	a := newNode(t, root, "server", "a").start()
 	b := newNode(t, root, "server", "b").start("--join", a.invite())
-	b.await(func(st admin.Status) bool { return len(liveDirs(st, "b")) == 1 })
+	b.await(func(st adminapi.Status) bool { return len(liveDirs(st, "b")) == 1 })
 	require.Contains(t, b.must("node", "remove", "b", "--wait", "--accept-host-risk"), "is removed")
 	b.awaitExit()
 }

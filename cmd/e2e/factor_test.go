@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 
@@ -35,7 +35,7 @@ func operate(t *testing.T, srv *harness.Server, args ...string) (out string, err
 	return string(b), err
 }
 
-func status(t *testing.T, srv *harness.Server) (st admin.Status) {
+func status(t *testing.T, srv *harness.Server) (st adminapi.Status) {
 	t.Helper()
 	out, err := operate(t, srv, "status", "--json")
 	require.NoError(t, err, out)
@@ -74,7 +74,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 		require.Zero(t, refused, "operations were refused during the change\n%s", log)
 		t.Logf("factor %d: %d operations acknowledged so far", factor, l.Verdict().Acked)
 		// The masters may now move replicas for balance, which changes chains for a moment.
-		var st admin.Status
+		var st adminapi.Status
 		require.Eventually(t, func() bool {
 			st = status(t, srv)
 			return st.Copies == nil && st.Below+st.Above+st.Unwritable == 0
@@ -140,18 +140,18 @@ func TestForceDeadCluster(t *testing.T) {
 	srv, err := harness.Launch(opts)
 	require.NoError(t, err)
 	defer srv.Kill()
-	var st admin.Status
+	var st adminapi.Status
 	require.Eventually(t, func() bool {
 		out, err := operate(t, srv, "status", "--json")
 		// Each chain loses its members only when their stores have reported them missing.
 		return err == nil && json.Unmarshal([]byte(out), &st) == nil && len(st.Trouble) == 45 && st.Stores[2].Alive &&
-			!slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return !strings.Contains(c.Next, "no member serves") })
+			!slices.ContainsFunc(st.Trouble, func(c adminapi.Chain) bool { return !strings.Contains(c.Next, "no member serves") })
 	}, time.Minute, 100*time.Millisecond, "%s", log)
 	for _, s := range st.Stores[:2] {
 		require.Contains(t, s.Next, "put the old one back", "nothing named the missing directories")
 	}
 	for _, c := range st.Trouble {
-		var old *admin.Replica
+		var old *adminapi.Replica
 		for _, r := range c.Known() {
 			if r.Store.String() == st.Stores[2].ID {
 				old = &r

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestFsck(t *testing.T) {
@@ -35,9 +35,9 @@ func TestFsck(t *testing.T) {
 
 	out, err := operate(t, srv, "fsck", "--json")
 	require.NoError(t, err, out)
-	var report admin.Fsck
+	var report adminapi.Fsck
 	require.NoError(t, json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &report)) // progress may come first
-	require.Equal(t, admin.Usage{Objects: 4, Bytes: 10<<20 + 101_020}, report.Usage)
+	require.Equal(t, adminapi.Usage{Objects: 4, Bytes: 10<<20 + 101_020}, report.Usage)
 
 	zeroByteOf(t, n.Dirs[0], bytes.Repeat([]byte("c"), 1000))
 	out, err = operate(t, srv, "fsck")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 
@@ -43,7 +43,7 @@ func TestDirectoryIsRemovedWhileRunning(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	began := time.Now()
-	i := slices.IndexFunc(status(t, srv).Stores, func(s admin.Store) bool { return s.Path == lost })
+	i := slices.IndexFunc(status(t, srv).Stores, func(s adminapi.Store) bool { return s.Path == lost })
 	require.GreaterOrEqual(t, i, 0)
 	for status(t, srv).Stores[i].State != "failed" {
 		require.Less(t, time.Since(began), time.Minute, "status does not report it\n%s", log)

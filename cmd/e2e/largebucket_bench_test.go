@@ -23,7 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -202,17 +202,17 @@ func (g *growingBucket) fill(b *testing.B) {
 	b.Logf("%d keys, %d complete listings, slowest PUT %s", len(order), listings, slices.Max(slowest))
 }
 
-func (g *growingBucket) status(b *testing.B) (st admin.Status) {
+func (g *growingBucket) status(b *testing.B) (st adminapi.Status) {
 	out, err := g.srv.Operator(b.Context(), "status", "--json").Output()
 	require.NoError(b, json.Unmarshal(out, &st), err)
 	return st
 }
 
 // isUnmeasured reports whether a store has yet to scan its rows.
-func isUnmeasured(s admin.Store) bool { return s.ReplicaBytes == 0 }
+func isUnmeasured(s adminapi.Store) bool { return s.ReplicaBytes == 0 }
 
 // settle returns the status once no tablet has split or moved for a while.
-func (g *growingBucket) settle(b *testing.B) (st admin.Status) {
+func (g *growingBucket) settle(b *testing.B) (st adminapi.Status) {
 	for version := uint64(0); version == 0 || st.MapVersion != version || st.Copies != nil || slices.ContainsFunc(st.Stores, isUnmeasured); time.Sleep(20 * time.Second) {
 		version, st = st.MapVersion, g.status(b)
 	}

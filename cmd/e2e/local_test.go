@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
@@ -104,7 +104,7 @@ func TestLocalCluster(t *testing.T) {
 	vars := c.up()
 	require.Len(t, vars, 4+9)
 	require.Equal(t, "http://"+gateway(vars, 0).S3, vars["AWS_ENDPOINT_URL"])
-	var st admin.Status
+	var st adminapi.Status
 	require.NoError(t, json.Unmarshal([]byte(c.mustRun("catena status --json")), &st))
 	require.True(t, isHealthy(st) && st.SharingHost == 0 && len(st.Nodes) == 9 && len(st.Stores) == 8, "%+v", st)
 	objects.writeSome(gateway(vars, 0))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // prints runs a command that must succeed and print a text.
@@ -42,7 +42,7 @@ func TestOneDiskGrowsUntilItsHostCanStop(t *testing.T) {
 	a.Kill()
 	objects.writeSome(b)
 	objects.readThrough(c)
-	c.await(func(st admin.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
+	c.await(func(st adminapi.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
 	c.prints("status", "maintenance: host a is not replaced before")
 	require.NotContains(t, c.statusText(), "node remove")
 	a.start()
@@ -54,14 +54,14 @@ func TestOneDiskGrowsUntilItsHostCanStop(t *testing.T) {
 func TestAnOperatorsChoicesSurviveARestart(t *testing.T) {
 	needGate(t)
 	a := newNode(t, t.TempDir(), "server", "a").start()
-	before := a.await(func(st admin.Status) bool { return st.FactorGrowth != "" && len(st.Nodes) == 1 })
+	before := a.await(func(st adminapi.Status) bool { return st.FactorGrowth != "" && len(st.Nodes) == 1 })
 	a.prints("factor 1", "the factor stays 1")
 	a.prints("repair set --share 60 --cap 100MiB", "100MiB/s")
 	a.prints("repair set --replace-after 30m", "60%")
 	a.prints("node maintain a --accept-outage", "NOT SAFE")
 	a.Kill()
-	st := a.start().await(func(st admin.Status) bool { return st.Leader != "" && st.Chains > 0 })
-	require.Equal(t, admin.RepairSettings{Share: 60, Cap: 100 << 20, ReplaceAfter: 1800}, st.Repair)
+	st := a.start().await(func(st adminapi.Status) bool { return st.Leader != "" && st.Chains > 0 })
+	require.Equal(t, adminapi.RepairSettings{Share: 60, Cap: 100 << 20, ReplaceAfter: 1800}, st.Repair)
 	require.Empty(t, st.FactorGrowth)
 	require.NotZero(t, st.Nodes[0].MaintenanceUntil)
 	a.prints("repair --json", `"share_percent": 60`)

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/users"
 )
 
 // tenants manages the accounts of a server.
@@ -27,8 +27,8 @@ type tenants struct {
 	srv *harness.Server
 }
 
-func (s tenants) iam(account string) users.Remote {
-	return users.Connect(func(ctx context.Context, call func(context.Context, admin.Client) error) error {
+func (s tenants) iam(account string) iamclient.Remote {
+	return iamclient.Connect(func(ctx context.Context, call func(context.Context, adminapi.Client) error) error {
 		return call(ctx, s.srv.AdminClient())
 	}, account)
 }
@@ -46,14 +46,14 @@ func (s tenants) side(access, secret string) s3Side {
 
 // addAccount returns the id and the root of a new account.
 func (s tenants) addAccount(name string) (string, s3Side) {
-	out, err := s.srv.AdminClient().Accounts(s.t.Context(), admin.AccountsRequest{Action: admin.AddAccount, Account: name})
+	out, err := s.srv.AdminClient().Accounts(s.t.Context(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: name})
 	require.NoError(s.t, err)
 	a := out.Accounts[0]
 	return a.ID, s.side(a.AccessKey, a.SecretKey)
 }
 
 func (s tenants) addUser(account, name string, groups ...string) (user s3Side) {
-	err := s.iam(account).Add(s.t.Context(), users.Identity{Kind: users.User, Name: name}, users.Rights{}, groups, func(r users.AddResult) error {
+	err := s.iam(account).Add(s.t.Context(), iamclient.Identity{Kind: iamclient.User, Name: name}, iamclient.Rights{}, groups, func(r iamclient.AddResult) error {
 		user = s.side(r.AccessKey, r.SecretKey)
 		return nil
 	})
@@ -114,13 +114,13 @@ func TestMigrateAllAccounts(t *testing.T) {
 	require.NoError(t, err)
 	old.run("group add clerks --policy reading --account sales")
 	clerk, auditor, dismissed := old.addUser("sales", "clerk", "clerks"), old.addUser("", "auditor"), old.addUser("sales", "dismissed", "clerks")
-	require.NoError(t, old.iam("").PutInlinePolicy(ctx, users.Identity{Kind: users.User, Name: "auditor"}, "all",
+	require.NoError(t, old.iam("").PutInlinePolicy(ctx, iamclient.Identity{Kind: iamclient.User, Name: "auditor"}, "all",
 		policyWith(read, `"Effect":"Allow","Action":"sts:AssumeRole","Resource":"*"`)))
 	toAuditor := fmt.Sprintf(`"Principal":{"AWS":"arn:aws:iam::%s:user/auditor"}`, old.firstID())
 	sales.do(t, "PUT", "invoices", "policy=", policyWith(read+","+toAuditor))
 	trust := policyWith(`"Effect":"Allow","Action":"sts:AssumeRole",` + toAuditor)
-	require.NoError(t, old.iam("sales").AddRole(ctx, "visitor", trust, time.Hour, users.Rights{Policies: []string{"reading"}}))
-	rootKey, err := old.iam("").AddKey(ctx, users.Root)
+	require.NoError(t, old.iam("sales").AddRole(ctx, "visitor", trust, time.Hour, iamclient.Rights{Policies: []string{"reading"}}))
+	rootKey, err := old.iam("").AddKey(ctx, iamclient.Root)
 	require.NoError(t, err)
 	_, locked := old.addAccount("locked")
 	locked.put(t, "frozen", "")
@@ -190,9 +190,9 @@ func TestOnlyTheFirstRootExportsAccounts(t *testing.T) {
 	sales.put(t, "invoices", "")
 	m.from.put(t, "photos", "")
 	operator := old.addUser("", "operator")
-	require.NoError(t, old.iam("").PutInlinePolicy(t.Context(), users.Identity{Kind: users.User, Name: "operator"}, "all",
+	require.NoError(t, old.iam("").PutInlinePolicy(t.Context(), iamclient.Identity{Kind: iamclient.User, Name: "operator"}, "all",
 		policyWith(`"Effect":"Allow","Action":["*","catena:Migrate","catena:ViewCluster"],"Resource":"*"`)))
-	rootKey, err := old.iam("").AddKey(t.Context(), users.Root)
+	rootKey, err := old.iam("").AddKey(t.Context(), iamclient.Root)
 	require.NoError(t, err)
 	for _, export := range []string{"Buckets", "Count&name=invoices", "Identities", "Session&name=x"} {
 		for _, caller := range []s3Side{sales, operator, old.side(rootKey.ID, rootKey.Secret), old.side("", "")} {
@@ -260,7 +260,7 @@ func TestMigrateWithTemporaryKeys(t *testing.T) {
 	root, dir := m.from, t.TempDir()
 	// A session ends with its key, which spares the test the wait for an expiry.
 	renew := func() (revoke func()) {
-		key, err := old.iam("").AddKey(t.Context(), users.Root)
+		key, err := old.iam("").AddKey(t.Context(), iamclient.Root)
 		require.NoError(t, err)
 		sts, err := credentials.NewSTSAssumeRole(old.srv.Endpoint(), credentials.STSAssumeRoleOptions{AccessKey: key.ID, SecretKey: key.Secret})
 		require.NoError(t, err)

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -135,7 +135,7 @@ func TestPrometheusSeesALostDisk(t *testing.T) {
 	require.NoError(t, os.Rename(c.Dirs[0], c.Dirs[0]+".lost"))
 	s.await(fmt.Sprintf(`ALERTS{alertname="CatenaDiskFailed", alertstate="firing", instance=%q}`, c.Admin), true)
 	s.await(`ALERTS{alertname="CatenaBelowFactor"}`, true)
-	st := a.await(func(st admin.Status) bool { return st.BytesBelow >= 2<<20 })
+	st := a.await(func(st adminapi.Status) bool { return st.BytesBelow >= 2<<20 })
 	s.await(fmt.Sprintf(`sum(catena_master_below_factor_bytes{kind="chunks"}) == %d`, st.BytesBelow), true)
 
 	res, err := http.Get("http://" + s.addr + "/api/v1/rules")

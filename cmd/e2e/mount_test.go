@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/process/loopfs"
 
@@ -63,7 +63,7 @@ func (m *mounted) checkEmpty(d *loopfs.FS) {
 func (m *mounted) checkServesWithout(d *loopfs.FS, reason string) {
 	m.t.Helper()
 	st := status(m.t, m.srv)
-	i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Path == d.Mount })
+	i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.Path == d.Mount })
 	require.GreaterOrEqual(m.t, i, 0)
 	require.Equal(m.t, "absent", st.Stores[i].State)
 	require.Contains(m.t, st.Stores[i].Reason, reason)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -30,8 +30,8 @@ func TestClusterOverIPv6(t *testing.T) {
 	g := newNode(t, root, "s3api", "g").overIPv6().start("--join", a.invite())
 	objects.writeSome(g)
 	objects.readThrough(a)
-	st := a.await(func(st admin.Status) bool {
-		return len(st.Nodes) == 2 && !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return !n.Alive || n.Error != "" })
+	st := a.await(func(st adminapi.Status) bool {
+		return len(st.Nodes) == 2 && !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return !n.Alive || n.Error != "" })
 	})
 	require.ElementsMatch(t, []string{a.listen, g.listen}, []string{st.Nodes[0].Address, st.Nodes[1].Address})
 }

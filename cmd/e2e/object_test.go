@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -56,7 +56,7 @@ func TestDamagedObjectIsShownRefusedAndHealed(t *testing.T) {
 	}
 	verified := func(args ...string) int {
 		out := run(append([]string{"object", "--json", "proof"}, args...)...)
-		var obj admin.Object
+		var obj adminapi.Object
 		require.NoError(t, json.Unmarshal([]byte(out), &obj))
 		require.Len(t, obj.Pieces, 2)
 		return strings.Count(out, `"verified"`)

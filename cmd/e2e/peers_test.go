@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/stretchr/testify/require"
 )
@@ -78,7 +78,7 @@ func TestPeersFormOneCluster(t *testing.T) {
 	a.launchWithPeers(next, all...).waitsBecause(b.listen + ": dial")
 	awaitReady(b.launchWithPeers(next, all...), c.launchWithPeers(next, all...), a)
 	objects.readThrough(a)
-	a.await(func(st admin.Status) bool { return len(st.Nodes) == 4 })
+	a.await(func(st adminapi.Status) bool { return len(st.Nodes) == 4 })
 
 	// A node outside the list joins with the secret, and another with a token.
 	gateway := newNode(t, root, "s3api", "g").launchWithPeers(next, all...)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -47,7 +47,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	stop(srv)
 
 	srv = start(dirs...)
-	var st admin.Status
+	var st adminapi.Status
 	require.Eventually(t, func() bool {
 		st = status(t, srv)
 		return st.Below == 0 && st.Stores[2].Space != nil

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/quota"
 )
 
@@ -60,7 +60,7 @@ func putZeros(t *testing.T, c *minio.Client, bucket, key string, n int) string {
 
 // usedOf returns what `catena quota list` reports for a bucket.
 func (c console) usedOf(bucket string) int64 {
-	var out admin.QuotasResponse
+	var out adminapi.QuotasResponse
 	require.NoError(c.t, json.Unmarshal([]byte(c.run("quota list --json")), &out))
 	for _, q := range out.Quotas {
 		if q.Bucket == bucket {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestFilesRepairedAtAStartCountAgainstTheDisk(t *testing.T) {
@@ -29,10 +29,10 @@ func TestFilesRepairedAtAStartCountAgainstTheDisk(t *testing.T) {
 				require.NoError(t, os.WriteFile(file, []byte("damaged"), 0o600))
 			}
 			n.start()
-			hadDamage := func(s admin.Store) bool {
+			hadDamage := func(s adminapi.Store) bool {
 				return filepath.Base(s.Path) == "d3" && s.Space != nil && s.Space.DamagedReads == 1
 			}
-			n.await(func(st admin.Status) bool { return slices.ContainsFunc(st.Stores, hadDamage) })
+			n.await(func(st adminapi.Status) bool { return slices.ContainsFunc(st.Stores, hadDamage) })
 		})
 	}
 }

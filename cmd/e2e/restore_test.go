@@ -11,7 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/stretchr/testify/require"
 )
@@ -40,10 +40,10 @@ func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	join := a.invite("--roles", "objectd")
 	b := newNode(t, root, "objectd", "b").start("--join", join)
 	newNode(t, root, "objectd", "c").start("--join", join)
-	a.await(func(st admin.Status) bool { return len(st.Stores) == 3 })
+	a.await(func(st adminapi.Status) bool { return len(st.Stores) == 3 })
 	out, err = operate(t, a.Server, "factor", "3")
 	require.NoError(t, err, out)
-	a.await(func(st admin.Status) bool { return st.Factor == 3 && st.Below == 0 })
+	a.await(func(st adminapi.Status) bool { return st.Factor == 3 && st.Below == 0 })
 	objects.writeSome(a)
 
 	d := newNode(t, root, "server", "d")
@@ -67,7 +67,7 @@ func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	require.Contains(t, out, "--i-accept-data-loss")
 	out, err = operate(t, d.Server, "restore", "give-up", "a", "--i-accept-data-loss")
 	require.NoError(t, err, out)
-	st := d.await(func(st admin.Status) bool { return st.Restore == nil && st.Chains > 0 && st.Below == 0 })
+	st := d.await(func(st adminapi.Status) bool { return st.Restore == nil && st.Chains > 0 && st.Below == 0 })
 	require.EqualValues(t, 1, chain.RecoveryOf(st.MapVersion))
 	require.NoFileExists(t, filepath.Join(d.Dirs[0], "restore"))
 	objects.readThrough(d)

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // TestBackInTime restores and clones a bucket with the real commands, undoes the restore, and checks the sizes.
@@ -75,11 +75,11 @@ func TestBackInTime(t *testing.T) {
 	require.Equal(t, before, state("photos"))
 
 	const size = 5<<20 + 100_020
-	var du admin.UsageResponse
+	var du adminapi.UsageResponse
 	require.NoError(t, json.Unmarshal([]byte(catena("du", "--json")), &du))
-	require.Equal(t, []admin.BucketUsage{
-		{Name: "earlier", Account: "root", Uploads: &admin.UploadTally{}, Usage: &admin.Usage{Objects: 3, Bytes: size}},
-		{Name: "photos", Account: "root", Uploads: &admin.UploadTally{}, Usage: &admin.Usage{Objects: 3, Bytes: size, Versions: 6, VersionBytes: size + 51, Markers: 2}},
+	require.Equal(t, []adminapi.BucketUsage{
+		{Name: "earlier", Account: "root", Uploads: &adminapi.UploadTally{}, Usage: &adminapi.Usage{Objects: 3, Bytes: size}},
+		{Name: "photos", Account: "root", Uploads: &adminapi.UploadTally{}, Usage: &adminapi.Usage{Objects: 3, Bytes: size, Versions: 6, VersionBytes: size + 51, Markers: 2}},
 	}, du.Buckets)
 	scrapes, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const firstSegment = "store/seg/00000001.seg"
@@ -27,11 +27,11 @@ func TestNodesSalvageTheirStores(t *testing.T) {
 	objects.writeSome(a)
 	b := newNode(t, root, "server", "b").start("--join", a.invite())
 	c := newNode(t, root, "server", "c").start("--join", a.invite())
-	a.await(func(st admin.Status) bool { return len(st.Stores) == 3 })
+	a.await(func(st adminapi.Status) bool { return len(st.Stores) == 3 })
 	a.must("factor", "3")
 	a.await(isHealthy)
 	awaitSalvage := func(n *clusterNode) {
-		n.await(func(admin.Status) bool { return strings.Contains(n.log.String(), "store repaired") })
+		n.await(func(adminapi.Status) bool { return strings.Contains(n.log.String(), "store repaired") })
 		n.await(isHealthy)
 		require.Contains(t, n.log.String(), "store salvaged")
 		objects.readThrough(n)
@@ -80,13 +80,13 @@ func salvageAndForce(t *testing.T, n *clusterNode, uncertain string) {
 	require.NoError(t, json.Unmarshal([]byte(out), &report))
 	n.launch()
 	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, time.Minute, 50*time.Millisecond)
-	st := n.await(func(st admin.Status) bool {
+	st := n.await(func(st adminapi.Status) bool {
 		text, _ := json.Marshal(st.Trouble)
 		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
 	})
 	require.Contains(t, n.statusText(), "`catena force all "+st.Stores[0].ID[:8]+" --reason TEXT --i-accept-data-loss`")
 	n.must("force", "all", n.Dirs[0], "--reason", "test", "--i-accept-data-loss")
-	n.await(func(st admin.Status) bool { return st.Below == 0 })
+	n.await(func(st adminapi.Status) bool { return st.Below == 0 })
 	require.NoError(t, n.WaitReady(t.Context()))
 }
 

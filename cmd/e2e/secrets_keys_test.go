@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // usePair makes the test's clients sign with a pair. The node's settings keep the old one.
@@ -50,7 +50,7 @@ func (n *clusterNode) awaitKeys() {
 		for _, node := range state.Nodes {
 			if !state.Resealed || node.Generation != state.Generation || node.Error != "" {
 				text, _ := json.Marshal(state)
-				return &admin.Refusal{Reason: string(text)}
+				return &adminapi.Refusal{Reason: string(text)}
 			}
 		}
 		return err
@@ -163,13 +163,13 @@ func TestKeysAreReplacedDespiteKills(t *testing.T) {
 	new(goneObjects{t: t}).writeSome(a)
 	user := a.console().pair("user add ann --policy readwrite --bucket bucket")
 	began := time.Now()
-	_, err := a.AdminClient().ReplaceKeys(t.Context(), admin.ReplaceKeysRequest{ClusterSecret: true})
+	_, err := a.AdminClient().ReplaceKeys(t.Context(), adminapi.ReplaceKeysRequest{ClusterSecret: true})
 	require.NoError(t, err)
 	usual := time.Since(began)
 	for round := range 6 {
 		victims, client, done := nodes[:1+round%2*3], a.AdminClient(), make(chan error)
 		go func() {
-			_, err := client.ReplaceKeys(t.Context(), admin.ReplaceKeysRequest{ClusterSecret: true})
+			_, err := client.ReplaceKeys(t.Context(), adminapi.ReplaceKeysRequest{ClusterSecret: true})
 			done <- err
 		}()
 		time.Sleep(rand.N(usual * 3 / 2))

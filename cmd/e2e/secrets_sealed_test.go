@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 var outsideKey = strings.Repeat("5e", 32)
@@ -193,6 +193,6 @@ func TestKeysSurviveTheRestoreOfAnOlderBackup(t *testing.T) {
 		_, err := d.AdminClient().Keys(ctx)
 		return err
 	}))
-	d.await(func(st admin.Status) bool { return st.Restore == nil })
+	d.await(func(st adminapi.Status) bool { return st.Restore == nil })
 	objects.readThrough(d)
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
 
 	"github.com/minio/minio-go/v7"
@@ -59,7 +59,7 @@ func (n *clusterNode) stolenCopy() *clusterNode {
 	return clone
 }
 
-func isTrustSettled(st admin.Status) bool {
+func isTrustSettled(st adminapi.Status) bool {
 	return isHealthy(st) && st.Trust != nil && len(st.Trust.Pending)+len(st.Trust.Blocked) == 0
 }
 
@@ -145,7 +145,7 @@ func TestSecretsOfAStolenLeader(t *testing.T) {
 	longtest.Skip(t)
 	a, b, c, _, objects := startTrustCluster(t)
 	st, all := a.await(isHealthy), []*clusterNode{a, b, c}
-	leader := st.Stores[slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.ID == st.Leader })].Host
+	leader := st.Stores[slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == st.Leader })].Host
 	i := slices.IndexFunc(all, func(n *clusterNode) bool { return n.host == leader })
 	stolen, a, b := all[i], all[(i+1)%3], all[(i+2)%3]
 	stolen.declines("ask another one", "node", "lock", stolen.host)
@@ -166,7 +166,7 @@ func TestSecretsOfARemovedHost(t *testing.T) {
 	a, b, c, join, objects := startTrustCluster(t)
 	clone := c.stolenCopy()
 	d := newNode(t, t.TempDir(), "server", "d").start("--join", join)
-	a.await(func(st admin.Status) bool { return len(st.Stores) == 4 })
+	a.await(func(st adminapi.Status) bool { return len(st.Stores) == 4 })
 	a.succeeds("is removed", "node", "remove", "c", "--wait")
 	require.EqualValues(t, 1, a.await(isTrustSettled).Trust.GossipKeys)
 	for _, n := range []*clusterNode{a, b, d} { // a restart ends the time for its last requests
@@ -184,8 +184,8 @@ func TestSecretsSurviveKillsAndAbsence(t *testing.T) {
 	a, b, c, join, objects := startTrustCluster(t)
 	for _, delay := range []time.Duration{0, 400 * time.Millisecond, 800 * time.Millisecond} {
 		st := a.await(isTrustSettled)
-		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), admin.TrustRequest{Action: state.ReplaceNodeKey, Node: st.Node}))
-		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), admin.TrustRequest{Action: state.RevokeCA}))
+		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), adminapi.TrustRequest{Action: state.ReplaceNodeKey, Node: st.Node}))
+		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), adminapi.TrustRequest{Action: state.RevokeCA}))
 		time.Sleep(delay)
 		a.Kill()
 		b.Kill()
@@ -232,7 +232,7 @@ func TestSecretsOfPeers(t *testing.T) {
 	g.launchWithPeers(joinSecret, a, b).waitsBecause("was revoked")
 	g.Kill()
 	write(b, joinSecret+"2")
-	a.await(func(st admin.Status) bool { return len(st.Trust.Blocked) == 0 })
+	a.await(func(st adminapi.Status) bool { return len(st.Trust.Blocked) == 0 })
 	awaitReady(g.launchWithPeers(joinSecret+"2", a, b))
 }
 
@@ -257,15 +257,15 @@ func TestSecretsSurviveARestore(t *testing.T) {
 	m.succeeds("stays valid", "secrets", "replace", "certificate", "a")
 	restore := func(n *clusterNode, file string) {
 		require.Eventually(t, func() bool { _, err := n.restore(file, passphrase); return err == nil }, time.Minute, time.Second)
-		n.start().await(func(st admin.Status) bool { return st.Restore == nil && st.Chains > 0 && st.Below == 0 })
+		n.start().await(func(st adminapi.Status) bool { return st.Restore == nil && st.Chains > 0 && st.Below == 0 })
 		objects.writeSome(g)
 	}
 
 	// A host of the cluster needs no CA from the backup.
 	m.Kill()
 	require.NoError(t, os.RemoveAll(filepath.Join(m.Dirs[0], "raft")))
-	g.await(func(st admin.Status) bool {
-		return !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.HasLeader })
+	g.await(func(st adminapi.Status) bool {
+		return !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.HasLeader })
 	})
 	restore(m, older)
 	newNode(t, root, "s3api", "late").refuses("was revoked", "--join", revoked)

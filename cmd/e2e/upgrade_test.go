@@ -14,10 +14,10 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
@@ -47,15 +47,15 @@ func (n *clusterNode) restartWith(binary string, level uint32) {
 	n.t.Helper()
 	require.NoError(n.t, n.Stop(30*time.Second))
 	n.opts.Binary = binary
-	n.start().await(func(st admin.Status) bool {
-		return st.Leader != "" && slices.ContainsFunc(st.Nodes, func(r admin.Node) bool { return r.Host == n.host && r.Feature == level })
+	n.start().await(func(st adminapi.Status) bool {
+		return st.Leader != "" && slices.ContainsFunc(st.Nodes, func(r adminapi.Node) bool { return r.Host == n.host && r.Feature == level })
 	})
 }
 
 // isMarked reports whether the identity of a directory has the incompatible bit for versions.
 func isMarked(t *testing.T, dir string) bool {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(dir, identity.FileName))
+	b, err := os.ReadFile(filepath.Join(dir, datadir.FileName))
 	require.NoError(t, err)
 	bits, err := strconv.Atoi(string(regexp.MustCompile(`"incompatible":(\d+)`).FindSubmatch(b)[1]))
 	require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestUpgradeOfACluster(t *testing.T) {
 	objects.writeSome(g)
 	objects.readThrough(a)
 
-	g.await(func(st admin.Status) bool {
+	g.await(func(st adminapi.Status) bool {
 		id, err := chain.ParseID128(st.Cluster)
 		require.NoError(t, err)
 		m, err := network.ReadMap(dirfile.OS{}, filepath.Join(g.StateDir, "gateway"), id)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // useMinIOKeys makes the next start read the root's keys from MinIO's variables.
@@ -23,7 +23,7 @@ func (n *clusterNode) useMinIOKeys() *clusterNode {
 
 func (n *clusterNode) awaitUploadExpiry(want time.Duration) {
 	n.t.Helper()
-	n.await(func(st admin.Status) bool {
+	n.await(func(st adminapi.Status) bool {
 		return st.Uploads != nil && st.Uploads.Partial == "" && st.Uploads.ExpirySeconds == int64(want.Seconds())
 	})
 }
@@ -71,7 +71,7 @@ func TestIdleUploadExpiresWhileASlowPartArrives(t *testing.T) {
 	_, err = s3.PutObjectPart(ctx, "dumps", "forgotten", forgotten, 1, bytes.NewReader(make([]byte, 3<<20)), 3<<20, minio.PutObjectPartOptions{})
 	require.NoError(t, err)
 
-	a.await(func(st admin.Status) bool {
+	a.await(func(st adminapi.Status) bool {
 		return st.Uploads != nil && st.Uploads.Partial == "" && st.Uploads.Total.Bytes == 0
 	})
 	out, err := operate(t, a.Server, "bucket", "abort-uploads", "--older-than", "15s")
@@ -93,7 +93,7 @@ func TestJoinWithoutEncryptAllIsReported(t *testing.T) {
 	g := newNode(t, root, "s3api", "g").start("--join", a.invite())
 	const difference = "encrypt-all is on for a; off for g"
 	for _, n := range []*clusterNode{a, g} {
-		n.await(func(st admin.Status) bool { return len(st.Settings.Differences) == 1 })
+		n.await(func(st adminapi.Status) bool { return len(st.Settings.Differences) == 1 })
 		require.Contains(t, n.statusText(), difference)
 		out, err := operate(t, n.Server, "kms", "status")
 		require.NoError(t, err, out)
@@ -104,6 +104,6 @@ func TestJoinWithoutEncryptAllIsReported(t *testing.T) {
 
 	g.Kill()
 	g.start("--encrypt-all")
-	st := a.await(func(st admin.Status) bool { return len(st.Nodes) == 2 && st.Nodes[0].Error+st.Nodes[1].Error == "" })
+	st := a.await(func(st adminapi.Status) bool { return len(st.Nodes) == 2 && st.Nodes[0].Error+st.Nodes[1].Error == "" })
 	require.Zero(t, st.Settings)
 }

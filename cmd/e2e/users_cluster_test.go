@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/secrets/keys"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -135,7 +135,7 @@ func (c console) useSession(p printedPair) credentials.Value {
 	account := regexp.MustCompile(`\d{12}`).FindString(c.run("account show root"))
 	trust := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"arn:aws:iam::` + account + `:user/ann"}}}`
 	_, err := c.srv.AdminClient().IAM(ctx,
-		admin.IAMRequest{Action: "CreateRole", Params: map[string]string{"RoleName": "reader", "AssumeRolePolicyDocument": trust}})
+		adminapi.IAMRequest{Action: "CreateRole", Params: map[string]string{"RoleName": "reader", "AssumeRolePolicyDocument": trust}})
 	require.NoError(t, err)
 	c.run("policy attach readonly --bucket bucket --role reader")
 	c.run("policy simulate s3:GetObject bucket/key --role reader")

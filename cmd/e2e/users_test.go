@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -229,7 +229,7 @@ func checkKeyOptions(t *testing.T, c console) {
 }
 
 func checkAccountCommands(t *testing.T, c console) {
-	var a admin.Account
+	var a adminapi.Account
 	require.NoError(t, json.Unmarshal([]byte(c.run("account add sales --json")), &a))
 	require.Regexp(t, `sales +\d{12} +`+a.Canonical, c.run("account list"))
 	root, user := printedPair{a.AccessKey, a.SecretKey}, c.pair("user add crm --policy readwrite --bucket * --account "+a.ID)

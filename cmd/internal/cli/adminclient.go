@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/minio"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/minio/minioenv"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // AdminFlags holds the flags of a command that talks to a running server's admin listener:
@@ -30,7 +30,7 @@ type AdminFlags struct {
 	Dir, ca  string
 	timeout  time.Duration
 	// cached is the client once it is built. It is reused because a command may remove the directory that holds its keys.
-	cached *admin.Client
+	cached *adminapi.Client
 }
 
 // AdminHelp is the last paragraph in the help of each of these commands.
@@ -50,7 +50,7 @@ func AddAdminFlags(c *cobra.Command, env Env) *AdminFlags {
 }
 
 // Client returns a client for the admin listener, with its keys and TLS configuration.
-func (f *AdminFlags) Client() (admin.Client, error) {
+func (f *AdminFlags) Client() (adminapi.Client, error) {
 	if f.cached == nil {
 		c, err := f.newClient()
 		if err != nil {
@@ -61,16 +61,16 @@ func (f *AdminFlags) Client() (admin.Client, error) {
 	return *f.cached, nil
 }
 
-func (f *AdminFlags) newClient() (admin.Client, error) {
+func (f *AdminFlags) newClient() (adminapi.Client, error) {
 	var dirs []string
 	if f.Dir != "" {
 		dirs = []string{f.Dir}
 	}
 	l, err := f.settings.Load(dirs)
 	if err != nil {
-		return admin.Client{}, Usage(err)
+		return adminapi.Client{}, Usage(err)
 	}
-	c := admin.Client{Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
+	c := adminapi.Client{Access: l.AccessKey, Secret: l.SecretKey, Now: time.Now}
 	if f.Dir == "" {
 		dirs = l.Dirs
 	}
@@ -78,22 +78,22 @@ func (f *AdminFlags) newClient() (admin.Client, error) {
 		c.Access, c.Secret = f.Env.Environ.Get("AWS_ACCESS_KEY_ID"), f.Env.Environ.Get("AWS_SECRET_ACCESS_KEY")
 	}
 	if c.Access == "" && len(dirs) == 0 && l.MinIOVariables != "off" {
-		root, err := minio.RootKeys(f.Env.Environ)
+		root, err := minioenv.RootKeys(f.Env.Environ)
 		if err != nil {
-			return admin.Client{}, Usage(err)
+			return adminapi.Client{}, Usage(err)
 		}
 		c.Access, c.Secret = root.Access, root.Secret
 	}
 	if c.Access == "" || f.Dir != "" {
 		if len(dirs) == 0 {
-			return admin.Client{}, Usage(errors.New("no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir"))
+			return adminapi.Client{}, Usage(errors.New("no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir"))
 		}
 		k, err := keys.ReadNewest(dirs)
 		if err != nil {
-			return admin.Client{}, err
+			return adminapi.Client{}, err
 		}
 		if k, err = OpenKeys(context.Background(), k, l.RootKey); err != nil {
-			return admin.Client{}, fmt.Errorf("%w\nOr omit --dir, and set CATENA_ACCESS_KEY and CATENA_SECRET_KEY", err)
+			return adminapi.Client{}, fmt.Errorf("%w\nOr omit --dir, and set CATENA_ACCESS_KEY and CATENA_SECRET_KEY", err)
 		}
 		c.Access, c.Secret = k.Access, k.Secret
 	}
@@ -110,7 +110,7 @@ func AdminAddress(ctx context.Context, l config.Loaded) string {
 	if l.IsSet("admin") {
 		return l.Admin
 	}
-	return admin.Locate(ctx, l.Admin, config.MovedAdmin)
+	return adminapi.Locate(ctx, l.Admin, config.MovedAdmin)
 }
 
 // tls returns the client's TLS configuration, or nil for plain HTTP. Unlike healthcheck, these
@@ -154,7 +154,7 @@ func TrustOnly(flag, file string) (*tls.Config, error) {
 
 // Call runs request with a client and the timeout. It labels the error, so that the user can tell
 // a refusal by the server from a failed request.
-func (f *AdminFlags) Call(ctx context.Context, request func(context.Context, admin.Client) error) error {
+func (f *AdminFlags) Call(ctx context.Context, request func(context.Context, adminapi.Client) error) error {
 	c, err := f.Client()
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func (f *AdminFlags) Call(ctx context.Context, request func(context.Context, adm
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	err = request(ctx, c)
-	var refusal *admin.Refusal
+	var refusal *adminapi.Refusal
 	var bad *usageError
 	switch {
 	case err == nil || errors.As(err, &bad):
@@ -183,10 +183,10 @@ const (
 
 // CallThroughFailover is like call, but retries while chains are unavailable, so request must be safe to repeat.
 // It clears p before it reports a retry.
-func (f *AdminFlags) CallThroughFailover(ctx context.Context, p *Progress, request func(context.Context, admin.Client) error) error {
+func (f *AdminFlags) CallThroughFailover(ctx context.Context, p *Progress, request func(context.Context, adminapi.Client) error) error {
 	for try := 1; ; try++ {
 		err := f.Call(ctx, request)
-		if !errors.Is(err, admin.ErrUnavailable) || try == failoverAttempts {
+		if !errors.Is(err, adminapi.ErrUnavailable) || try == failoverAttempts {
 			return err
 		}
 		p.Clear()

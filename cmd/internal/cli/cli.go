@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/logging"
 )
 
 // Exit codes.
@@ -30,7 +30,7 @@ type Env struct {
 	Stdout, Stderr                     io.Writer
 	Environ                            input.Env
 	StdoutIsTerminal, StderrIsTerminal bool
-	// Probe is identity.Config.Probe. It is nil in tests, since their binary has no probe command.
+	// Probe is datadir.Config.Probe. It is nil in tests, since their binary has no probe command.
 	Probe func(dir string) error
 	// args is the command line without the program; set by run.
 	args []string
@@ -110,7 +110,7 @@ func Run(ctx context.Context, newRoot func(Env) *cobra.Command, env Env, args []
 	switch {
 	case err == nil:
 		return ExitOK
-	case errors.Is(err, lifecycle.ErrForced):
+	case errors.Is(err, rungroup.ErrForced):
 		return exitForced
 	case errors.Is(err, ErrDenied):
 		return exitDenied

@@ -6,16 +6,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/minio"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/minio/minioenv"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 // AddKeySettings is like AddSettings, and adds those of the outside root key. The help of a command lists only the most common of them.
 func AddKeySettings(c *cobra.Command, env Env, only ...string) *Settings {
 	s := AddSettings(c, env, append(only, config.RootKeySettings()...)...)
-	s.Adapter = minio.RootKeyAdapter(env.Environ)
+	s.Adapter = minioenv.RootKeyAdapter(env.Environ)
 	for _, name := range config.RootKeySettings() {
 		if f := c.Flag(name); f != nil {
 			f.Hidden = name != "kms-key-file"

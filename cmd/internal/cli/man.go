@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"catena/cmd/internal/buildinfo"
+	"catena/cmd/internal/base/buildinfo"
 )
 
 // ManCommand returns the hidden command that writes the man pages of the packages. cobra's own generator would

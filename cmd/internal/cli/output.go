@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/node/logging"
 )
 
 // Output prints the result of a command, as text or as JSON. With --json, standard output gets exactly one JSON value.

@@ -3,12 +3,12 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // AddOverrides adds the flags for one start. They are not settings, because a setting in a file would apply to every start.
-func AddOverrides(c *cobra.Command, overrides *identity.Overrides) {
+func AddOverrides(c *cobra.Command, overrides *datadir.Overrides) {
 	c.Flags().BoolVar(&overrides.NewCluster, "new-cluster", false, "for one start: create a new cluster in empty directories although the disks of another one are not mounted, or use one that was created in this way")
 	c.Flags().StringArrayVar(&overrides.NewStores, "new-store", nil, "for one start: use `DIR` although its disk is not mounted or hides a store; it must be empty, or have a copy of the store on its disk; several allowed")
 	c.Flags().StringArrayVar(&overrides.Replace, "replace", nil, "for one start: the store that was in `DIR` is lost for good, and an empty directory at a new path replaces it; several allowed")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // minIDPrefix is the minimum length of an abbreviated id. A shorter one could be confused with a directory, such as d1.
@@ -22,27 +22,27 @@ const (
 
 // ResolveStore returns the store that name refers to; see StoreNameHelp. A directory refers to a replaced store only if no other
 // store has that directory.
-func ResolveStore(st admin.Status, name string) (admin.Store, error) {
-	var found []admin.Store
+func ResolveStore(st adminapi.Status, name string) (adminapi.Store, error) {
+	var found []adminapi.Store
 	for _, s := range st.Stores {
 		if HasIDPrefix(s.ID, name) || HasDirectory(st, s, name) {
 			found = append(found, s)
 		}
 	}
-	isFormer := func(s admin.Store) bool { return s.State == "replaced" && !HasIDPrefix(s.ID, name) }
+	isFormer := func(s adminapi.Store) bool { return s.State == "replaced" && !HasIDPrefix(s.ID, name) }
 	if current := slices.DeleteFunc(slices.Clone(found), isFormer); len(current) > 0 {
 		found = current
 	}
 	switch len(found) {
 	case 0:
 		hint := ""
-		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Path == "" && s.State != "replaced" }) {
+		if slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Path == "" && s.State != "replaced" }) {
 			hint = ". The stores of a node that does not respond can only be named by id"
 		}
 		if _, err := ResolveNode(st, name); err == nil {
 			hint = ". That is a node: use `catena node`, or --node with `catena plan drain`"
 		}
-		return admin.Store{}, Usage(fmt.Errorf("no store %q; see `catena store list`%s", name, hint))
+		return adminapi.Store{}, Usage(fmt.Errorf("no store %q; see `catena store list`%s", name, hint))
 	case 1:
 		return found[0], nil
 	}
@@ -50,7 +50,7 @@ func ResolveStore(st admin.Status, name string) (admin.Store, error) {
 	for _, s := range found {
 		names = append(names, StoreName(st, s))
 	}
-	return admin.Store{}, Usage(fmt.Errorf("%q matches several stores: %s; name one by its id", name, strings.Join(names, ", ")))
+	return adminapi.Store{}, Usage(fmt.Errorf("%q matches several stores: %s; name one by its id", name, strings.Join(names, ", ")))
 }
 
 // HasIDPrefix reports whether name is an id or its abbreviation.
@@ -60,7 +60,7 @@ func HasIDPrefix(id, name string) bool {
 
 // HasDirectory reports whether name is the directory of a store, with or without its host. A relative path starts at
 // the working directory of this process.
-func HasDirectory(st admin.Status, s admin.Store, name string) bool {
+func HasDirectory(st adminapi.Status, s adminapi.Store, name string) bool {
 	name = strings.TrimPrefix(name, cmp.Or(s.Host, st.Host)+":")
 	if s.Path == "" || name == "" {
 		return false
@@ -70,16 +70,16 @@ func HasDirectory(st admin.Status, s admin.Store, name string) bool {
 }
 
 // StoreName returns the abbreviated id of a store and its directory, for messages.
-func StoreName(st admin.Status, s admin.Store) string {
+func StoreName(st adminapi.Status, s adminapi.Store) string {
 	return fmt.Sprintf("%.8s (%s)", s.ID, status.Location(st, s))
 }
 
 // ResolveNode returns the node that name refers to; see NodeNameHelp.
-func ResolveNode(st admin.Status, name string) (admin.Node, error) {
+func ResolveNode(st adminapi.Status, name string) (adminapi.Node, error) {
 	if len(st.Nodes) == 0 {
-		return admin.Node{}, Usage(fmt.Errorf("no node %q: this server runs alone, without --listen; `catena store` changes its disks", name))
+		return adminapi.Node{}, Usage(fmt.Errorf("no node %q: this server runs alone, without --listen; `catena store` changes its disks", name))
 	}
-	var found []admin.Node
+	var found []adminapi.Node
 	var names []string
 	for _, n := range st.Nodes {
 		if HasIDPrefix(n.ID, name) || n.Host == name {
@@ -89,9 +89,9 @@ func ResolveNode(st admin.Status, name string) (admin.Node, error) {
 	}
 	switch len(found) {
 	case 0:
-		return admin.Node{}, Usage(fmt.Errorf("no node %q; see `catena node list`", name))
+		return adminapi.Node{}, Usage(fmt.Errorf("no node %q; see `catena node list`", name))
 	case 1:
 		return found[0], nil
 	}
-	return admin.Node{}, Usage(fmt.Errorf("%q matches several nodes: %s; name one by its id", name, strings.Join(names, ", ")))
+	return adminapi.Node{}, Usage(fmt.Errorf("%q matches several nodes: %s; name one by its id", name, strings.Join(names, ", ")))
 }

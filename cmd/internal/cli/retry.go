@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file implements --wait for `catena status` and `catena token create`. Unlike a waiter, it also waits for a
@@ -17,7 +17,7 @@ import (
 
 // Retry is like call, but repeats the request until it succeeds or the limit has passed. The server may still be
 // starting. With a limit of 0, it makes one attempt.
-func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request func(context.Context, admin.Client) error) error {
+func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request func(context.Context, adminapi.Client) error) error {
 	end, progress := time.Now().Add(limit), NewProgress(f.Env)
 	defer progress.Clear()
 	for {
@@ -32,7 +32,7 @@ func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request fun
 			return fmt.Errorf("gave up after %s: %w", limit, err)
 		}
 		progress.Show("waiting: " + phrase.FirstLine(err))
-		time.Sleep(admin.PollEvery)
+		time.Sleep(adminapi.PollEvery)
 	}
 }
 
@@ -43,7 +43,7 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 		return nil
 	}
 	var healthyAt uint64 // the map version of the previous response, if that was healthy
-	return f.Retry(ctx, limit, func(ctx context.Context, cl admin.Client) error {
+	return f.Retry(ctx, limit, func(ctx context.Context, cl adminapi.Client) error {
 		previous := healthyAt
 		healthyAt = 0
 		st, err := cl.Status(ctx)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 // parsedByLoad is the annotation of flags whose texts config.Load parses.

@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/repair"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/redundancy"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file tracks the masters' long-running work by polling the status.
@@ -31,7 +31,7 @@ const (
 )
 
 // Goal evaluates a status. An error means that the goal is no longer reachable.
-type Goal func(admin.Status) (Outcome, error)
+type Goal func(adminapi.Status) (Outcome, error)
 
 // Outcome is the state of the work towards a goal.
 type Outcome struct {
@@ -47,14 +47,14 @@ var (
 )
 
 // Await shows the progress until a goal is reached, prints the result, and returns the last status.
-func (f *AdminFlags) Await(ctx context.Context, out *Output, g Goal) (admin.Status, error) {
+func (f *AdminFlags) Await(ctx context.Context, out *Output, g Goal) (adminapi.Status, error) {
 	if _, err := f.Client(); err != nil {
-		return admin.Status{}, err
+		return adminapi.Status{}, err
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	w := Waiter{Goal: g, Progress: NewProgress(f.Env), Status: func(ctx context.Context) (st admin.Status, err error) {
-		err = f.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+	w := Waiter{Goal: g, Progress: NewProgress(f.Env), Status: func(ctx context.Context) (st adminapi.Status, err error) {
+		err = f.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
 		return st, err
 	}}
 	if err := w.Run(ctx); err != nil {
@@ -66,11 +66,11 @@ func (f *AdminFlags) Await(ctx context.Context, out *Output, g Goal) (admin.Stat
 // Waiter polls the status until a goal is reached.
 type Waiter struct {
 	Goal     Goal
-	Status   func(context.Context) (admin.Status, error)
+	Status   func(context.Context) (adminapi.Status, error)
 	Progress *Progress
 
 	// last is the latest status from a leader, and heardAt is when it arrived. outcome is the goal's result for it.
-	last    admin.Status
+	last    adminapi.Status
 	Outcome Outcome
 	heardAt time.Time
 	// advancedAt is when the work last made progress.
@@ -88,7 +88,7 @@ func (w *Waiter) Run(ctx context.Context) error {
 	for {
 		st, err := w.Status(ctx)
 		if err == nil && (st.Leader == "" || !status.KnowsChains(st)) {
-			err = admin.ErrUnavailable
+			err = adminapi.ErrUnavailable
 		}
 		done := false
 		switch {
@@ -105,7 +105,7 @@ func (w *Waiter) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return w.endedEarly(ctx)
-		case <-time.After(admin.PollEvery):
+		case <-time.After(adminapi.PollEvery):
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (w *Waiter) endedEarly(ctx context.Context) error {
 // noteSilence returns an error if the wait should end because of a failed request.
 func (w *Waiter) noteSilence(err error) error {
 	// A server that has never responded is most likely at another address, or has other keys.
-	if w.last.Leader == "" && !errors.Is(err, admin.ErrUnavailable) || errors.Is(err, admin.ErrRemoved) {
+	if w.last.Leader == "" && !errors.Is(err, adminapi.ErrUnavailable) || errors.Is(err, adminapi.ErrRemoved) {
 		return err
 	}
 	if time.Since(w.heardAt) >= SilentLimit {
@@ -140,7 +140,7 @@ func SilenceError(err error, command string) error {
 }
 
 // noteStatus shows the progress in a status, and reports whether the goal is reached.
-func (w *Waiter) noteStatus(st admin.Status) (done bool, err error) {
+func (w *Waiter) noteStatus(st adminapi.Status) (done bool, err error) {
 	out, err := w.Goal(st)
 	if out.Pending != w.Outcome.Pending || WorkLeft(st) < WorkLeft(w.last) || awaitedStore(st) != nil {
 		w.advancedAt = time.Now()
@@ -162,12 +162,12 @@ func (w *Waiter) noteStatus(st admin.Status) (done bool, err error) {
 // checkBlocked returns an error if the work cannot finish without the operator.
 func (w *Waiter) checkBlocked() error {
 	st, limit := w.last, idleLimit
-	isLeaving := func(s admin.Store) bool { return s.Intent == admin.ActionRemove && !s.Removed }
+	isLeaving := func(s adminapi.Store) bool { return s.Intent == adminapi.ActionRemove && !s.Removed }
 	if st.Paused && st.Below == 0 && (status.MovesLeft(st) > 0 || slices.ContainsFunc(st.Stores, isLeaving)) {
 		return errPaused
 	}
-	isDeleting := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Deleting })
-	if status.MovesLeft(st) > 0 || isDeleting || slices.ContainsFunc(st.Trouble, func(c admin.Chain) bool { return len(c.Syncing) > 0 }) {
+	isDeleting := slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Deleting })
+	if status.MovesLeft(st) > 0 || isDeleting || slices.ContainsFunc(st.Trouble, func(c adminapi.Chain) bool { return len(c.Syncing) > 0 }) {
 		limit = stuckLimit
 	}
 	if time.Since(w.advancedAt) < limit {
@@ -181,7 +181,7 @@ func (w *Waiter) checkBlocked() error {
 }
 
 // waitReasons returns the masters' notes, and what the first chain with a problem waits for.
-func waitReasons(st admin.Status) []string {
+func waitReasons(st adminapi.Status) []string {
 	reasons := slices.Clone(st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
 		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
@@ -193,8 +193,8 @@ func waitReasons(st admin.Status) []string {
 }
 
 // awaitedStore returns an absent store whose copies the masters will replace at a known time, or nil.
-func awaitedStore(st admin.Status) *admin.Store {
-	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return !s.WaitedUntil.IsZero() && s.Intent == "" }); i >= 0 {
+func awaitedStore(st adminapi.Status) *adminapi.Store {
+	if i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return !s.WaitedUntil.IsZero() && s.Intent == "" }); i >= 0 {
 		return &st.Stores[i]
 	}
 	return nil
@@ -206,7 +206,7 @@ func (w *Waiter) show() {
 		text += fmt.Sprintf("; the masters wait for store %.8s until %s", s.ID, s.WaitedUntil.Format(time.RFC3339))
 	}
 	left := WorkLeft(st)
-	if time.Since(w.copiedAt) >= explainAfter || repair.Basis(status.CopiesIn(st).Basis) == repair.Stalled {
+	if time.Since(w.copiedAt) >= explainAfter || redundancy.Basis(status.CopiesIn(st).Basis) == redundancy.Stalled {
 		w.Progress.Show(strings.Join(append([]string{"waiting: " + text}, waitReasons(st)...), "; "))
 		return
 	}
@@ -229,7 +229,7 @@ func (w *Waiter) show() {
 
 // WorkLeft returns the bytes left in the copies that are not stopped. It adds a fixed amount for each copy, so
 // that empty chains also advance the bar.
-func WorkLeft(st admin.Status) int64 {
+func WorkLeft(st adminapi.Status) int64 {
 	const perCopy = 1 << 20
 	c := status.CopiesIn(st)
 	return c.BytesLeft + perCopy*int64(c.Repairs+c.Moves)

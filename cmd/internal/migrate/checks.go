@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/drives"
-	"catena/cmd/internal/phrase"
 )
 
 // verdict is the effect of a finding on the advice to switch off the source.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
@@ -82,7 +82,7 @@ func (t *transfer) importVerified(ctx context.Context) error {
 	if v.Encryption == "aws:kms" {
 		v.VerifyETag, v.KMSContext = false, t.e.Carrier.KMSContext()
 		if v.KMSKey, err = t.e.Carrier.EnsureKey(ctx, t.v.KMSKey); err != nil {
-			if _, ok := errors.AsType[*admin.Refusal](err); ok {
+			if _, ok := errors.AsType[*adminapi.Refusal](err); ok {
 				err = source.Unmovable(err.Error())
 			}
 			return fmt.Errorf("create its key: %w", err)

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/retry"
-	"catena/cmd/internal/phrase"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/target"
-	"catena/cmd/internal/phrase"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/progress"
-	"catena/cmd/internal/phrase"
 )
 
 // Report is the result of a command, even of a failed one.

@@ -17,10 +17,10 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/fixture"
-	"catena/cmd/internal/status"
 	"catena/master"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -34,7 +34,7 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	root := t.TempDir()
 	srv, stop := startStores(t, quiet(), filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"))
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	srv.dirs.forgetDevices() // as if each directory were on its own disk
 	m := diskSpace{space: srv.Node.Stats(t.Context())}
@@ -48,7 +48,7 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	require.Equal(t, "24"+found+first+replace, told[1].Next)
 	require.Empty(t, told[0].Next+told[2].Next)
 	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, admin.Status{Leader: "x", VotersReady: 3, VotersWanted: 3, Stores: told}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Leader: "x", VotersReady: 3, VotersWanted: 3, Stores: told}, false))
 	require.Contains(t, b.String(), "3 of 3 voters ready; store "+told[1].ID[:8]+" returned damaged data: "+
 		"do not remove another disk before it, unless the advice about that disk says so\n")
 	require.Contains(t, b.String(), "  store "+told[1].ID[:8]+": live, had damage\n    24 reads found damaged data")
@@ -119,7 +119,7 @@ func healthyStatus(t *testing.T, n int) (srv *server, st master.Status, m diskSp
 	}
 	srv, stop := startStores(t, quiet(), dirs...)
 	t.Cleanup(stop)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	srv.dirs.forgetDevices()
 	return srv, srv.Masters.Status(), diskSpace{space: srv.Node.Stats(t.Context())}
 }
@@ -131,7 +131,7 @@ func damageLog(st *master.Status, id chain.StoreID) {
 }
 
 // emptied returns the stores whose directories the advice tells to replace by empty ones.
-func emptied(stores []admin.Store) (out []string) {
+func emptied(stores []adminapi.Store) (out []string) {
 	for _, s := range stores {
 		if strings.Contains(s.Next, "and start with the empty directory") || strings.Contains(s.Next, "mount an empty disk at") ||
 			strings.Contains(s.Next, "so that it is empty") {
@@ -167,14 +167,14 @@ func TestAnAddedDirectoryFreesANeededStore(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	stop()
 	damageMaster(t, dirs[2])
 	added := filepath.Join(root, "d4")
 	require.NoError(t, os.Mkdir(added, 0o700))
 	srv, stop = startStores(t, quiet(), append(dirs, added)...)
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Below == 0 })
 	st, rec := srv.Masters.Status(), srv.Identity.Record()
 	for _, s := range st.Stores {
 		require.Empty(t, status.VotersWithout(s.ID, rec.Voters(), st.Voters))
@@ -220,16 +220,16 @@ func TestOnlyOneDamagedStoreIsEmptiedAtATime(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	stop()
 	fs := vfs.NewFault(vfs.NewOS())
 	damaged := func(op vfs.Op) bool {
-		return !strings.HasPrefix(op.Name, dirs[1]) && strings.Contains(op.Name, identity.StoreFolder)
+		return !strings.HasPrefix(op.Name, dirs[1]) && strings.Contains(op.Name, datadir.StoreFolder)
 	}
 	fs.Fail(vfs.OpLock, damaged, 0, true, &store.Error{Kind: store.ErrDamaged, Op: "replay"})
-	srv, stop = startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	srv, stop = startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
-	st := statusOnce(t, srv, func(st admin.Status) bool {
+	st := statusOnce(t, srv, func(st adminapi.Status) bool {
 		return st.Leader != "" && st.VotersReady == 3 && st.Chains > 0 && st.Stores[0].OnlyCopy+st.Stores[2].OnlyCopy == 0 &&
 			st.Stores[0].Next != "" && st.Stores[2].Next != ""
 	})
@@ -244,8 +244,8 @@ func TestDiskOfAnotherClusterIsKept(t *testing.T) {
 	root := t.TempDir()
 	dir := func(name string) string { return filepath.Join(root, name) }
 	dirs := []string{dir("d1"), dir("d2"), dir("d3")}
-	complete := func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
-	cfg := identity.Config{Dirs: dirs, StateDir: dir("state")}
+	complete := func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
+	cfg := datadir.Config{Dirs: dirs, StateDir: dir("state")}
 	srv, stop := startIdentity(t, quiet(), cfg)
 	require.NoError(t, srv.Identity.WriteHostRecords())
 	statusOnce(t, srv, complete)
@@ -256,7 +256,7 @@ func TestDiskOfAnotherClusterIsKept(t *testing.T) {
 	require.NoError(t, os.Rename(dir("other"), dirs[2]))
 
 	srv, stop = startIdentity(t, quiet(), cfg)
-	st := statusOnce(t, srv, func(st admin.Status) bool {
+	st := statusOnce(t, srv, func(st adminapi.Status) bool {
 		return st.VotersReady == 2 && st.Chains > 0 && st.Stores[2].OnlyCopy == 0 && st.Stores[2].Next != ""
 	})
 	stop()
@@ -279,7 +279,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 	longtest.Skip(t)
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"), filepath.Join(root, "old")}
-	complete := func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
+	complete := func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
 	srv, stop := startStores(t, quiet(), dirs[:3]...)
 	statusOnce(t, srv, complete)
 	stop()
@@ -289,7 +289,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 	statusOnce(t, srv, complete)
 	stop()
 
-	overrides := identity.Overrides{ReplacedStores: dirs[3:]}
+	overrides := datadir.Overrides{ReplacedStores: dirs[3:]}
 	for _, c := range []struct {
 		err          error
 		reason, next string
@@ -298,25 +298,25 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`"},
 	} {
 		fs := vfs.NewFault(vfs.NewOS())
-		fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[3], identity.StoreFolder)) }, 0, true, c.err)
-		srv, stop = startOn(t, quiet(), identity.Config{Dirs: dirs, Overrides: overrides}, fs)
-		st := statusOnce(t, srv, func(st admin.Status) bool { return complete(st) && st.Stores[2].Next != "" })
+		fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[3], datadir.StoreFolder)) }, 0, true, c.err)
+		srv, stop = startOn(t, quiet(), datadir.Config{Dirs: dirs, Overrides: overrides}, fs)
+		st := statusOnce(t, srv, func(st adminapi.Status) bool { return complete(st) && st.Stores[2].Next != "" })
 		old := st.Stores[2]
 		require.Equal(t, "failed", old.State)
 		require.Equal(t, dirs[3], old.Path)
 		require.Contains(t, old.Reason, c.reason)
 		require.Contains(t, old.Next, c.next)
-		st.Trouble = []admin.Chain{{ID: 1, Down: true}}
+		st.Trouble = []adminapi.Chain{{ID: 1, Down: true}}
 		var b bytes.Buffer
 		require.NoError(t, status.Print(&b, st, false))
 		require.Regexp(t, "  "+old.ID[:8]+" +failed .*"+dirs[3], b.String())
 		require.NotContains(t, b.String(), "replaced")
 		stop()
-		overrides = identity.Overrides{} // later starts need no flag
+		overrides = datadir.Overrides{} // later starts need no flag
 	}
 	srv, stop = startStores(t, quiet(), dirs[:3]...)
 	defer stop()
-	st := statusOnce(t, srv, func(st admin.Status) bool { return complete(st) && st.Stores[2].Next != "" })
+	st := statusOnce(t, srv, func(st adminapi.Status) bool { return complete(st) && st.Stores[2].Next != "" })
 	require.Equal(t, "absent", st.Stores[2].State, "alerts count it as missing")
 	require.Contains(t, st.Stores[2].Next, "to bring it back, start with "+dirs[3]+" as it was")
 }
@@ -326,9 +326,9 @@ func TestARestartComesBeforeReplacedStores(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	fs := vfs.NewFault(vfs.NewOS())
-	srv, stop := startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	srv, stop := startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	replaced := master.StoreStatus{OnlyCopy: 3}
 	replaced.ID, replaced.State = chain.StoreID{1}, chain.StoreReplaced
@@ -336,10 +336,10 @@ func TestARestartComesBeforeReplacedStores(t *testing.T) {
 	st.Stores[2].Alive, st.Stores[2].Away = false, &master.Away{Broken: true}
 	require.Contains(t, srv.storesWith(&st, diskSpace{})[3].Next, "--replaced-store")
 
-	inStore := func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[2], identity.StoreFolder)) }
+	inStore := func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[2], datadir.StoreFolder)) }
 	fs.Fail(vfs.OpWrite, inStore, 0, true, pebble.ErrCorruption)
 	require.NoError(t, srv.Masters.SetFactor(t.Context(), 2)) // the stores write the new configurations
-	statusOnce(t, srv, func(st admin.Status) bool { return st.Stores[2].State == "failed" })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.Stores[2].State == "failed" })
 	told := srv.storesWith(&st, diskSpace{})
 	require.Contains(t, told[2].Next, "the server rebuilds it")
 	require.Empty(t, told[3].Next)

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/node/config"
 )
 
 // checkFiles checks the files that the settings name. Like checkAddresses, it runs before anything is written.

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/config"
 )
 
 // checkFirstCode returns an error if a node cannot found a cluster with its --coded.
@@ -37,7 +37,7 @@ func (srv *server) addCodedCheck() {
 		})
 	}
 	var cancel func()
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name:  "coding",
 		Start: func(context.Context) error { cancel = srv.Subscribe(check); return nil },
 		Stop:  func(context.Context) error { cancel(); return nil },

@@ -7,14 +7,14 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/keyring"
-	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/secrets/keyring"
 )
 
 // consoleAreas returns the parts of the console, in the order of its navigation.
@@ -50,8 +50,8 @@ func addConsole(cfg *serverConfig) http.Handler {
 	}
 	cfg.Console = &consoleHandler{keys: cfg.Keys}
 	if addr := cfg.Config.ConsoleAddress; addr != "" {
-		s := admin.NewConsole(admin.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
-		cfg.Group.Add(lifecycle.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})
+		s := adminapi.NewConsole(adminapi.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
+		cfg.Group.Add(rungroup.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})
 	}
 	return cfg.Console
 }

@@ -7,24 +7,24 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/backup"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/rootkey"
-	"catena/cmd/internal/status"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/node/backup"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/master"
 )
 
 // OpenDirs opens the data directories and creates or reads the keys. On a first start, it founds or joins a cluster, and
 // writes the secrets to every directory before it records the node as formed.
-func OpenDirs(log *slog.Logger, c config.Config, root rootkey.Set, overrides identity.Overrides, probe func(dir string) error) (*identity.Set, keys.Decision, error) {
+func OpenDirs(log *slog.Logger, c config.Config, root rootkey.Set, overrides datadir.Overrides, probe func(dir string) error) (*datadir.Set, keys.Decision, error) {
 	joiner := &network.Joiner{Settings: c, Log: log}
 	cfg := identityConfig(c, joiner)
 	cfg.Overrides, cfg.Probe = overrides, probe
-	set, err := identity.Open(cfg)
+	set, err := datadir.Open(cfg)
 	if err != nil {
 		return nil, keys.Decision{}, err
 	}
@@ -51,8 +51,8 @@ func OpenDirs(log *slog.Logger, c config.Config, root rootkey.Set, overrides ide
 	return set, k, nil
 }
 
-func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
-	cfg := identity.Config{
+func identityConfig(c config.Config, joiner *network.Joiner) datadir.Config {
+	cfg := datadir.Config{
 		Dirs: c.Dirs, StateDir: c.StateDir, Roles: c.Roles, CheckPlan: checkPlan, StoreOf: StoreOf,
 		OtherFiles:    otherFiles(),
 		CheckFounding: func() error { return cmp.Or(network.CheckFounding(c), checkFirstCode(c)) },
@@ -65,19 +65,19 @@ func identityConfig(c config.Config, joiner *network.Joiner) identity.Config {
 		cfg.Join = joiner.Join
 	}
 	if len(c.Peers) > 0 {
-		cfg.Meet = func(veto error) (identity.Membership, error) { return meetPeers(joiner, veto) }
+		cfg.Meet = func(veto error) (datadir.Membership, error) { return meetPeers(joiner, veto) }
 	}
 	return cfg
 }
 
 // withAdded returns the configured directories plus those discovered at startup. The memory and file descriptor
 // budgets depend on their number.
-func withAdded(dirs []string, set *identity.Set) []string {
+func withAdded(dirs []string, set *datadir.Set) []string {
 	return slices.Concat(dirs, slices.DeleteFunc(set.Dirs(), set.IsGiven))
 }
 
 // formNode returns the keys, which are zero on a node that only has stores. It completes a first start.
-func formNode(log *slog.Logger, set *identity.Set, c config.Config, root rootkey.Set, joiner *network.Joiner, o identity.Overrides) (k keys.Decision, err error) {
+func formNode(log *slog.Logger, set *datadir.Set, c config.Config, root rootkey.Set, joiner *network.Joiner, o datadir.Overrides) (k keys.Decision, err error) {
 	rec, fresh := set.Record(), set.Plan().Fresh
 	if err := network.CheckRecord(c, rec); err != nil {
 		return k, err
@@ -102,7 +102,7 @@ func formNode(log *slog.Logger, set *identity.Set, c config.Config, root rootkey
 	return k, set.Form()
 }
 
-func logPlan(log *slog.Logger, p identity.Plan) {
+func logPlan(log *slog.Logger, p datadir.Plan) {
 	for _, w := range p.Warnings {
 		log.Warn(w)
 	}
@@ -115,7 +115,7 @@ func logPlan(log *slog.Logger, p identity.Plan) {
 	}
 }
 
-func warnOfOverrides(log *slog.Logger, o identity.Overrides) {
+func warnOfOverrides(log *slog.Logger, o datadir.Overrides) {
 	if o.NewCluster || len(o.NewStores) > 0 {
 		log.Warn("--new-cluster and --new-store are for one start only: remove them now, or a later start may mistake an unmounted disk for a new one")
 	}

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
-	"catena/cmd/internal/wiring"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/node/wiring"
 	"catena/master/state"
 	"catena/objectd"
 	"catena/objectd/vfs"
@@ -39,7 +39,7 @@ type dataDirs struct {
 }
 
 // open records the device of a directory, and creates its file system.
-func (d *dataDirs) open(u identity.Use, fs vfs.FS) {
+func (d *dataDirs) open(u datadir.Use, fs vfs.FS) {
 	d.byStore.Store(u.Store, dataDir{device: deviceOf(u.Path), fs: vfs.NewRevocable(fs)})
 }
 
@@ -70,8 +70,8 @@ func (a *attempts) get(id chain.StoreID) string {
 }
 
 // storeDirs returns the directories of a plan that have a store.
-func storeDirs(p identity.Plan) []identity.Use {
-	return slices.DeleteFunc(slices.Clone(p.Use), func(u identity.Use) bool {
+func storeDirs(p datadir.Plan) []datadir.Use {
+	return slices.DeleteFunc(slices.Clone(p.Use), func(u datadir.Use) bool {
 		s, ok := p.Record.Find(u.Store)
 		return !ok || s.Removed
 	})
@@ -84,16 +84,16 @@ func (srv *server) heldFS(id chain.StoreID) vfs.FS {
 }
 
 // describeStore returns the configurations of a recorded store for the masters and for objectd.
-func (srv *server) describeStore(rec *identity.Record, u identity.Use) (state.NewStore, objectd.DiskConfig) {
+func (srv *server) describeStore(rec *datadir.Record, u datadir.Use) (state.NewStore, objectd.DiskConfig) {
 	s, _ := rec.Find(u.Store)
 	incarnation := rec.RunIncarnation(s)
 	return state.NewStore{ID: s.ID, Incarnation: incarnation, Domain: srv.domainOf(u), Class: srv.classOf(s)},
-		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.heldFS(s.ID), Dir: filepath.Join(u.Path, identity.StoreFolder)}
+		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.heldFS(s.ID), Dir: filepath.Join(u.Path, datadir.StoreFolder)}
 }
 
 // domainOf returns the failure domain of a directory: zone, rack, host and disk. Device numbers change between boots, so a disk
 // is named after the first of its data directories in alphabetical order.
-func (srv *server) domainOf(u identity.Use) [4]string {
+func (srv *server) domainOf(u datadir.Use) [4]string {
 	name, disk := u.Path, srv.dirs.get(u.Store).device.disk
 	for _, o := range storeDirs(srv.Identity.Plan()) {
 		if disk != "" && srv.dirs.get(o.Store).device.disk == disk && srv.Identity.IsLive(o.Store) {
@@ -105,7 +105,7 @@ func (srv *server) domainOf(u identity.Use) [4]string {
 
 // classOf returns the class of a store. The settings override `catena store add --class`, which overrides what the
 // kernel reports.
-func (srv *server) classOf(s *identity.Store) string {
+func (srv *server) classOf(s *datadir.Store) string {
 	named := cmp.Or(srv.Config.ClassOf(s.Path), s.Class)
 	if named == chain.ClassSSD || named == "" && srv.dirs.get(s.ID).device.isSSD {
 		return chain.ClassSSD
@@ -119,7 +119,7 @@ func (srv *server) isDown(id chain.StoreID) bool {
 }
 
 // addDir creates a store in an empty directory, and offers it to the masters. The store that it replaces must be down.
-func (srv *server) addDir(ctx context.Context, a identity.Addition) (chain.StoreID, error) {
+func (srv *server) addDir(ctx context.Context, a datadir.Addition) (chain.StoreID, error) {
 	srv.addingDir.Lock()
 	defer srv.addingDir.Unlock()
 	if err := ctx.Err(); err != nil {
@@ -166,7 +166,7 @@ func (srv *server) fillDir(dir string) error {
 
 // openDir opens the store in a new directory. It offers the other stores again, because the new directory may change the name of
 // their disk: see domainOf.
-func (srv *server) openDir(u identity.Use) error {
+func (srv *server) openDir(u datadir.Use) error {
 	srv.dirs.open(u, srv.fs)
 	rec := srv.Identity.Record()
 	disk := wiring.NewDisk{Replaces: u.Replaces}

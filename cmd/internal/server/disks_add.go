@@ -8,25 +8,25 @@ import (
 	"path/filepath"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/operator"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
 )
 
 // AddStore adds a store to this node. It replaces the store named in the request only if that store is down.
-func (srv *server) AddStore(ctx context.Context, in admin.AddStoreRequest) operator.AddReply {
-	out := admin.AddStoreResponse{Host: network.HostName(srv.Config), Dir: filepath.Clean(in.Dir)}
+func (srv *server) AddStore(ctx context.Context, in adminapi.AddStoreRequest) operator.AddReply {
+	out := adminapi.AddStoreResponse{Host: network.HostName(srv.Config), Dir: filepath.Clean(in.Dir)}
 	err := in.Validate()
 	if err == nil {
 		out.Replaced, err = srv.storeToReplace(ctx, out.Dir, in.Replaces)
 	}
 	if err == nil {
-		out.Store, err = srv.addDir(ctx, identity.Addition{Path: out.Dir, Replaces: out.Replaced, Class: in.Class, IgnoreMounts: in.IgnoreMounts})
+		out.Store, err = srv.addDir(ctx, datadir.Addition{Path: out.Dir, Replaces: out.Replaced, Class: in.Class, IgnoreMounts: in.IgnoreMounts})
 	}
 	switch {
-	case errors.Is(err, identity.ErrMount):
+	case errors.Is(err, datadir.ErrMount):
 		return operator.AddReply{Refused: fmt.Sprintf("on host %s, %v; mount the disk, or use the directory as it is with --ignore-mounts", out.Host, err)}
 	case err != nil:
 		return operator.AddReply{Refused: fmt.Sprintf("on host %s, %v", out.Host, err)}

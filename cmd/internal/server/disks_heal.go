@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 )
 
 const (
@@ -51,7 +51,7 @@ func (w *storeWatch) heal(ctx context.Context, dir string) error {
 	}
 	srv.Log.Info("repairing damaged store", "store", w.id.String(), "dir", dir)
 	rec := srv.Identity.Record()
-	_, disk := srv.describeStore(&rec, identity.Use{Store: w.id, Path: dir})
+	_, disk := srv.describeStore(&rec, datadir.Use{Store: w.id, Path: dir})
 	if err := srv.ReopenDisk(ctx, disk); err != nil {
 		return err
 	}

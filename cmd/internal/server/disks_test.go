@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 )
 
 func (d *dataDirs) setDevice(id chain.StoreID, on device) {
@@ -37,18 +37,18 @@ func TestSettingsDescribeTheStores(t *testing.T) {
 }
 
 // startWithoutOnlyCopies returns a server of factor 1 whose third directory is missing, and the store of that directory.
-func startWithoutOnlyCopies(t *testing.T) (*server, identity.Store) {
+func startWithoutOnlyCopies(t *testing.T) (*server, datadir.Store) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	require.NoError(t, srv.Operator.SetFactor(t.Context(), 1))
-	statusOnce(t, srv, func(st admin.Status) bool { return st.Above == 0 && st.Below == 0 && st.Stores[2].OnlyCopy > 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.Above == 0 && st.Below == 0 && st.Stores[2].OnlyCopy > 0 })
 	stop()
 	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))
 	srv, stop = startStores(t, quiet(), dirs...)
 	t.Cleanup(stop)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.Leader != "" && st.Stores[2].OnlyCopy > 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.Leader != "" && st.Stores[2].OnlyCopy > 0 })
 	return srv, srv.Identity.Record().Stores[2]
 }
 
@@ -57,7 +57,7 @@ func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
 	srv, lost := startWithoutOnlyCopies(t)
 	require.NoError(t, os.Mkdir(lost.Path, 0o700))
 	require.ErrorContains(t, (&storeWatch{srv: srv, id: lost.ID}).replace(t.Context(), lost), "only copy")
-	require.NoFileExists(t, filepath.Join(lost.Path, identity.FileName))
+	require.NoFileExists(t, filepath.Join(lost.Path, datadir.FileName))
 }
 
 // Regression: `store replace` accepted a store with the only copies, and said that the others would fill the new one.

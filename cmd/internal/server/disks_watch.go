@@ -9,9 +9,9 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport/ticks"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/node/datadir"
 	"catena/master"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -102,11 +102,11 @@ func (w *storeWatch) report(message, dir string, err error) {
 // releaseFailed unlocks the directory of a store that is down, and closes its files, so that its disk can be unmounted. It returns
 // false while the directory is still needed, for its voter or its identity.
 func (srv *server) releaseFailed(id chain.StoreID) bool {
-	if srv.Masters != nil && srv.Masters.RunsVoter(id) || srv.Identity.IsLive(id) && !identity.IsMoved(srv.Identity.Intact(id)) {
+	if srv.Masters != nil && srv.Masters.RunsVoter(id) || srv.Identity.IsLive(id) && !datadir.IsMoved(srv.Identity.Intact(id)) {
 		return false
 	}
 	// A deleted file can be recovered from /proc while it is open, and it may be the only copy.
-	if err := srv.Node.Failure(id); !store.IsRemoved(err) && !errors.Is(err, vfs.ErrMoved) && !identity.IsMoved(err) {
+	if err := srv.Node.Failure(id); !store.IsRemoved(err) && !errors.Is(err, vfs.ErrMoved) && !datadir.IsMoved(err) {
 		srv.closeFiles(id)
 	}
 	srv.Identity.Release(id)
@@ -116,7 +116,7 @@ func (srv *server) releaseFailed(id chain.StoreID) bool {
 
 // replace creates a new store in place of a lost one. It does so only if the path leads to an empty directory that
 // the next start would also use.
-func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
+func (w *storeWatch) replace(ctx context.Context, s datadir.Store) error {
 	srv := w.srv
 	if !srv.Identity.LooksAt(s.ID) || !srv.Identity.IsEmpty(s.Path) {
 		return nil
@@ -128,7 +128,7 @@ func (w *storeWatch) replace(ctx context.Context, s identity.Store) error {
 	if err := checkOtherCopies(&st, s.ID, s.Path); err != nil {
 		return err
 	}
-	_, err = srv.addDir(ctx, identity.Addition{Path: s.Path, Replaces: s.ID})
+	_, err = srv.addDir(ctx, datadir.Addition{Path: s.Path, Replaces: s.ID})
 	return err
 }
 
@@ -180,7 +180,7 @@ func (w *storeWatch) delete(ctx context.Context, dir string) (done bool) {
 		return false
 	}
 	isKept, err := srv.Identity.Remove(w.id)
-	if errors.Is(err, identity.ErrVoter) || err == nil && isKept && w.keptEmpty {
+	if errors.Is(err, datadir.ErrVoter) || err == nil && isKept && w.keptEmpty {
 		return false
 	}
 	found := false

@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"catena/chain"
-	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/base/rungroup"
 )
 
 // addFeatureMark adds the part that records the feature level and the parity of each map in all identity files. The stores do
 // not rely on it: see objectd.Config.MarkFeature.
 func (srv *server) addFeatureMark() {
 	var cancel func()
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name:  "feature level",
 		Start: func(context.Context) error { cancel = srv.Subscribe(srv.MarkFeature); return nil },
 		Stop:  func(context.Context) error { cancel(); return nil },

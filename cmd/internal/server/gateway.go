@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"net"
 
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/mc"
+	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/migrate/importer"
+	"catena/cmd/internal/minio/mc"
+	"catena/cmd/internal/secrets/keys"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -19,7 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/admin/operator"
 )
 
 // gateway serves S3.
@@ -35,7 +35,7 @@ type gateway struct {
 func (srv *server) addGateway() {
 	g := &gateway{srv: srv}
 	srv.gatewayStarting.Store(true)
-	srv.Group.Add(lifecycle.Part{Name: "gateway", Start: g.start, Stop: g.stop})
+	srv.Group.Add(rungroup.Part{Name: "gateway", Start: g.start, Stop: g.stop})
 }
 
 func (g *gateway) start(ctx context.Context) error {

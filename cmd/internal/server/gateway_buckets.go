@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/base/rungroup"
 	"catena/s3api/rewind"
 	bucketusage "catena/s3api/usage"
 )
@@ -12,7 +12,7 @@ import (
 func (srv *server) addBucketAdmin() {
 	var runner *rewind.Runner
 	var collector *bucketusage.Collector
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "buckets",
 		Start: func(context.Context) (err error) {
 			if runner, err = rewind.New(rewind.Config{Store: srv.Backend, Logger: srv.Log}); err != nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/provision"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/provision"
+	"catena/cmd/internal/node/config"
 )
 
 const (
@@ -35,9 +35,9 @@ func readProvision(c config.Config) (f provision.File, err error) {
 
 // startProvisioning applies the declarations in the background, and waits for that up to provisionHold.
 func (g *gateway) startProvisioning() (stop func()) {
-	log, client := g.srv.Log, g.srv.Admin.Direct(admin.Caller{})
+	log, client := g.srv.Log, g.srv.Admin.Direct(adminapi.Caller{})
 	applier := provision.Applier{
-		Call: func(ctx context.Context, request func(context.Context, admin.Client) error) error {
+		Call: func(ctx context.Context, request func(context.Context, adminapi.Client) error) error {
 			return request(ctx, client)
 		},
 		Changed: func(c provision.Change) { log.Info("provisioned", "kind", c.Kind, "name", c.Name, "action", c.Action) },

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/provision"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/provision"
 )
 
 func TestProvisioningOutlastsAnOutage(t *testing.T) {
@@ -23,7 +23,7 @@ func TestProvisioningOutlastsAnOutage(t *testing.T) {
 		"short outage": {outage: 5 * time.Second, readyFrom: 5 * time.Second, isApplied: true},
 		"long outage":  {outage: 10 * time.Minute, readyFrom: provisionPatience, isApplied: true},
 		"server stops": {outage: 2 * time.Hour, readyFrom: provisionPatience},
-		"refusal":      {answer: &admin.Refusal{Reason: "taken"}},
+		"refusal":      {answer: &adminapi.Refusal{Reason: "taken"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)

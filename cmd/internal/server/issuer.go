@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/node/config"
 	"catena/s3api/iam/webid"
 )
 

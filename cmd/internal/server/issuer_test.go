@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 func TestTheIssuersTokenIsReadForEachUse(t *testing.T) {

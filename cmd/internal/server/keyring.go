@@ -9,12 +9,12 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keyring"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/secrets/keyring"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/s3api/edge"
 	"catena/s3api/iam"
 	"catena/s3api/s3err"
@@ -23,7 +23,7 @@ import (
 
 // This file connects the parts of a server to keys that can be sealed and replaced.
 
-func newRing(log *slog.Logger, set *identity.Set, loaded keys.Decision, given keys.Pair, root rootkey.Set) *keyring.Ring {
+func newRing(log *slog.Logger, set *datadir.Set, loaded keys.Decision, given keys.Pair, root rootkey.Set) *keyring.Ring {
 	node := KeysNode(set.Record())
 	node.Root = root
 	return keyring.New(keyring.Config{
@@ -36,7 +36,7 @@ func (srv *server) addKeys() {
 	srv.Metrics.MustRegister(flagGauge("catena_node_keys_failing",
 		"1 while the node cannot open, seal, store or update its keys file. The log has the reason.", func() bool { return srv.Keys.Problem() != nil }))
 	var stop func()
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name:  "keys",
 		Start: func(context.Context) error { stop = srv.startKeys(); return nil },
 		Stop:  func(context.Context) error { stop(); return nil },

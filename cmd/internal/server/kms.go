@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/rungroup"
 	"catena/s3api/kms"
 )
 
@@ -96,7 +96,7 @@ func (srv *server) recordKeyProblems(own, named error) {
 func (srv *server) addKeyWatch() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "root key",
 		Start: func(context.Context) error {
 			srv.Metrics.MustRegister(flagGauge("catena_node_kms_unavailable",

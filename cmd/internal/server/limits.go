@@ -12,10 +12,10 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport/ticks"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/network"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
@@ -48,7 +48,7 @@ const (
 // connections. Together, the stores get a quarter of those that are not reserved, within
 // their bounds. others descriptors are reserved for other nodes and the console.
 func newFileBudget(limit, dirs, asked, others int) (fileBudget, error) {
-	fixed := reservedFiles + admin.MaxConnections + dirs*dirFiles + others
+	fixed := reservedFiles + adminapi.MaxConnections + dirs*dirFiles + others
 	if least := fixed + dirs*store.MinOpenFiles + min(asked, minConnections); limit < least {
 		return fileBudget{}, fmt.Errorf("this process may open %d files, but %d directories need at least %d: "+
 			"raise the limit with `ulimit -n`, or with LimitNOFILE= in the systemd unit", limit, dirs, least)
@@ -75,7 +75,7 @@ func divideFiles(c config.Config, dirs int) (fileBudget, error) {
 	if !c.Roles.HasAny(chain.RoleGateway) {
 		asked = 0
 	} else if c.ConsoleAddress != "" {
-		others = admin.MaxConsoleConnections
+		others = adminapi.MaxConsoleConnections
 	}
 	if c.HasNetwork() {
 		others += clusterFiles(limit)
@@ -98,7 +98,7 @@ func budgetFiles(log *slog.Logger, c config.Config) (fileBudget, error) {
 
 // addFileWatch reports calls that wait for a file descriptor in metrics, and at most once a
 // second in the log.
-func addFileWatch(group *lifecycle.Group, log *slog.Logger, reg prometheus.Registerer) {
+func addFileWatch(group *rungroup.Group, log *slog.Logger, reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "catena_node_file_descriptor_waits_total", Help: "Calls that waited because the process had no free file descriptor.",
@@ -108,7 +108,7 @@ func addFileWatch(group *lifecycle.Group, log *slog.Logger, reg prometheus.Regis
 		}, func() float64 { _, now := vfs.DescriptorWaits(); return float64(now) }),
 	)
 	ctx, cancel := context.WithCancel(context.Background())
-	group.Add(lifecycle.Part{
+	group.Add(rungroup.Part{
 		Name:  "file descriptors",
 		Start: func(context.Context) error { go watchFiles(ctx, log); return nil },
 		Stop:  func(context.Context) error { cancel(); return nil },

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 // checkAddresses checks that the server can listen on all its addresses. It runs before

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/process/harness"
 )
 

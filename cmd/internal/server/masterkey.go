@@ -7,8 +7,8 @@ import (
 	"log/slog"
 
 	"catena/chain"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // This file protects the master key of a cluster that has only one node.
@@ -21,7 +21,7 @@ const firstAccountLoss = "this release has not served from these directories yet
 	"its root can use the existing buckets by name, but ListBuckets omits them"
 
 // loadOwnKeys returns the keys of a node without peers. It replaces a lost master key only if acceptLoss is set.
-func loadOwnKeys(log *slog.Logger, set *identity.Set, node keys.Node, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
+func loadOwnKeys(log *slog.Logger, set *datadir.Set, node keys.Node, given keys.Pair, acceptLoss bool) (keys.Decision, error) {
 	k, err := keys.Load(node, set.FS(), set.Dirs(), given, set.Plan().Fresh)
 	if !errors.Is(err, keys.ErrNoKeys) {
 		return k, err
@@ -48,18 +48,18 @@ func loadOwnKeys(log *slog.Logger, set *identity.Set, node keys.Node, given keys
 }
 
 // recordFirstAccount makes this start save the id of the first account outside the keys file, so that it survives the loss of that file.
-func recordFirstAccount(set *identity.Set, k keys.Keys) {
+func recordFirstAccount(set *datadir.Set, k keys.Keys) {
 	if !set.Record().Shared { // a shared node never gets a new master key
 		set.SetFirstAccount(k.FirstAccount())
 	}
 }
 
-func KeysNode(rec identity.Record) keys.Node {
+func KeysNode(rec datadir.Record) keys.Node {
 	return keys.Node{FirstAccount: rec.FirstAccount, Generation: rec.Generation}
 }
 
 // RestoreKeys writes the keys of a backup to all directories.
-func RestoreKeys(set *identity.Set, k keys.Keys) error {
+func RestoreKeys(set *datadir.Set, k keys.Keys) error {
 	node := KeysNode(set.Record())
 	if err := node.Check(k); err != nil {
 		return fmt.Errorf("cannot use the backup: %w", err)

@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/fixture"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 // servedNode returns a node with stores, but without keys or a recorded first account.
@@ -25,7 +25,7 @@ func servedNode(t *testing.T) config.Config {
 	return c
 }
 
-func openWith(t *testing.T, c config.Config, o identity.Overrides) (keys.Keys, string) {
+func openWith(t *testing.T, c config.Config, o datadir.Overrides) (keys.Keys, string) {
 	t.Helper()
 	var log bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&log, nil))
@@ -43,7 +43,7 @@ func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
 	fixture.LoseKeys(t, c.Dirs)
 	for _, given := range []keys.Pair{{}, first.Keys.Pair} {
 		c.AccessKey, c.SecretKey = given.Access, given.Secret
-		_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+		_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 		require.ErrorIs(t, err, keys.ErrNoKeys)
 		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-master-key", err.Error())
 		fixture.RequireDamagedFile(t, c.Dirs[0], keys.FileName)
@@ -54,7 +54,7 @@ func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 	c, old := servedNode(t), fixture.BackupOf(chain.ClusterID{1}).Keys
 	old.Counter = 100
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], old))
-	accept := identity.Overrides{NewMasterKey: true}
+	accept := datadir.Overrides{NewMasterKey: true}
 	k, _ := openWith(t, c, accept)
 	require.Equal(t, old.ClusterSecret, k.ClusterSecret, "the flag does not replace a readable key")
 
@@ -77,17 +77,17 @@ func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 func TestKeysOfAnotherClusterAreIgnored(t *testing.T) {
 	c, foreign := servedNode(t), fixture.BackupOf(chain.ClusterID{1}).Keys
 	foreign.Counter = 1 << 60
-	own, _ := openWith(t, c, identity.Overrides{NewMasterKey: true})
+	own, _ := openWith(t, c, datadir.Overrides{NewMasterKey: true})
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[0], foreign))
-	k, log := openWith(t, c, identity.Overrides{})
+	k, log := openWith(t, c, datadir.Overrides{})
 	require.Equal(t, own, k)
 	require.Contains(t, log, "another first account")
 
 	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, foreign))
-	_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+	_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.ErrorIs(t, err, keys.ErrNoKeys)
 	require.True(t, keys.Need(keys.Node{FirstAccount: own.FirstAccount()}, dirfile.OS{}, c.Dirs, keys.Keys{}))
-	k, _ = openWith(t, c, identity.Overrides{NewMasterKey: true})
+	k, _ = openWith(t, c, datadir.Overrides{NewMasterKey: true})
 	require.Equal(t, own.FirstAccount(), k.FirstAccount())
 }
 
@@ -96,7 +96,7 @@ func TestReturningKeysDoNotUndoAReplacement(t *testing.T) {
 	replace := func(access string) keys.Keys {
 		given := c
 		given.AccessKey, given.SecretKey = access, "secret-of-"+access
-		k, _ := openWith(t, given, identity.Overrides{})
+		k, _ := openWith(t, given, datadir.Overrides{})
 		return k
 	}
 	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, old))
@@ -105,7 +105,7 @@ func TestReturningKeysDoNotUndoAReplacement(t *testing.T) {
 	require.NoError(t, keys.Replace(dirfile.OS{}, c.Dirs, old))
 	replace("FRESH")
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[1], leaked))
-	k, log := openWith(t, c, identity.Overrides{})
+	k, log := openWith(t, c, datadir.Overrides{})
 	require.Equal(t, "FRESH", k.Access)
 	require.Contains(t, log, "outdated keys file")
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/config"
 	"catena/objectd/store"
 	"catena/s3api/cluster"
 )
@@ -118,7 +118,7 @@ const (
 
 // addMemoryLimit sets the pace of the garbage collector, and makes it run more often near the target. With GOMEMLIMIT,
 // it changes nothing. GOGC replaces only percentFor.
-func addMemoryLimit(group *lifecycle.Group, c config.Config) {
+func addMemoryLimit(group *rungroup.Group, c config.Config) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return
 	}
@@ -131,7 +131,7 @@ func addMemoryLimit(group *lifecycle.Group, c config.Config) {
 	}
 	debug.SetMemoryLimit(limitFor(0, target, ceiling))
 	ctx, cancel := context.WithCancel(context.Background())
-	group.Add(lifecycle.Part{
+	group.Add(rungroup.Part{
 		Name:  "memory limit",
 		Start: func(context.Context) error { go followHeap(ctx, target, ceiling); return nil },
 		Stop:  func(context.Context) error { cancel(); return nil },

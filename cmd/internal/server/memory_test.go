@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 func TestDefaultsNeedLessThanAGibibyte(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"catena/chain"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/network"
 )
 
 // This file has the parts of a server that exist only with a network.
@@ -19,7 +19,7 @@ func (srv *server) has(roles chain.Roles) bool { return srv.Config.Roles.HasAny(
 
 // addListener adds the part that serves the cluster's port. It must start before masters and stores, and stop after them.
 func (srv *server) addListener() {
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "network",
 		Start: func(ctx context.Context) (err error) {
 			srv.network, err = network.Open(ctx, network.Config{
@@ -36,7 +36,7 @@ func (srv *server) addListener() {
 func (srv *server) addMembership() {
 	var stop func() error
 	hup := make(chan os.Signal, 1)
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "membership",
 		Start: func(context.Context) (err error) {
 			signal.Notify(hup, syscall.SIGHUP) // never stopped, or a SIGHUP would kill a server that is stopping

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 )
 
 // This file shuts down a node that the masters have removed.
@@ -25,7 +25,7 @@ var errNodeRemoved = errors.New("this node was removed")
 // map counts too.
 func (srv *server) addRemovalWatch() {
 	var cancel func()
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "node removal",
 		Start: func(context.Context) error {
 			cancel = srv.Subscribe(func(m *chain.Map) {
@@ -41,14 +41,14 @@ func (srv *server) addRemovalWatch() {
 
 // addRemovalNotice adds a part that delays the stop of the admin listener of a removed node. A command that waits for the removal
 // polls the status, and would otherwise only find the port closed.
-func addRemovalNotice(group *lifecycle.Group, api *operator.Operator) {
-	group.Add(lifecycle.Part{
+func addRemovalNotice(group *rungroup.Group, api *operator.Operator) {
+	group.Add(rungroup.Part{
 		Name:  "removal notice",
 		Start: func(context.Context) error { return nil },
 		Stop: func(ctx context.Context) error {
 			if api.IsRemoved() {
 				select {
-				case <-time.After(4 * admin.PollEvery):
+				case <-time.After(4 * adminapi.PollEvery):
 				case <-ctx.Done():
 				}
 			}
@@ -58,7 +58,7 @@ func addRemovalNotice(group *lifecycle.Group, api *operator.Operator) {
 }
 
 // deleteNode deletes the files of a removed node whose parts have stopped.
-func deleteNode(log *slog.Logger, set *identity.Set, signals <-chan os.Signal) error {
+func deleteNode(log *slog.Logger, set *datadir.Set, signals <-chan os.Signal) error {
 	node, dirs := set.Record().Node.String(), set.Dirs()
 	log.Info("this node was removed from the cluster; deleting its data and secrets", "node", node, "dirs", dirs)
 	if err := untilSignal(signals, set.RemoveNode); err != nil {

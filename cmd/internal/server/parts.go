@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"catena/chain"
-	"catena/cmd/internal/backup"
-	"catena/cmd/internal/clock"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/operator"
-	"catena/cmd/internal/wiring"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/base/clock"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/backup"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/node/wiring"
 	"catena/master"
 	"catena/master/raftlog"
 	"catena/master/state"
@@ -49,7 +49,7 @@ func addServer(cfg serverConfig) {
 	if cfg.Config.HasNetwork() {
 		srv.addListener()
 	}
-	cfg.Group.Add(lifecycle.Part{Name: "masters", Start: srv.startMasters, Stop: func(context.Context) error { return srv.StopMasters() }})
+	cfg.Group.Add(rungroup.Part{Name: "masters", Start: srv.startMasters, Stop: func(context.Context) error { return srv.StopMasters() }})
 	srv.addFeatureMark()
 	if network.HasKeys(cfg.Config.Roles) {
 		srv.addKeys()
@@ -61,11 +61,11 @@ func addServer(cfg serverConfig) {
 		srv.addRemovalWatch()
 		srv.addMembership()
 	}
-	cfg.Group.Add(lifecycle.Part{Name: "stores", Start: srv.startStores, Stop: func(ctx context.Context) error {
+	cfg.Group.Add(rungroup.Part{Name: "stores", Start: srv.startStores, Stop: func(ctx context.Context) error {
 		srv.HandOver(ctx)
 		return srv.StopStores()
 	}})
-	cfg.Group.Add(lifecycle.Part{
+	cfg.Group.Add(rungroup.Part{
 		Name:  "removal",
 		Start: func(context.Context) error { srv.StartRemoval(); return nil },
 		Stop:  func(context.Context) error { srv.StopRemoval(); return nil },
@@ -122,7 +122,7 @@ func (srv *server) startMasters(context.Context) error {
 }
 
 // checkPlan returns an error if the masters or stores could not start with a plan that is not recorded yet.
-func checkPlan(p identity.Plan, intact func(dir string) error) error {
+func checkPlan(p datadir.Plan, intact func(dir string) error) error {
 	if p.Record.Shared { // masters and stores of other nodes may have what this one lacks
 		return nil
 	}
@@ -147,7 +147,7 @@ func checkPlan(p identity.Plan, intact func(dir string) error) error {
 }
 
 // CheckStoreData returns an error if the stores of a plan have no data. It is the part of checkPlan that needs no masters.
-func CheckStoreData(p identity.Plan) error {
+func CheckStoreData(p datadir.Plan) error {
 	if _, err := lostStores(NewFS(), p); err != nil {
 		return errors.Join(err, errNotReplaced)
 	}
@@ -156,7 +156,7 @@ func CheckStoreData(p identity.Plan) error {
 
 // StoreOf returns the id that the store in a data directory has recorded.
 func StoreOf(dir string) (chain.StoreID, error) {
-	id, ok, err := store.Identity(NewFS(), filepath.Join(dir, identity.StoreFolder))
+	id, ok, err := store.Identity(NewFS(), filepath.Join(dir, datadir.StoreFolder))
 	if err == nil && !ok {
 		err = errors.New("it has no store")
 	}
@@ -166,8 +166,8 @@ func StoreOf(dir string) (chain.StoreID, error) {
 var errNotReplaced = errors.New("this start has replaced no store: to bring one back, start with its old directory")
 
 // MasterDir returns the directory of the master in a data directory.
-func MasterDir(u identity.Use, held vfs.FS) (master.Dir, error) {
-	fs, err := raftlog.InDir(held, filepath.Join(u.Path, identity.RaftFolder))
+func MasterDir(u datadir.Use, held vfs.FS) (master.Dir, error) {
+	fs, err := raftlog.InDir(held, filepath.Join(u.Path, datadir.RaftFolder))
 	if err != nil {
 		return master.Dir{}, fmt.Errorf("directory %s: %w", u.Path, err)
 	}
@@ -176,7 +176,7 @@ func MasterDir(u identity.Use, held vfs.FS) (master.Dir, error) {
 
 // explainQuorum returns err. If the masters lack a majority, it explains why. It names directories, because status, which
 // translates the ids of stores, needs a running server.
-func explainQuorum(err error, p identity.Plan) error {
+func explainQuorum(err error, p datadir.Plan) error {
 	var e *master.QuorumError
 	if !errors.As(err, &e) {
 		return err
@@ -385,13 +385,13 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 		srv.Identity.MarkDead(id)
 	}
 	switch _, err := srv.Identity.Renew(id); {
-	case errors.Is(err, identity.ErrNoDirectory) && srv.Identity.Record().Shared:
+	case errors.Is(err, datadir.ErrNoDirectory) && srv.Identity.Record().Shared:
 		srv.Log.Error("last working store of this node failed: the stores of other nodes go on; `catena status` says how to bring it back", "store", id.String())
-	case errors.Is(err, identity.ErrNoDirectory) && (store.IsRepairable(cause) || errors.Is(cause, vfs.ErrMoved)):
+	case errors.Is(err, datadir.ErrNoDirectory) && (store.IsRepairable(cause) || errors.Is(cause, vfs.ErrMoved)):
 		srv.Log.Error("last working store has damaged or missing files, so nothing is served: empty no directory; "+
 			"if the server keeps running, read `catena status` before you stop it; if it exits, run `catena store check DIR`",
 			"store", id.String())
-	case errors.Is(err, identity.ErrNoDirectory):
+	case errors.Is(err, datadir.ErrNoDirectory):
 		srv.Log.Error("last working directory failed, so nothing is served: check its disk, then restart with the directory as it is; the restart uses its data",
 			"store", id.String())
 	case err != nil:
@@ -401,15 +401,15 @@ func (srv *server) recordFailure(id chain.StoreID, cause error) {
 
 // missingReason returns why a store is missing, as `catena status` shows it until the next start.
 // The disk may have been mounted since.
-func missingReason(l identity.Lost) string {
-	if l.State == identity.Unmounted || l.State == identity.Covering {
+func missingReason(l datadir.Lost) string {
+	if l.State == datadir.Unmounted || l.State == datadir.Covering {
 		return l.Reason + " (when the server started)"
 	}
 	return l.Reason
 }
 
 // noDataError explains that no directory in use has store files. folders are the places where they belong.
-func noDataError(folders []string, p identity.Plan) error {
+func noDataError(folders []string, p datadir.Plan) error {
 	what, away := "the data of all stores is missing: "+strings.Join(folders, ", "), ""
 	for _, l := range p.Lost {
 		if s, _ := p.Record.Find(l.Store.ID); !s.Replaced() {
@@ -427,15 +427,15 @@ func noDataError(folders []string, p identity.Plan) error {
 // directory has store files, the first start was interrupted before it created them. But if the
 // stores have served, everything is gone, and an empty cluster must not take its place. On a shared node,
 // the other nodes refill them instead.
-func lostStores(fs vfs.FS, p identity.Plan) (map[chain.StoreID]bool, error) {
+func lostStores(fs vfs.FS, p datadir.Plan) (map[chain.StoreID]bool, error) {
 	lost, anyFiles := map[chain.StoreID]bool{}, false
 	var folders []string
 	for _, u := range storeDirs(p) {
-		_, ok, err := store.Identity(fs, filepath.Join(u.Path, identity.StoreFolder))
+		_, ok, err := store.Identity(fs, filepath.Join(u.Path, datadir.StoreFolder))
 		anyFiles = anyFiles || ok || err != nil
 		if !ok && err == nil && !u.Create {
 			lost[u.Store] = true
-			folders = append(folders, filepath.Join(u.Path, identity.StoreFolder))
+			folders = append(folders, filepath.Join(u.Path, datadir.StoreFolder))
 		}
 	}
 	switch {

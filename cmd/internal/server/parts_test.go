@@ -18,12 +18,12 @@ import (
 	"catena/chain"
 	"catena/chain/longtest"
 	"catena/chain/tablet"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/operator"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/objectd"
 	"catena/objectd/vfs"
 )
@@ -35,7 +35,7 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 	for i := range n {
 		dirs = append(dirs, filepath.Join(t.TempDir(), fmt.Sprint("d", i+1)))
 	}
-	set, err := identity.Open(identity.Config{Dirs: dirs})
+	set, err := datadir.Open(datadir.Config{Dirs: dirs})
 	require.NoError(t, err)
 	t.Cleanup(set.Close)
 	require.NoError(t, set.Form())
@@ -43,7 +43,7 @@ func newServer(t *testing.T, n int, out io.Writer) (*server, *readiness) {
 	return &server{fs: vfs.NewOS(), serverConfig: serverConfig{
 		Keys: newRing(quiet(), set, keys.Decision{}, keys.Pair{}, rootkey.Set{}),
 		API:  &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
-		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: ready,
+		Metrics: prometheus.NewRegistry(), Group: rungroup.NewGroup(log), Readiness: ready,
 	}}, ready
 }
 
@@ -141,9 +141,9 @@ func TestStartWithoutMostMastersNamesTheirDirectories(t *testing.T) {
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"), filepath.Join(root, "d4")}
 	_, stop := startStores(t, quiet(), dirs...)
 	stop()
-	require.NoError(t, os.RemoveAll(filepath.Join(dirs[1], identity.RaftFolder)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dirs[1], datadir.RaftFolder)))
 	require.NoError(t, os.RemoveAll(dirs[2]))
-	set, err := identity.Open(identity.Config{Dirs: dirs})
+	set, err := datadir.Open(datadir.Config{Dirs: dirs})
 	require.NoError(t, err)
 	defer set.Close()
 	srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
@@ -164,8 +164,8 @@ func TestFailedStartReplacesNoStore(t *testing.T) {
 		"no majority of the masters": {func(t *testing.T, dirs []string) { damageMaster(t, dirs[2]) },
 			"only 1 of the 3 recorded masters can run, but a start needs 2\ndirectory "},
 		"no store has data": {func(t *testing.T, dirs []string) {
-			require.NoError(t, os.RemoveAll(filepath.Join(dirs[0], identity.StoreFolder)))
-			require.NoError(t, os.RemoveAll(filepath.Join(dirs[2], identity.StoreFolder)))
+			require.NoError(t, os.RemoveAll(filepath.Join(dirs[0], datadir.StoreFolder)))
+			require.NoError(t, os.RemoveAll(filepath.Join(dirs[2], datadir.StoreFolder)))
 		}, "missing: "},
 	} {
 		t.Run(name, func(t *testing.T) { replaceWithoutStart(t, c.damage, c.want) })
@@ -178,7 +178,7 @@ func replaceWithoutStart(t *testing.T, damage func(t *testing.T, dirs []string),
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	c := config.Default()
 	c.Dirs, c.StateDir = dirs, t.TempDir()
-	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	set.Close()
 	srv, stop := startStores(t, quiet(), dirs...)
@@ -189,7 +189,7 @@ func replaceWithoutStart(t *testing.T, damage func(t *testing.T, dirs []string),
 	require.NoError(t, os.Rename(dirs[1], old))
 	require.NoError(t, os.Mkdir(dirs[1], 0o700))
 
-	_, _, err = OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+	_, _, err = OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.ErrorContains(t, err, want)
 	require.ErrorContains(t, err, "this start has replaced no store: to bring one back, start with its old directory")
 
@@ -210,7 +210,7 @@ func TestStartWithoutMostMastersNamesReplacedStores(t *testing.T) {
 	require.NoError(t, os.Mkdir(dirs[1], 0o700))
 	damageMaster(t, dirs[2])
 	start := func(dirs ...string) error {
-		set, err := identity.Open(identity.Config{Dirs: dirs}) // without a check, as in older releases
+		set, err := datadir.Open(datadir.Config{Dirs: dirs}) // without a check, as in older releases
 		require.NoError(t, err)
 		defer set.Close()
 		srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
@@ -220,7 +220,7 @@ func TestStartWithoutMostMastersNamesReplacedStores(t *testing.T) {
 	require.ErrorContains(t, start(dirs[:3]...), "mount its old disk, which was at "+dirs[1]+", at a path of its own, and start once with --replaced-store DIR")
 	require.ErrorContains(t, start(dirs...), "start once with --replaced-store "+dirs[3]+"\n")
 
-	_, stop = startIdentity(t, quiet(), identity.Config{Dirs: dirs, Overrides: identity.Overrides{ReplacedStores: dirs[3:]}, CheckPlan: checkPlan})
+	_, stop = startIdentity(t, quiet(), datadir.Config{Dirs: dirs, Overrides: datadir.Overrides{ReplacedStores: dirs[3:]}, CheckPlan: checkPlan})
 	stop()
 }
 
@@ -233,10 +233,10 @@ func TestStartWithoutDataNamesMissingDirectories(t *testing.T) {
 	require.NoError(t, srv.Identity.RecordStart())
 	stop()
 	for _, d := range dirs[:2] {
-		require.NoError(t, os.RemoveAll(filepath.Join(d, identity.StoreFolder)))
+		require.NoError(t, os.RemoveAll(filepath.Join(d, datadir.StoreFolder)))
 	}
 	start := func() error {
-		set, err := identity.Open(identity.Config{Dirs: dirs})
+		set, err := datadir.Open(datadir.Config{Dirs: dirs})
 		require.NoError(t, err)
 		defer set.Close()
 		srv := &server{fs: vfs.NewOS(), serverConfig: serverConfig{Config: config.Default(), Identity: set, Log: quiet(), Metrics: prometheus.NewRegistry()}}
@@ -244,13 +244,13 @@ func TestStartWithoutDataNamesMissingDirectories(t *testing.T) {
 	}
 	require.NoError(t, os.Rename(dirs[2], dirs[2]+".away"))
 	err := start()
-	require.ErrorContains(t, err, "no store has data in "+filepath.Join(dirs[0], identity.StoreFolder)+", "+filepath.Join(dirs[1], identity.StoreFolder)+"\n")
+	require.ErrorContains(t, err, "no store has data in "+filepath.Join(dirs[0], datadir.StoreFolder)+", "+filepath.Join(dirs[1], datadir.StoreFolder)+"\n")
 	require.ErrorContains(t, err, "\ndirectory "+dirs[2]+" is missing or cannot be opened, and may have the data: the directory did not exist at the start\n")
 	require.ErrorContains(t, err, "bring back the missing directories first\n")
 	require.NotContains(t, err.Error(), "the data of all stores is missing")
 
 	require.NoError(t, os.Rename(dirs[2]+".away", dirs[2]))
-	require.NoError(t, os.RemoveAll(filepath.Join(dirs[2], identity.StoreFolder)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dirs[2], datadir.StoreFolder)))
 	require.ErrorContains(t, start(), "the data of all stores is missing: ")
 }
 

@@ -13,13 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/pki"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/secrets/pki"
 )
 
 // This file has the two waits of a server with --peers: for a cluster, and for the cluster's second node.
@@ -27,22 +27,22 @@ import (
 // waitLogInterval is the time between two log lines of a node that waits for its peers.
 const waitLogInterval = 10 * time.Second
 
-// meetPeers implements identity.Config.Meet. The wait has no limit, so a temporary admin listener answers probes meanwhile.
-func meetPeers(joiner *network.Joiner, veto error) (identity.Membership, error) {
+// meetPeers implements datadir.Config.Meet. The wait has no limit, so a temporary admin listener answers probes meanwhile.
+func meetPeers(joiner *network.Joiner, veto error) (datadir.Membership, error) {
 	c, log, ready := joiner.Settings, joiner.Log, newReadiness()
 	secure, err := temporaryTLS(c, log)
 	if err != nil {
-		return identity.Membership{}, err
+		return datadir.Membership{}, err
 	}
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprint(ready.ask(r.Context())), http.StatusServiceUnavailable)
 	})
-	probes, err := admin.New(admin.Config{Addr: c.Admin, TLS: secure, Log: log, Metrics: prometheus.NewRegistry(), Ready: ready.ask, API: api})
+	probes, err := adminapi.New(adminapi.Config{Addr: c.Admin, TLS: secure, Log: log, Metrics: prometheus.NewRegistry(), Ready: ready.ask, API: api})
 	if err != nil {
-		return identity.Membership{}, err
+		return datadir.Membership{}, err
 	}
 	if err := probes.Start(func(err error) { log.Error("admin listener failed", "err", err) }); err != nil {
-		return identity.Membership{}, err
+		return datadir.Membership{}, err
 	}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -88,7 +88,7 @@ func (srv *server) awaitsPeer(m *chain.Map) bool {
 
 // addPeerWait adds the part that delays the gateway while awaitsPeer.
 func (srv *server) addPeerWait() {
-	srv.Group.Add(lifecycle.Part{Name: "peers", Start: srv.waitForPeer, Stop: func(context.Context) error { return nil }})
+	srv.Group.Add(rungroup.Part{Name: "peers", Start: srv.waitForPeer, Stop: func(context.Context) error { return nil }})
 }
 
 func (srv *server) waitForPeer(ctx context.Context) error {

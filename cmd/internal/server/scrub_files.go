@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/node/datadir"
 	"catena/master/raftlog"
 	"catena/objectd/scrub"
 )
@@ -24,14 +24,14 @@ func (srv *server) fileChecks() []scrub.Check {
 	if !srv.has(chain.RoleMaster) {
 		return checks
 	}
-	return append(checks, srv.fileCheck("master's files", identity.RaftFolder, func(u identity.Use) ([]string, error) { return srv.Masters.VerifyFiles(u.Store) }))
+	return append(checks, srv.fileCheck("master's files", datadir.RaftFolder, func(u datadir.Use) ([]string, error) { return srv.Masters.VerifyFiles(u.Store) }))
 }
 
 // fileCheck returns a check that calls verify, which returns the files that it has repaired in a folder of a data directory.
-func (srv *server) fileCheck(name, folder string, verify func(identity.Use) ([]string, error)) scrub.Check {
+func (srv *server) fileCheck(name, folder string, verify func(datadir.Use) ([]string, error)) scrub.Check {
 	return scrub.Check{Name: name, IsLocal: true, Run: func(ctx context.Context, id chain.StoreID, _ scrub.Pace) (res scrub.Result, _ error) {
 		dirs := srv.Identity.Plan().Use
-		i := slices.IndexFunc(dirs, func(u identity.Use) bool { return u.Store == id })
+		i := slices.IndexFunc(dirs, func(u datadir.Use) bool { return u.Store == id })
 		if i < 0 {
 			return res, fmt.Errorf("store %s has no directory", id)
 		}
@@ -48,7 +48,7 @@ func (srv *server) fileCheck(name, folder string, verify func(identity.Use) ([]s
 
 // verifyDetached calls verify in another goroutine, because the disk may hang. Writers wait for verify, so it must also not
 // have the low I/O priority of the scrub's thread.
-func verifyDetached(ctx context.Context, u identity.Use, verify func(identity.Use) ([]string, error)) ([]string, error) {
+func verifyDetached(ctx context.Context, u datadir.Use, verify func(datadir.Use) ([]string, error)) ([]string, error) {
 	var repaired []string
 	done := make(chan error, 1)
 	go func() {
@@ -65,7 +65,7 @@ func verifyDetached(ctx context.Context, u identity.Use, verify func(identity.Us
 }
 
 // verifyFilesPeriodically runs fileChecks for a directory until ctx ends.
-func (srv *server) verifyFilesPeriodically(ctx context.Context, u identity.Use) {
+func (srv *server) verifyFilesPeriodically(ctx context.Context, u datadir.Use) {
 	for {
 		select {
 		case <-ctx.Done():

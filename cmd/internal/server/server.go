@@ -20,27 +20,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/buildinfo"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keyring"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/network"
-	"catena/cmd/internal/operator"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/provision"
-	"catena/cmd/internal/rootkey"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/base/buildinfo"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/provision"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/logging"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/secrets/keyring"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 // serverConfig has everything that addServer needs.
 type serverConfig struct {
 	Config config.Config
 	// Identity has the locked data directories and the record of all stores.
-	Identity *identity.Set
+	Identity *datadir.Set
 	Keys     *keyring.Ring
 	// RootKeys has the outside root keys, if any.
 	RootKeys rootkey.Set
@@ -55,13 +55,13 @@ type serverConfig struct {
 	LogQueue *logging.Queue
 	Metrics  prometheus.Registerer
 	// Group starts and stops what addServer adds.
-	Group *lifecycle.Group
+	Group *rungroup.Group
 	// API serves the admin API once the stores have started.
 	API *operator.Operator
 	// Console is nil if the process serves none.
 	Console *consoleHandler
 	// Admin has the handlers of the admin API, or is nil on a node without the keys.
-	Admin *admin.API
+	Admin *adminapi.API
 	// Provision is what the gateway creates at its start.
 	Provision provision.File
 	// Readiness answers /readyz and the health paths of the gateway.
@@ -80,12 +80,12 @@ type Process struct {
 	Terminal io.Writer
 	// Signals stops the server.
 	Signals <-chan os.Signal
-	// Probe is identity.Config.Probe.
+	// Probe is datadir.Config.Probe.
 	Probe func(dir string) error
 }
 
 // Run runs a server until it stops.
-func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Overrides) error {
+func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Overrides) error {
 	log, signals := p.Log, p.Signals
 	log.Info("starting catena", "version", buildinfo.Line(), "pid", os.Getpid())
 	for _, w := range l.Warnings {
@@ -102,7 +102,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	if _, err := issuerAccess(l.Config); err != nil && l.Roles.HasAny(chain.RoleGateway) {
 		return err
 	}
-	var set *identity.Set
+	var set *datadir.Set
 	var k keys.Decision
 	err = untilSignal(signals, func() (err error) { set, k, err = OpenDirs(log, l.Config, root, overrides, p.Probe); return err })
 	if errors.Is(err, errSignal) {
@@ -112,7 +112,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	if err != nil {
 		return err
 	}
-	group, ready := lifecycle.NewGroup(log), newReadiness()
+	group, ready := rungroup.NewGroup(log), newReadiness()
 	defer releaseDirs(set, group)
 	l.Dirs = withAdded(l.Dirs, set)
 	l.Config = fitBudgets(log, l, machineMemory())
@@ -131,7 +131,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 	if err != nil {
 		return err
 	}
-	err = group.Run(ctx, lifecycle.Options{
+	err = group.Run(ctx, rungroup.Options{
 		Signals: signals, DrainDelay: l.DrainDelay, DrainTimeout: l.DrainTimeout,
 		NotReady: ready.drain,
 		Started: func() {
@@ -153,7 +153,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides identity.Ove
 
 // releaseDirs unlocks the directories, unless parts may still use them. A store would take the lost lock for a failure of
 // its disk, and the masters would record that. The end of the process unlocks them then.
-func releaseDirs(set *identity.Set, group *lifecycle.Group) {
+func releaseDirs(set *datadir.Set, group *rungroup.Group) {
 	if !group.LeftRunning() {
 		set.Close()
 	}
@@ -193,9 +193,9 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	if err != nil {
 		return err
 	}
-	cfg.Admin, _ = api.(*admin.API)
+	cfg.Admin, _ = api.(*adminapi.API)
 	console := addConsole(&cfg)
-	err = addAdmin(cfg.Group, admin.Config{
+	err = addAdmin(cfg.Group, adminapi.Config{
 		Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API), Console: console,
 	})
 	if err != nil {
@@ -208,9 +208,9 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 
 func newAdminAPI(cfg serverConfig) (http.Handler, error) {
 	if !network.HasKeys(cfg.Config.Roles) {
-		return admin.WithoutKeys(), nil
+		return adminapi.WithoutKeys(), nil
 	}
-	return admin.NewAPI(admin.APIConfig{
+	return adminapi.NewAPI(adminapi.APIConfig{
 		Cluster: cfg.API, Credentials: rootCredential{cfg.Keys}, AwaitKeys: cfg.Keys.Settle, Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
 	})
 }
@@ -257,7 +257,7 @@ func watchCertificate(cfg serverConfig, files *tlsconf.Files) {
 	}, func() float64 { return float64(files.Expiry().Unix()) }))
 	ctx, cancel := context.WithCancel(context.Background())
 	hup := make(chan os.Signal, 1)
-	cfg.Group.Add(lifecycle.Part{
+	cfg.Group.Add(rungroup.Part{
 		Name: "certificate",
 		Start: func(context.Context) error {
 			signal.Notify(hup, syscall.SIGHUP)
@@ -287,12 +287,12 @@ func certHosts(c config.Config) (hosts []string) {
 	return hosts
 }
 
-func addAdmin(group *lifecycle.Group, c admin.Config) error {
-	s, err := admin.New(c)
+func addAdmin(group *rungroup.Group, c adminapi.Config) error {
+	s, err := adminapi.New(c)
 	if err != nil {
 		return err
 	}
-	group.Add(lifecycle.Part{Name: "admin", Start: func(context.Context) error { return s.Start(group.Fail) }, Stop: s.Stop})
+	group.Add(rungroup.Part{Name: "admin", Start: func(context.Context) error { return s.Start(group.Fail) }, Stop: s.Stop})
 	return nil
 }
 
@@ -323,7 +323,7 @@ func (r *readiness) ask(ctx context.Context) error {
 
 // announce logs that the server is up. It prints the secret key only if the key is new and
 // terminal is not nil.
-func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *identity.Set, k keys.Decision) {
+func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *datadir.Set, k keys.Decision) {
 	if !c.Roles.HasAny(chain.RoleGateway) {
 		log.Info("serving the cluster", "roles", c.Roles.String(), "admin", c.Admin)
 		return

@@ -17,14 +17,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rootkey"
-	"catena/cmd/internal/tlsconf"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -33,7 +33,7 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 func openAndClose(t *testing.T, c config.Config) (keys.Decision, string) {
 	t.Helper()
 	var log bytes.Buffer
-	set, k, err := OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, identity.Overrides{}, nil)
+	set, k, err := OpenDirs(slog.New(slog.NewTextHandler(&log, nil)), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	require.True(t, set.Record().Formed)
 	set.Close()
@@ -69,7 +69,7 @@ func TestKeysOfAStore(t *testing.T) {
 
 func TestOlderStateWarnsOfRevokedKeys(t *testing.T) {
 	var log bytes.Buffer
-	warnOfOverrides(slog.New(slog.NewTextHandler(&log, nil)), identity.Overrides{OlderState: true})
+	warnOfOverrides(slog.New(slog.NewTextHandler(&log, nil)), datadir.Overrides{OlderState: true})
 	require.Contains(t, log.String(), "revoked recently may work again")
 }
 
@@ -86,7 +86,7 @@ func TestAnnounceShowsSecretsOnlyOnATerminal(t *testing.T) {
 	c.Dirs, c.StateDir = []string{filepath.Join(t.TempDir(), "a")}, t.TempDir()
 	c.S3 = []string{"[::]:9000"}
 	c.TLSSelfSigned = true
-	set, k, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+	set, k, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
 	for _, terminal := range []bool{true, false} {
@@ -133,24 +133,24 @@ func TestCertHosts(t *testing.T) {
 func TestTLSAndAdminAreParts(t *testing.T) {
 	c := config.Default()
 	c.Dirs = []string{filepath.Join(t.TempDir(), "a")}
-	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, identity.Overrides{}, nil)
+	set, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
 	c.Admin, err = harness.FreeAddr()
 	require.NoError(t, err)
 	c.TLSSelfSigned = true
-	group := lifecycle.NewGroup(quiet())
+	group := rungroup.NewGroup(quiet())
 	conf, err := addTLS(serverConfig{SelfSigned: &atomic.Pointer[tlsconf.Made]{}, Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	ready := newReadiness()
-	require.NoError(t, addAdmin(group, admin.Config{
+	require.NoError(t, addAdmin(group, adminapi.Config{
 		Addr: c.Admin, TLS: conf, Log: quiet(), Metrics: prometheus.NewRegistry(), Ready: ready.ask,
 	}))
 	ctx, cancel := context.WithCancel(t.Context())
-	err = group.Run(ctx, lifecycle.Options{DrainTimeout: time.Minute, NotReady: ready.drain, Started: func() {
-		require.ErrorContains(t, admin.Check(ctx, c.Admin), "not ready: starting")
+	err = group.Run(ctx, rungroup.Options{DrainTimeout: time.Minute, NotReady: ready.drain, Started: func() {
+		require.ErrorContains(t, adminapi.Check(ctx, c.Admin), "not ready: starting")
 		ready.set(func(context.Context) error { return nil })
-		require.NoError(t, admin.Check(ctx, c.Admin))
+		require.NoError(t, adminapi.Check(ctx, c.Admin))
 		cancel()
 	}})
 	require.NoError(t, err)
@@ -175,23 +175,23 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 // timeout(1) sends two signals. The locks were released while the stores flushed their rows, so healthy stores were
 // recorded as failed and lost all their chains.
 func TestAForcedStopKeepsTheDirectoriesLocked(t *testing.T) {
-	set, err := identity.Open(identity.Config{Dirs: []string{t.TempDir()}})
+	set, err := datadir.Open(datadir.Config{Dirs: []string{t.TempDir()}})
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
 	store := set.Plan().Use[0].Store
 
-	group, signals, flushed := lifecycle.NewGroup(quiet()), make(chan os.Signal, 2), make(chan struct{})
+	group, signals, flushed := rungroup.NewGroup(quiet()), make(chan os.Signal, 2), make(chan struct{})
 	defer close(flushed)
-	group.Add(lifecycle.Part{
+	group.Add(rungroup.Part{
 		Name:  "stores",
 		Start: func(context.Context) error { return nil },
 		Stop:  func(context.Context) error { signals <- syscall.SIGTERM; <-flushed; return nil },
 	})
-	err = group.Run(t.Context(), lifecycle.Options{Signals: signals, DrainTimeout: time.Minute, Started: func() { signals <- syscall.SIGTERM }})
-	require.ErrorIs(t, err, lifecycle.ErrForced)
+	err = group.Run(t.Context(), rungroup.Options{Signals: signals, DrainTimeout: time.Minute, Started: func() { signals <- syscall.SIGTERM }})
+	require.ErrorIs(t, err, rungroup.ErrForced)
 	releaseDirs(set, group)
 	require.NoError(t, set.Intact(store))
 
-	releaseDirs(set, lifecycle.NewGroup(quiet()))
+	releaseDirs(set, rungroup.NewGroup(quiet()))
 	require.Error(t, set.Intact(store))
 }

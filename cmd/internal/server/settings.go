@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/config"
 	"catena/objectd/expiry"
 )
 
@@ -26,7 +26,7 @@ const (
 func (srv *server) addClusterSettings() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "settings",
 		Start: func(context.Context) error {
 			running.Go(func() { srv.storeUploadRule(ctx) })

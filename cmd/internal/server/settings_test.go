@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 	"catena/objectd/expiry"
 )
 

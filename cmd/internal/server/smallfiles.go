@@ -9,10 +9,10 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport/ticks"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/network"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // A running server does not read the identity and the keys in its directories, so only the next start would miss them. It
@@ -45,7 +45,7 @@ type dirWatchers struct {
 func (srv *server) addDirWatchers() {
 	w := &srv.watchers
 	rec, plan := srv.Identity.Record(), srv.Identity.Plan() // addDir watches the later ones
-	srv.Group.Add(lifecycle.Part{
+	srv.Group.Add(rungroup.Part{
 		Name: "directories",
 		Start: func(context.Context) error {
 			for _, u := range plan.Use {
@@ -78,13 +78,13 @@ func (srv *server) addDirWatchers() {
 }
 
 // watchDir starts the goroutines for a directory that was added.
-func (srv *server) watchDir(u identity.Use) {
+func (srv *server) watchDir(u datadir.Use) {
 	srv.watchSmallFiles(u)
 	go srv.watchStore(srv.watchers.ctx, u.Store)
 }
 
 // watchSmallFiles starts a goroutine for each small file of a directory, because a disk may hang.
-func (srv *server) watchSmallFiles(u identity.Use) {
+func (srv *server) watchSmallFiles(u datadir.Use) {
 	w := &srv.watchers
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -115,9 +115,9 @@ func (srv *server) recordProgress(stop <-chan struct{}) {
 	}
 }
 
-func (srv *server) smallFiles(u identity.Use) []smallFile {
+func (srv *server) smallFiles(u datadir.Use) []smallFile {
 	set := srv.Identity
-	files := []smallFile{{u.Path, identity.FileName, func() bool { return set.IsLost(u) }, func() error { return set.Restore(u) }}}
+	files := []smallFile{{u.Path, datadir.FileName, func() bool { return set.IsLost(u) }, func() error { return set.Restore(u) }}}
 	if !network.HasKeys(srv.Config.Roles) {
 		return files
 	}

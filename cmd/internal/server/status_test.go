@@ -23,34 +23,34 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/lifecycle"
-	"catena/cmd/internal/operator"
-	"catena/cmd/internal/rootkey"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/operator"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/master"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
 
-func statusText(t *testing.T, st admin.Status) string {
+func statusText(t *testing.T, st adminapi.Status) string {
 	var b strings.Builder
 	require.NoError(t, status.Print(&b, st, false))
 	return b.String()
 }
 
 // storesWith returns the stores of a server without a network, given the state of its disks.
-func (srv *server) storesWith(st *master.Status, m diskSpace) []admin.Store {
+func (srv *server) storesWith(st *master.Status, m diskSpace) []adminapi.Store {
 	return status.StoresOf(st, &status.ClusterView{Nodes: map[chain.NodeID]*status.NodeView{{}: srv.viewOf(m)}}, srv.Map(), new(srv.Identity.Record()).Voters())
 }
 
 // truncateChunkSegment makes the only store of a server take a segment for chunks, and truncates it.
 func truncateChunkSegment(t *testing.T, srv *server, dir string) {
-	pattern := filepath.Join(dir, identity.StoreFolder, "seg", "*.seg")
+	pattern := filepath.Join(dir, datadir.StoreFolder, "seg", "*.seg")
 	require.Eventually(t, func() bool {
 		for _, c := range srv.Node.Map().Chains {
 			if c.Kind == chain.KindData {
@@ -69,9 +69,9 @@ func TestATruncatedSegmentIsNoIOError(t *testing.T) {
 	dir := t.TempDir()
 	srv, stop := startStores(t, quiet(), dir)
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.Chains > 0 && st.Below == 0 && srv.Node.Map() != nil })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.Chains > 0 && st.Below == 0 && srv.Node.Map() != nil })
 	truncateChunkSegment(t, srv, dir)
-	text := statusText(t, statusOnce(t, srv, func(st admin.Status) bool {
+	text := statusText(t, statusOnce(t, srv, func(st adminapi.Status) bool {
 		return len(st.Trouble) > 0 && strings.Contains(statusText(t, st), "after it was placed there")
 	}))
 	require.NotContains(t, text, "I/O error")
@@ -86,7 +86,7 @@ func TestStatusWarnsOfAnUnwritableStateDirectory(t *testing.T) {
 		if !writable {
 			require.NoError(t, os.WriteFile(state, nil, 0o600))
 		}
-		srv, stop := startIdentity(t, quiet(), identity.Config{Dirs: []string{t.TempDir()}, StateDir: state})
+		srv, stop := startIdentity(t, quiet(), datadir.Config{Dirs: []string{t.TempDir()}, StateDir: state})
 		require.Equal(t, writable, srv.Identity.WriteHostRecords() == nil)
 		st, err := srv.API.Status(t.Context())
 		stop()
@@ -134,23 +134,23 @@ func TestFreeSegmentsOfOtherStoresAreNoOtherFiles(t *testing.T) {
 // startStores starts masters and stores in the directories, without a gateway.
 func startStores(t *testing.T, log *slog.Logger, dirs ...string) (srv *server, stop func()) {
 	t.Helper()
-	return startIdentity(t, log, identity.Config{Dirs: dirs})
+	return startIdentity(t, log, datadir.Config{Dirs: dirs})
 }
 
-func startIdentity(t *testing.T, log *slog.Logger, cfg identity.Config) (srv *server, stop func()) {
+func startIdentity(t *testing.T, log *slog.Logger, cfg datadir.Config) (srv *server, stop func()) {
 	t.Helper()
 	return startOn(t, log, cfg, vfs.NewOS())
 }
 
-func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (srv *server, stop func()) {
+func startOn(t *testing.T, log *slog.Logger, cfg datadir.Config, fs vfs.FS) (srv *server, stop func()) {
 	t.Helper()
-	set, err := identity.Open(cfg)
+	set, err := datadir.Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
 	srv = &server{fs: fs, serverConfig: serverConfig{
 		Keys: newRing(quiet(), set, keys.Decision{}, keys.Pair{}, rootkey.Set{}),
 		API:  &operator.Operator{}, Config: config.Default(), Identity: set, Log: log,
-		Metrics: prometheus.NewRegistry(), Group: lifecycle.NewGroup(log), Readiness: newReadiness(),
+		Metrics: prometheus.NewRegistry(), Group: rungroup.NewGroup(log), Readiness: newReadiness(),
 	}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -165,7 +165,7 @@ func startOn(t *testing.T, log *slog.Logger, cfg identity.Config, fs vfs.FS) (sr
 }
 
 // statusOnce polls the status until the condition is met.
-func statusOnce(t *testing.T, srv *server, met func(admin.Status) bool) (st admin.Status) {
+func statusOnce(t *testing.T, srv *server, met func(adminapi.Status) bool) (st adminapi.Status) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		var err error
@@ -182,8 +182,8 @@ func TestStatusOfARealServer(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	st := statusOnce(t, srv, func(st admin.Status) bool {
-		return len(st.Stores) == 3 && !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return !s.Serves() || s.Space == nil })
+	st := statusOnce(t, srv, func(st adminapi.Status) bool {
+		return len(st.Stores) == 3 && !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return !s.Serves() || s.Space == nil })
 	})
 	require.Equal(t, 1, st.Space.Devices)
 	var used int64
@@ -206,10 +206,10 @@ func TestStatusOfARealServer(t *testing.T) {
 	typo := filepath.Join(root, "typo")
 	srv, stop = startStores(t, quiet(), dirs[0], dirs[1], typo)
 	defer stop()
-	st = statusOnce(t, srv, func(st admin.Status) bool {
+	st = statusOnce(t, srv, func(st adminapi.Status) bool {
 		return len(st.Stores) == 3 && st.Stores[2].State != "live" && st.Space.Devices > 0 && st.Unwritable == 0 && len(st.Plan) == 0
 	})
-	require.Equal(t, []admin.IgnoredDir{{Path: typo, Reason: "the directory did not exist at the start"}}, st.Ignored)
+	require.Equal(t, []adminapi.IgnoredDir{{Path: typo, Reason: "the directory did not exist at the start"}}, st.Ignored)
 	gone := st.Stores[2]
 	require.Equal(t, "absent", gone.State)
 	require.Equal(t, "the server was started without its directory", gone.Reason)
@@ -293,11 +293,11 @@ func TestADiskThatFailsAtTheStartNeedsARepair(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	stop()
-	srv, stop = startIdentity(t, quiet(), identity.Config{Dirs: dirs, FS: deadDevice{dir: dirs[2]}})
+	srv, stop = startIdentity(t, quiet(), datadir.Config{Dirs: dirs, FS: deadDevice{dir: dirs[2]}})
 	defer stop()
-	st := statusOnce(t, srv, func(st admin.Status) bool { return len(st.Stores) == 3 && st.Stores[2].Next != "" })
+	st := statusOnce(t, srv, func(st adminapi.Status) bool { return len(st.Stores) == 3 && st.Stores[2].Next != "" })
 	require.Equal(t, "failed", st.Stores[2].State)
 	require.Contains(t, st.Stores[2].Next, "repair or remount its disk and restart with "+dirs[2])
 }
@@ -307,10 +307,10 @@ func TestAStoreOfAnotherUserNeedsItsOwnerFixed(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	fs := vfs.NewFault(vfs.NewOS())
-	fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[1], identity.StoreFolder)) }, 0, true, syscall.EACCES)
-	srv, stop := startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[1], datadir.StoreFolder)) }, 0, true, syscall.EACCES)
+	srv, stop := startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
-	st := statusOnce(t, srv, func(st admin.Status) bool { return len(st.Stores) == 3 && st.Stores[1].Next != "" })
+	st := statusOnce(t, srv, func(st adminapi.Status) bool { return len(st.Stores) == 3 && st.Stores[1].Next != "" })
 	require.Contains(t, st.Stores[1].Next, "give "+dirs[1]+" and all files in it to the server's user with chown -R, and restart")
 	require.NotContains(t, st.Stores[1].Next, "repair")
 }
@@ -321,13 +321,13 @@ func TestDamagedIndexNeedsNoNewDirectory(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	fs := vfs.NewFault(vfs.NewOS())
-	srv, stop := startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	srv, stop := startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
-	inStore := func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[2], identity.StoreFolder)) }
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	inStore := func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[2], datadir.StoreFolder)) }
 	fs.Fail(vfs.OpWrite, inStore, 0, true, pebble.ErrCorruption)
 	require.NoError(t, srv.Masters.SetFactor(t.Context(), 2)) // the stores write the new configurations
-	st := statusOnce(t, srv, func(st admin.Status) bool { return st.Stores[2].State == "failed" && st.Below == 0 })
+	st := statusOnce(t, srv, func(st adminapi.Status) bool { return st.Stores[2].State == "failed" && st.Below == 0 })
 	require.Contains(t, st.Stores[2].Next, "its index is damaged; the server rebuilds it from the store's log; if the store stays away, read the server's log, and restart")
 	require.NotContains(t, st.Stores[2].Next, "empty")
 	require.Equal(t, 3, st.VotersReady)
@@ -341,15 +341,15 @@ func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	stop()
 	require.NoError(t, os.Rename(dirs[2], filepath.Join(root, "lost")))
 	fs := vfs.NewFault(vfs.NewOS())
 	damage := &store.Error{Kind: store.ErrDamaged, Op: "replay", Detail: "invalid batch\n<corruption detail carrier>"}
-	fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[0], identity.StoreFolder)) }, 0, true, damage)
+	fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[0], datadir.StoreFolder)) }, 0, true, damage)
 
-	srv, stop = startOn(t, quiet(), identity.Config{Dirs: dirs[:2]}, fs)
-	st := statusOnce(t, srv, func(st admin.Status) bool {
+	srv, stop = startOn(t, quiet(), datadir.Config{Dirs: dirs[:2]}, fs)
+	st := statusOnce(t, srv, func(st adminapi.Status) bool {
 		return st.Leader != "" && st.Chains > 0 && st.Unwritable == st.Chains && st.Stores[1].Serves() && st.Stores[0].Next != "" && st.Stores[2].Next != ""
 	})
 	require.NotContains(t, st.Stores[0].Reason, "\n", "status has one line for it")
@@ -359,9 +359,9 @@ func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
 	stop()
 
 	require.NoError(t, os.Mkdir(dirs[2], 0o700))
-	srv, stop = startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	srv, stop = startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
-	st = statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Unwritable == 0 })
+	st = statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Unwritable == 0 })
 	require.Contains(t, st.Stores[0].Next, "move everything in "+dirs[0]+" to another disk")
 }
 
@@ -370,8 +370,8 @@ func TestAdviceForDamagedChunks(t *testing.T) {
 	root := t.TempDir()
 	srv, stop := startStores(t, quiet(), filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"))
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool {
-		return !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return !s.Alive })
+	statusOnce(t, srv, func(st adminapi.Status) bool {
+		return !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return !s.Alive })
 	})
 	st := srv.Masters.Status()
 	require.Len(t, st.Stores, 3)
@@ -394,7 +394,7 @@ func TestAdviceForDamagedChunksOnAFullStore(t *testing.T) {
 	root := t.TempDir()
 	srv, stop := startStores(t, quiet(), filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"))
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	m := diskSpace{space: srv.Node.Stats(t.Context())}
 	m.space[st.Stores[1].ID] = store.Stats{Damaged: 2}
@@ -408,7 +408,7 @@ func TestAdviceForDamagedChunksOnAFullStore(t *testing.T) {
 // damageMaster damages the log of the master in a directory.
 func damageMaster(t *testing.T, dir string) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(dir, identity.RaftFolder, "log-*"))
+	logs, err := filepath.Glob(filepath.Join(dir, datadir.RaftFolder, "log-*"))
 	require.NoError(t, err)
 	require.Len(t, logs, 1)
 	f, err := os.OpenFile(logs[0], os.O_WRONLY, 0)
@@ -421,7 +421,7 @@ func damageMaster(t *testing.T, dir string) {
 func TestADamagedMasterComesBack(t *testing.T) {
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
-	complete := func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
+	complete := func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 }
 	srv, stop := startStores(t, quiet(), dirs...)
 	statusOnce(t, srv, complete)
 	stop()
@@ -438,7 +438,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 	dirs := []string{filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3")}
 	srv, stop := startStores(t, quiet(), dirs...)
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	slow := st.Stores[1]
 	srv.dirs.forgetDevices() // as if each directory were on its own disk
@@ -451,7 +451,7 @@ func TestStatusOfSlowStores(t *testing.T) {
 	replace := "if it is failing, " + replaceText(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while"
 	require.Equal(t, effect+check+replace, told[1].Next)
 	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, admin.Status{Stores: told}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
 	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": slow\n    its disk is slow")
 
 	st.BelowFactor = 4
@@ -477,15 +477,15 @@ func TestStatusLacksOnlyTheSpaceOfADiskThatHangs(t *testing.T) {
 		}
 		return nil
 	}}
-	srv, stop := startOn(t, quiet(), identity.Config{Dirs: dirs}, fs)
+	srv, stop := startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
 	defer close(release)
-	statusOnce(t, srv, func(st admin.Status) bool {
-		return !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Space == nil })
+	statusOnce(t, srv, func(st adminapi.Status) bool {
+		return !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Space == nil })
 	})
 	hangs.Store(true)
-	statusOnce(t, srv, func(st admin.Status) bool {
-		return !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return (s.Space == nil) != (s.Path == dirs[1]) })
+	statusOnce(t, srv, func(st adminapi.Status) bool {
+		return !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return (s.Space == nil) != (s.Path == dirs[1]) })
 	})
 }
 
@@ -503,7 +503,7 @@ func TestStoreWithoutRoomForItsLogNamesOtherFiles(t *testing.T) {
 
 // Status went on saying that a disk is not mounted after it had been mounted.
 func TestReasonOfAnUnmountedDiskNamesItsTime(t *testing.T) {
-	l := identity.Lost{Reason: "its file system is not mounted at /d2", State: identity.Unmounted}
+	l := datadir.Lost{Reason: "its file system is not mounted at /d2", State: datadir.Unmounted}
 	require.Equal(t, "its file system is not mounted at /d2 (when the server started)", missingReason(l))
 }
 
@@ -523,7 +523,7 @@ func TestStatusNamesADiskThatHangs(t *testing.T) {
 	root := t.TempDir()
 	srv, stop := startStores(t, quiet(), filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"))
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	m := diskSpace{
 		space:   srv.Node.Stats(t.Context()),
@@ -535,7 +535,7 @@ func TestStatusNamesADiskThatHangs(t *testing.T) {
 	require.Regexp(t, "^its disk does not respond, [^;]*; [^;]*; look for errors with dmesg and smartctl$", told[1].Next)
 	require.Contains(t, told[2].Next, "do not replace it yet: wait until the disks of all other stores respond")
 	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, admin.Status{Stores: told}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
 	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": not responding\n    its disk does not respond")
 
 	m.awaited = true
@@ -547,7 +547,7 @@ func TestStatusNamesAnInaccessibleDirectory(t *testing.T) {
 	root := t.TempDir()
 	srv, stop := startStores(t, quiet(), filepath.Join(root, "d1"), filepath.Join(root, "d2"), filepath.Join(root, "d3"))
 	defer stop()
-	statusOnce(t, srv, func(st admin.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
+	statusOnce(t, srv, func(st adminapi.Status) bool { return st.VotersReady == 3 && st.Chains > 0 && st.Below == 0 })
 	st := srv.Masters.Status()
 	m := diskSpace{
 		space:        srv.Node.Stats(t.Context()),
@@ -555,7 +555,7 @@ func TestStatusNamesAnInaccessibleDirectory(t *testing.T) {
 	}
 	told := srv.storesWith(&st, m)
 	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, admin.Status{Stores: told}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
 	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": inaccessible\n    stat /d2/LOCK: permission denied\n    the server cannot use its directory")
 	require.Contains(t, b.String(), "give it access again to "+filepath.Join(root, "d2"))
 	require.Equal(t, 1, strings.Count(b.String(), ": inaccessible"))
@@ -565,12 +565,12 @@ func TestStatusNamesAnInaccessibleDirectory(t *testing.T) {
 func TestStatusNamesUnusedDirectories(t *testing.T) {
 	root := t.TempDir()
 	d := func(name string) string { return filepath.Join(root, name) }
-	start := func(names ...string) identity.Plan {
+	start := func(names ...string) datadir.Plan {
 		dirs := make([]string, len(names))
 		for i, name := range names {
 			dirs[i] = d(name)
 		}
-		set, err := identity.Open(identity.Config{Dirs: dirs})
+		set, err := datadir.Open(datadir.Config{Dirs: dirs})
 		require.NoError(t, err)
 		defer set.Close()
 		require.NoError(t, set.Form())
@@ -592,12 +592,12 @@ func TestStatusNamesUnusedDirectories(t *testing.T) {
 	dirs := ignoredDirs(start("m1", "m2", "m3", "m4", "typo"))
 	require.Len(t, dirs, 2, "the status of its store explains why m3 is not used")
 	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, admin.Status{Ignored: dirs}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Ignored: dirs}, false))
 	require.Regexp(t, "directory "+d("m2")+" is not used: its store .* was replaced by store .*: keep it as it is until ", b.String())
 	require.Contains(t, b.String(), "directory "+d("typo")+" is not used: the directory did not exist at the start\n")
 
 	b.Reset()
-	require.NoError(t, status.Print(&b, admin.Status{Ignored: []admin.IgnoredDir{{Path: "/d1", Reason: "old", Covered: true}}}, false))
+	require.NoError(t, status.Print(&b, adminapi.Status{Ignored: []adminapi.IgnoredDir{{Path: "/d1", Reason: "old", Covered: true}}}, false))
 	require.Contains(t, b.String(), "directory below the mount point of /d1 is not used: old\n")
 }
 
@@ -631,7 +631,7 @@ func TestDamagedFileIsNotLoggedAsMissing(t *testing.T) {
 }
 
 func TestTheViewHasTheSoftLimit(t *testing.T) {
-	require.Equal(t, &admin.Space{NearlyFull: true, Free: 1, Kept: 2, Dead: 3}, spaceFor(store.Stats{NearlyFull: true, Free: 1, Kept: 2, Dead: 3}, device{}, 0))
+	require.Equal(t, &adminapi.Space{NearlyFull: true, Free: 1, Kept: 2, Dead: 3}, spaceFor(store.Stats{NearlyFull: true, Free: 1, Kept: 2, Dead: 3}, device{}, 0))
 }
 
 // fixedUsage is a file system with this many free bytes.

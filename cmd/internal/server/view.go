@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 	"catena/objectd/gc"
 	"catena/objectd/store"
 )
@@ -84,8 +84,8 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 	if srv.Node == nil {
 		return v
 	}
-	v.DamagedObjects, v.MalformedRows = srv.Node.DamagedObjects(admin.MaxDamagedObjects), srv.Node.MalformedRows()
-	v.MalformedRows = v.MalformedRows[:min(len(v.MalformedRows), admin.MaxMalformedRows)]
+	v.DamagedObjects, v.MalformedRows = srv.Node.DamagedObjects(adminapi.MaxDamagedObjects), srv.Node.MalformedRows()
+	v.MalformedRows = v.MalformedRows[:min(len(v.MalformedRows), adminapi.MaxMalformedRows)]
 	v.Freeing, v.Expiry = srv.Removal.IsFreeing(), srv.Expiry.Status()
 	v.Copies = srv.Node.CopyReport()
 	rec := srv.Identity.Record()
@@ -97,10 +97,10 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 }
 
 // storeViewOf merges the identity record, the state of a store and the space on its disk.
-func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpace) status.StoreView {
+func (srv *server) storeViewOf(rec *datadir.Record, s datadir.Store, m diskSpace) status.StoreView {
 	plan := srv.Identity.Plan()
 	v := status.StoreView{
-		Path: s.Path, Used: slices.ContainsFunc(plan.Use, func(u identity.Use) bool { return u.Store == s.ID }),
+		Path: s.Path, Used: slices.ContainsFunc(plan.Use, func(u datadir.Use) bool { return u.Store == s.ID }),
 		Hidden: rec.IsHidden(s.ID), Refilled: srv.Node.Refilled(s.ID), NeedsJoin: rec.Shared && !srv.Identity.StartsWithout(s.ID),
 		Failure: status.FailureOf(srv.Node.Failure(s.ID)), Unwatched: !srv.Identity.LooksAt(s.ID),
 		AwaitsDeletion: srv.dirs.awaitsDeletion(s.ID), DeleteError: srv.dirs.deletions.get(s.ID), ReplaceError: srv.dirs.replacements.get(s.ID),
@@ -125,7 +125,7 @@ func (srv *server) storeViewOf(rec *identity.Record, s identity.Store, m diskSpa
 
 // ignoredDirs returns the directories that the server was started with but does not use, also those
 // below disks. It leaves out those of absent stores, because the status of the store explains them.
-func ignoredDirs(p identity.Plan) (out []admin.IgnoredDir) {
+func ignoredDirs(p datadir.Plan) (out []adminapi.IgnoredDir) {
 	absent := map[string]bool{}
 	for _, l := range p.Lost {
 		if s, _ := p.Record.Find(l.Store.ID); s.InUse() {
@@ -134,14 +134,14 @@ func ignoredDirs(p identity.Plan) (out []admin.IgnoredDir) {
 	}
 	for _, d := range p.Ignored {
 		if d.Covered || !absent[d.Path] {
-			out = append(out, admin.IgnoredDir(d))
+			out = append(out, adminapi.IgnoredDir(d))
 		}
 	}
 	return out
 }
 
-func spaceFor(sp store.Stats, on device, grace time.Duration) *admin.Space {
-	out := &admin.Space{
+func spaceFor(sp store.Stats, on device, grace time.Duration) *adminapi.Space {
+	out := &adminapi.Space{
 		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk, Machine: on.machine,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
 		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes, Failing: sp.Failing,

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
 	"catena/master"
 	"catena/objectd/vfs"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/bench"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
 )
 
 // benchFlags holds the flags of `catena bench`.

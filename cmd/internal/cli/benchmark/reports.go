@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/bench"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
 )
 
 func benchCompareCommand(env cli.Env) *cobra.Command {

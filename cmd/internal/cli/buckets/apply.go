@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/provision"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/provision"
 )
 
 // ApplyCommand returns `catena apply`.
@@ -69,7 +69,7 @@ func changeCommand(env cli.Env, c *cobra.Command, run func(context.Context, prov
 		}
 		err := run(c.Context(), provision.Applier{
 			Account: *account, DryRun: result.DryRun, Warn: env.Warn,
-			Call: func(ctx context.Context, request func(context.Context, admin.Client) error) error {
+			Call: func(ctx context.Context, request func(context.Context, adminapi.Client) error) error {
 				return flags.CallThroughFailover(ctx, cli.NewProgress(env), request)
 			},
 			Changed: func(change provision.Change) {

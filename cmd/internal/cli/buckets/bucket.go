@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/rewind"
 )
 
@@ -58,7 +58,7 @@ func rewindCommand(env cli.Env, buckets int, c *cobra.Command) *cobra.Command {
 			f.in.Into = args[1]
 		}
 		// The names are checked first, because an empty NEW would turn a clone into a restore.
-		if err := admin.CheckBucketNames(args...); err != nil {
+		if err := adminapi.CheckBucketNames(args...); err != nil {
 			return cli.Usage(err)
 		}
 		var err error
@@ -100,7 +100,7 @@ func timeForServer(text string) (string, error) {
 type rewindFlags struct {
 	env      cli.Env
 	flags    *cli.AdminFlags
-	in       admin.RewindRequest
+	in       adminapi.RewindRequest
 	asJSON   bool
 	progress *cli.Progress
 }
@@ -129,8 +129,8 @@ func (f *rewindFlags) run(ctx context.Context) error {
 	return err
 }
 
-func (f *rewindFlags) send(ctx context.Context, in admin.RewindRequest) (out admin.Rewind, err error) {
-	err = f.flags.CallThroughFailover(ctx, f.progress, func(ctx context.Context, cl admin.Client) (err error) {
+func (f *rewindFlags) send(ctx context.Context, in adminapi.RewindRequest) (out adminapi.Rewind, err error) {
+	err = f.flags.CallThroughFailover(ctx, f.progress, func(ctx context.Context, cl adminapi.Client) (err error) {
 		out, err = cl.Rewind(ctx, in)
 		return err
 	})
@@ -138,7 +138,7 @@ func (f *rewindFlags) send(ctx context.Context, in admin.RewindRequest) (out adm
 }
 
 // runJob starts or resumes the job and runs it to completion.
-func (f *rewindFlags) runJob(ctx context.Context) (admin.Rewind, error) {
+func (f *rewindFlags) runJob(ctx context.Context) (adminapi.Rewind, error) {
 	in := f.in
 	out, err := f.send(ctx, in)
 	if err != nil {
@@ -164,7 +164,7 @@ func (f *rewindFlags) runJob(ctx context.Context) (admin.Rewind, error) {
 }
 
 // preview adds up the pages of a dry run.
-func (f *rewindFlags) preview(ctx context.Context) (sum admin.Rewind, err error) {
+func (f *rewindFlags) preview(ctx context.Context) (sum adminapi.Rewind, err error) {
 	for in := f.in; !sum.Done; in.At, in.After = sum.At.Format(time.RFC3339Nano), sum.After {
 		page, err := f.send(ctx, in)
 		if err != nil {
@@ -176,7 +176,7 @@ func (f *rewindFlags) preview(ctx context.Context) (sum admin.Rewind, err error)
 	return sum, nil
 }
 
-func (f *rewindFlags) title(r *admin.Rewind) string {
+func (f *rewindFlags) title(r *adminapi.Rewind) string {
 	at := r.At.Format(time.RFC3339Nano)
 	if f.in.Into == "" {
 		return fmt.Sprintf("restore of %s to %s", f.in.Bucket, at)
@@ -184,20 +184,20 @@ func (f *rewindFlags) title(r *admin.Rewind) string {
 	return fmt.Sprintf("clone of %s at %s into %s", f.in.Bucket, at, f.in.Into)
 }
 
-func (f *rewindFlags) counts(r *admin.Rewind) string {
+func (f *rewindFlags) counts(r *adminapi.Rewind) string {
 	if f.in.Into != "" {
 		return fmt.Sprintf("%d cloned (%s), %d absent at that time", r.Restored, phrase.FormatSize(r.Bytes), r.Unchanged)
 	}
 	return fmt.Sprintf("%d restored (%s), %d marked as deleted, %d unchanged", r.Restored, phrase.FormatSize(r.Bytes), r.Deleted, r.Unchanged)
 }
 
-func (f *rewindFlags) printProgress(r *admin.Rewind) {
+func (f *rewindFlags) printProgress(r *adminapi.Rewind) {
 	if !r.Done {
 		f.progress.Show(fmt.Sprintf("keys up to %.80q: %s", r.After, f.counts(r)))
 	}
 }
 
-func (f *rewindFlags) printResult(r *admin.Rewind) {
+func (f *rewindFlags) printResult(r *adminapi.Rewind) {
 	w, state := f.env.Stdout, "finished the"
 	if f.in.DryRun {
 		state = "nothing was changed; dry run of the"
@@ -216,7 +216,7 @@ func (f *rewindFlags) printResult(r *admin.Rewind) {
 }
 
 // undoCommand returns the command that undoes a restore.
-func (f *rewindFlags) undoCommand(r *admin.Rewind) string {
+func (f *rewindFlags) undoCommand(r *adminapi.Rewind) string {
 	command := fmt.Sprintf("catena bucket restore %s --at %s", f.in.Bucket, r.Started.Format(time.RFC3339Nano))
 	if f.in.Prefix != "" {
 		command += " --prefix " + phrase.ShellQuote(f.in.Prefix)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func DuCommand(env cli.Env) *cobra.Command {
@@ -42,35 +42,35 @@ type duFlags struct {
 }
 
 func (f *duFlags) run(c *cobra.Command, names []string) error {
-	if err := admin.CheckBucketNames(names...); err != nil {
+	if err := adminapi.CheckBucketNames(names...); err != nil {
 		return cli.Usage(err)
 	}
 	end := time.Now().Add(f.wait)
 	all, err := f.fetch(c.Context(), slices.Compact(slices.Sorted(slices.Values(names))))
-	for err == nil && slices.ContainsFunc(all, func(b admin.BucketUsage) bool { return b.Pending }) && time.Now().Before(end) {
+	for err == nil && slices.ContainsFunc(all, func(b adminapi.BucketUsage) bool { return b.Pending }) && time.Now().Before(end) {
 		err = f.fetchPending(c.Context(), all)
 	}
 	if err != nil {
 		return err
 	}
 	if f.asJSON {
-		err = cli.PrintJSON(f.env.Stdout, admin.UsageResponse{Buckets: all})
+		err = cli.PrintJSON(f.env.Stdout, adminapi.UsageResponse{Buckets: all})
 	} else {
 		err = f.print(all)
 	}
-	if i := slices.IndexFunc(all, func(b admin.BucketUsage) bool { return b.Usage == nil }); i >= 0 && err == nil {
+	if i := slices.IndexFunc(all, func(b adminapi.BucketUsage) bool { return b.Usage == nil }); i >= 0 && err == nil {
 		return fmt.Errorf("du: no figures for bucket %s: %s", all[i].Name, all[i].Error)
 	}
 	return err
 }
 
 // fetch requests the usage of the named buckets, or of all buckets if there are no names.
-func (f *duFlags) fetch(ctx context.Context, names []string) ([]admin.BucketUsage, error) {
-	all := []admin.BucketUsage{}
+func (f *duFlags) fetch(ctx context.Context, names []string) ([]adminapi.BucketUsage, error) {
+	all := []adminapi.BucketUsage{}
 	for after := ""; ; {
-		n := min(len(names), admin.MaxUsageBuckets)
-		err := f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) error {
-			page, err := cl.Usage(ctx, admin.UsageRequest{Buckets: names[:n], After: after})
+		n := min(len(names), adminapi.MaxUsageBuckets)
+		err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
+			page, err := cl.Usage(ctx, adminapi.UsageRequest{Buckets: names[:n], After: after})
 			all, after = append(all, page.Buckets...), page.Next
 			return err
 		})
@@ -81,7 +81,7 @@ func (f *duFlags) fetch(ctx context.Context, names []string) ([]admin.BucketUsag
 }
 
 // fetchPending requests the pending buckets again and updates them in all.
-func (f *duFlags) fetchPending(ctx context.Context, all []admin.BucketUsage) error {
+func (f *duFlags) fetchPending(ctx context.Context, all []adminapi.BucketUsage) error {
 	var names []string
 	index := map[string]int{}
 	for i, b := range all {
@@ -98,13 +98,13 @@ func (f *duFlags) fetchPending(ctx context.Context, all []admin.BucketUsage) err
 }
 
 // print prints a table. It omits the total if the usage of any bucket is unknown.
-func (f *duFlags) print(all []admin.BucketUsage) error {
+func (f *duFlags) print(all []adminapi.BucketUsage) error {
 	size := phrase.FormatSize
 	if f.inBytes {
 		size = func(n int64) string { return fmt.Sprint(n) }
 	}
 	w := tabwriter.NewWriter(f.env.Stdout, 0, 0, 2, ' ', 0)
-	row := func(name, account string, u *admin.Usage, uploads *admin.UploadTally) {
+	row := func(name, account string, u *adminapi.Usage, uploads *adminapi.UploadTally) {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%s\t", name, u.Objects, size(u.Bytes), u.Versions, size(u.VersionBytes), u.Markers, account)
 		if uploads == nil {
 			fmt.Fprintln(w, "?\t?")
@@ -114,8 +114,8 @@ func (f *duFlags) print(all []admin.BucketUsage) error {
 	}
 	// New columns go to the end, because scripts count them.
 	fmt.Fprintln(w, "BUCKET\tOBJECTS\tSIZE\tNONCURRENT\tNONCURRENT SIZE\tDELETE MARKERS\tACCOUNT\tUNFINISHED UPLOADS\tUPLOAD SIZE")
-	var sum admin.Usage
-	isExact, uploads, uploadsError := true, &admin.UploadTally{}, ""
+	var sum adminapi.Usage
+	isExact, uploads, uploadsError := true, &adminapi.UploadTally{}, ""
 	for _, b := range all {
 		u := b.Usage
 		if u == nil {
@@ -124,7 +124,7 @@ func (f *duFlags) print(all []admin.BucketUsage) error {
 			continue
 		}
 		row(b.Name, cmp.Or(b.Account, "?"), u, b.Uploads)
-		sum = admin.Usage{
+		sum = adminapi.Usage{
 			Objects: sum.Objects + u.Objects, Bytes: sum.Bytes + u.Bytes,
 			Versions: sum.Versions + u.Versions, VersionBytes: sum.VersionBytes + u.VersionBytes, Markers: sum.Markers + u.Markers,
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func ObjectCommand(env cli.Env) *cobra.Command {
@@ -40,7 +40,7 @@ func ObjectCommand(env cli.Env) *cobra.Command {
 type objectFlags struct {
 	env     cli.Env
 	flags   *cli.AdminFlags
-	request admin.ObjectRequest
+	request adminapi.ObjectRequest
 	asJSON  bool
 }
 
@@ -67,10 +67,10 @@ func (f *objectFlags) run(c *cobra.Command, args []string) error {
 }
 
 // fetch returns all pages in one.
-func (f *objectFlags) fetch(ctx context.Context) (all admin.Object, err error) {
+func (f *objectFlags) fetch(ctx context.Context) (all adminapi.Object, err error) {
 	for in := f.request; ; in.Offset = all.Next {
-		var page admin.Object
-		err = f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+		var page adminapi.Object
+		err = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 			page, err = cl.Object(ctx, in)
 			return err
 		})
@@ -87,7 +87,7 @@ func (f *objectFlags) fetch(ctx context.Context) (all admin.Object, err error) {
 // directories returns the directories of the stores by id, as far as they are known.
 func (f *objectFlags) directories(ctx context.Context) map[string]string {
 	dirs := map[string]string{}
-	_ = f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) error { // the ids identify the stores without them
+	_ = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error { // the ids identify the stores without them
 		st, err := cl.Status(ctx)
 		for _, s := range st.Stores {
 			dirs[s.ID] = s.Path
@@ -97,11 +97,11 @@ func (f *objectFlags) directories(ctx context.Context) map[string]string {
 	return dirs
 }
 
-func lacksCopies(p admin.Piece) bool {
-	return len(p.Copies) < max(p.Factor, 1) || slices.ContainsFunc(p.Copies, func(c admin.PieceCopy) bool { return c.State != admin.CopyPresent })
+func lacksCopies(p adminapi.Piece) bool {
+	return len(p.Copies) < max(p.Factor, 1) || slices.ContainsFunc(p.Copies, func(c adminapi.PieceCopy) bool { return c.State != adminapi.CopyPresent })
 }
 
-func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error {
+func printObject(to io.Writer, obj *adminapi.Object, dirs map[string]string) error {
 	note := ""
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "version %s, %d bytes\nPIECE\tCHAIN\tSTORE\tHOST\tDIRECTORY\tVERIFIED\tSTATE\n", phrase.Printable(obj.VersionID, ""), obj.Size)
@@ -114,7 +114,7 @@ func printObject(to io.Writer, obj *admin.Object, dirs map[string]string) error 
 			verified := "-"
 			if !c.Verified.IsZero() {
 				verified = c.Verified.Format(time.RFC3339)
-			} else if c.State == admin.CopyPresent {
+			} else if c.State == adminapi.CopyPresent {
 				verified = "new"
 				note = "new: no complete scrub has begun since this copy was written or repaired; --verify reads bodies and chunks now\n"
 			}

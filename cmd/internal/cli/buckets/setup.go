@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/anonymous"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/provision"
-	"catena/cmd/internal/provision/bucketspec"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/anonymous"
+	"catena/cmd/internal/manage/bucketspec"
+	"catena/cmd/internal/manage/provision"
 )
 
 func createCommand(env cli.Env) *cobra.Command {
@@ -99,10 +99,10 @@ func listCommand(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		all := admin.BucketList{Buckets: []admin.ListedBucket{}}
+		all := adminapi.BucketList{Buckets: []adminapi.ListedBucket{}}
 		for {
-			err := flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
-				page, err := cl.ListBuckets(ctx, admin.ListBucketsRequest{After: all.Next})
+			err := flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
+				page, err := cl.ListBuckets(ctx, adminapi.ListBucketsRequest{After: all.Next})
 				all.Buckets, all.Next = append(all.Buckets, page.Buckets...), page.Next
 				return err
 			})
@@ -117,7 +117,7 @@ func listCommand(env cli.Env) *cobra.Command {
 	return c
 }
 
-func bucketTable(all []admin.ListedBucket) string {
+func bucketTable(all []adminapi.ListedBucket) string {
 	if len(all) == 0 {
 		return "no buckets\n"
 	}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func abortUploadsCommand(env cli.Env) *cobra.Command {
@@ -50,18 +50,18 @@ func (f *abortFlags) run(c *cobra.Command, names []string) error {
 		return cli.Usage(fmt.Errorf("--older-than: %w", err))
 	}
 	// Rounding up never aborts an upload early.
-	in := admin.AbortUploadsRequest{IdleSeconds: new(int64((idle + time.Second - 1) / time.Second)), DryRun: f.dryRun}
+	in := adminapi.AbortUploadsRequest{IdleSeconds: new(int64((idle + time.Second - 1) / time.Second)), DryRun: f.dryRun}
 	if idle < 0 || in.Validate() != nil {
 		return cli.Usage(errors.New("--older-than: want a time between 0s and 100 years"))
 	}
 	// An empty name would stand for all buckets.
-	if err := admin.CheckBucketNames(names...); err != nil {
+	if err := adminapi.CheckBucketNames(names...); err != nil {
 		return cli.Usage(err)
 	}
 	if len(names) == 0 {
 		names = []string{""}
 	}
-	sum := admin.AbortedUploads{Aborted: []admin.AbortedUpload{}}
+	sum := adminapi.AbortedUploads{Aborted: []adminapi.AbortedUpload{}}
 	var errs []error
 	for _, in.Bucket = range slices.Compact(slices.Sorted(slices.Values(names))) {
 		errs = append(errs, f.abort(c.Context(), in, &sum))
@@ -77,11 +77,11 @@ func (f *abortFlags) run(c *cobra.Command, names []string) error {
 }
 
 // abort sends all pages of a request, and adds the responses to sum.
-func (f *abortFlags) abort(ctx context.Context, in admin.AbortUploadsRequest, sum *admin.AbortedUploads) error {
+func (f *abortFlags) abort(ctx context.Context, in adminapi.AbortUploadsRequest, sum *adminapi.AbortedUploads) error {
 	progress := cli.NewProgress(f.env)
 	for {
-		var page admin.AbortedUploads
-		err := f.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl admin.Client) (err error) {
+		var page adminapi.AbortedUploads
+		err := f.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
 			page, err = cl.AbortUploads(ctx, in)
 			return err
 		})
@@ -100,7 +100,7 @@ func (f *abortFlags) abort(ctx context.Context, in admin.AbortUploadsRequest, su
 	}
 }
 
-func (f *abortFlags) printUploads(uploads []admin.AbortedUpload) {
+func (f *abortFlags) printUploads(uploads []adminapi.AbortedUpload) {
 	if f.asJSON {
 		return
 	}
@@ -109,10 +109,10 @@ func (f *abortFlags) printUploads(uploads []admin.AbortedUpload) {
 	}
 }
 
-func (f *abortFlags) printSummary(sum *admin.AbortedUploads) {
-	var aborted admin.UploadTally
+func (f *abortFlags) printSummary(sum *adminapi.AbortedUploads) {
+	var aborted adminapi.UploadTally
 	for _, u := range sum.Aborted {
-		aborted.Add(admin.UploadTally{Count: 1, Bytes: u.Bytes})
+		aborted.Add(adminapi.UploadTally{Count: 1, Bytes: u.Bytes})
 	}
 	switch {
 	case aborted.Count == 0:
@@ -122,7 +122,7 @@ func (f *abortFlags) printSummary(sum *admin.AbortedUploads) {
 	default:
 		fmt.Fprintf(f.env.Stdout, "aborted %s in each copy; `catena status` shows when the space is free\n", status.UploadsText(aborted))
 	}
-	printKept := func(t admin.UploadTally, why string) {
+	printKept := func(t adminapi.UploadTally, why string) {
 		if t.Count > 0 {
 			fmt.Fprintf(f.env.Stdout, "kept %s: %s\n", status.UploadsText(t), why)
 		}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func FsckCommand(env cli.Env) *cobra.Command {
@@ -62,12 +62,12 @@ func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
 }
 
 // follow begins a check and shows its progress until it is done.
-func (f *fsckFlags) follow(ctx context.Context) (r admin.Fsck, err error) {
+func (f *fsckFlags) follow(ctx context.Context) (r adminapi.Fsck, err error) {
 	p := cli.NewProgress(f.env)
 	defer p.Clear()
 	for {
-		err = f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
-			r, err = cl.Fsck(ctx, admin.FsckRequest{Job: r.Job, Quick: f.quick, FullSpeed: f.fullSpeed})
+		err = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+			r, err = cl.Fsck(ctx, adminapi.FsckRequest{Job: r.Job, Quick: f.quick, FullSpeed: f.fullSpeed})
 			return err
 		})
 		if err != nil || r.Done {
@@ -77,7 +77,7 @@ func (f *fsckFlags) follow(ctx context.Context) (r admin.Fsck, err error) {
 	}
 }
 
-func printFsck(w io.Writer, r *admin.Fsck) {
+func printFsck(w io.Writer, r *adminapi.Fsck) {
 	line := func(format string, args ...any) { fmt.Fprintln(w, phrase.Printable(fmt.Sprintf(format, args...), "")) }
 	listed := map[string]int64{}
 	for _, f := range r.Findings {
@@ -99,7 +99,7 @@ func printFsck(w io.Writer, r *admin.Fsck) {
 	}
 }
 
-func placeOfFinding(f *admin.FsckFinding) string {
+func placeOfFinding(f *adminapi.FsckFinding) string {
 	var parts []string
 	if f.Bucket != "" {
 		parts = append(parts, "bucket "+f.Bucket)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const scrubHelp = "Read all data of all stores from their disks now, and replace damaged copies with intact ones. Each store also does this\n" +
@@ -50,9 +50,9 @@ func (f *scrubFlags) run(c *cobra.Command, _ []string) error {
 	if f.follow {
 		return f.awaitLatest(c.Context())
 	}
-	in := admin.ScrubRequest{ID: rand.Text(), Stop: f.stop}
-	var res admin.ScrubResponse
-	err := f.flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) { res, err = cl.Scrub(ctx, in); return err })
+	in := adminapi.ScrubRequest{ID: rand.Text(), Stop: f.stop}
+	var res adminapi.ScrubResponse
+	err := f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) { res, err = cl.Scrub(ctx, in); return err })
 	switch {
 	case err != nil:
 		return err
@@ -65,8 +65,8 @@ func (f *scrubFlags) run(c *cobra.Command, _ []string) error {
 }
 
 func (f *scrubFlags) awaitLatest(ctx context.Context) error {
-	var st admin.Status
-	err := f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+	var st adminapi.Status
+	err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
 	if err != nil {
 		return err
 	}
@@ -74,11 +74,11 @@ func (f *scrubFlags) awaitLatest(ctx context.Context) error {
 	if id == "" {
 		return errors.New("no scrub was requested; `catena scrub --wait` starts one")
 	}
-	return f.await(ctx, admin.ScrubRequest{ID: id})
+	return f.await(ctx, adminapi.ScrubRequest{ID: id})
 }
 
 // latestScrubRequest returns the ID of the latest request, or "". A store that was away may know only older ones.
-func latestScrubRequest(stores []admin.Store) (id string) {
+func latestScrubRequest(stores []adminapi.Store) (id string) {
 	for _, s := range stores {
 		if s.Scrub != nil && len(s.Scrub.Requests) > 0 && (id == "" || slices.Contains(s.Scrub.Requests, id)) {
 			id = s.Scrub.Requests[len(s.Scrub.Requests)-1]
@@ -87,7 +87,7 @@ func latestScrubRequest(stores []admin.Store) (id string) {
 	return id
 }
 
-func (f *scrubFlags) await(ctx context.Context, in admin.ScrubRequest) error {
+func (f *scrubFlags) await(ctx context.Context, in adminapi.ScrubRequest) error {
 	f.waiter.poll = func(ctx context.Context) (scrubReport, error) { return pollScrub(ctx, f.flags, in) }
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -99,8 +99,8 @@ func (f *scrubFlags) await(ctx context.Context, in admin.ScrubRequest) error {
 }
 
 // pollScrub returns the state of a request. It repeats the request for stores that have missed it.
-func pollScrub(ctx context.Context, f *cli.AdminFlags, in admin.ScrubRequest) (r scrubReport, err error) {
-	err = f.Call(ctx, func(ctx context.Context, cl admin.Client) error {
+func pollScrub(ctx context.Context, f *cli.AdminFlags, in adminapi.ScrubRequest) (r scrubReport, err error) {
+	err = f.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
 		st, err := cl.Status(ctx)
 		if err != nil {
 			return err
@@ -115,10 +115,10 @@ func pollScrub(ctx context.Context, f *cli.AdminFlags, in admin.ScrubRequest) (r
 
 // scrubReport is the state of a requested scrub.
 type scrubReport struct {
-	Healthy  bool          `json:"healthy"`
-	Found    uint64        `json:"found"`
-	Problems []string      `json:"problems"`
-	Stores   []admin.Store `json:"stores"`
+	Healthy  bool             `json:"healthy"`
+	Found    uint64           `json:"found"`
+	Problems []string         `json:"problems"`
+	Stores   []adminapi.Store `json:"stores"`
 
 	// running counts the stores whose passes are advancing.
 	running int
@@ -129,10 +129,10 @@ type scrubReport struct {
 	// needsRequest is set if a store missed the request.
 	needsRequest bool
 	table        [][]string
-	damaged      []admin.DamagedObject
+	damaged      []adminapi.DamagedObject
 }
 
-func scrubReportOf(st admin.Status, id string) scrubReport {
+func scrubReportOf(st adminapi.Status, id string) scrubReport {
 	r := scrubReport{Problems: []string{}, Stores: status.StoresInUse(st.Stores), table: [][]string{{"store", "read", "found", "directory"}}}
 	for _, s := range r.Stores {
 		r.addPass(s, id, status.Location(st, s))
@@ -155,12 +155,12 @@ func scrubReportOf(st admin.Status, id string) scrubReport {
 	return r
 }
 
-func (r *scrubReport) addProblem(s admin.Store, problem string) {
+func (r *scrubReport) addProblem(s adminapi.Store, problem string) {
 	r.Problems = append(r.Problems, fmt.Sprintf("store %.8s: %s", s.ID, problem))
 }
 
 // addPass adds the pass of one store.
-func (r *scrubReport) addPass(s admin.Store, id, dir string) {
+func (r *scrubReport) addPass(s adminapi.Store, id, dir string) {
 	read, found := "?", "?"
 	switch sc := s.Scrub; {
 	case !s.Alive || s.IsStalled():
@@ -224,7 +224,7 @@ func (w *scrubWaiter) run(ctx context.Context) (last scrubReport, err error) {
 		select {
 		case <-ctx.Done():
 			return last, errors.New("stopped waiting, but the scrub continues: `catena scrub --follow` waits again, and `catena scrub --stop` stops it")
-		case <-time.After(admin.PollEvery):
+		case <-time.After(adminapi.PollEvery):
 		}
 	}
 }

@@ -9,22 +9,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 )
 
 func TestScrubIsHealthyOnlyIfAllIsVerified(t *testing.T) {
-	require.True(t, scrubReportOf(fixture.ScrubbedStatus(func(*admin.Store) {}), "a").Healthy)
-	for want, change := range map[string]func(*admin.Store){
-		"it is absent":         func(s *admin.Store) { s.State, s.Alive = "absent", false },
-		"it is not responding": func(s *admin.Store) { s.HangingSince = time.Now() },
-		"older release":        func(s *admin.Store) { s.Scrub = nil },
-		"has not received":     func(s *admin.Store) { s.Scrub.Requests = []string{"b"} },
-		"was stopped":          func(s *admin.Store) { s.Scrub.Stopped = true },
-		"cannot continue":      func(s *admin.Store) { s.Scrub.Requested, s.Scrub.Error = true, "denied" },
-		"damaged chunks":       func(s *admin.Store) { s.Scrub.Problems = []string{"damaged chunks: 1"} },
-		"failing":              func(s *admin.Store) { s.Space = &admin.Space{Failing: true} },
+	require.True(t, scrubReportOf(fixture.ScrubbedStatus(func(*adminapi.Store) {}), "a").Healthy)
+	for want, change := range map[string]func(*adminapi.Store){
+		"it is absent":         func(s *adminapi.Store) { s.State, s.Alive = "absent", false },
+		"it is not responding": func(s *adminapi.Store) { s.HangingSince = time.Now() },
+		"older release":        func(s *adminapi.Store) { s.Scrub = nil },
+		"has not received":     func(s *adminapi.Store) { s.Scrub.Requests = []string{"b"} },
+		"was stopped":          func(s *adminapi.Store) { s.Scrub.Stopped = true },
+		"cannot continue":      func(s *adminapi.Store) { s.Scrub.Requested, s.Scrub.Error = true, "denied" },
+		"damaged chunks":       func(s *adminapi.Store) { s.Scrub.Problems = []string{"damaged chunks: 1"} },
+		"failing":              func(s *adminapi.Store) { s.Space = &adminapi.Space{Failing: true} },
 	} {
 		r := scrubReportOf(fixture.ScrubbedStatus(change), "a")
 		require.False(t, r.Healthy, want)
@@ -38,7 +38,7 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 			end := time.Now().Add(5 * time.Minute)
 			var shown strings.Builder
 			w := scrubWaiter{repairTimeout: time.Minute, progress: cli.NewProgress(cli.Env{Stderr: &shown}), poll: func(context.Context) (scrubReport, error) {
-				return scrubReportOf(fixture.ScrubbedStatus(func(s *admin.Store) {
+				return scrubReportOf(fixture.ScrubbedStatus(func(s *adminapi.Store) {
 					if s.Scrub.Requested = time.Now().Before(end); time.Since(end) < repair {
 						s.Scrub.Problems = []string{"damaged chunks: 1"}
 					}
@@ -53,6 +53,6 @@ func TestScrubWaitsForThePassAndItsRepairs(t *testing.T) {
 }
 
 func TestScrubNamesResolvedKeys(t *testing.T) {
-	r := scrubReportOf(admin.Status{DamagedObjects: []admin.DamagedObject{{Key: "done", Resolved: true}, {Key: "lost"}}}, "")
+	r := scrubReportOf(adminapi.Status{DamagedObjects: []adminapi.DamagedObject{{Key: "done", Resolved: true}, {Key: "lost"}}}, "")
 	require.Regexp(t, `already replaced.*\n.*\n.*"done"\n$`, r.text())
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/server"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -134,7 +134,7 @@ func oneDirectory(c *cobra.Command, args []string) error {
 // withStoppedStore calls work for the store in a data directory. It locks the whole directory, because a server does not
 // keep the lock of a store that did not open.
 func withStoppedStore(dir string, work func(store.Config) (store.Report, error)) (store.Report, error) {
-	cfg := store.Config{FS: server.NewFS(), Dir: filepath.Join(dir, identity.StoreFolder), DecodeRows: tablet.DecodeRows}
+	cfg := store.Config{FS: server.NewFS(), Dir: filepath.Join(dir, datadir.StoreFolder), DecodeRows: tablet.DecodeRows}
 	if _, err := cfg.FS.Stat(cfg.Dir); err != nil {
 		return store.Report{}, fmt.Errorf("no store in %s: %w", dir, err)
 	}
@@ -156,7 +156,7 @@ func findingsText(r store.Report, scope string) string {
 	}
 	rows := [][]string{{"DAMAGED", "FILE", "DETAIL"}}
 	for _, f := range r.Findings {
-		rows = append(rows, []string{f.Part, filepath.Join(identity.StoreFolder, f.File), f.Detail})
+		rows = append(rows, []string{f.Part, filepath.Join(datadir.StoreFolder, f.File), f.Detail})
 	}
 	return fmt.Sprintf("store %.8s: %s\n", r.Store, phrase.CountOf(len(r.Findings), "finding")) + phrase.FormatTable("  ", rows)
 }

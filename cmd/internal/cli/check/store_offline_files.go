@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/server"
 	"catena/master/raftlog"
 	"catena/objectd/store"
@@ -39,10 +39,10 @@ func checkDirectory(cfg store.Config) (store.Report, error) {
 		}
 	}
 	dir := filepath.Dir(cfg.Dir)
-	for _, name := range append([]string{identity.FileName, "identity.spare"}, server.ChecksummedFiles()...) {
+	for _, name := range append([]string{datadir.FileName, "identity.spare"}, server.ChecksummedFiles()...) {
 		add(name, checkSmallFile(dir, name))
 	}
-	add(identity.RaftFolder, checkMasterFiles(cfg.FS, filepath.Join(dir, identity.RaftFolder), r.Store))
+	add(datadir.RaftFolder, checkMasterFiles(cfg.FS, filepath.Join(dir, datadir.RaftFolder), r.Store))
 	return r, nil
 }
 
@@ -50,7 +50,7 @@ func checkDirectory(cfg store.Config) (store.Report, error) {
 func checkSmallFile(dir, name string) error {
 	kind, _, _ := strings.Cut(name, ".")
 	_, _, err := dirfile.Read(dirfile.OS{}, dir, name, dirfile.Kind{Name: kind})
-	if errors.Is(err, dirfile.ErrNewer) || errors.Is(err, fs.ErrNotExist) && name != identity.FileName {
+	if errors.Is(err, dirfile.ErrNewer) || errors.Is(err, fs.ErrNotExist) && name != datadir.FileName {
 		return nil
 	}
 	return err
@@ -76,7 +76,7 @@ func missingFilesAdvice(dir string, r store.Report) error {
 	files := map[string]bool{}
 	for _, f := range r.Findings {
 		if f.Part == "chunk" || f.Part == "payload" {
-			files[filepath.Join(dir, identity.StoreFolder, f.File)] = true
+			files[filepath.Join(dir, datadir.StoreFolder, f.File)] = true
 		}
 	}
 	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(path string) bool {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 	"catena/objectd/store"
 )
 
@@ -24,6 +24,6 @@ func TestStoreCheckNamesAMissingSegmentOnce(t *testing.T) {
 	dir, lost := t.TempDir(), store.Finding{Part: "chunk", File: "2.seg"}
 	r := store.Report{Findings: []store.Finding{lost, lost, {Part: "rows", File: "rows"}}}
 	require.Regexp(t, `put them back.*\n.*2.seg$`, missingFilesAdvice(dir, r))
-	require.NoError(t, os.MkdirAll(filepath.Join(dir, identity.StoreFolder, lost.File), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, datadir.StoreFolder, lost.File), 0o700))
 	require.NoError(t, missingFilesAdvice(dir, r))
 }

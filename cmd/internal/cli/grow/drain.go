@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file has the commands that drain and remove stores and nodes.
@@ -28,49 +28,49 @@ const (
 )
 
 func storeDrainCommand(env cli.Env) *cobra.Command {
-	return intentCommand(env, admin.ActionDrain, storesSubject, &cobra.Command{
+	return intentCommand(env, adminapi.ActionDrain, storesSubject, &cobra.Command{
 		Use: "drain STORE...", Short: "Move all data off stores, and keep them in the cluster", Args: cli.WantArgs(1, cli.AnyNumber),
 		Long: drainHelp + cli.StoreNameHelp,
 	})
 }
 
 func storeRemoveCommand(env cli.Env) *cobra.Command {
-	return intentCommand(env, admin.ActionRemove, storesSubject, &cobra.Command{
+	return intentCommand(env, adminapi.ActionRemove, storesSubject, &cobra.Command{
 		Use: "remove STORE...", Short: "Move all data off stores, then take them out of the cluster", Args: cli.WantArgs(1, cli.AnyNumber),
 		Long: drainHelp + removeHelp + cli.StoreNameHelp,
 	})
 }
 
 func nodeDrainCommand(env cli.Env) *cobra.Command {
-	return intentCommand(env, admin.ActionDrain, nodeSubject, &cobra.Command{
+	return intentCommand(env, adminapi.ActionDrain, nodeSubject, &cobra.Command{
 		Use: "drain NODE", Short: "Move all data and the voter off a node, and keep it in the cluster", Args: cli.WantArgs(1, 1),
 		Long: drainHelp + cli.NodeNameHelp,
 	})
 }
 
 func nodeRemoveCommand(env cli.Env) *cobra.Command {
-	return intentCommand(env, admin.ActionRemove, nodeSubject, &cobra.Command{
+	return intentCommand(env, adminapi.ActionRemove, nodeSubject, &cobra.Command{
 		Use: "remove NODE", Short: "Move all data and the voter off a node, then take it out of the cluster", Args: cli.WantArgs(1, 1),
 		Long: drainHelp + removeHelp + cli.NodeNameHelp,
 	})
 }
 
 // intentCommand adds flags and RunE to c. The command drains or removes the subject that resolve returns for its arguments.
-func intentCommand(env cli.Env, action string, resolve func(admin.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
+func intentCommand(env cli.Env, action string, resolve func(adminapi.Status, []string) (subject, error), c *cobra.Command) *cobra.Command {
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
 	var cancel, accept, acceptHostRisk bool
 	cli.AddHostRiskFlag(c, &acceptHostRisk)
-	if action == admin.ActionDrain {
+	if action == adminapi.ActionDrain {
 		c.Flags().BoolVar(&cancel, "cancel", false, "end a drain or an unfinished removal, so that replicas return")
 	} else {
 		c.Flags().BoolVar(&accept, "i-accept-data-loss", false, "required if a store may have the only copies of writes that a forced start gave up")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+		return f.run(c.Context(), func(_ context.Context, _ adminapi.Client, st adminapi.Status) (planChange, error) {
 			s, err := resolve(st, args)
 			if cancel {
-				return s.change(st, admin.ActionCancel), err
+				return s.change(st, adminapi.ActionCancel), err
 			}
 			change := s.change(st, action)
 			if acceptHostRisk {
@@ -85,11 +85,11 @@ func intentCommand(env cli.Env, action string, resolve func(admin.Status, []stri
 
 // subject is what a command drains or removes: some stores, or a node.
 type subject struct {
-	stores []admin.Store
-	node   *admin.Node
+	stores []adminapi.Store
+	node   *adminapi.Node
 }
 
-func storesSubject(st admin.Status, names []string) (s subject, err error) {
+func storesSubject(st adminapi.Status, names []string) (s subject, err error) {
 	for _, name := range names {
 		store, err := cli.ResolveStore(st, name)
 		if err != nil {
@@ -102,25 +102,25 @@ func storesSubject(st admin.Status, names []string) (s subject, err error) {
 	return s, nil
 }
 
-func nodeSubject(st admin.Status, names []string) (subject, error) {
+func nodeSubject(st adminapi.Status, names []string) (subject, error) {
 	n, err := cli.ResolveNode(st, names[0])
 	return subject{node: &n}, err
 }
 
 // has reports whether a store belongs to the subject.
-func (s subject) has(store admin.Store) bool {
-	return s.node != nil && store.Node == s.node.ID || slices.ContainsFunc(s.stores, func(o admin.Store) bool { return o.ID == store.ID })
+func (s subject) has(store adminapi.Store) bool {
+	return s.node != nil && store.Node == s.node.ID || slices.ContainsFunc(s.stores, func(o adminapi.Store) bool { return o.ID == store.ID })
 }
 
 // hasIntent reports whether a part of the subject is drained or being removed.
-func (s subject) hasIntent(st admin.Status) bool {
-	return s.node != nil && s.node.Intent != "" || slices.ContainsFunc(st.Stores, func(o admin.Store) bool { return s.has(o) && o.Intent != "" })
+func (s subject) hasIntent(st adminapi.Status) bool {
+	return s.node != nil && s.node.Intent != "" || slices.ContainsFunc(st.Stores, func(o adminapi.Store) bool { return s.has(o) && o.Intent != "" })
 }
 
 // change returns the change that applies an action to the subject.
-func (s subject) change(st admin.Status, action string) planChange {
-	c := planChange{request: admin.PlanRequest{Action: action}, goal: planFinished}
-	c.isLost = (s.node == nil || !s.node.Alive) && !slices.ContainsFunc(s.stores, func(o admin.Store) bool { return o.Serves() })
+func (s subject) change(st adminapi.Status, action string) planChange {
+	c := planChange{request: adminapi.PlanRequest{Action: action}, goal: planFinished}
+	c.isLost = (s.node == nil || !s.node.Alive) && !slices.ContainsFunc(s.stores, func(o adminapi.Store) bool { return o.Serves() })
 	var names []string
 	noun, args := "store", ""
 	for _, store := range s.stores {
@@ -133,14 +133,14 @@ func (s subject) change(st admin.Status, action string) planChange {
 	}
 	name := noun + " " + strings.Join(names, ", ")
 	switch action {
-	case admin.ActionCancel:
+	case adminapi.ActionCancel:
 		c.title, c.command = "using "+name+" again", "catena "+noun+" drain --cancel"+args
 		if !s.hasIntent(st) {
 			c.title = "cancelling nothing: " + name + " is not being drained or removed"
 		}
-	case admin.ActionDrain:
+	case adminapi.ActionDrain:
 		c.title, c.command, c.goal = "draining "+name, "catena "+noun+" drain"+args, s.goal(st, false)
-	case admin.ActionRemove:
+	case adminapi.ActionRemove:
 		c.title, c.command, c.goal = "removing "+name, "catena "+noun+" remove"+args, s.goal(st, true)
 	}
 	return c
@@ -151,8 +151,8 @@ var errCancelled = errors.New("somebody has cancelled or reverted the change; th
 
 // goal returns a goal that is reached once the subject is drained or, if remove is set, removed. before is the
 // status before the change.
-func (s subject) goal(before admin.Status, remove bool) cli.Goal {
-	return func(st admin.Status) (cli.Outcome, error) {
+func (s subject) goal(before adminapi.Status, remove bool) cli.Goal {
+	return func(st adminapi.Status) (cli.Outcome, error) {
 		if s.node != nil {
 			return nodeOutcome(*s.node, st, remove)
 		}
@@ -160,10 +160,10 @@ func (s subject) goal(before admin.Status, remove bool) cli.Goal {
 	}
 }
 
-func (s subject) storesOutcome(before, st admin.Status, remove bool) (out cli.Outcome, err error) {
+func (s subject) storesOutcome(before, st adminapi.Status, remove bool) (out cli.Outcome, err error) {
 	var undeleted []error
 	for _, old := range s.stores {
-		i := slices.IndexFunc(st.Stores, func(o admin.Store) bool { return o.ID == old.ID })
+		i := slices.IndexFunc(st.Stores, func(o adminapi.Store) bool { return o.ID == old.ID })
 		name := "store " + cli.StoreName(before, old) // the node forgets the directory of a removed store
 		switch {
 		case i < 0:
@@ -193,18 +193,18 @@ func (s subject) storesOutcome(before, st admin.Status, remove bool) (out cli.Ou
 
 // deletionPending returns why to keep waiting for the deletion of a removed store, or "". A live node that has missed
 // one status poll may answer the next.
-func deletionPending(st admin.Status, s admin.Store) string {
+func deletionPending(st adminapi.Status, s adminapi.Store) string {
 	switch {
 	case s.Deleting:
 		return fmt.Sprintf("store %.8s is removed, but its node is still deleting its files", s.ID)
-	case s.DeleteUnconfirmed && slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == s.Node && n.Alive }):
+	case s.DeleteUnconfirmed && slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && n.Alive }):
 		return fmt.Sprintf("store %.8s is removed, but its node has not confirmed that its files are deleted", s.ID)
 	}
 	return ""
 }
 
 // deletionProblem returns why the files of a removed store may still exist, as the end of a sentence, or "".
-func deletionProblem(s admin.Store) string {
+func deletionProblem(s adminapi.Store) string {
 	const advice = "; the cluster no longer needs them, but delete them before you give their disk away"
 	switch {
 	case s.DeleteError != "":
@@ -215,8 +215,8 @@ func deletionProblem(s admin.Store) string {
 	return ""
 }
 
-func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out cli.Outcome, err error) {
-	i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.ID == old.ID })
+func nodeOutcome(old adminapi.Node, st adminapi.Status, remove bool) (out cli.Outcome, err error) {
+	i := slices.IndexFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == old.ID })
 	switch {
 	case i < 0:
 		out.Result = removedNodeText(st, old)
@@ -230,10 +230,10 @@ func nodeOutcome(old admin.Node, st admin.Status, remove bool) (out cli.Outcome,
 	return out, nil
 }
 
-func removedNodeText(st admin.Status, n admin.Node) string {
+func removedNodeText(st adminapi.Status, n adminapi.Node) string {
 	n.Alive = false // it stops by itself
 	text := fmt.Sprintf("node %s is removed: %s\n", status.NodeName(n), status.SwitchOffAdvice(st, n))
-	if slices.ContainsFunc(st.Nodes, func(o admin.Node) bool { return o.ID != n.ID && o.Alive && o.Address == n.Address }) {
+	if slices.ContainsFunc(st.Nodes, func(o adminapi.Node) bool { return o.ID != n.ID && o.Alive && o.Address == n.Address }) {
 		return text // its service now runs the new node
 	}
 	return text + "  if it runs, it deletes its data and stops; disable its service\n"

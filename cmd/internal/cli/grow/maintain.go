@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func nodeMaintainCommand(env cli.Env) *cobra.Command {
@@ -26,7 +26,7 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 			"HOST is a host from `catena node list`, or the id of one of its nodes." + cli.AdminHelp,
 		Example: "  catena node maintain h2 --for 2h && ssh h2 reboot\n  catena node maintain h2 --end",
 	}
-	var in admin.MaintenanceRequest
+	var in adminapi.MaintenanceRequest
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	length := c.Flags().Duration("for", time.Hour, "hold off the replacement for this long from now, at most 30d")
 	c.Flags().BoolVar(&in.End, "end", false, "end the maintenance now")
@@ -41,7 +41,7 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 		case !in.End:
 			in.Seconds = uint32(min(*length/time.Second, math.MaxUint32))
 		}
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
 			if in.Host, err = resolveHost(ctx, cl, args[0]); err != nil {
 				return err
 			}
@@ -59,16 +59,16 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 }
 
 // resolveHost returns the host with a name, which may have several nodes, or else that of the node with this id.
-func resolveHost(ctx context.Context, cl admin.Client, name string) (string, error) {
+func resolveHost(ctx context.Context, cl adminapi.Client, name string) (string, error) {
 	st, err := cl.Status(ctx)
-	if err != nil || slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Host == name }) {
+	if err != nil || slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Host == name }) {
 		return name, err
 	}
 	n, err := cli.ResolveNode(st, name)
 	return n.Host, err
 }
 
-func maintenanceText(in admin.MaintenanceRequest, m admin.Maintenance) string {
+func maintenanceText(in adminapi.MaintenanceRequest, m adminapi.Maintenance) string {
 	switch {
 	case in.End && m.Changed:
 		return fmt.Sprintf("the maintenance of host %s has ended\n", m.Host)

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func PlanCommand(env cli.Env) *cobra.Command {
@@ -40,7 +40,7 @@ func PlanCommand(env cli.Env) *cobra.Command {
 
 // planChange is a request to the planner, with the text that describes it.
 type planChange struct {
-	request admin.PlanRequest
+	request adminapi.PlanRequest
 	// title describes the change, such as "draining store 1a2b3c4d". It is empty for the current plan.
 	title string
 	// command is the command line that applies the change. It is suggested after a dry run.
@@ -75,9 +75,9 @@ func (f *planFlags) addChangeFlags(c *cobra.Command) {
 
 // run builds a change by calling prepare with the current status, sends it, and prints the plan. With --wait, it
 // then waits for the goal.
-func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin.Client, admin.Status) (planChange, error)) error {
+func (f *planFlags) run(ctx context.Context, prepare func(context.Context, adminapi.Client, adminapi.Status) (planChange, error)) error {
 	var v planView
-	err := f.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+	err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		if v.status, err = cl.Status(ctx); err != nil {
 			return err
 		}
@@ -96,14 +96,14 @@ func (f *planFlags) run(ctx context.Context, prepare func(context.Context, admin
 		return err
 	}
 	_, err = f.flags.Await(ctx, f.out, v.change.goal)
-	if errors.Is(err, admin.ErrRemoved) && v.change.request.Node == v.status.Node {
+	if errors.Is(err, adminapi.ErrRemoved) && v.change.request.Node == v.status.Node {
 		return printRemovedSelf(f.out, v.status)
 	}
 	return err
 }
 
 // printRemovedSelf prints that the node that sent st has since been removed.
-func printRemovedSelf(out *cli.Output, st admin.Status) error {
+func printRemovedSelf(out *cli.Output, st adminapi.Status) error {
 	self, err := cli.ResolveNode(st, st.Node)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func printRemovedSelf(out *cli.Output, st admin.Status) error {
 
 // runFixed is like run, for a change that does not depend on the status.
 func (f *planFlags) runFixed(ctx context.Context, c planChange) error {
-	return f.run(ctx, func(context.Context, admin.Client, admin.Status) (planChange, error) { return c, nil })
+	return f.run(ctx, func(context.Context, adminapi.Client, adminapi.Status) (planChange, error) { return c, nil })
 }
 
 func planDrainCommand(env cli.Env) *cobra.Command {
@@ -132,12 +132,12 @@ func planDrainCommand(env cli.Env) *cobra.Command {
 		if *node != "" {
 			resolve, args = nodeSubject, []string{*node}
 		}
-		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+		return f.run(c.Context(), func(_ context.Context, _ adminapi.Client, st adminapi.Status) (planChange, error) {
 			s, err := resolve(st, args)
 			if c.CalledAs() == "remove" {
-				return s.change(st, admin.ActionRemove), err
+				return s.change(st, adminapi.ActionRemove), err
 			}
-			return s.change(st, admin.ActionDrain), err
+			return s.change(st, adminapi.ActionDrain), err
 		})
 	}
 	return c
@@ -151,7 +151,7 @@ func planAddCommand(env cli.Env) *cobra.Command {
 	}
 	f := addPlanFlags(c, env)
 	f.dryRun = true
-	var place admin.ProposedStore
+	var place adminapi.ProposedStore
 	c.Flags().StringVar(&place.Host, "host", "", "the `host` that gets the disks")
 	c.Flags().StringVar(&place.Zone, "zone", "", "the `zone` of a new host")
 	c.Flags().StringVar(&place.Rack, "rack", "", "the `rack` of a new host")
@@ -164,10 +164,10 @@ func planAddCommand(env cli.Env) *cobra.Command {
 				return cli.Usage(fmt.Errorf("plan: %q is not the size of a disk, such as 500GiB or 1.5TB", arg))
 			}
 		}
-		if !admin.IsClass(place.Class) {
+		if !adminapi.IsClass(place.Class) {
 			return cli.Usage(fmt.Errorf("plan: unknown class %q: want %s or %s", place.Class, chain.ClassSSD, chain.ClassHDD))
 		}
-		return f.run(c.Context(), func(_ context.Context, _ admin.Client, st admin.Status) (planChange, error) {
+		return f.run(c.Context(), func(_ context.Context, _ adminapi.Client, st adminapi.Status) (planChange, error) {
 			return addition(st, place, sizes), nil
 		})
 	}
@@ -175,13 +175,13 @@ func planAddCommand(env cli.Env) *cobra.Command {
 }
 
 // addition returns the change that adds disks at place. Disks on a known host inherit its zone and rack.
-func addition(st admin.Status, place admin.ProposedStore, sizes []input.Size) planChange {
+func addition(st adminapi.Status, place adminapi.ProposedStore, sizes []input.Size) planChange {
 	if len(st.Nodes) == 0 {
 		place.Host = cmp.Or(place.Host, st.Host)
 	}
-	c := planChange{request: admin.PlanRequest{Action: admin.ActionAdd}, command: "catena store add DIR, on that host"}
+	c := planChange{request: adminapi.PlanRequest{Action: adminapi.ActionAdd}, command: "catena store add DIR, on that host"}
 	where := "host " + place.Host
-	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return cmp.Or(s.Host, st.Host) == place.Host && s.State != "replaced" }); i >= 0 {
+	if i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return cmp.Or(s.Host, st.Host) == place.Host && s.State != "replaced" }); i >= 0 {
 		place.Zone, place.Rack = cmp.Or(place.Zone, st.Stores[i].Zone), cmp.Or(place.Rack, st.Stores[i].Rack)
 	} else {
 		where = "a new host"
@@ -212,7 +212,7 @@ func planFactorCommand(env cli.Env) *cobra.Command {
 			return cli.Usage(fmt.Errorf("plan: %q is not a number of copies (1 or more)", args[0]))
 		}
 		return f.runFixed(c.Context(), planChange{
-			request: admin.PlanRequest{Action: admin.ActionFactor, Factor: n},
+			request: adminapi.PlanRequest{Action: adminapi.ActionFactor, Factor: n},
 			title:   fmt.Sprint("changing the factor to ", n), command: fmt.Sprint("catena factor ", n),
 		})
 	}
@@ -227,7 +227,7 @@ func planStopCommand(env cli.Env) *cobra.Command {
 	}
 	f := addPlanFlags(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return f.runFixed(c.Context(), planChange{request: admin.PlanRequest{Action: admin.ActionStop}, title: "stopping all moves"})
+		return f.runFixed(c.Context(), planChange{request: adminapi.PlanRequest{Action: adminapi.ActionStop}, title: "stopping all moves"})
 	}
 	return c
 }
@@ -238,7 +238,7 @@ func planResumeCommand(env cli.Env) *cobra.Command {
 	f.addChangeFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return f.runFixed(c.Context(), planChange{
-			request: admin.PlanRequest{Action: admin.ActionResume}, title: "resuming all moves", command: "catena plan resume", goal: planFinished,
+			request: adminapi.PlanRequest{Action: adminapi.ActionResume}, title: "resuming all moves", command: "catena plan resume", goal: planFinished,
 		})
 	}
 	return c
@@ -252,11 +252,11 @@ func planRevertCommand(env cli.Env) *cobra.Command {
 	}
 	f := addPlanFlags(c, env)
 	f.addChangeFlags(c)
-	request := admin.PlanRequest{Action: admin.ActionRevert}
+	request := adminapi.PlanRequest{Action: adminapi.ActionRevert}
 	cli.AddHostRiskFlag(c, &request.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return f.run(c.Context(), func(ctx context.Context, cl admin.Client, _ admin.Status) (planChange, error) {
-			now, err := cl.Plan(ctx, admin.PlanRequest{})
+		return f.run(c.Context(), func(ctx context.Context, cl adminapi.Client, _ adminapi.Status) (planChange, error) {
+			now, err := cl.Plan(ctx, adminapi.PlanRequest{})
 			title := "reverting the last change; the masters will " + now.Reverts
 			if now.Paused {
 				title += ", and resume all moves"
@@ -277,7 +277,7 @@ func planWaitCommand(env cli.Env) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		st, err := flags.Await(c.Context(), out, planFinished)
-		if errors.Is(err, admin.ErrRemoved) && st.Node != "" && !othersHaveIntent(st) {
+		if errors.Is(err, adminapi.ErrRemoved) && st.Node != "" && !othersHaveIntent(st) {
 			err = printRemovedSelf(out, st)
 		}
 		if err != nil {
@@ -289,13 +289,13 @@ func planWaitCommand(env cli.Env) *cobra.Command {
 }
 
 // othersHaveIntent reports whether a drain or removal is in progress on any node other than the one that sent st.
-func othersHaveIntent(st admin.Status) bool {
-	return slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Node != st.Node && s.Intent != "" && !s.Removed && !s.Drained }) ||
-		slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID != st.Node && n.Intent != "" && !n.Drained })
+func othersHaveIntent(st adminapi.Status) bool {
+	return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Node != st.Node && s.Intent != "" && !s.Removed && !s.Drained }) ||
+		slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID != st.Node && n.Intent != "" && !n.Drained })
 }
 
 // planFinished is a goal that is reached once the masters have nothing left to do.
-func planFinished(st admin.Status) (out cli.Outcome, err error) {
+func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 	for _, s := range st.Stores {
 		switch {
 		case deletionPending(st, s) != "":
@@ -303,7 +303,7 @@ func planFinished(st admin.Status) (out cli.Outcome, err error) {
 		case deletionProblem(s) != "": // not an error, because an old removal must not fail every later wait
 			out.Result += fmt.Sprintf("store %s %s\n", cli.StoreName(st, s), deletionProblem(s))
 		case s.Intent == "" || s.State == "replaced":
-		case s.Intent == admin.ActionDrain && s.Drained:
+		case s.Intent == adminapi.ActionDrain && s.Drained:
 			out.Result += fmt.Sprintf("store %s %s", cli.StoreName(st, s), status.DrainedText(st, s))
 		default:
 			out.Pending = fmt.Sprintf("store %.8s %s", s.ID, cmp.Or(status.StoreNeededFor(st, s), "is about to be removed"))
@@ -312,7 +312,7 @@ func planFinished(st admin.Status) (out cli.Outcome, err error) {
 	for _, n := range st.Nodes {
 		switch {
 		case n.Intent == "":
-		case n.Intent == admin.ActionDrain && n.Drained:
+		case n.Intent == adminapi.ActionDrain && n.Drained:
 			out.Result += fmt.Sprintf("node %s is drained: %s\n", status.NodeName(n), status.SwitchOffAdvice(st, n))
 		default:
 			out.Pending = fmt.Sprintf("node %.8s %s", n.ID, cmp.Or(status.NodeNeededFor(st, n), "is about to be removed"))

@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // planView renders a plan as text.
 type planView struct {
-	plan   admin.Plan
+	plan   adminapi.Plan
 	change planChange
 	// status is the status before the change. It supplies the names of the stores.
-	status admin.Status
+	status adminapi.Status
 	// waits is set if the command goes on to wait for the work.
 	listMoves, waits bool
 }
@@ -51,13 +51,13 @@ func (v *planView) forecast() status.Forecast {
 
 func (v *planView) changesStores() bool {
 	return len(v.plan.Moves) > 0 || len(v.change.request.Add) > 0 ||
-		slices.ContainsFunc(v.plan.Stores, func(s admin.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
+		slices.ContainsFunc(v.plan.Stores, func(s adminapi.PlannedStore) bool { return s.ReplicasNow != s.ReplicasAfter })
 }
 
 // storeTable lists what each store holds before and after. Proposed stores come last.
 func (v *planView) storeTable() string {
 	rows := [][]string{{"store", "directory", "capacity", "replicas", "data", "use", "state"}}
-	add := func(id, place, state string, s admin.PlannedStore) {
+	add := func(id, place, state string, s adminapi.PlannedStore) {
 		rows = append(rows, []string{
 			id, place, capacityText(s.Capacity), fromTo(fmt.Sprint(s.ReplicasNow), fmt.Sprint(s.ReplicasAfter)),
 			fromTo(phrase.FormatSize(s.BytesNow), phrase.FormatSize(s.BytesAfter)), fromTo(useText(s.BytesNow, s.Capacity), useText(s.BytesAfter, s.Capacity)), state,
@@ -65,7 +65,7 @@ func (v *planView) storeTable() string {
 	}
 	rest := slices.Clone(v.plan.Stores)
 	for _, s := range byLocation(v.status, v.status.Stores) {
-		if i := slices.IndexFunc(rest, func(p admin.PlannedStore) bool { return p.ID == s.ID }); i >= 0 {
+		if i := slices.IndexFunc(rest, func(p adminapi.PlannedStore) bool { return p.ID == s.ID }); i >= 0 {
 			state := ""
 			if !s.Serves() {
 				state = status.HealthText(s)
@@ -96,7 +96,7 @@ func (v *planView) moveTable() string {
 func (v *planView) shortID(id string) string {
 	n := 0
 	for _, p := range v.plan.Stores {
-		if len(v.change.request.Add) == 0 || slices.ContainsFunc(v.status.Stores, func(s admin.Store) bool { return s.ID == p.ID }) {
+		if len(v.change.request.Add) == 0 || slices.ContainsFunc(v.status.Stores, func(s adminapi.Store) bool { return s.ID == p.ID }) {
 			continue
 		}
 		if n++; p.ID == id {
@@ -125,7 +125,7 @@ func (v *planView) nextSteps() (text string) {
 	}
 	switch {
 	case v.plan.Paused:
-	case (in.Action == admin.ActionDrain || in.Action == admin.ActionRemove) && !v.change.isLost:
+	case (in.Action == adminapi.ActionDrain || in.Action == adminapi.ActionRemove) && !v.change.isLost:
 		text = "keep the hardware running until `catena plan wait` says that it may go; `catena plan stop` stops the moves\n"
 	case len(v.plan.Moves) > 0:
 		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"

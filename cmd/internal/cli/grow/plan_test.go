@@ -6,15 +6,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
-	"catena/cmd/internal/status"
 )
 
 func TestAddDoesNotPromiseToRefillTheOnlyCopies(t *testing.T) {
-	added := admin.AddStoreResponse{Replaced: chain.StoreID{1}}
-	before := admin.Status{Stores: []admin.Store{{ID: added.Replaced.String()}}}
+	added := adminapi.AddStoreResponse{Replaced: chain.StoreID{1}}
+	before := adminapi.Status{Stores: []adminapi.Store{{ID: added.Replaced.String()}}}
 	require.Contains(t, status.AddedText(before, added), "filled from the others")
 	before.Stores[0].OnlyCopy = 12
 	require.NotContains(t, status.AddedText(before, added), "filled from the others")
@@ -27,7 +27,7 @@ func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
 		return id
 	}
 	before, st := fixture.TwoHosts(), fixture.TwoHosts()
-	reached := additionFinished(before, admin.AddStoreResponse{Store: id("eeee"), Removing: id("aaaa2")}, true)
+	reached := additionFinished(before, adminapi.AddStoreResponse{Store: id("eeee"), Removing: id("aaaa2")}, true)
 	requirePending := func(want string) {
 		t.Helper()
 		out, err := reached(st)
@@ -36,14 +36,14 @@ func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
 	}
 	requirePending("store eeee0000 is not in use yet")
 	st.Stores = append(st.Stores, st.Stores[0])
-	st.Stores[4].ID, st.Stores[2].Intent = fixture.FullID("eeee"), admin.ActionRemove
+	st.Stores[4].ID, st.Stores[2].Intent = fixture.FullID("eeee"), adminapi.ActionRemove
 	requirePending("store aaaa2000 still has 10 replicas")
-	st.Stores[2] = admin.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
+	st.Stores[2] = adminapi.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
 	out, err := reached(st)
 	require.NoError(t, err)
 	require.Equal(t, cli.Outcome{Result: "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n"}, out)
 
-	_, err = additionFinished(before, admin.AddStoreResponse{Store: id("eeee")}, true)(st)
+	_, err = additionFinished(before, adminapi.AddStoreResponse{Store: id("eeee")}, true)(st)
 	require.ErrorContains(t, err, "the old store stays in use")
 }
 
@@ -81,32 +81,32 @@ func TestAFinishedPlanWarnsOfTooFewHosts(t *testing.T) {
 
 // Regression: the removal of a lost host with the only copies began with "nothing to move".
 func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
-	st := admin.Status{Stores: []admin.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}
-	v := planView{status: st, change: subject{stores: st.Stores}.change(st, admin.ActionCancel)}
+	st := adminapi.Status{Stores: []adminapi.Store{{ID: "aaaa0000", State: "absent", OnlyCopy: 12}}}
+	v := planView{status: st, change: subject{stores: st.Stores}.change(st, adminapi.ActionCancel)}
 	require.NotContains(t, v.forecast().Summary(), "BLOCKED")
-	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
+	v.change = subject{stores: st.Stores}.change(st, adminapi.ActionRemove)
 	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
 	st.Stores[0].Stale = true
-	v.change = subject{stores: st.Stores}.change(st, admin.ActionRemove)
+	v.change = subject{stores: st.Stores}.change(st, adminapi.ActionRemove)
 	require.NotContains(t, v.forecast().Summary(), "bring it back", "a stale copy restarts no chain")
 	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
 }
 
 func TestAFinishedDrainNamesTheRemoval(t *testing.T) {
-	out, _ := planFinished(admin.Status{Leader: "01", Chains: 45, Stores: []admin.Store{{ID: fixture.FullID("04"), State: "live", Intent: admin.ActionDrain, Drained: true}}})
+	out, _ := planFinished(adminapi.Status{Leader: "01", Chains: 45, Stores: []adminapi.Store{{ID: fixture.FullID("04"), State: "live", Intent: adminapi.ActionDrain, Drained: true}}})
 	require.Contains(t, out.Result, "catena store remove 04000000")
 }
 
 func TestAPlanHasNoEstimateWhileObjectsAreDamaged(t *testing.T) {
-	st := admin.Status{DamagedObjects: make([]admin.DamagedObject, 1)}
-	plan := planView{status: st, plan: admin.Plan{Moves: make([]admin.Move, 1), Seconds: 1, Basis: "measured"}}
+	st := adminapi.Status{DamagedObjects: make([]adminapi.DamagedObject, 1)}
+	plan := planView{status: st, plan: adminapi.Plan{Moves: make([]adminapi.Move, 1), Seconds: 1, Basis: "measured"}}
 	require.NotContains(t, plan.forecast().Summary(), "a second")
 }
 
 func TestCancelReportsThatNothingWasDrained(t *testing.T) {
-	st := admin.Status{Stores: []admin.Store{{ID: "aaaaaaaa", Intent: admin.ActionDrain}, {ID: "bbbbbbbb"}}}
-	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, admin.ActionCancel).title, "using store aaaaaaaa")
-	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, admin.ActionCancel).title, "cancelling nothing")
+	st := adminapi.Status{Stores: []adminapi.Store{{ID: "aaaaaaaa", Intent: adminapi.ActionDrain}, {ID: "bbbbbbbb"}}}
+	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, adminapi.ActionCancel).title, "using store aaaaaaaa")
+	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, adminapi.ActionCancel).title, "cancelling nothing")
 }
 
 // Regression: `plan wait` did not warn if no host had joined.
@@ -119,15 +119,15 @@ func TestAFinishedPlanWarnsIfNoHostHasJoined(t *testing.T) {
 // Regression: the wait ended after the first of 15 splits.
 func TestPlanWaitWaitsForSplits(t *testing.T) {
 	for _, tt := range []struct {
-		tablet admin.Tablet
+		tablet adminapi.Tablet
 		waits  bool
 	}{
-		{admin.Tablet{Large: true, Pending: true}, true},
-		{admin.Tablet{Splitting: true, Pending: true}, true},
-		{admin.Tablet{Large: true}, false},
-		{admin.Tablet{Hot: true, Pending: true}, false},
+		{adminapi.Tablet{Large: true, Pending: true}, true},
+		{adminapi.Tablet{Splitting: true, Pending: true}, true},
+		{adminapi.Tablet{Large: true}, false},
+		{adminapi.Tablet{Hot: true, Pending: true}, false},
 	} {
-		out, err := planFinished(admin.Status{Notable: []admin.Tablet{tt.tablet}})
+		out, err := planFinished(adminapi.Status{Notable: []adminapi.Tablet{tt.tablet}})
 		require.NoError(t, err)
 		require.Equal(t, tt.waits, out.Pending != "", "%+v", tt.tablet)
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/config"
 )
 
 // newDirHelp is a paragraph in the help of the commands that take a new directory.
@@ -26,7 +26,7 @@ const newDirHelp = "\n\n" +
 type addOptions struct {
 	flags *cli.AdminFlags
 	out   *cli.Output
-	in    admin.AddStoreRequest
+	in    adminapi.AddStoreRequest
 	wait  bool
 }
 
@@ -49,7 +49,7 @@ func storeAddCommand(env cli.Env) *cobra.Command {
 	o := newAddOptions(c, env)
 	c.Flags().StringVar(&node, "node", "", "the `NODE` that has DIR; by default the one whose admin listener is asked")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return o.run(c.Context(), args[0], func(st admin.Status) (host string, err error) {
+		return o.run(c.Context(), args[0], func(st adminapi.Status) (host string, err error) {
 			if node == "" {
 				return st.Host, checkKeyDir(st, o.flags.Dir)
 			}
@@ -64,9 +64,9 @@ func storeAddCommand(env cli.Env) *cobra.Command {
 }
 
 // checkKeyDir returns an error if --dir belongs to a node other than the one that sent st. The operator probably meant that node.
-func checkKeyDir(st admin.Status, dir string) error {
-	stores := slices.DeleteFunc(slices.Clone(st.Stores), func(s admin.Store) bool { return !cli.HasDirectory(st, s, dir) })
-	if len(stores) == 0 || slices.ContainsFunc(stores, func(s admin.Store) bool { return s.Node == st.Node }) {
+func checkKeyDir(st adminapi.Status, dir string) error {
+	stores := slices.DeleteFunc(slices.Clone(st.Stores), func(s adminapi.Store) bool { return !cli.HasDirectory(st, s, dir) })
+	if len(stores) == 0 || slices.ContainsFunc(stores, func(s adminapi.Store) bool { return s.Node == st.Node }) {
 		return nil
 	}
 	return cli.Usage(fmt.Errorf("--dir %s belongs to node %.8s on %s, but this command talks to node %.8s on %s; choose one with --node",
@@ -74,7 +74,7 @@ func checkKeyDir(st admin.Status, dir string) error {
 }
 
 // resolveStoreNode is like ResolveNode for a node that can have stores.
-func resolveStoreNode(st admin.Status, name string) (admin.Node, error) {
+func resolveStoreNode(st adminapi.Status, name string) (adminapi.Node, error) {
 	n, err := cli.ResolveNode(storeNodes(st), name)
 	if other, otherErr := cli.ResolveNode(st, name); err != nil && otherErr == nil {
 		return n, cli.Usage(fmt.Errorf("node %s cannot have stores: it lacks the role %s", status.NodeName(other), chain.RoleStore))
@@ -84,7 +84,7 @@ func resolveStoreNode(st admin.Status, name string) (admin.Node, error) {
 
 // storeNodes returns the status without the nodes that cannot have stores. A host name then identifies one node, even if the host
 // also runs nodes with other roles.
-func storeNodes(st admin.Status) admin.Status {
+func storeNodes(st adminapi.Status) adminapi.Status {
 	all := st.Nodes
 	st.Nodes = nil
 	for _, n := range all {
@@ -109,7 +109,7 @@ func storeReplaceCommand(env cli.Env) *cobra.Command {
 	}
 	o := newAddOptions(c, env)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return o.run(c.Context(), args[1], func(st admin.Status) (host string, err error) {
+		return o.run(c.Context(), args[1], func(st adminapi.Status) (host string, err error) {
 			s, err := cli.ResolveStore(st, args[0])
 			if err == nil {
 				o.in.Replaces, err = chain.ParseID128(s.ID)
@@ -121,10 +121,10 @@ func storeReplaceCommand(env cli.Env) *cobra.Command {
 }
 
 // run adds a directory. resolve completes the request from the status, and returns the host of the directory.
-func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Status) (host string, err error)) error {
-	var before admin.Status
-	var added admin.AddStoreResponse
-	err := o.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.Status) (host string, err error)) error {
+	var before adminapi.Status
+	var added adminapi.AddStoreResponse
+	err := o.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		if before, err = cl.Status(ctx); err != nil {
 			return err
 		}
@@ -157,12 +157,12 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(admin.Sta
 
 // additionFinished returns a goal that is reached once the masters use a new store and have nothing left to move. If the
 // store replaces one that works, that one must have been removed too.
-func additionFinished(before admin.Status, added admin.AddStoreResponse, replaces bool) cli.Goal {
-	return func(st admin.Status) (cli.Outcome, error) {
+func additionFinished(before adminapi.Status, added adminapi.AddStoreResponse, replaces bool) cli.Goal {
+	return func(st adminapi.Status) (cli.Outcome, error) {
 		if replaces && added.Replaced.IsZero() && added.Removing.IsZero() {
 			return cli.Outcome{}, errors.New("the old store stays in use, so do not unplug its disk")
 		}
-		if !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == added.Store.String() && s.Serves() && s.Capacity > 0 }) {
+		if !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == added.Store.String() && s.Serves() && s.Capacity > 0 }) {
 			return cli.Outcome{Pending: fmt.Sprintf("store %.8s is not in use yet", added.Store)}, nil
 		}
 		out, err := planFinished(st)

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/cli/secrets"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file has the command `catena node`, and the lists of stores and nodes.
@@ -36,10 +36,10 @@ func storeListCommand(env cli.Env) *cobra.Command {
 		Long: "List the stores. \"data\" is the size of a store's replicas, and \"use\" is that as a part of its capacity. The masters keep\n" +
 			"the use of all stores about equal. \"capacity\" is the store's share of its disk. `catena status` shows larger\n" +
 			"sizes: all files of a store, and the whole file system. --json prints an object with the field stores of GET /v1/status.",
-	}, func(st admin.Status) (any, string) {
+	}, func(st adminapi.Status) (any, string) {
 		stores := slices.Clone(st.Stores)
 		if !all {
-			stores = slices.DeleteFunc(stores, func(s admin.Store) bool { return s.State == "replaced" && s.OnlyCopy == 0 })
+			stores = slices.DeleteFunc(stores, func(s adminapi.Store) bool { return s.State == "replaced" && s.OnlyCopy == 0 })
 		}
 		return map[string]any{"stores": stores}, storeList(st, stores)
 	})
@@ -51,17 +51,17 @@ func nodeListCommand(env cli.Env) *cobra.Command {
 	return listCommand(env, &cobra.Command{
 		Use: "list", Short: "List the nodes with their roles, data and state",
 		Long: "List the nodes. --json prints an object with the field nodes of GET /v1/status.",
-	}, func(st admin.Status) (any, string) {
-		return map[string]any{"nodes": append([]admin.Node{}, st.Nodes...)}, nodeList(st)
+	}, func(st adminapi.Status) (any, string) {
+		return map[string]any{"nodes": append([]adminapi.Node{}, st.Nodes...)}, nodeList(st)
 	})
 }
 
 // listCommand adds flags and RunE to c. The command prints a part of the status.
-func listCommand(env cli.Env, c *cobra.Command, list func(admin.Status) (v any, text string)) *cobra.Command {
+func listCommand(env cli.Env, c *cobra.Command, list func(adminapi.Status) (v any, text string)) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.Long, c.Args = c.Long+cli.AdminHelp, cli.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 			st, err := cl.Status(ctx)
 			if err != nil {
 				return err
@@ -75,7 +75,7 @@ func listCommand(env cli.Env, c *cobra.Command, list func(admin.Status) (v any, 
 // leaderlessNote ends a list whose figures are unknown.
 const leaderlessNote = "the masters have no leader, so this list is incomplete; `catena status` says what to do\n"
 
-func storeList(st admin.Status, stores []admin.Store) string {
+func storeList(st adminapi.Status, stores []adminapi.Store) string {
 	rows := [][]string{{"store", "zone", "rack", "directory", "class", "capacity", "data", "use", "replicas", "voter", "state"}}
 	for _, s := range byLocation(st, stores) {
 		figures := []string{capacityText(s.Capacity), phrase.FormatSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
@@ -93,13 +93,13 @@ func storeList(st admin.Status, stores []admin.Store) string {
 	return text + listFooter(st)
 }
 
-func nodeList(st admin.Status) string {
+func nodeList(st adminapi.Status) string {
 	if len(st.Nodes) == 0 {
 		return "this server runs alone: other hosts can join once it runs with --listen. `catena store list` shows its disks\n"
 	}
 	rows := [][]string{{"node", "host", "address", "roles", "stores", "data", "replicas", "voter", "state"}}
 	notes := ""
-	for _, n := range slices.SortedStableFunc(slices.Values(st.Nodes), func(a, b admin.Node) int { return cmp.Compare(a.Host, b.Host) }) {
+	for _, n := range slices.SortedStableFunc(slices.Values(st.Nodes), func(a, b adminapi.Node) int { return cmp.Compare(a.Host, b.Host) }) {
 		replicas, bytes := status.NodeLoad(st, n)
 		figures := []string{fmt.Sprint(len(status.StoresOfNode(st, n))), phrase.FormatSize(bytes), fmt.Sprint(replicas)}
 		if st.Leader == "" {
@@ -114,7 +114,7 @@ func nodeList(st admin.Status) string {
 }
 
 // listFooter returns a line if the figures of a list are unknown or about to change.
-func listFooter(st admin.Status) string {
+func listFooter(st adminapi.Status) string {
 	switch {
 	case st.Leader == "":
 		return leaderlessNote
@@ -127,8 +127,8 @@ func listFooter(st admin.Status) string {
 }
 
 // byLocation returns the stores sorted by zone, rack, host and directory.
-func byLocation(st admin.Status, stores []admin.Store) []admin.Store {
-	return slices.SortedStableFunc(slices.Values(stores), func(a, b admin.Store) int {
+func byLocation(st adminapi.Status, stores []adminapi.Store) []adminapi.Store {
+	return slices.SortedStableFunc(slices.Values(stores), func(a, b adminapi.Store) int {
 		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Rack, b.Rack), cmp.Compare(status.Location(st, a), status.Location(st, b)))
 	})
 }

@@ -10,13 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
 )
 
 // waitScript changes the status of a cluster that drains h1:/d2, or fails the request. It gets the time since the start.
-type waitScript func(st *admin.Status, elapsed time.Duration) error
+type waitScript func(st *adminapi.Status, elapsed time.Duration) error
 
 // waitResult is how a wait has ended.
 type waitResult struct {
@@ -32,9 +32,9 @@ func waitForDrain(t *testing.T, isTerminal bool, script waitScript) (r waitResul
 		start, before := time.Now(), fixture.TwoHosts()
 		w := cli.Waiter{
 			Goal: subject{stores: before.Stores[2:3]}.goal(before, false), Progress: cli.NewProgress(cli.Env{Stderr: &shown, StderrIsTerminal: isTerminal}),
-			Status: func(context.Context) (admin.Status, error) {
+			Status: func(context.Context) (adminapi.Status, error) {
 				st := fixture.TwoHosts()
-				st.Stores[2].Intent = admin.ActionDrain
+				st.Stores[2].Intent = adminapi.ActionDrain
 				err := script(&st, time.Since(start))
 				return st, err
 			},
@@ -49,9 +49,9 @@ func waitForDrain(t *testing.T, isTerminal bool, script waitScript) (r waitResul
 
 // copyFor returns a script in which a single copy of 10 GiB takes the given time.
 func copyFor(total time.Duration) waitScript {
-	return func(st *admin.Status, elapsed time.Duration) error {
+	return func(st *adminapi.Status, elapsed time.Duration) error {
 		if left := total - elapsed; left > 0 {
-			st.Copies, st.CopySeconds = &admin.Copies{Moves: 1, BytesLeft: int64(left.Seconds() / total.Seconds() * (10 << 30))}, int64(left.Seconds())
+			st.Copies, st.CopySeconds = &adminapi.Copies{Moves: 1, BytesLeft: int64(left.Seconds() / total.Seconds() * (10 << 30))}, int64(left.Seconds())
 		} else {
 			st.Stores[2].Replicas, st.Stores[2].Drained = 0, true
 		}
@@ -76,8 +76,8 @@ func TestWaitShowsProgress(t *testing.T) {
 // A blocked wait showed only a bar at 0%.
 func TestWaitSaysWhatItWaitsFor(t *testing.T) {
 	const reason = "chain 7: its store counts as full"
-	r := waitForDrain(t, false, func(st *admin.Status, _ time.Duration) error {
-		st.Trouble = []admin.Chain{{ID: 7, Next: "its store counts as full"}}
+	r := waitForDrain(t, false, func(st *adminapi.Status, _ time.Duration) error {
+		st.Trouble = []adminapi.Chain{{ID: 7, Next: "its store counts as full"}}
 		return copyFor(time.Hour)(st, 0)
 	})
 	require.Contains(t, r.shown, "\nwaiting: store aaaa2000 still has 10 replicas; "+reason+"\n")
@@ -86,7 +86,7 @@ func TestWaitSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestWaitSurvivesAnElectionAndARestart(t *testing.T) {
-	r := waitForDrain(t, false, func(st *admin.Status, elapsed time.Duration) error {
+	r := waitForDrain(t, false, func(st *adminapi.Status, elapsed time.Duration) error {
 		switch elapsed / time.Minute {
 		case 0: // a node without a leader knows no intent
 			st.Leader, st.Stores[2].Intent = "", ""
@@ -106,18 +106,18 @@ func TestWaitEndsWithAnError(t *testing.T) {
 		script waitScript
 	}{
 		{"blocked: store aaaa2000 still has 10 replicas, and nothing has changed for 1 minute\n  no room", time.Minute,
-			func(st *admin.Status, _ time.Duration) error { st.PlanNotes = []string{"no room"}; return nil }},
-		{"blocked", 5 * time.Minute, func(st *admin.Status, _ time.Duration) error { return copyFor(time.Hour)(st, 0) }},
-		{"plan resume", 0, func(st *admin.Status, _ time.Duration) error {
-			st.Paused, st.Copies = true, &admin.Copies{Stopped: 1}
+			func(st *adminapi.Status, _ time.Duration) error { st.PlanNotes = []string{"no room"}; return nil }},
+		{"blocked", 5 * time.Minute, func(st *adminapi.Status, _ time.Duration) error { return copyFor(time.Hour)(st, 0) }},
+		{"plan resume", 0, func(st *adminapi.Status, _ time.Duration) error {
+			st.Paused, st.Copies = true, &adminapi.Copies{Stopped: 1}
 			return nil
 		}},
-		{"cancelled or reverted", 0, func(st *admin.Status, _ time.Duration) error { st.Stores[2].Intent = ""; return nil }},
-		{"no status for 2 minutes", 2 * time.Minute, func(*admin.Status, time.Duration) error { return admin.ErrUnavailable }},
-		{"wrong keys", 0, func(*admin.Status, time.Duration) error { return errors.New("wrong keys") }},
+		{"cancelled or reverted", 0, func(st *adminapi.Status, _ time.Duration) error { st.Stores[2].Intent = ""; return nil }},
+		{"no status for 2 minutes", 2 * time.Minute, func(*adminapi.Status, time.Duration) error { return adminapi.ErrUnavailable }},
+		{"wrong keys", 0, func(*adminapi.Status, time.Duration) error { return errors.New("wrong keys") }},
 		{"the cluster continues the work", 7 * time.Minute, copyFor(2 * time.Hour)},
 		{"the cluster continues the work", 7 * time.Minute, // not blocked: the masters will act
-			func(st *admin.Status, _ time.Duration) error {
+			func(st *adminapi.Status, _ time.Duration) error {
 				st.Stores[1].WaitedUntil = time.Now().Add(time.Minute)
 				return nil
 			}},
@@ -129,13 +129,13 @@ func TestWaitEndsWithAnError(t *testing.T) {
 }
 
 func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
-	for want, change := range map[string]func(*admin.Status){
-		"":                                      func(*admin.Status) {},
-		"replicas are being copied":             func(st *admin.Status) { st.Copies, st.Below = &admin.Copies{Moves: 1}, 1 },
-		"2 of 30 chains lack a copy":            func(st *admin.Status) { st.Below = 2 },
-		"1 of 3 voters are ready":               func(st *admin.Status) { st.VotersWanted = 3 },
-		"store aaaa2000 is about to be removed": func(st *admin.Status) { s := &st.Stores[2]; s.Intent, s.Drained, s.Replicas = "remove", true, 0 },
-		"node 22220000 still has 30 replicas":   func(st *admin.Status) { st.Nodes[1].Intent = "drain" },
+	for want, change := range map[string]func(*adminapi.Status){
+		"":                                      func(*adminapi.Status) {},
+		"replicas are being copied":             func(st *adminapi.Status) { st.Copies, st.Below = &adminapi.Copies{Moves: 1}, 1 },
+		"2 of 30 chains lack a copy":            func(st *adminapi.Status) { st.Below = 2 },
+		"1 of 3 voters are ready":               func(st *adminapi.Status) { st.VotersWanted = 3 },
+		"store aaaa2000 is about to be removed": func(st *adminapi.Status) { s := &st.Stores[2]; s.Intent, s.Drained, s.Replicas = "remove", true, 0 },
+		"node 22220000 still has 30 replicas":   func(st *adminapi.Status) { st.Nodes[1].Intent = "drain" },
 	} {
 		st := fixture.TwoHosts()
 		change(&st)
@@ -148,7 +148,7 @@ func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
 // `plan wait` and `store remove --wait` returned while the node was still deleting the store.
 func TestWaitLastsUntilARemovedStoreIsDeleted(t *testing.T) {
 	for awaits, want := range map[bool]string{true: "store 03000000 is removed, but its node is still deleting its files", false: ""} {
-		st := admin.Status{Stores: []admin.Store{{ID: fixture.FullID("03"), State: "replaced", Removed: true, Deleting: awaits}}}
+		st := adminapi.Status{Stores: []adminapi.Store{{ID: fixture.FullID("03"), State: "replaced", Removed: true, Deleting: awaits}}}
 		for _, g := range []cli.Goal{planFinished, subject{stores: st.Stores}.goal(st, true)} {
 			out, err := g(st)
 			require.NoError(t, err)
@@ -166,7 +166,7 @@ func TestWaitWarnsThatALostStoreMayKeepItsFiles(t *testing.T) {
 			old.State, old.Alive = "absent", false
 		}
 		st.Stores[0].State, st.Stores[0].Removed = "replaced", true
-		out, err := subject{stores: []admin.Store{old}}.goal(st, true)(st)
+		out, err := subject{stores: []adminapi.Store{old}}.goal(st, true)(st)
 		require.NoError(t, err)
 		require.Equal(t, isLost, strings.Contains(out.Result, "delete them before"), out.Result)
 	}
@@ -174,20 +174,20 @@ func TestWaitWarnsThatALostStoreMayKeepItsFiles(t *testing.T) {
 
 // Regression: a failed deletion, or a node that did not respond, looked like a finished deletion.
 func TestWaitReportsFilesThatWereNotDeleted(t *testing.T) {
-	failed := admin.Store{ID: fixture.FullID("03"), Node: fixture.FullID("33"), State: "replaced", Removed: true}
+	failed := adminapi.Store{ID: fixture.FullID("03"), Node: fixture.FullID("33"), State: "replaced", Removed: true}
 	silent := failed
 	failed.DeleteError, silent.DeleteUnconfirmed = "read-only file system", true
-	for want, s := range map[string]admin.Store{"files were not deleted: read-only file system": failed, "files may not be deleted": silent} {
+	for want, s := range map[string]adminapi.Store{"files were not deleted: read-only file system": failed, "files may not be deleted": silent} {
 		st := fixture.TwoHosts()
 		st.Stores = append(st.Stores, s)
-		_, err := subject{stores: []admin.Store{s}}.goal(st, true)(st)
+		_, err := subject{stores: []adminapi.Store{s}}.goal(st, true)(st)
 		require.ErrorContains(t, err, want)
 		out, err := planFinished(st)
 		require.NoError(t, err)
 		require.Contains(t, out.Result, want)
 	}
 
-	st := admin.Status{Stores: []admin.Store{silent}, Nodes: []admin.Node{{ID: silent.Node, Alive: true}}}
+	st := adminapi.Status{Stores: []adminapi.Store{silent}, Nodes: []adminapi.Node{{ID: silent.Node, Alive: true}}}
 	out, err := subject{stores: st.Stores}.goal(st, true)(st)
 	require.NoError(t, err)
 	require.Contains(t, out.Pending, "has not confirmed", "a live node may answer the next poll")

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/iam"
 )
 
@@ -36,9 +36,9 @@ func AccountCommand(env cli.Env) *cobra.Command {
 }
 
 // accounts sends a request about accounts. Without an error, it returns at least one.
-func (x *iamCall) accounts(ctx context.Context, in admin.AccountsRequest) ([]admin.Account, error) {
-	var out admin.AccountsResponse
-	err := x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+func (x *iamCall) accounts(ctx context.Context, in adminapi.AccountsRequest) ([]adminapi.Account, error) {
+	var out adminapi.AccountsResponse
+	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		if out, err = cl.Accounts(ctx, in); err == nil && len(out.Accounts) == 0 {
 			err = errors.New("the response has no account")
 		}
@@ -48,22 +48,22 @@ func (x *iamCall) accounts(ctx context.Context, in admin.AccountsRequest) ([]adm
 }
 
 // oneAccount sends a request about a single account.
-func (x *iamCall) oneAccount(ctx context.Context, in admin.AccountsRequest) (admin.Account, error) {
+func (x *iamCall) oneAccount(ctx context.Context, in adminapi.AccountsRequest) (adminapi.Account, error) {
 	all, err := x.accounts(ctx, in)
 	if err != nil {
-		return admin.Account{}, err
+		return adminapi.Account{}, err
 	}
 	return all[0], nil
 }
 
 // rootARN returns the ARN of the root of the command's account.
 func (x *iamCall) rootARN(ctx context.Context) (string, error) {
-	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: x.account})
+	a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.ShowAccount, Account: x.account})
 	return iam.RootARN(a.ID), err
 }
 
 func addAccount(ctx context.Context, x *iamCall, args []string) error {
-	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.AddAccount, Account: args[0]})
+	a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: args[0]})
 	if err != nil {
 		return err
 	}
@@ -71,12 +71,12 @@ func addAccount(ctx context.Context, x *iamCall, args []string) error {
 }
 
 func disableAccountKeys(ctx context.Context, x *iamCall, args []string) error {
-	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.DisableAccountKeys, Account: args[0]})
+	a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.DisableAccountKeys, Account: args[0]})
 	return x.confirm(err, "disabled all stored keys and all roles of account %s", a.Name)
 }
 
 func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
-	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ListAccounts})
+	all, err := x.accounts(ctx, adminapi.AccountsRequest{Action: adminapi.ListAccounts})
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func listAccounts(ctx context.Context, x *iamCall, _ []string) error {
 }
 
 func showAccount(ctx context.Context, x *iamCall, args []string) error {
-	all, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: args[0], WithBuckets: true})
+	all, err := x.accounts(ctx, adminapi.AccountsRequest{Action: adminapi.ShowAccount, Account: args[0], WithBuckets: true})
 	if err != nil {
 		return err
 	}
@@ -92,11 +92,11 @@ func showAccount(ctx context.Context, x *iamCall, args []string) error {
 }
 
 func removeAccount(ctx context.Context, x *iamCall, args []string) error {
-	_, err := x.accounts(ctx, admin.AccountsRequest{Action: admin.RemoveAccount, Account: args[0]})
+	_, err := x.accounts(ctx, adminapi.AccountsRequest{Action: adminapi.RemoveAccount, Account: args[0]})
 	return x.confirm(err, "removed account %s", args[0])
 }
 
-func accountRows(all []admin.Account) [][]string {
+func accountRows(all []adminapi.Account) [][]string {
 	rows := [][]string{{"NAME", "ID", "CANONICAL ID"}}
 	for _, a := range all {
 		rows = append(rows, []string{a.Name, a.ID, a.Canonical})

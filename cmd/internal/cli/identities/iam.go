@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 // This file contains helpers for the account, user, group, policy and key commands.
@@ -27,7 +27,7 @@ type iamCall struct {
 	flags *cli.AdminFlags
 	// account is empty for the first account.
 	account string
-	users   users.Client
+	users   iamclient.Client
 }
 
 type iamFunc func(ctx context.Context, x *iamCall, args []string) error
@@ -48,7 +48,7 @@ func iamCommand(env cli.Env, c *cobra.Command, run iamFunc) *cobra.Command {
 // accessCommand adds the common flags, help and RunE to c. c.Long continues c.Short.
 func accessCommand(env cli.Env, c *cobra.Command, run iamFunc) *cobra.Command {
 	x := &iamCall{Output: cli.AddOutput(c, env), env: env, flags: cli.AddAdminFlags(c, env)}
-	x.users = users.Client{Send: x.send, CanonicalID: x.canonicalID, DisableKeys: x.disableKeys}
+	x.users = iamclient.Client{Send: x.send, CanonicalID: x.canonicalID, DisableKeys: x.disableKeys}
 	c.Long = strings.TrimSpace(c.Short+".\n"+c.Long) + iamHelp
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if f := c.Flag("account"); f != nil {
@@ -63,25 +63,25 @@ func accessCommand(env cli.Env, c *cobra.Command, run iamFunc) *cobra.Command {
 	return c
 }
 
-// send implements users.Client.Send.
+// send implements iamclient.Client.Send.
 func (x *iamCall) send(ctx context.Context, action string, params map[string]string) (string, error) {
-	var out admin.IAMResponse
-	err := x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
-		out, err = cl.IAM(ctx, admin.IAMRequest{Account: x.account, Action: action, Params: params})
+	var out adminapi.IAMResponse
+	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+		out, err = cl.IAM(ctx, adminapi.IAMRequest{Account: x.account, Action: action, Params: params})
 		return err
 	})
 	return out.XML, err
 }
 
-// canonicalID implements users.Client.CanonicalID.
+// canonicalID implements iamclient.Client.CanonicalID.
 func (x *iamCall) canonicalID(ctx context.Context) (string, error) {
-	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.ShowAccount, Account: x.account})
+	a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.ShowAccount, Account: x.account})
 	return a.Canonical, err
 }
 
-// disableKeys implements users.Client.DisableKeys.
+// disableKeys implements iamclient.Client.DisableKeys.
 func (x *iamCall) disableKeys(ctx context.Context, owner string) (string, error) {
-	a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.DisableOwnerKeys, Account: x.account, User: owner})
+	a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.DisableOwnerKeys, Account: x.account, User: owner})
 	return a.KeyOwner, err
 }
 
@@ -112,7 +112,7 @@ func (x *iamCall) printList(noun string, list any, rows [][]string) error {
 	return x.Print(map[string]any{noun: list}, text)
 }
 
-func entryRows(all []users.Entry) [][]string {
+func entryRows(all []iamclient.Entry) [][]string {
 	rows := [][]string{{"NAME", "CREATED", "ARN"}}
 	for _, e := range all {
 		rows = append(rows, []string{e.Name, e.Created.Format(time.RFC3339), e.ARN})
@@ -121,9 +121,9 @@ func entryRows(all []users.Entry) [][]string {
 }
 
 // identityFlags are flags such as --user, of which a command takes one.
-type identityFlags map[users.Kind]*[]string
+type identityFlags map[iamclient.Kind]*[]string
 
-func addIdentityFlags(c *cobra.Command, kinds ...users.Kind) identityFlags {
+func addIdentityFlags(c *cobra.Command, kinds ...iamclient.Kind) identityFlags {
 	f := identityFlags{}
 	for _, k := range kinds {
 		f[k] = c.Flags().StringArray(k.String(), nil, "the `name` of the "+k.String())
@@ -132,13 +132,13 @@ func addIdentityFlags(c *cobra.Command, kinds ...users.Kind) identityFlags {
 }
 
 // given returns the identities that the command line names.
-func (f identityFlags) given() (all []users.Identity, err error) {
+func (f identityFlags) given() (all []iamclient.Identity, err error) {
 	for kind, names := range f {
 		for _, name := range *names {
 			if name == "" {
 				return nil, cli.Usage(fmt.Errorf("--%s is empty", kind))
 			}
-			all = append(all, users.Identity{Kind: kind, Name: name})
+			all = append(all, iamclient.Identity{Kind: kind, Name: name})
 		}
 	}
 	return all, nil

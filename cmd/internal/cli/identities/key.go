@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/iam"
 )
 
@@ -24,16 +24,16 @@ func KeyCommand(env cli.Env) *cobra.Command {
 		updateKeyCommand(env),
 		ownerCommand(env, &cobra.Command{Use: "list USER", Short: "List the access keys of a user"}, listKeys),
 		changeKeyCommand(env, &cobra.Command{Use: "disable [USER] KEY", Short: "Disable an access key", Long: sessions},
-			users.Client.DisableKey, "disabled"),
+			iamclient.Client.DisableKey, "disabled"),
 		ownerCommand(env, &cobra.Command{
 			Use: "disable-all USER", Short: "Disable all access keys of a user at once",
 			Long: "This also stops their sessions and presigned URLs. USER is a name, or an id from `catena user list --json`.\n" +
 				"If the user may manage other users or roles, run `catena account disable-keys` instead.\n" + delay,
 		}, disableOwnerKeys),
 		changeKeyCommand(env, &cobra.Command{Use: "enable [USER] KEY", Short: "Enable an access key again", Long: "Its earlier sessions stay invalid.\n" + delay},
-			users.Client.EnableKey, "enabled"),
+			iamclient.Client.EnableKey, "enabled"),
 		changeKeyCommand(env, &cobra.Command{Use: "remove [USER] KEY", Short: "Remove an access key", Long: sessions},
-			users.Client.RemoveKey, "removed"),
+			iamclient.Client.RemoveKey, "removed"),
 	)
 }
 
@@ -42,7 +42,7 @@ func ownerCommand(env cli.Env, c *cobra.Command, run func(ctx context.Context, x
 	root := c.Flags().Bool("root", false, "instead of USER, the root of the account given with --account")
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		if *root {
-			args = append(args, users.Root)
+			args = append(args, iamclient.Root)
 		}
 		if len(args) != 1 {
 			return cli.WrongArgs(c)
@@ -51,8 +51,8 @@ func ownerCommand(env cli.Env, c *cobra.Command, run func(ctx context.Context, x
 	})
 }
 
-func addKey(ctx context.Context, x *iamCall, owner string, spec users.KeySpec) error {
-	if owner == users.Root && x.account == "" {
+func addKey(ctx context.Context, x *iamCall, owner string, spec iamclient.KeySpec) error {
+	if owner == iamclient.Root && x.account == "" {
 		return cli.Usage(errors.New("--root needs --account; a key of the first root (--account root) stays valid when you replace the cluster's keys"))
 	}
 	arn, err := x.ownerARN(ctx, owner)
@@ -64,14 +64,14 @@ func addKey(ctx context.Context, x *iamCall, owner string, spec users.KeySpec) e
 		return err
 	}
 	result := struct {
-		users.Key
+		iamclient.Key
 		Owner string `json:"owner"`
 	}{k, arn}
 	return x.printPair(result, "added key "+k.ID+" to "+arn, k.ID, k.Secret)
 }
 
 func disableOwnerKeys(ctx context.Context, x *iamCall, owner string) error {
-	if owner == users.Root && x.account == "" {
+	if owner == iamclient.Root && x.account == "" {
 		return cli.Usage(errors.New("--root needs --account"))
 	}
 	arn, err := x.disableKeys(ctx, owner)
@@ -79,10 +79,10 @@ func disableOwnerKeys(ctx context.Context, x *iamCall, owner string) error {
 }
 
 func (x *iamCall) ownerARN(ctx context.Context, owner string) (string, error) {
-	if owner == users.Root {
+	if owner == iamclient.Root {
 		return x.rootARN(ctx)
 	}
-	e, err := x.users.Find(ctx, users.Identity{Kind: users.User, Name: owner})
+	e, err := x.users.Find(ctx, iamclient.Identity{Kind: iamclient.User, Name: owner})
 	return e.ARN, err
 }
 
@@ -108,7 +108,7 @@ func listKeys(ctx context.Context, x *iamCall, owner string) error {
 }
 
 // changeKeyCommand completes a command that changes one key.
-func changeKeyCommand(env cli.Env, c *cobra.Command, change func(c users.Client, ctx context.Context, id string) error, done string) *cobra.Command {
+func changeKeyCommand(env cli.Env, c *cobra.Command, change func(c iamclient.Client, ctx context.Context, id string) error, done string) *cobra.Command {
 	return oneKeyCommand(env, c, func(ctx context.Context, x *iamCall, id string) error { return change(x.users, ctx, id) }, done)
 }
 
@@ -119,11 +119,11 @@ func oneKeyCommand(env cli.Env, c *cobra.Command, change func(ctx context.Contex
 	c.Flags().String("account", "", "the `account` that must have the key, by name or id")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		key := args[len(args)-1]
-		a, err := x.oneAccount(ctx, admin.AccountsRequest{Action: admin.FindKey, AccessKey: key})
+		a, err := x.oneAccount(ctx, adminapi.AccountsRequest{Action: adminapi.FindKey, AccessKey: key})
 		if err != nil {
 			return err
 		}
-		owner := users.Root
+		owner := iamclient.Root
 		if e := iam.ParseARN(a.KeyOwner); e != nil && e.Kind == iam.KindUser {
 			owner = e.Name
 		}

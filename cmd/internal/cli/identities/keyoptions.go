@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 const keyPolicyHelp = "A key with a policy can do only what both the policy and its owner may. So can its sessions, its presigned URLs and the keys that it creates."
@@ -44,11 +44,11 @@ func updateKeyCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if spec == (users.KeySpec{}) {
+		if spec == (iamclient.KeySpec{}) {
 			return cli.Usage(errors.New("want at least one of --secret-file, --expires, --policy-file, --name and --description"))
 		}
 		spec.ID = id
-		_, err = x.users.UpdateKey(ctx, users.Root, spec, false)
+		_, err = x.users.UpdateKey(ctx, iamclient.Root, spec, false)
 		return err
 	}, "updated")
 }
@@ -62,7 +62,7 @@ func addKeyFlags(c *cobra.Command) {
 }
 
 // readKeyFlags refuses empty values and files, because an unset shell variable must not result in a key without limits.
-func (x *iamCall) readKeyFlags(c *cobra.Command) (spec users.KeySpec, err error) {
+func (x *iamCall) readKeyFlags(c *cobra.Command) (spec iamclient.KeySpec, err error) {
 	get := func(name string, read func(string) (string, error)) (value string) {
 		if err != nil || !c.Flags().Changed(name) {
 			return ""
@@ -75,7 +75,7 @@ func (x *iamCall) readKeyFlags(c *cobra.Command) (spec users.KeySpec, err error)
 		}
 		return value
 	}
-	spec = users.KeySpec{
+	spec = iamclient.KeySpec{
 		ID: get("id", nil), Secret: get("secret-file", x.readSecret), Policy: get("policy-file", x.readPolicy),
 		Name: get("name", nil), Description: get("description", nil),
 	}
@@ -106,7 +106,7 @@ func parseExpiry(text string) (time.Time, error) {
 }
 
 // keyNotes describes the options of a key.
-func keyNotes(k users.Key) (notes []string) {
+func keyNotes(k iamclient.Key) (notes []string) {
 	if k.Name != "" {
 		notes = append(notes, strconv.Quote(k.Name))
 	}

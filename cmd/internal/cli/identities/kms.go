@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // KMSCommand returns `catena kms`.
@@ -24,19 +24,19 @@ func KMSCommand(env cli.Env) *cobra.Command {
 			Use: "status", Short: "Show where the root key is, and try it on every node", Args: cli.NoArgs,
 			Long: "It fails if a node is down or cannot use the key, or if a change of the root key is not complete.",
 		}, func(ctx context.Context, x *iamCall, _ []string) error {
-			out, err := x.callKMS(ctx, admin.KMSRequest{Action: admin.KMSStatus})
+			out, err := x.callKMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSStatus})
 			if err != nil {
 				return err
 			}
 			return x.printRootKey(out.Status, false)
 		}),
 		accessCommand(env, list, func(ctx context.Context, x *iamCall, _ []string) error {
-			return x.runKMS(ctx, admin.KMSRequest{Action: admin.KMSList, Account: x.account})
+			return x.runKMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSList, Account: x.account})
 		}),
-		namedKeyCommand(env, admin.KMSCreate, "Create a named key for SSE-KMS", "Clients of the account give its name or its ARN as the key id."),
-		namedKeyCommand(env, admin.KMSRotate, "Add a version to a named key", "New objects use it within 5 s. Existing objects keep their version, and stay readable."),
-		namedKeyCommand(env, admin.KMSDisable, "Refuse all reads and writes that need a named key", "It takes effect within 5 s. The objects can still be listed and deleted."),
-		namedKeyCommand(env, admin.KMSEnable, "Allow a disabled key again", ""),
+		namedKeyCommand(env, adminapi.KMSCreate, "Create a named key for SSE-KMS", "Clients of the account give its name or its ARN as the key id."),
+		namedKeyCommand(env, adminapi.KMSRotate, "Add a version to a named key", "New objects use it within 5 s. Existing objects keep their version, and stay readable."),
+		namedKeyCommand(env, adminapi.KMSDisable, "Refuse all reads and writes that need a named key", "It takes effect within 5 s. The objects can still be listed and deleted."),
+		namedKeyCommand(env, adminapi.KMSEnable, "Allow a disabled key again", ""),
 		rewrapCommand(env), encryptCommand(env),
 	)
 }
@@ -44,12 +44,12 @@ func KMSCommand(env cli.Env) *cobra.Command {
 func namedKeyCommand(env cli.Env, action, short, long string) *cobra.Command {
 	c := &cobra.Command{Use: action + " NAME", Short: short, Long: long, Args: cli.WantArgs(1, 1)}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		return x.runKMS(ctx, admin.KMSRequest{Action: action, Account: x.account, Name: args[0]})
+		return x.runKMS(ctx, adminapi.KMSRequest{Action: action, Account: x.account, Name: args[0]})
 	})
 }
 
-func (x *iamCall) callKMS(ctx context.Context, in admin.KMSRequest) (out admin.KMSResponse, err error) {
-	err = x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+func (x *iamCall) callKMS(ctx context.Context, in adminapi.KMSRequest) (out adminapi.KMSResponse, err error) {
+	err = x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		out, err = cl.KMS(ctx, in)
 		return err
 	})
@@ -57,7 +57,7 @@ func (x *iamCall) callKMS(ctx context.Context, in admin.KMSRequest) (out admin.K
 }
 
 // runKMS sends a request about named keys, and prints the response.
-func (x *iamCall) runKMS(ctx context.Context, in admin.KMSRequest) error {
+func (x *iamCall) runKMS(ctx context.Context, in adminapi.KMSRequest) error {
 	out, err := x.callKMS(ctx, in)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func rewrapCommand(env cli.Env) *cobra.Command {
 		Long: "Run it after you have rotated the root key inside Vault. It also rotates each named key, and rewrites no object.\n" +
 			"Once it has succeeded, the running nodes need no earlier root key or version.",
 	}
-	in := admin.KMSRequest{Action: admin.KMSRewrap}
+	in := adminapi.KMSRequest{Action: adminapi.KMSRewrap}
 	c.Flags().BoolVar(&in.SkipAbsent, "skip-absent", false, "proceed although nodes are down; they need the old and the new root key when they return")
 	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "proceed although the previous root key is lost; its objects stay unreadable")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, _ []string) error {
@@ -88,7 +88,7 @@ func rewrapCommand(env cli.Env) *cobra.Command {
 		for err == nil && out.Status.Pending > 0 && len(out.Status.Problems) == 0 {
 			progress.Show(phrase.CountOf(out.Status.Pending, "record") + " left")
 			if err = awaitNextPoll(ctx); err == nil {
-				out, err = x.callKMS(ctx, admin.KMSRequest{Action: admin.KMSStatus})
+				out, err = x.callKMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSStatus})
 			}
 		}
 		if progress.Clear(); err != nil {
@@ -99,7 +99,7 @@ func rewrapCommand(env cli.Env) *cobra.Command {
 }
 
 // printRootKey returns an error unless the root key works everywhere, so that a script does not retire a key too early.
-func (x *iamCall) printRootKey(e *admin.Encryption, skipAbsent bool) error {
+func (x *iamCall) printRootKey(e *adminapi.Encryption, skipAbsent bool) error {
 	switch err := x.Print(e, status.EncryptionText(e)+encryptJobsText(e)); {
 	case err != nil:
 		return err

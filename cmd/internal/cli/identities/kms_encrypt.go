@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func encryptCommand(env cli.Env) *cobra.Command {
@@ -25,16 +25,16 @@ func encryptCommand(env cli.Env) *cobra.Command {
 	stop := c.Flags().Bool("stop", false, "stop encrypting existing objects; the default for new ones stays")
 	wait := c.Flags().Bool("wait", false, "wait until no file has the plaintext, and fail if some is left")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		in := admin.EncryptRequest{Action: admin.StartEncrypt, Bucket: args[0], Key: *key}
+		in := adminapi.EncryptRequest{Action: adminapi.StartEncrypt, Bucket: args[0], Key: *key}
 		switch {
 		case *stop && (*show || *wait):
 			return cli.Usage(errors.New("--stop cannot be combined with --show or --wait"))
 		case *key == "" && c.Flags().Changed("key"):
 			return cli.Usage(errors.New("--key is empty"))
 		case *stop:
-			in.Action = admin.StopEncrypt
+			in.Action = adminapi.StopEncrypt
 		case *show:
-			in.Action = admin.ShowEncrypt
+			in.Action = adminapi.ShowEncrypt
 		}
 		if err := in.Validate(); err != nil {
 			return cli.Usage(err)
@@ -51,11 +51,11 @@ func encryptCommand(env cli.Env) *cobra.Command {
 }
 
 // followEncryption sends a request. With wait, it then polls until the job has ended.
-func (x *iamCall) followEncryption(ctx context.Context, in admin.EncryptRequest, wait bool) (job admin.EncryptJob, err error) {
+func (x *iamCall) followEncryption(ctx context.Context, in adminapi.EncryptRequest, wait bool) (job adminapi.EncryptJob, err error) {
 	progress := cli.NewProgress(x.env)
 	defer progress.Clear()
 	for ; err == nil; err = awaitNextPoll(ctx) {
-		err := x.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl admin.Client) (err error) {
+		err := x.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
 			job, err = cl.Encrypt(ctx, in)
 			return err
 		})
@@ -63,12 +63,12 @@ func (x *iamCall) followEncryption(ctx context.Context, in admin.EncryptRequest,
 			return job, err
 		}
 		progress.Show(encryptionStep(job))
-		in = admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: in.Bucket}
+		in = adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: in.Bucket}
 	}
 	return job, err
 }
 
-func encryptionProgress(job admin.EncryptJob) string {
+func encryptionProgress(job adminapi.EncryptJob) string {
 	text := fmt.Sprintf("checked %d of %s (%s of %s), encrypted %d, failed %d", job.Checked.Objects,
 		phrase.CountText(max(job.Total.Objects, job.Checked.Objects), "version", "versions"),
 		phrase.FormatSize(job.Checked.Bytes), phrase.FormatSize(max(job.Total.Bytes, job.Checked.Bytes)), job.Encrypted, job.Failed)
@@ -79,7 +79,7 @@ func encryptionProgress(job admin.EncryptJob) string {
 }
 
 // encryptionStep returns one line about a running job.
-func encryptionStep(job admin.EncryptJob) string {
+func encryptionStep(job adminapi.EncryptJob) string {
 	switch len(job.Waits) {
 	case 0:
 		return encryptionProgress(job)
@@ -89,7 +89,7 @@ func encryptionStep(job admin.EncryptJob) string {
 	return fmt.Sprintf("%s (and %d more: see --show)", waitText(job.Waits[0]), len(job.Waits)-1)
 }
 
-func waitText(w admin.EncryptWait) string {
+func waitText(w adminapi.EncryptWait) string {
 	text := "waiting for " + phrase.Printable(w.Detail, "")
 	if !w.Until.IsZero() {
 		text += "; until about " + w.Until.Format(time.RFC3339)
@@ -98,7 +98,7 @@ func waitText(w admin.EncryptWait) string {
 }
 
 // encryptionText uses the word "finished" only if no file has the plaintext.
-func encryptionText(bucket string, job admin.EncryptJob) string {
+func encryptionText(bucket string, job adminapi.EncryptJob) string {
 	mode := "SSE-S3"
 	if job.Key != "" {
 		mode = "the key " + job.Key
@@ -127,7 +127,7 @@ func encryptionText(bucket string, job admin.EncryptJob) string {
 }
 
 // encryptionAdvice returns how to follow a job, or what it could not erase.
-func encryptionAdvice(bucket string, job admin.EncryptJob) string {
+func encryptionAdvice(bucket string, job adminapi.EncryptJob) string {
 	switch {
 	case job.Started.IsZero():
 		return ""
@@ -141,7 +141,7 @@ func encryptionAdvice(bucket string, job admin.EncryptJob) string {
 }
 
 // encryptJobsText describes the jobs of all buckets.
-func encryptJobsText(e *admin.Encryption) (text string) {
+func encryptJobsText(e *adminapi.Encryption) (text string) {
 	for _, job := range e.Jobs {
 		text += encryptionText(job.Bucket, job)
 	}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/policy"
 )
 
@@ -101,7 +101,7 @@ func showPolicyCommand(env cli.Env) *cobra.Command {
 		Use: "show NAME", Short: "Print the document of a policy", Args: cli.WantArgs(1, 1),
 		Long: "NAME is a managed policy or a preset. With --user, --group or --role, it is an inline policy.",
 	}
-	who := addIdentityFlags(c, users.User, users.Group, users.Role)
+	who := addIdentityFlags(c, iamclient.User, iamclient.Group, iamclient.Role)
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		ids, err := who.given()
 		switch {
@@ -122,9 +122,9 @@ func showPolicyCommand(env cli.Env) *cobra.Command {
 
 // showPolicy prints only the document to standard output, so that it can be edited and given to `catena policy update`.
 func showPolicy(ctx context.Context, x *iamCall, args []string) error {
-	if users.IsPreset(args[0]) {
-		doc := users.PresetDocument(args[0], "CANONICAL_ID", []string{"BUCKET"})
-		return x.printDocument(users.InlinePolicy{Name: args[0], Document: doc}, doc, "preset "+args[0])
+	if iamclient.IsPreset(args[0]) {
+		doc := iamclient.PresetDocument(args[0], "CANONICAL_ID", []string{"BUCKET"})
+		return x.printDocument(iamclient.InlinePolicy{Name: args[0], Document: doc}, doc, "preset "+args[0])
 	}
 	p, err := x.users.ShowPolicy(ctx, args[0])
 	if err != nil {
@@ -146,27 +146,27 @@ func removePolicy(ctx context.Context, x *iamCall, args []string) error {
 }
 
 // attachmentCommand completes a command that takes one policy and one identity.
-func attachmentCommand(env cli.Env, c *cobra.Command, run func(context.Context, *iamCall, users.Identity, users.Rights) error) *cobra.Command {
+func attachmentCommand(env cli.Env, c *cobra.Command, run func(context.Context, *iamCall, iamclient.Identity, iamclient.Rights) error) *cobra.Command {
 	c.Args = cli.WantArgs(1, 1)
-	who := addIdentityFlags(c, users.User, users.Group, users.Role)
+	who := addIdentityFlags(c, iamclient.User, iamclient.Group, iamclient.Role)
 	buckets := c.Flags().StringArray("bucket", nil, bucketFlagHelp)
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		ids, err := who.given()
 		if len(ids) != 1 {
 			return cmp.Or(err, cli.Usage(errors.New("want exactly one of --user, --group and --role")))
 		}
-		return run(ctx, x, ids[0], users.Rights{Policies: args, Buckets: *buckets})
+		return run(ctx, x, ids[0], iamclient.Rights{Policies: args, Buckets: *buckets})
 	})
 }
 
-func attachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) error {
+func attachPolicy(ctx context.Context, x *iamCall, id iamclient.Identity, r iamclient.Rights) error {
 	if err := r.Validate(); err != nil {
 		return cli.Usage(err)
 	}
 	return x.confirm(x.users.Attach(ctx, id, r), "attached %s to %s", policyText(r.Policies[0], r.Buckets), id)
 }
 
-func detachPolicy(ctx context.Context, x *iamCall, id users.Identity, r users.Rights) error {
+func detachPolicy(ctx context.Context, x *iamCall, id iamclient.Identity, r iamclient.Rights) error {
 	name := r.Policies[0]
 	if len(r.Buckets) > 0 {
 		if err := r.Validate(); err != nil {

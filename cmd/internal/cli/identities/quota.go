@@ -7,21 +7,21 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func QuotaCommand(env cli.Env) *cobra.Command {
 	return parentCommand("quota", "Limit the space that a bucket or an account may take",
-		quotaChangeCommand(env, admin.SetQuota, &cobra.Command{
+		quotaChangeCommand(env, adminapi.SetQuota, &cobra.Command{
 			Use: "set SIZE (--bucket NAME | --account NAME)", Short: "Set the quota of a bucket, or of all buckets of an account", Args: cli.WantArgs(1, 1),
 			Long: "SIZE is like 500GiB or 1.5TB, and counts one copy. All versions and unfinished uploads count, with 24 KiB more for each object and part.\n" +
 				"A new quota takes effect within 5 s. Writes above it get 403 QuotaExceeded. Nothing is deleted, and reads and deletes continue.\n" +
 				"Only the quota of an account limits a client that may create buckets.",
 		}),
-		quotaChangeCommand(env, admin.RemoveQuota, &cobra.Command{
+		quotaChangeCommand(env, adminapi.RemoveQuota, &cobra.Command{
 			Use: "remove (--bucket NAME | --account NAME)", Short: "Remove a quota", Args: cli.NoArgs,
 		}),
 		accessCommand(env, &cobra.Command{
@@ -29,7 +29,7 @@ func QuotaCommand(env cli.Env) *cobra.Command {
 			Long: "It counts unfinished multipart uploads too. `catena du` shows them for each bucket.",
 		},
 			func(ctx context.Context, x *iamCall, _ []string) error {
-				return x.runQuotas(ctx, admin.QuotasRequest{Action: admin.ListQuotas})
+				return x.runQuotas(ctx, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
 			}),
 	)
 }
@@ -40,14 +40,14 @@ func quotaChangeCommand(env cli.Env, action string, c *cobra.Command) *cobra.Com
 	c.Flags().String("account", "", "the `account`, by name or id")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		var limit input.Size
-		if action == admin.SetQuota {
+		if action == adminapi.SetQuota {
 			// A forgotten unit would stop all writes.
 			var err error
 			if limit, err = input.ParseSize(args[0]); err != nil || !input.HasUnit(args[0]) {
 				return cli.Usage(fmt.Errorf("quota %.30q: want a size with its unit, like 20GiB or 1.5TB, and at most 1 EiB", args[0]))
 			}
 		}
-		in := admin.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}
+		in := adminapi.QuotasRequest{Action: action, Account: x.account, Bucket: *bucket, Limit: int64(limit)}
 		if err := in.Validate(); err != nil {
 			return cli.Usage(err)
 		}
@@ -56,22 +56,22 @@ func quotaChangeCommand(env cli.Env, action string, c *cobra.Command) *cobra.Com
 }
 
 // runQuotas sends a request about quotas, and prints the response.
-func (x *iamCall) runQuotas(ctx context.Context, in admin.QuotasRequest) error {
-	var out admin.QuotasResponse
-	err := x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+func (x *iamCall) runQuotas(ctx context.Context, in adminapi.QuotasRequest) error {
+	var out adminapi.QuotasResponse
+	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		out, err = cl.Quotas(ctx, in)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if in.Action == admin.RemoveQuota {
+	if in.Action == adminapi.RemoveQuota {
 		return x.confirm(nil, "removed the quota of %s", cmp.Or(in.Bucket, in.Account))
 	}
 	return x.printList("quotas", out.Quotas, quotaRows(out.Quotas))
 }
 
-func quotaRows(all []admin.Quota) [][]string {
+func quotaRows(all []adminapi.Quota) [][]string {
 	rows := [][]string{{"ACCOUNT", "BUCKET", "QUOTA", "USED"}}
 	for _, q := range all {
 		used := "? (" + q.Error + ")"

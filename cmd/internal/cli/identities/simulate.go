@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/policy"
 )
 
@@ -30,7 +30,7 @@ func simulateCommand(env cli.Env) *cobra.Command {
 		Example: "  catena policy simulate s3:PutObject backups/config --user backup\n" +
 			"  catena policy simulate s3:ListBucket site --anonymous --context aws:SourceIp=192.0.2.7",
 	}
-	f := &simulateFlags{who: addIdentityFlags(c, users.User, users.Role)}
+	f := &simulateFlags{who: addIdentityFlags(c, iamclient.User, iamclient.Role)}
 	c.Flags().BoolVar(&f.root, "root", false, "simulate the root of the account")
 	c.Flags().BoolVar(&f.anonymous, "anonymous", false, "simulate a request without a signature")
 	c.Flags().StringArrayVar(&f.context, "context", nil, "a condition key as `KEY=VALUE`; several allowed")
@@ -39,8 +39,8 @@ func simulateCommand(env cli.Env) *cobra.Command {
 
 // simulation is the result of `catena policy simulate`.
 type simulation struct {
-	admin.SimulateRequest
-	admin.Decision
+	adminapi.SimulateRequest
+	adminapi.Decision
 	Allowed bool `json:"allowed"`
 }
 
@@ -52,7 +52,7 @@ func (f *simulateFlags) run(ctx context.Context, x *iamCall, args []string) (err
 	if s.Principal, err = f.principal(ctx, x); err != nil {
 		return err
 	}
-	err = x.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+	err = x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		s.Decision, err = cl.Simulate(ctx, s.SimulateRequest)
 		return err
 	})
@@ -66,8 +66,8 @@ func (f *simulateFlags) run(ctx context.Context, x *iamCall, args []string) (err
 	return cli.ErrDenied
 }
 
-func (f *simulateFlags) request(args []string) (admin.SimulateRequest, error) {
-	in := admin.SimulateRequest{Action: args[0], Context: map[string][]string{}}
+func (f *simulateFlags) request(args []string) (adminapi.SimulateRequest, error) {
+	in := adminapi.SimulateRequest{Action: args[0], Context: map[string][]string{}}
 	if len(args) > 1 {
 		in.Bucket, in.Key, _ = strings.Cut(strings.TrimPrefix(strings.TrimPrefix(args[1], "s3://"), "arn:aws:s3:::"), "/")
 	}

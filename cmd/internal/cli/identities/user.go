@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 const presetHelp = "A policy is a managed policy (see `catena policy list`), or a preset for the buckets given with --bucket:\n" +
@@ -27,27 +27,27 @@ const bucketFlagHelp = "a `bucket` for the preset, or '*' for all; several allow
 
 func UserCommand(env cli.Env) *cobra.Command {
 	return parentCommand("user", "Manage users, who have their own keys and rights",
-		addIdentityCommand(env, users.User, &cobra.Command{
+		addIdentityCommand(env, iamclient.User, &cobra.Command{
 			Short: "Add a user, and print a pair of keys", Example: "  catena user add backup --policy readwrite --bucket backups >backup-keys",
 		}),
-		listIdentitiesCommand(env, users.User),
-		showIdentityCommand(env, users.User, "Show the keys, groups and policies of a user"),
-		statusCommand(env, users.User, "disable", "Suspend all keys of a user, and end their sessions"),
-		statusCommand(env, users.User, "enable", "Let the active keys of a disabled user work again"),
-		removeIdentityCommand(env, users.User, "Remove a user with all keys and inline policies; buckets and objects stay"),
+		listIdentitiesCommand(env, iamclient.User),
+		showIdentityCommand(env, iamclient.User, "Show the keys, groups and policies of a user"),
+		statusCommand(env, iamclient.User, "disable", "Suspend all keys of a user, and end their sessions"),
+		statusCommand(env, iamclient.User, "enable", "Let the active keys of a disabled user work again"),
+		removeIdentityCommand(env, iamclient.User, "Remove a user with all keys and inline policies; buckets and objects stay"),
 	)
 }
 
 func GroupCommand(env cli.Env) *cobra.Command {
 	return parentCommand("group", "Manage groups, whose policies apply to all members",
-		addIdentityCommand(env, users.Group, &cobra.Command{
+		addIdentityCommand(env, iamclient.Group, &cobra.Command{
 			Short: "Add a group", Example: "  catena group add analysts --policy readonly --bucket reports",
 		}),
-		listIdentitiesCommand(env, users.Group),
-		showIdentityCommand(env, users.Group, "Show the members and policies of a group"),
-		statusCommand(env, users.Group, "disable", "Deny the members of a group everything"),
-		statusCommand(env, users.Group, "enable", "Restore the rights of the members of a disabled group"),
-		removeIdentityCommand(env, users.Group, "Remove a group with its inline policies; its users stay"),
+		listIdentitiesCommand(env, iamclient.Group),
+		showIdentityCommand(env, iamclient.Group, "Show the members and policies of a group"),
+		statusCommand(env, iamclient.Group, "disable", "Deny the members of a group everything"),
+		statusCommand(env, iamclient.Group, "enable", "Restore the rights of the members of a disabled group"),
+		removeIdentityCommand(env, iamclient.Group, "Remove a group with its inline policies; its users stay"),
 		iamCommand(env, &cobra.Command{Use: "add-user GROUP USER", Short: "Add a user to a group", Args: cli.WantArgs(2, 2)},
 			func(ctx context.Context, x *iamCall, args []string) error {
 				return x.confirm(x.users.AddMember(ctx, args[0], args[1]), "added user %s to group %s", args[1], args[0])
@@ -59,13 +59,13 @@ func GroupCommand(env cli.Env) *cobra.Command {
 	)
 }
 
-func addIdentityCommand(env cli.Env, kind users.Kind, c *cobra.Command) *cobra.Command {
-	var rights users.Rights
+func addIdentityCommand(env cli.Env, kind iamclient.Kind, c *cobra.Command) *cobra.Command {
+	var rights iamclient.Rights
 	var groups []string
 	c.Use, c.Long, c.Args = "add NAME", presetHelp, cli.WantArgs(1, 1)
 	c.Flags().StringArrayVar(&rights.Policies, "policy", nil, "a `policy` to attach; several allowed")
 	c.Flags().StringArrayVar(&rights.Buckets, "bucket", nil, bucketFlagHelp)
-	if kind == users.User {
+	if kind == iamclient.User {
 		c.Flags().StringArrayVar(&groups, "group", nil, "a `group` to join; several allowed")
 	}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
@@ -76,12 +76,12 @@ func addIdentityCommand(env cli.Env, kind users.Kind, c *cobra.Command) *cobra.C
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
 		defer stop()
 		context.AfterFunc(ctx, stop)
-		return x.users.Add(ctx, users.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added users.AddResult) error {
+		return x.users.Add(ctx, iamclient.Identity{Kind: kind, Name: args[0]}, rights, groups, func(added iamclient.AddResult) error {
 			note := fmt.Sprintf("added %s %s (%s)", kind, added.Name, added.ARN)
 			if len(rights.Policies)+len(groups) == 0 {
 				note += " without rights; see `catena policy attach`"
 			}
-			if kind == users.Group {
+			if kind == iamclient.Group {
 				return x.Print(added, note+"\n")
 			}
 			return x.printPair(added, note, added.AccessKey, added.SecretKey)
@@ -89,7 +89,7 @@ func addIdentityCommand(env cli.Env, kind users.Kind, c *cobra.Command) *cobra.C
 	})
 }
 
-func listIdentitiesCommand(env cli.Env, kind users.Kind) *cobra.Command {
+func listIdentitiesCommand(env cli.Env, kind iamclient.Kind) *cobra.Command {
 	noun := kind.String() + "s"
 	c := &cobra.Command{Use: "list", Short: "List the " + noun + " of an account", Args: cli.NoArgs}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, _ []string) error {
@@ -101,10 +101,10 @@ func listIdentitiesCommand(env cli.Env, kind users.Kind) *cobra.Command {
 	})
 }
 
-func showIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Command {
+func showIdentityCommand(env cli.Env, kind iamclient.Kind, short string) *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: short, Long: "With --json, the result includes the documents of inline policies.", Args: cli.WantArgs(1, 1)}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		d, err := x.users.Show(ctx, users.Identity{Kind: kind, Name: args[0]})
+		d, err := x.users.Show(ctx, iamclient.Identity{Kind: kind, Name: args[0]})
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func showIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Comm
 	})
 }
 
-func formatDetails(kind users.Kind, d users.Details) string {
+func formatDetails(kind iamclient.Kind, d iamclient.Details) string {
 	rows := [][]string{{kind.String(), d.Name}, {"arn", d.ARN}, {"created", d.Created.Format(time.RFC3339)}}
 	add := func(label string, values ...string) {
 		for _, v := range values {
@@ -146,18 +146,18 @@ func policyText(name string, buckets []string) string {
 	return name + " for " + strings.Join(buckets, ", ")
 }
 
-func statusCommand(env cli.Env, kind users.Kind, verb, short string) *cobra.Command {
+func statusCommand(env cli.Env, kind iamclient.Kind, verb, short string) *cobra.Command {
 	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cli.WantArgs(1, 1)}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		id := users.Identity{Kind: kind, Name: args[0]}
+		id := iamclient.Identity{Kind: kind, Name: args[0]}
 		return x.confirm(x.users.SetDisabled(ctx, id, verb == "disable"), "%sd %s", verb, id)
 	})
 }
 
-func removeIdentityCommand(env cli.Env, kind users.Kind, short string) *cobra.Command {
+func removeIdentityCommand(env cli.Env, kind iamclient.Kind, short string) *cobra.Command {
 	c := &cobra.Command{Use: "remove NAME", Short: short, Long: "If the command is interrupted, run it again.", Args: cli.WantArgs(1, 1)}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
-		id := users.Identity{Kind: kind, Name: args[0]}
+		id := iamclient.Identity{Kind: kind, Name: args[0]}
 		return x.confirm(x.users.Remove(ctx, id), "removed %s", id)
 	})
 }

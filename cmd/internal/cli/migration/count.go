@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/progress"
 )
@@ -12,10 +12,10 @@ import (
 // count returns what the buckets really have here. It omits those that Catena cannot count now, whose last report must do.
 func (d *destination) count(ctx context.Context, buckets []string) map[string]*progress.Count {
 	counts := map[string]*progress.Count{}
-	for names := range slices.Chunk(buckets, admin.MaxUsageBuckets) {
-		var page admin.UsageResponse
-		err := d.flags.Call(ctx, func(ctx context.Context, c admin.Client) (err error) {
-			page, err = c.Usage(ctx, admin.UsageRequest{Buckets: names})
+	for names := range slices.Chunk(buckets, adminapi.MaxUsageBuckets) {
+		var page adminapi.UsageResponse
+		err := d.flags.Call(ctx, func(ctx context.Context, c adminapi.Client) (err error) {
+			page, err = c.Usage(ctx, adminapi.UsageRequest{Buckets: names})
 			return err
 		})
 		if err != nil {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/target"
 )
@@ -28,7 +28,7 @@ type destination struct {
 
 	// connect sets the other fields.
 	url     *url.URL
-	status  admin.Status
+	status  adminapi.Status
 	client  *target.Client
 	records []migrate.Record
 }
@@ -42,8 +42,8 @@ func newDestination(c *cobra.Command, env cli.Env) *destination {
 
 // connect asks the admin listener for the S3 address. The default one would often reach the source.
 func (d *destination) connect(ctx context.Context) error {
-	var cl admin.Client
-	err := d.flags.CallThroughFailover(ctx, cli.NewProgress(d.flags.Env), func(ctx context.Context, c admin.Client) (err error) {
+	var cl adminapi.Client
+	err := d.flags.CallThroughFailover(ctx, cli.NewProgress(d.flags.Env), func(ctx context.Context, c adminapi.Client) (err error) {
 		cl = c
 		d.status, err = c.Status(ctx)
 		return err

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/migrate"
-	"catena/cmd/internal/phrase"
 )
 
 const sourceHelp = "\n\nThe source's keys are in CATENA_SOURCE_ACCESS_KEY and CATENA_SOURCE_SECRET_KEY, or in the files that\n" +

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
-	"catena/cmd/internal/phrase"
 )
 
 // rescue is the result of `finish --without-source`.

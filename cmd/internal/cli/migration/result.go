@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/progress"
-	"catena/cmd/internal/phrase"
 )
 
 // rowBytes estimates the space of a version in the index.
@@ -32,7 +32,7 @@ type space struct {
 }
 
 // judgeDryRun adds the estimate of space, and returns an error if the migration would not succeed.
-func (r *result) judgeDryRun(st admin.Status) error {
+func (r *result) judgeDryRun(st adminapi.Status) error {
 	rest := progress.Count{Objects: r.Total.Objects - r.Arrived.Objects, Bytes: r.Total.Bytes - r.Arrived.Bytes}
 	needed := (rest.Bytes + rest.Objects*rowBytes) * int64(st.Factor)
 	r.Space = &space{Needed: needed, Free: st.Space.Free, Fits: needed <= st.Space.Free}

@@ -17,15 +17,15 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
-	"catena/cmd/internal/phrase"
 )
 
 const (
@@ -228,7 +228,7 @@ func (s *session) newEngine(ctx context.Context) (_ *migrate.Engine, err error) 
 	return migrate.New(cfg, s.records), nil
 }
 
-func (s *session) callAdmin(ctx context.Context, request func(context.Context, admin.Client) error) error {
+func (s *session) callAdmin(ctx context.Context, request func(context.Context, adminapi.Client) error) error {
 	return s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), request)
 }
 

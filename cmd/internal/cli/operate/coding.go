@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func CodingCommand(env cli.Env) *cobra.Command {
@@ -22,19 +22,19 @@ func CodingCommand(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return showCoding(ctx, out, cl) })
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error { return showCoding(ctx, out, cl) })
 	}
 	c.AddCommand(codingEnableCommand(env), codingBucketCommand(env), codingConvertCommand(env))
 	return c
 }
 
-func showCoding(ctx context.Context, out *cli.Output, cl admin.Client) error {
+func showCoding(ctx context.Context, out *cli.Output, cl adminapi.Client) error {
 	st, err := cl.Status(ctx)
 	switch {
 	case err != nil:
 		return err
 	case st.Coding == nil && st.Leader == "":
-		return admin.ErrUnavailable
+		return adminapi.ErrUnavailable
 	case st.Coding == nil:
 		return out.Print(nil, "erasure coding is off: all objects are replicated; see `catena coding enable --help`\n")
 	}
@@ -52,7 +52,7 @@ func codingEnableCommand(env cli.Env) *cobra.Command {
 			"A code cannot be disabled again, but --default=false makes replication the default." + cli.AdminHelp,
 		Args: cli.WantArgs(0, 1),
 	}
-	var in admin.CodingRequest
+	var in adminapi.CodingRequest
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	isDefault := c.Flags().Bool("default", false, "code the objects that name no storage class; without this flag, the default class stays as it is")
 	c.Flags().BoolVar(&in.AcceptWeakerCode, "accept-weaker-code", false, "allow a code with fewer parity shards than the cluster's")
@@ -64,7 +64,7 @@ func codingEnableCommand(env cli.Env) *cobra.Command {
 		if c.Flags().Changed("default") {
 			in.IsDefault = isDefault
 		}
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return setCoding(ctx, out, cl, in) })
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error { return setCoding(ctx, out, cl, in) })
 	}
 	return c
 }
@@ -77,7 +77,7 @@ func codingBucketCommand(env cli.Env) *cobra.Command {
 			"`catena coding convert`." + cli.AdminHelp,
 		Args: cli.WantArgs(1, 2),
 	}
-	var in admin.BucketCodingRequest
+	var in adminapi.BucketCodingRequest
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.Flags().StringVar(&in.Default, "default", "", "`class` of the objects that name none: coded, replicated, or cluster to follow the cluster's default")
 	addCodingFlags(c, &in.DryRun, &in.AcceptHostRisk)
@@ -89,12 +89,12 @@ func codingBucketCommand(env cli.Env) *cobra.Command {
 		if err := cmp.Or(err, cli.Usage(in.Validate())); err != nil {
 			return err
 		}
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return setBucketCoding(ctx, out, cl, in) })
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error { return setBucketCoding(ctx, out, cl, in) })
 	}
 	return c
 }
 
-func setBucketCoding(ctx context.Context, out *cli.Output, cl admin.Client, in admin.BucketCodingRequest) error {
+func setBucketCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.BucketCodingRequest) error {
 	res, err := cl.BucketCoding(ctx, in)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func optionalCode(args []string) (chain.Code, error) {
 	return code, cli.Usage(err)
 }
 
-func setCoding(ctx context.Context, out *cli.Output, cl admin.Client, in admin.CodingRequest) error {
+func setCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.CodingRequest) error {
 	res, err := cl.Coding(ctx, in)
 	if err != nil {
 		return err

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func codingConvertCommand(env cli.Env) *cobra.Command {
@@ -21,7 +21,7 @@ func codingConvertCommand(env cli.Env) *cobra.Command {
 			"If it is interrupted, run it again. It leaves alone the versions that it has marked." + cli.AdminHelp,
 		Args: cli.WantArgs(1, 1),
 	}
-	var in admin.ConvertRequest
+	var in adminapi.ConvertRequest
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.Flags().StringVar(&in.To, "to", "", "the storage `class`: STANDARD for copies, or STANDARD_IA for shards")
 	c.Flags().StringVar(&in.Prefix, "prefix", "", "only keys with this `prefix`")
@@ -44,12 +44,12 @@ func codingConvertCommand(env cli.Env) *cobra.Command {
 }
 
 // markAll repeats a request until no version is left, and adds up the responses.
-func markAll(ctx context.Context, flags *cli.AdminFlags, in admin.ConvertRequest) (sum admin.Conversion, err error) {
+func markAll(ctx context.Context, flags *cli.AdminFlags, in adminapi.ConvertRequest) (sum adminapi.Conversion, err error) {
 	progress := cli.NewProgress(flags.Env)
 	defer progress.Clear()
 	for isFirst := true; ; isFirst = false {
-		var step admin.Conversion
-		err := flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl admin.Client) (err error) {
+		var step adminapi.Conversion
+		err := flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
 			step, err = cl.Convert(ctx, in)
 			return err
 		})
@@ -72,7 +72,7 @@ func markAll(ctx context.Context, flags *cli.AdminFlags, in admin.ConvertRequest
 
 // withContinuation extends the error of a request with the flags that resume the work there. The first request needs none.
 // Any user can choose a key, so one with control characters is not printed.
-func withContinuation(err error, in admin.ConvertRequest) error {
+func withContinuation(err error, in adminapi.ConvertRequest) error {
 	if in.After == "" {
 		return err
 	}
@@ -90,11 +90,11 @@ func opposingRulesText(ids []string) (text string) {
 	return text
 }
 
-func versionsText(t admin.Tally) string {
+func versionsText(t adminapi.Tally) string {
 	return fmt.Sprintf("%s (%s)", phrase.CountText(t.Objects, "version", "versions"), phrase.FormatSize(t.Bytes))
 }
 
-func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
+func conversionText(in adminapi.ConvertRequest, sum adminapi.Conversion) string {
 	text := fmt.Sprintf("marked for conversion to %s: %s\n", in.To, versionsText(sum.Marked))
 	if sum.Unchanged.Objects > 0 {
 		text += fmt.Sprintf("already in that class, or marked before: %s\n", versionsText(sum.Unchanged))
@@ -102,7 +102,7 @@ func conversionText(in admin.ConvertRequest, sum admin.Conversion) string {
 	if sum.Small.Objects > 0 {
 		text += fmt.Sprintf("below 1 MiB, and always replicated: %s\n", versionsText(sum.Small))
 	}
-	if sum.Marked.Objects > 0 && in.To == admin.ClassReplicated {
+	if sum.Marked.Objects > 0 && in.To == adminapi.ClassReplicated {
 		text += "Copies take more space than shards. Check the free space in `catena status`.\n"
 	}
 	if sum.Marked.Objects+sum.Unchanged.Objects > 0 {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func FactorCommand(env cli.Env) *cobra.Command {
@@ -47,7 +47,7 @@ type factorFlags struct {
 
 func (f *factorFlags) run(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return f.flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+		return f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 			st, err := cl.Status(ctx)
 			if err != nil {
 				return err
@@ -59,7 +59,7 @@ func (f *factorFlags) run(c *cobra.Command, args []string) error {
 	if err != nil || to < 1 {
 		return cli.Usage(fmt.Errorf("factor: %q is not a number of copies (1 or more)", args[0]))
 	}
-	err = f.flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return f.change(ctx, cl, to) })
+	err = f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error { return f.change(ctx, cl, to) })
 	if err != nil || f.dryRun || f.wait <= 0 {
 		return err
 	}
@@ -71,12 +71,12 @@ func (f *factorFlags) run(c *cobra.Command, args []string) error {
 
 // change prints the effects of the new factor, then sets it. The server refuses the change if
 // the factor is no longer the one that the effects were computed for.
-func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error {
+func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) error {
 	st, err := cl.Status(ctx)
 	if err != nil {
 		return err
 	}
-	in := admin.FactorRequest{From: st.Factor, To: to, DryRun: true, AcceptDataLoss: f.accept}
+	in := adminapi.FactorRequest{From: st.Factor, To: to, DryRun: true, AcceptDataLoss: f.accept}
 	preview, err := cl.Factor(ctx, in)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func (f *factorFlags) change(ctx context.Context, cl admin.Client, to int) error
 
 // hasFactor returns a goal that is reached once every chain has as many members as the factor.
 func hasFactor(to int) cli.Goal {
-	return func(st admin.Status) (cli.Outcome, error) {
+	return func(st adminapi.Status) (cli.Outcome, error) {
 		switch {
 		case st.Factor != to:
 			return cli.Outcome{}, fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)

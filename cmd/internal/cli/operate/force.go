@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const forceWarning = "If the chain has the system tablet, " + status.RevocationWarning + ".\n"
@@ -55,7 +55,7 @@ func ForceCommand(env cli.Env) *cobra.Command {
 			if args[0] == allChains {
 				return forceAll(c.Context(), flags, out, in, args[1])
 			}
-			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 				return force(ctx, out, cl, in, args[1])
 			})
 		},
@@ -69,7 +69,7 @@ func ForceCommand(env cli.Env) *cobra.Command {
 
 // forceRequest returns the request without replica and epoch, which only the server knows. Its
 // error lists everything that is wrong with the arguments.
-func forceRequest(id, reason string, accept bool) (admin.ForceRequest, error) {
+func forceRequest(id, reason string, accept bool) (adminapi.ForceRequest, error) {
 	n, err := strconv.ParseUint(id, 10, 64)
 	var errs []error
 	if id != allChains && (err != nil || n == 0) {
@@ -82,12 +82,12 @@ func forceRequest(id, reason string, accept bool) (admin.ForceRequest, error) {
 		errs = append(errs, errors.New("force: a forced start may permanently lose acknowledged writes, including revocations of keys; "+
 			"confirm with --i-accept-data-loss"))
 	}
-	return admin.ForceRequest{Chain: chain.ChainID(n), Reason: reason, AcceptDataLoss: accept}, errors.Join(errs...)
+	return adminapi.ForceRequest{Chain: chain.ChainID(n), Reason: reason, AcceptDataLoss: accept}, errors.Join(errs...)
 }
 
 // force sends the request with the chain's current epoch. If the chain changes meanwhile, the
 // server refuses it.
-func force(ctx context.Context, out *cli.Output, cl admin.Client, in admin.ForceRequest, replica string) error {
+func force(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.ForceRequest, replica string) error {
 	st, err := cl.Status(ctx)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func force(ctx context.Context, out *cli.Output, cl admin.Client, in admin.Force
 		return err
 	}
 	if status.IsPosition(*c) {
-		return &admin.Refusal{Reason: fmt.Sprintf("chain %d is a position of coding group %d, which cannot be forced: it is rebuilt once enough other positions work", c.ID, c.Group)}
+		return &adminapi.Refusal{Reason: fmt.Sprintf("chain %d is a position of coding group %d, which cannot be forced: it is rebuilt once enough other positions work", c.ID, c.Group)}
 	}
 	if in.Replica, err = findReplica(c, replica); err != nil {
 		return err
@@ -115,9 +115,9 @@ func force(ctx context.Context, out *cli.Output, cl admin.Client, in admin.Force
 }
 
 // forceAll forces each chain that is down from its newest replica on a store. It continues after a refusal.
-func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in admin.ForceRequest, name string) error {
-	var st admin.Status
-	err := flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) { st, err = cl.Status(ctx); return err })
+func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in adminapi.ForceRequest, name string) error {
+	var st adminapi.Status
+	err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
 	if err != nil {
 		return err
 	}
@@ -129,11 +129,11 @@ func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in ad
 	if len(requests) == 0 {
 		return fmt.Errorf("force: no chain that is down has a replica on store %.8s", store.ID)
 	}
-	forced := []admin.ForceResponse{}
+	forced := []adminapi.ForceResponse{}
 	var failures []string
 	for _, in := range requests {
-		var res admin.ForceResponse
-		err := flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) { res, err = cl.Force(ctx, in); return err })
+		var res adminapi.ForceResponse
+		err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { res, err = cl.Force(ctx, in); return err })
 		if err != nil {
 			failures = append(failures, fmt.Sprintf("chain %d: %v", in.Chain, err))
 			continue
@@ -145,8 +145,8 @@ func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in ad
 }
 
 // forceRequestsFor completes in for each chain that is down and has a replica on the store.
-func forceRequestsFor(st admin.Status, in admin.ForceRequest, store string) (requests []admin.ForceRequest) {
-	isOnStore := func(r admin.Replica) bool { return r.Store.String() == store }
+func forceRequestsFor(st adminapi.Status, in adminapi.ForceRequest, store string) (requests []adminapi.ForceRequest) {
+	isOnStore := func(r adminapi.Replica) bool { return r.Store.String() == store }
 	for _, c := range st.Trouble {
 		known := c.Known()
 		if i := slices.IndexFunc(known, isOnStore); i >= 0 && c.Down && !status.IsPosition(c) {
@@ -158,20 +158,20 @@ func forceRequestsFor(st admin.Status, in admin.ForceRequest, store string) (req
 }
 
 // findChain returns the status of a chain. The server lists only chains with a problem.
-func findChain(st admin.Status, id chain.ChainID) (*admin.Chain, error) {
+func findChain(st adminapi.Status, id chain.ChainID) (*adminapi.Chain, error) {
 	for i := range st.Trouble {
 		if st.Trouble[i].ID == id {
 			return &st.Trouble[i], nil
 		}
 	}
-	return nil, &admin.Refusal{Reason: fmt.Sprintf("chain %d is healthy, or does not exist", id)}
+	return nil, &adminapi.Refusal{Reason: fmt.Sprintf("chain %d is healthy, or does not exist", id)}
 }
 
 // findReplica returns the replica with the given id, in which the id of the store may be
 // abbreviated to 8 or more digits.
-func findReplica(c *admin.Chain, text string) (admin.Replica, error) {
+func findReplica(c *adminapi.Chain, text string) (adminapi.Replica, error) {
 	store, inc, ok := strings.Cut(text, "/")
-	var found []admin.Replica
+	var found []adminapi.Replica
 	var names []string
 	for _, r := range c.Known() {
 		names = append(names, r.String())
@@ -183,8 +183,8 @@ func findReplica(c *admin.Chain, text string) (admin.Replica, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return admin.Replica{}, cli.Usage(fmt.Errorf("force: chain %d has no replica %q (STORE/INCARNATION); it has %s",
+		return adminapi.Replica{}, cli.Usage(fmt.Errorf("force: chain %d has no replica %q (STORE/INCARNATION); it has %s",
 			c.ID, text, strings.Join(names, ", ")))
 	}
-	return admin.Replica{}, cli.Usage(fmt.Errorf("force: %q matches several replicas of chain %d: give the full id", text, c.ID))
+	return adminapi.Replica{}, cli.Usage(fmt.Errorf("force: %q matches several replicas of chain %d: give the full id", text, c.ID))
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const quarantineHelp = "A store puts a copy of a chunk in quarantine when it is no longer used: the chunk was deleted while the store was away,\n" +
@@ -33,7 +33,7 @@ func QuarantineCommand(env cli.Env) *cobra.Command {
 }
 
 // addSelector adds the flags that select copies.
-func addSelector(c *cobra.Command, s *admin.Selector) {
+func addSelector(c *cobra.Command, s *adminapi.Selector) {
 	c.Flags().StringVar(&s.Store, "store", "", "only copies on this `store`: its directory, or at least 8 digits of its id")
 	c.Flags().Uint64Var((*uint64)(&s.Chain), "chain", 0, "only copies of this chain, by its `number`")
 	c.Flags().StringVar(&s.Chunk, "chunk", "", "only copies of this `chunk`, by its name in the list")
@@ -41,7 +41,7 @@ func addSelector(c *cobra.Command, s *admin.Selector) {
 
 // findStore returns the id of the store with the given directory or abbreviated id,
 // and "" for "".
-func findStore(ctx context.Context, cl admin.Client, name string) (string, error) {
+func findStore(ctx context.Context, cl adminapi.Client, name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
@@ -64,16 +64,16 @@ func findStore(ctx context.Context, cl admin.Client, name string) (string, error
 
 func quarantineListCommand(env cli.Env) *cobra.Command {
 	var flags *cli.AdminFlags
-	var in admin.QuarantineRequest
+	var in adminapi.QuarantineRequest
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "list", Short: "List the copies in quarantine: why, since when, and when they are dropped",
 		Long: quarantineHelp + "\n\n--json prints the response to POST /v1/quarantine/list." + cli.AdminHelp, Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if in.Max < 1 || in.Max > admin.MaxListed {
-				return cli.Usage(fmt.Errorf("quarantine: --limit is %d, want 1 to %d", in.Max, admin.MaxListed))
+			if in.Max < 1 || in.Max > adminapi.MaxListed {
+				return cli.Usage(fmt.Errorf("quarantine: --limit is %d, want 1 to %d", in.Max, adminapi.MaxListed))
 			}
-			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
 				if in.Store, err = findStore(ctx, cl, in.Store); err != nil {
 					return err
 				}
@@ -99,7 +99,7 @@ func quarantineListCommand(env cli.Env) *cobra.Command {
 }
 
 // printLeftovers prints the copies that are not in quarantine either, but take space as well.
-func printLeftovers(ctx context.Context, w io.Writer, cl admin.Client) error {
+func printLeftovers(ctx context.Context, w io.Writer, cl adminapi.Client) error {
 	st, err := cl.Status(ctx)
 	if err != nil {
 		return err
@@ -111,14 +111,14 @@ func printLeftovers(ctx context.Context, w io.Writer, cl admin.Client) error {
 }
 
 // noCopies returns the message for a selection without copies.
-func noCopies(s admin.Selector) string {
-	if s == (admin.Selector{}) {
+func noCopies(s adminapi.Selector) string {
+	if s == (adminapi.Selector{}) {
 		return "quarantine is empty"
 	}
 	return "no copy in quarantine matches the selection"
 }
 
-func printQuarantine(w io.Writer, q admin.Quarantine, s admin.Selector) error {
+func printQuarantine(w io.Writer, q adminapi.Quarantine, s adminapi.Selector) error {
 	if q.Copies == 0 {
 		_, err := fmt.Fprintln(w, noCopies(s))
 		return err
@@ -146,17 +146,17 @@ func printQuarantine(w io.Writer, q admin.Quarantine, s admin.Selector) error {
 func quarantineDropCommand(env cli.Env) *cobra.Command {
 	var flags *cli.AdminFlags
 	var out *cli.Output
-	var in admin.DropRequest
+	var in adminapi.DropRequest
 	c := &cobra.Command{
 		Use: "drop (--all | --store STORE | --chain N | --chunk CHUNK)", Short: "Drop copies in quarantine now, to free their space",
 		Long: quarantineHelp + "\n\nThe server keeps every copy that it knows an object needs. While a member of its chain or its tablet is down,\n" +
 			"it cannot tell, and dropping the copy requires --i-accept-data-loss." + cli.AdminHelp,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if in.All != (in.Selector == admin.Selector{}) {
+			if in.All != (in.Selector == adminapi.Selector{}) {
 				return cli.Usage(errors.New("quarantine: give either --all, or a --store, --chain or --chunk"))
 			}
-			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
 				if in.Store, err = findStore(ctx, cl, in.Store); err != nil {
 					return err
 				}
@@ -181,7 +181,7 @@ func quarantineDropCommand(env cli.Env) *cobra.Command {
 
 // dropCopies repeats the request until no copy is left, because one request drops only as many
 // copies as fit in its timeout. It returns the last response, with the sums of all.
-func dropCopies(ctx context.Context, cl admin.Client, in admin.DropRequest) (admin.DropResponse, error) {
+func dropCopies(ctx context.Context, cl adminapi.Client, in adminapi.DropRequest) (adminapi.DropResponse, error) {
 	copies, bytes := 0, int64(0)
 	for {
 		out, err := cl.Drop(ctx, in)
@@ -200,7 +200,7 @@ func dropCopies(ctx context.Context, cl admin.Client, in admin.DropRequest) (adm
 }
 
 // droppedText describes the result of dropCopies.
-func droppedText(in admin.DropRequest, res admin.DropResponse) string {
+func droppedText(in adminapi.DropRequest, res adminapi.DropResponse) string {
 	switch {
 	case res.Copies == 0:
 		return noCopies(in.Selector) + "\n"

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func RepairCommand(env cli.Env) *cobra.Command {
@@ -26,14 +26,14 @@ func RepairCommand(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 			switch st, err := cl.Status(ctx); {
 			case err != nil:
 				return err
 			case st.Repair.Share > 0:
 				return printRepair(out, st.Repair)
 			case st.Leader == "":
-				return admin.ErrUnavailable
+				return adminapi.ErrUnavailable
 			}
 			return errors.New("the server or the leading master runs an older release; upgrade all nodes, and run `catena upgrade`")
 		})
@@ -51,7 +51,7 @@ func repairSetCommand(env cli.Env) *cobra.Command {
 		Example: "  catena repair set --share 60 --cap 100MiB --replace-after 30m\n  catena repair set --share default --cap none",
 		Args:    cli.NoArgs,
 	}
-	var in admin.RepairRequest
+	var in adminapi.RepairRequest
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.Flags().Func("share", fmt.Sprintf("`percent` of a disk's time for repairs while clients compete, from 1 to 100; initially %d", chain.DefaultRepairShare),
 		setting(&in.Share, parseShare))
@@ -59,13 +59,13 @@ func repairSetCommand(env cli.Env) *cobra.Command {
 	c.Flags().Func("replace-after", "`duration` of an absence after which copies and voters are replaced, from 10s to 30d; initially 10m",
 		setting(&in.ReplaceAfter, parseSeconds))
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if in == (admin.RepairRequest{}) {
+		if in == (adminapi.RepairRequest{}) {
 			return cli.Usage(fmt.Errorf("want --share, --cap or --replace-after; see %s --help", c.CommandPath()))
 		}
 		if err := in.Command().Validate(); err != nil {
 			return cli.Usage(err)
 		}
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 			s, err := cl.SetRepair(ctx, in)
 			if err != nil {
 				return err
@@ -115,7 +115,7 @@ func parseSeconds(text string) (uint32, error) {
 	return uint32(min(d/time.Second, math.MaxUint32)), nil
 }
 
-func printRepair(out *cli.Output, s admin.RepairSettings) error {
+func printRepair(out *cli.Output, s adminapi.RepairSettings) error {
 	limit := "none"
 	if s.Cap > 0 {
 		limit = input.Size(s.Cap).String() + "/s"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/base/input"
 )
 
 // FuzzRepairSettings checks that the flags accept what `catena repair` prints, and that no number selects a default.

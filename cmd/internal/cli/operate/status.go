@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/logging"
 )
 
 func StatusCommand(env cli.Env) *cobra.Command {
@@ -33,7 +33,7 @@ func StatusCommand(env cli.Env) *cobra.Command {
 			if err := flags.AwaitHealth(c.Context(), wait, ignoreDamage); err != nil {
 				return err
 			}
-			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 				if asJSON {
 					return printStatusJSON(ctx, env.Stdout, cl)
 				}
@@ -53,9 +53,9 @@ func StatusCommand(env cli.Env) *cobra.Command {
 	return c
 }
 
-// printStatusJSON prints the server's response. It does not decode it into admin.Status, which
+// printStatusJSON prints the server's response. It does not decode it into adminapi.Status, which
 // would drop the fields of a newer server.
-func printStatusJSON(ctx context.Context, w io.Writer, cl admin.Client) error {
+func printStatusJSON(ctx context.Context, w io.Writer, cl adminapi.Client) error {
 	raw, err := cl.StatusJSON(ctx)
 	if err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/dirfile"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TokenCommand(env cli.Env) *cobra.Command {
@@ -36,11 +36,11 @@ func tokenCreateCommand(env cli.Env) *cobra.Command {
 			"The server must run a voter of the masters; `catena status` shows which do." + cli.AdminHelp,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			in := admin.TokenRequest{Seconds: int64(ttl / time.Second), Roles: strings.Split(roles, ",")}
+			in := adminapi.TokenRequest{Seconds: int64(ttl / time.Second), Roles: strings.Split(roles, ",")}
 			if _, _, err := in.Parse(); err != nil {
 				return cli.Usage(fmt.Errorf("token: %w", err))
 			}
-			return flags.Retry(c.Context(), wait, func(ctx context.Context, cl admin.Client) error {
+			return flags.Retry(c.Context(), wait, func(ctx context.Context, cl adminapi.Client) error {
 				res, err := cl.Token(ctx, in)
 				switch {
 				case err != nil:
@@ -53,7 +53,7 @@ func tokenCreateCommand(env cli.Env) *cobra.Command {
 		},
 	}
 	flags, out = cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
-	c.Flags().DurationVar(&ttl, "ttl", time.Hour, fmt.Sprintf("how long the token admits nodes, at most %.0fh", admin.MaxTokenTTL.Hours()))
+	c.Flags().DurationVar(&ttl, "ttl", time.Hour, fmt.Sprintf("how long the token admits nodes, at most %.0fh", adminapi.MaxTokenTTL.Hours()))
 	c.Flags().StringVar(&roles, "roles", chain.AllRoles.String(), "the `roles` that a node may have, separated by commas")
 	c.Flags().StringVar(&file, "out", "", "write the token to a `file` for --join-token-file, which only this user can read, instead of printing it")
 	c.Flags().DurationVar(&wait, "wait", 0, "retry up to this long, for a server that is still starting")

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/activity"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/activity"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/logging"
 )
 
 // TraceCommand returns `catena trace`.
@@ -57,9 +57,9 @@ func (t *tracer) run(ctx context.Context) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	for ticks := time.Tick(admin.PollEvery); ; {
-		var got admin.Trace
-		err := t.flags.Call(ctx, func(ctx context.Context, cl admin.Client) (err error) {
+	for ticks := time.Tick(adminapi.PollEvery); ; {
+		var got adminapi.Trace
+		err := t.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 			got, err = cl.Trace(ctx, t.poll)
 			return err
 		})
@@ -89,7 +89,7 @@ func (t *tracer) report(state string) {
 	}
 }
 
-func (t *tracer) print(got admin.Trace) (err error) {
+func (t *tracer) print(got adminapi.Trace) (err error) {
 	if got.Began && t.state != "" {
 		fmt.Fprintln(t.env.Stderr, "a gateway has only now begun to trace, so requests may be missing")
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func UpgradeCommand(env cli.Env) *cobra.Command {
@@ -22,12 +22,12 @@ func UpgradeCommand(env cli.Env) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	without := c.Flags().StringSlice("without", nil, "do not wait for this `NODE`, which is gone for good; several allowed")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error { return upgrade(ctx, out, cl, *without) })
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error { return upgrade(ctx, out, cl, *without) })
 	}
 	return c
 }
 
-func upgrade(ctx context.Context, out *cli.Output, cl admin.Client, without []string) error {
+func upgrade(ctx context.Context, out *cli.Output, cl adminapi.Client, without []string) error {
 	in, err := upgradeRequest(ctx, cl, without)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func upgrade(ctx context.Context, out *cli.Output, cl admin.Client, without []st
 }
 
 // upgradeRequest resolves the names of the nodes that are gone.
-func upgradeRequest(ctx context.Context, cl admin.Client, without []string) (in admin.UpgradeRequest, err error) {
+func upgradeRequest(ctx context.Context, cl adminapi.Client, without []string) (in adminapi.UpgradeRequest, err error) {
 	if len(without) == 0 {
 		return in, nil
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/backup"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/backup"
 )
 
 const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the root's\n" +
@@ -67,7 +67,7 @@ func BackupCommand(env cli.Env) *cobra.Command {
 
 // fetchBackup gets a backup from the server and decrypts it.
 func fetchBackup(ctx context.Context, flags *cli.AdminFlags) (b *backup.Backup, err error) {
-	err = flags.Call(ctx, func(ctx context.Context, cl admin.Client) error {
+	err = flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
 		res, err := cl.Backup(ctx)
 		if err != nil {
 			return err

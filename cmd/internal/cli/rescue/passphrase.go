@@ -8,11 +8,11 @@ import (
 	"strings"
 	"unicode"
 
-	"catena/cmd/internal/backup"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/node/backup"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // This file finds the passphrase of a backup.

@@ -13,14 +13,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/backup"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/node/backup"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/secrets/keys"
+	"catena/cmd/internal/secrets/rootkey"
 	"catena/cmd/internal/server"
 	"catena/master"
 )
@@ -42,7 +42,7 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 type restoreRequest struct {
 	file      string
 	settings  config.Config
-	overrides identity.Overrides
+	overrides datadir.Overrides
 	// asServer is set if a new node takes all roles.
 	asServer bool
 	// hasStateDirFlag is set if the command line has --state-dir, which the start needs too.
@@ -101,7 +101,7 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 // restoreOverrides are the flags of AddOverrides that decide which directories are used.
 var restoreOverrides = []string{"new-store", "older-state", "replaced-store", "rebuild-identity"}
 
-func addRestoreOverrides(c *cobra.Command, o *identity.Overrides) {
+func addRestoreOverrides(c *cobra.Command, o *datadir.Overrides) {
 	var server cobra.Command
 	cli.AddOverrides(&server, o)
 	for _, name := range restoreOverrides {
@@ -111,7 +111,7 @@ func addRestoreOverrides(c *cobra.Command, o *identity.Overrides) {
 	}
 }
 
-// explainOverrides extends an error of identity.Open, whose advice about flags is worded for a start of the server.
+// explainOverrides extends an error of datadir.Open, whose advice about flags is worded for a start of the server.
 func explainOverrides(err error) error {
 	advises := func(flag string) bool { return strings.Contains(err.Error(), "--"+flag) }
 	errs := []error{err}
@@ -157,7 +157,7 @@ func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResul
 	if err != nil {
 		return out, err
 	}
-	before, exists := identity.Peek(r.settings.Dirs)
+	before, exists := datadir.Peek(r.settings.Dirs)
 	cfg, err := r.identityConfig(b, before, exists)
 	if err != nil {
 		return out, err
@@ -177,7 +177,7 @@ func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResul
 		}
 	}
 	cfg.Probe, cfg.Restoring = env.Probe, cfg.Restoring && leader == nil
-	set, err := identity.Open(cfg)
+	set, err := datadir.Open(cfg)
 	if err != nil {
 		return out, explainOverrides(err)
 	}
@@ -188,7 +188,7 @@ func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResul
 }
 
 // sealKeys seals the keys of a backup before they reach a directory. rec is the record of the directories, or zero.
-func (r *restoreRequest) sealKeys(ctx context.Context, b *backup.Backup, rec identity.Record) error {
+func (r *restoreRequest) sealKeys(ctx context.Context, b *backup.Backup, rec datadir.Record) error {
 	root, err := rootkey.Load(r.settings.RootKey)
 	switch {
 	case err != nil || r.unsealed || max(b.State.Feature, rec.FeatureLevel()) < chain.FeatureEncryption:
@@ -202,7 +202,7 @@ func (r *restoreRequest) sealKeys(ctx context.Context, b *backup.Backup, rec ide
 }
 
 // findLosses reports what the directories need from a backup. before is their record from before they were opened.
-func findLosses(set *identity.Set, before identity.Record, saved keys.Keys, hasLeader bool) (lostKeys, lostMasters bool) {
+func findLosses(set *datadir.Set, before datadir.Record, saved keys.Keys, hasLeader bool) (lostKeys, lostMasters bool) {
 	if !before.Formed {
 		return false, true
 	}
@@ -215,7 +215,7 @@ func findLosses(set *identity.Set, before identity.Record, saved keys.Keys, hasL
 }
 
 // install writes the parts of a backup that r names.
-func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
+func (r restoreResult) install(b *backup.Backup, set *datadir.Set) error {
 	if !r.Keys && !r.Masters {
 		err := errors.New("most masters in these directories still have their logs, and the keys are readable, so nothing was restored: start the server as usual")
 		return errors.Join(err, server.CheckMasterKey(set.Dirs(), b.Keys))
@@ -233,8 +233,8 @@ func (r restoreResult) install(b *backup.Backup, set *identity.Set) error {
 
 // identityConfig returns the configuration for opening the directories, or an error if the backup does not match them. rec is
 // their record, if they have one.
-func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, exists bool) (identity.Config, error) {
-	cfg := identity.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides, StoreOf: server.StoreOf}
+func (r *restoreRequest) identityConfig(b *backup.Backup, rec datadir.Record, exists bool) (datadir.Config, error) {
+	cfg := datadir.Config{Dirs: r.settings.Dirs, StateDir: r.settings.StateDir, Roles: rec.NodeRoles(), Overrides: r.overrides, StoreOf: server.StoreOf}
 	switch {
 	case !exists && !b.HasNetwork:
 		return cfg, errors.New("the directories have no store, and the backup is of a server without other nodes. " +
@@ -251,13 +251,13 @@ func (r *restoreRequest) identityConfig(b *backup.Backup, rec identity.Record, e
 		return cfg, fmt.Errorf("the directories belong to a node with only the role %s, which cannot run a master: restore to an empty directory", cfg.Roles)
 	default:
 		cfg.Restoring = true
-		cfg.CheckPlan = func(p identity.Plan, _ func(string) error) error { return server.CheckStoreData(p) }
+		cfg.CheckPlan = func(p datadir.Plan, _ func(string) error) error { return server.CheckStoreData(p) }
 	}
 	return cfg, nil
 }
 
 // hasMasters reports whether a majority of the voters in a record can run.
-func hasMasters(set *identity.Set, rec identity.Record) bool {
+func hasMasters(set *datadir.Set, rec datadir.Record) bool {
 	cfg := master.Config{Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: true}
 	for _, u := range set.Plan().Use {
 		if d, err := server.MasterDir(u, server.NewFS()); err == nil && slices.Contains(cfg.Recorded, u.Store) {
@@ -268,7 +268,7 @@ func hasMasters(set *identity.Set, rec identity.Record) bool {
 }
 
 // startCommand returns the command that starts a node.
-func (r *restoreRequest) startCommand(b *backup.Backup, rec identity.Record) string {
+func (r *restoreRequest) startCommand(b *backup.Backup, rec datadir.Record) string {
 	words := []string{"catena", "server"}
 	if rec.NodeRoles() == chain.RoleMaster {
 		words[1] = "master"

@@ -9,14 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/operator"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func giveUpCommand(env cli.Env) *cobra.Command {
 	var flags *cli.AdminFlags
-	var in admin.GiveUpRequest
+	var in adminapi.GiveUpRequest
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "give-up NAME... --i-accept-data-loss", Short: "Let a restore go on without nodes or stores that are lost for good",
@@ -32,7 +32,7 @@ func giveUpCommand(env cli.Env) *cobra.Command {
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 				st, err := cl.Status(ctx)
 				if err != nil {
 					return err
@@ -59,9 +59,9 @@ func giveUpCommand(env cli.Env) *cobra.Command {
 }
 
 // resolveAwaited returns the awaited stores that names refer to. r may be nil.
-func resolveAwaited(r *admin.Restore, names []string) (stores []chain.StoreID, err error) {
+func resolveAwaited(r *adminapi.Restore, names []string) (stores []chain.StoreID, err error) {
 	if r == nil {
-		return nil, &admin.Refusal{Reason: operator.NoRestore}
+		return nil, &adminapi.Refusal{Reason: operator.NoRestore}
 	}
 	for _, name := range names {
 		meanings := map[string]bool{}
@@ -86,7 +86,7 @@ func resolveAwaited(r *admin.Restore, names []string) (stores []chain.StoreID, e
 }
 
 // awaitedMeaning returns the host, node or store id that a name refers to, or "" if there is none.
-func awaitedMeaning(a admin.AwaitedStore, name string) string {
+func awaitedMeaning(a adminapi.AwaitedStore, name string) string {
 	switch {
 	case name != "" && name == a.Host:
 		return a.Host

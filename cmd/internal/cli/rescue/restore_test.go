@@ -11,19 +11,19 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/dirfile"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/fixture"
+	"catena/cmd/internal/secrets/keys"
 	"catena/cmd/internal/server"
 	"catena/master"
 )
 
 // formedDirs returns three locked directories whose masters have logs.
-func formedDirs(t *testing.T) *identity.Set {
-	set, err := identity.Open(identity.Config{Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}})
+func formedDirs(t *testing.T) *datadir.Set {
+	set, err := datadir.Open(datadir.Config{Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}})
 	require.NoError(t, err)
 	require.NoError(t, set.Form())
 	rec := set.Record()
@@ -97,7 +97,7 @@ func TestPassphraseIsFirstTriedByteForByte(t *testing.T) {
 
 func TestGiveUpResolvesNames(t *testing.T) {
 	id := func(digits string) string { return digits + strings.Repeat("0", 32-len(digits)) }
-	r := &admin.Restore{Awaited: []admin.AwaitedStore{
+	r := &adminapi.Restore{Awaited: []adminapi.AwaitedStore{
 		{Store: id("aaaa1"), Node: id("bbbb"), Host: "h1"}, {Store: id("aaaa2"), Node: id("bbbb"), Host: "h1"}, {Store: id("cccc")},
 	}}
 	for name, want := range map[string]int{"h1": 2, "bbbb": 2, "aaaa2": 1, "aaaa": 0, "h2": 0, "": 0} {

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/keys"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/secrets/keys"
 )
 
 // This file has the commands for the content of the keys file.
@@ -24,7 +24,7 @@ const replaceKeysHelp = "\nMost voters of the masters must run. Masters and gate
 
 // replacedKeys is the result of both commands.
 type replacedKeys struct {
-	admin.Keys
+	adminapi.Keys
 	SecretKey   string `json:"secret_key,omitempty"`
 	NeedsBackup bool   `json:"needs_backup"`
 }
@@ -43,7 +43,7 @@ func rootKeysCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return cli.Usage(err)
 		}
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) error {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
 			state, err := replacePair(ctx, cl, pair)
 			if err != nil {
 				return err
@@ -75,9 +75,9 @@ func chosenPair(c *cobra.Command) (keys.Pair, error) {
 }
 
 // replacePair also succeeds if the pair is in force although the response was lost, in this run or an earlier one.
-func replacePair(ctx context.Context, cl admin.Client, pair keys.Pair) (admin.Keys, error) {
-	state, err := cl.ReplaceKeys(ctx, admin.ReplaceKeysRequest{AccessKey: pair.Access, SecretKey: pair.Secret})
-	if _, isRefused := errors.AsType[*admin.Refusal](err); err == nil || isRefused {
+func replacePair(ctx context.Context, cl adminapi.Client, pair keys.Pair) (adminapi.Keys, error) {
+	state, err := cl.ReplaceKeys(ctx, adminapi.ReplaceKeysRequest{AccessKey: pair.Access, SecretKey: pair.Secret})
+	if _, isRefused := errors.AsType[*adminapi.Refusal](err); err == nil || isRefused {
 		return state, err
 	}
 	cl.Access, cl.Secret = pair.Access, pair.Secret
@@ -96,16 +96,16 @@ func clusterSecretCommand(env cli.Env) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	wait := c.Flags().Duration("wait", time.Minute, "how long to wait until a gateway has sealed all records again")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var state admin.Keys
-		err := flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
-			state, err = cl.ReplaceKeys(ctx, admin.ReplaceKeysRequest{ClusterSecret: true})
+		var state adminapi.Keys
+		err := flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
+			state, err = cl.ReplaceKeys(ctx, adminapi.ReplaceKeysRequest{ClusterSecret: true})
 			return err
 		})
 		if err != nil {
 			return err
 		}
 		if !state.Resealed && *wait > 0 {
-			err = flags.Retry(c.Context(), *wait, func(ctx context.Context, cl admin.Client) error {
+			err = flags.Retry(c.Context(), *wait, func(ctx context.Context, cl adminapi.Client) error {
 				latest, err := cl.Keys(ctx)
 				if err != nil {
 					return err
@@ -124,7 +124,7 @@ func clusterSecretCommand(env cli.Env) *cobra.Command {
 
 const notResealed = "some records may still be sealed with an earlier cluster secret; a running gateway seals them again by itself"
 
-func keysSection(ctx context.Context, cl admin.Client) (any, string, error) {
+func keysSection(ctx context.Context, cl adminapi.Client) (any, string, error) {
 	state, err := cl.Keys(ctx)
 	when := func(t time.Time) string {
 		if t.IsZero() {
@@ -137,7 +137,7 @@ func keysSection(ctx context.Context, cl admin.Client) (any, string, error) {
 }
 
 // keysTable describes the keys of each node, and what is left to do.
-func keysTable(state admin.Keys) string {
+func keysTable(state adminapi.Keys) string {
 	rows := [][]string{{"HOST", "NODE", "KEYS", "SEALED BY"}}
 	var notes strings.Builder
 	for _, n := range state.Nodes {

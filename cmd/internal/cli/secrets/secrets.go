@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // kinds has a subcommand of `catena secrets replace` for each kind of secret.
@@ -20,7 +20,7 @@ var kinds = []func(cli.Env) *cobra.Command{
 type section struct {
 	// field is its name in JSON.
 	field string
-	fetch func(context.Context, admin.Client) (value any, text string, err error)
+	fetch func(context.Context, adminapi.Client) (value any, text string, err error)
 }
 
 var sections = []section{{"keys", keysSection}, {"trust", fetchTrust}}
@@ -33,7 +33,7 @@ func Command(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
 			values, texts := map[string]any{}, make([]string, len(sections))
 			for i, s := range sections {
 				if values[s.field], texts[i], err = s.fetch(ctx, cl); err != nil {

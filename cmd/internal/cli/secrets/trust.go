@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
 )
 
@@ -94,8 +94,8 @@ func (t trustChange) command(env cli.Env) *cobra.Command {
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		in := admin.TrustRequest{Action: t.action}
-		err := flags.Call(c.Context(), func(ctx context.Context, cl admin.Client) (err error) {
+		in := adminapi.TrustRequest{Action: t.action}
+		err := flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
 			if len(args) > 0 {
 				if in.Node, err = t.resolve(ctx, cl, args[0]); err != nil {
 					return err
@@ -106,8 +106,8 @@ func (t trustChange) command(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var trust *admin.Trust
-		err = flags.Retry(c.Context(), confirmWait, func(ctx context.Context, cl admin.Client) (err error) {
+		var trust *adminapi.Trust
+		err = flags.Retry(c.Context(), confirmWait, func(ctx context.Context, cl adminapi.Client) (err error) {
 			trust, err = confirmed(ctx, cl, in)
 			return err
 		})
@@ -120,7 +120,7 @@ func (t trustChange) command(env cli.Env) *cobra.Command {
 }
 
 // resolve returns the id of a node.
-func (t trustChange) resolve(ctx context.Context, cl admin.Client, name string) (string, error) {
+func (t trustChange) resolve(ctx context.Context, cl adminapi.Client, name string) (string, error) {
 	st, err := cl.Status(ctx)
 	if err != nil {
 		return "", err
@@ -136,13 +136,13 @@ func (t trustChange) resolve(ctx context.Context, cl admin.Client, name string) 
 const confirmWait = time.Minute
 
 // confirmed returns an error until the nodes that run have carried out a change.
-func confirmed(ctx context.Context, cl admin.Client, in admin.TrustRequest) (*admin.Trust, error) {
+func confirmed(ctx context.Context, cl adminapi.Client, in adminapi.TrustRequest) (*adminapi.Trust, error) {
 	st, err := cl.Status(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case st.Trust == nil || st.Leader == "":
-		return nil, admin.ErrUnavailable
+		return nil, adminapi.ErrUnavailable
 	case len(st.Trust.Pending) > 0:
 		return nil, errors.New(st.Trust.Pending[len(st.Trust.Pending)-1])
 	}
@@ -163,7 +163,7 @@ func (t trustChange) unfinished(cause error) error {
 }
 
 // fetchTrust implements section.fetch.
-func fetchTrust(ctx context.Context, cl admin.Client) (any, string, error) {
+func fetchTrust(ctx context.Context, cl adminapi.Client) (any, string, error) {
 	st, err := cl.Status(ctx)
 	t := st.Trust
 	if err != nil || t == nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/minio"
+	"catena/cmd/internal/minio/minioenv"
+	"catena/cmd/internal/node/config"
 )
 
 func ConfigCommand(env cli.Env) *cobra.Command {
@@ -27,7 +27,7 @@ func ConfigCommand(env cli.Env) *cobra.Command {
 	}
 	s = cli.AddSettings(c, env)
 	out := cli.AddOutput(c, env)
-	s.Adapter = minio.AddFlags(c.Flags()).Adapter(env.Environ)
+	s.Adapter = minioenv.AddFlags(c.Flags()).Adapter(env.Environ)
 	s.Show = func(l config.Loaded) error {
 		for _, w := range l.Warnings {
 			env.Warn(w)

@@ -11,10 +11,10 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/logging"
-	"catena/cmd/internal/minio"
+	"catena/cmd/internal/minio/minioenv"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/logging"
 	"catena/cmd/internal/server"
 )
 
@@ -65,12 +65,12 @@ func S3APICommand(env cli.Env) *cobra.Command {
 // daemonCommand completes the command of a daemon with the given roles.
 func daemonCommand(env cli.Env, roles chain.Roles, c *cobra.Command) *cobra.Command {
 	s := cli.AddSettings(c, env)
-	var overrides identity.Overrides
+	var overrides datadir.Overrides
 	if roles != chain.RoleGateway {
 		cli.AddOverrides(c, &overrides)
 	}
 	if roles == chain.AllRoles {
-		s.Adapter = minio.AddFlags(c.Flags()).Adapter(env.Environ)
+		s.Adapter = minioenv.AddFlags(c.Flags()).Adapter(env.Environ)
 	}
 	c.Long += SettingsHelp
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // health is the result of `catena healthcheck --json`.
@@ -35,7 +35,7 @@ func HealthcheckCommand(env cli.Env) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			err = admin.Check(ctx, cli.AdminAddress(ctx, l))
+			err = adminapi.Check(ctx, cli.AdminAddress(ctx, l))
 			if errors.Is(err, syscall.ECONNREFUSED) {
 				err = fmt.Errorf("%w: the server does not run, or has another --admin address", err)
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/secrets/keys"
 )
 
 func KeysCommand(env cli.Env) *cobra.Command {

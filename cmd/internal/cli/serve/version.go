@@ -3,7 +3,7 @@ package serve
 import (
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/buildinfo"
+	"catena/cmd/internal/base/buildinfo"
 	"catena/cmd/internal/cli"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"catena/cmd/internal/console/access"
 	"catena/cmd/internal/console/consoletest"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 func allow(action string) string {
@@ -163,7 +163,7 @@ func TestWhy(t *testing.T) {
 	for _, action := range []string{"GetObject", "ListBucket"} {
 		question := "why?action=" + action + "&path=data/a"
 		missing := find(t, ann.Get(question+"*"), `(?s)<pre>(.*)</pre>`)
-		require.NoError(t, s.IAM.PutInlinePolicy(t.Context(), users.Identity{Kind: users.User, Name: "ann"}, action, missing))
+		require.NoError(t, s.IAM.PutInlinePolicy(t.Context(), iamclient.Identity{Kind: iamclient.User, Name: "ann"}, action, missing))
 		require.Equal(t, "Allowed", verdict(ann, question+"*"))
 		require.Equal(t, "Denied", verdict(ann, question+"b"))
 	}

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/node/config"
 )
 
 //go:embed all:templates static
@@ -20,7 +20,7 @@ var files embed.FS
 
 // Config configures the area.
 type Config struct {
-	API *admin.API
+	API *adminapi.API
 	// SSO is the console's client for single sign-on, which admits people to roles of the account with the id SSOAccount.
 	SSO        config.ConsoleOIDC
 	SSOAccount string
@@ -41,7 +41,7 @@ func Area(cfg Config) web.Area {
 	routes = append(routes, editor(managedDocument).routes("policy", "policies")...)
 	routes = append(routes, editor(bucketDocument).routes("bucket-policy", "buckets")...)
 	routes = append(routes, editor(trustDocument).routes("role-trust", "roles")...)
-	for _, kind := range []users.Kind{users.User, users.Group, users.Role} {
+	for _, kind := range []iamclient.Kind{iamclient.User, iamclient.Group, iamclient.Role} {
 		routes = append(routes, identities{cfg, kind}.routes()...)
 	}
 	list := func(label, icon string) web.Link {
@@ -69,7 +69,7 @@ func field(r *web.Request, name string) string { return strings.TrimSpace(r.Form
 
 // partialView returns a client for which a denied List action has an empty result, and the set of those actions.
 // A page can then show the parts that the user may see, and say which it hides.
-func partialView(r *web.Request) (users.Client, map[string]bool) {
+func partialView(r *web.Request) (iamclient.Client, map[string]bool) {
 	c, denied := r.IAM(), map[string]bool{}
 	send := c.Send
 	c.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
@@ -87,13 +87,13 @@ func partialView(r *web.Request) (users.Client, map[string]bool) {
 const maxRows = 200
 
 type entryList struct {
-	Entries []users.Entry
+	Entries []iamclient.Entry
 	Search  string
 	// Matches counts the entries that the search finds, including those that are not shown.
 	Matches int
 }
 
-func search(r *web.Request, all []users.Entry) entryList {
+func search(r *web.Request, all []iamclient.Entry) entryList {
 	l := entryList{Search: field(r, "search")}
 	for _, e := range all {
 		if !strings.Contains(strings.ToLower(e.Name), strings.ToLower(l.Search)) {

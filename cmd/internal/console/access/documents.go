@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
@@ -22,12 +22,12 @@ func listPolicies(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(all, func(a, b users.Entry) int { return cmp.Compare(a.ARN, b.ARN) }) // the account's own come first
+	slices.SortFunc(all, func(a, b iamclient.Entry) int { return cmp.Compare(a.ARN, b.ARN) }) // the account's own come first
 	return r.Render("policies", search(r, all))
 }
 
 type managed struct {
-	users.Policy
+	iamclient.Policy
 	HidesUsers bool
 }
 
@@ -81,7 +81,7 @@ func (k identities) inlineDocument(r *web.Request) (document, error) {
 	return loadInline(r, k.named(r), r.FormValue("policy"))
 }
 
-func loadInline(r *web.Request, id users.Identity, name string) (document, error) {
+func loadInline(r *web.Request, id iamclient.Identity, name string) (document, error) {
 	d := document{
 		Title: name, About: "This policy belongs to " + id.String() + " alone.", Back: urlOf(id), Parent: id.Name,
 		URL: web.URL(id.Kind.String()+"-policy", "name", id.Name, "policy", name),
@@ -103,7 +103,7 @@ func loadInline(r *web.Request, id users.Identity, name string) (document, error
 }
 
 func trustDocument(r *web.Request) (document, error) {
-	id := users.Identity{Kind: users.Role, Name: field(r, "name")}
+	id := iamclient.Identity{Kind: iamclient.Role, Name: field(r, "name")}
 	text, err := r.IAM().Trust(r.Context(), id.Name)
 	return document{
 		Title: "Trust policy", About: "It decides who may assume " + id.String() + ". Sessions that have begun continue.", Kind: policy.TrustPolicy,
@@ -117,7 +117,7 @@ func bucketDocument(r *web.Request) (document, error) {
 }
 
 func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
-	if err := admin.CheckBucketNames(bucket); err != nil {
+	if err := adminapi.CheckBucketNames(bucket); err != nil {
 		return d, err
 	}
 	d = document{

@@ -4,22 +4,22 @@ import (
 	"context"
 	"path"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 // identities serves the pages of users, of groups or of roles.
 type identities struct {
 	Config
-	kind users.Kind
+	kind iamclient.Kind
 }
 
 func (k identities) routes() []web.Route {
 	one := k.kind.String()
 	all := one + "s"
 	add, changes := k.add, map[string]func(*web.Request) error{"attach": k.attach, "detach": k.detach, "delete": k.remove}
-	if k.kind == users.Role {
+	if k.kind == iamclient.Role {
 		add = k.addRole
 	} else {
 		changes["join"], changes["leave"], changes["status"] = k.join, k.leave, k.setStatus
@@ -32,27 +32,27 @@ func (k identities) routes() []web.Route {
 	for verb, change := range changes {
 		routes = append(routes, web.Route{Pattern: "POST /" + one + "-" + verb, Nav: all, Handle: change, Form: k.show})
 	}
-	if k.kind == users.User {
+	if k.kind == iamclient.User {
 		routes = append(routes, keyRoutes("user-key", all, k.show)...)
 	}
 	return routes
 }
 
-func (k identities) named(r *web.Request) users.Identity {
-	return users.Identity{Kind: k.kind, Name: field(r, "name")}
+func (k identities) named(r *web.Request) iamclient.Identity {
+	return iamclient.Identity{Kind: k.kind, Name: field(r, "name")}
 }
 
-func urlOf(id users.Identity) string { return web.URL(id.Kind.String(), "name", id.Name) }
+func urlOf(id iamclient.Identity) string { return web.URL(id.Kind.String(), "name", id.Name) }
 
 // choices are what a form suggests. They are empty if the user cannot list them, and the fields take any name.
-type choices struct{ Policies, Groups []users.Entry }
+type choices struct{ Policies, Groups []iamclient.Entry }
 
 func (k identities) choices(r *web.Request) (c choices) {
 	if r.AllowsIAM("iam:ListPolicies") {
 		c.Policies, _ = r.IAM().Policies(r.Context())
 	}
-	if k.kind == users.User && r.AllowsIAM("iam:ListGroups") {
-		c.Groups, _ = r.IAM().List(r.Context(), users.Group)
+	if k.kind == iamclient.User && r.AllowsIAM("iam:ListGroups") {
+		c.Groups, _ = r.IAM().List(r.Context(), iamclient.Group)
 	}
 	return c
 }
@@ -73,7 +73,7 @@ func (k identities) list(r *web.Request) error {
 }
 
 type identityPage struct {
-	users.Details
+	iamclient.Details
 	Kind, Title, Trust string
 	Choices            choices
 	KeyList            keyList
@@ -89,11 +89,11 @@ func (k identities) show(r *web.Request) error {
 	}
 	kind := string(k.kind)
 	p := identityPage{
-		Details: d, Kind: k.kind.String(), Title: kind + "s", Choices: k.choices(r), MayExplain: k.kind != users.Group && mayExplainOthers(r),
+		Details: d, Kind: k.kind.String(), Title: kind + "s", Choices: k.choices(r), MayExplain: k.kind != iamclient.Group && mayExplainOthers(r),
 		KeyList:       keyList{Page: "user-key", Owner: d.Name, Keys: d.Keys, IsHidden: denied["ListAccessKeys"], InUse: r.User.Principal.Origin},
 		HidesPolicies: denied["List"+kind+"Policies"] || denied["ListAttached"+kind+"Policies"], HidesGroups: denied["ListGroupsForUser"],
 	}
-	if k.kind == users.Role {
+	if k.kind == iamclient.Role {
 		trust, err := c.Trust(r.Context(), d.Name)
 		if err != nil {
 			return err
@@ -113,22 +113,22 @@ func (k identities) add(r *web.Request) error {
 	if group := field(r, "group"); group != "" {
 		groups = []string{group}
 	}
-	var key users.Key
-	err = removingClient(r, id).Add(r.Context(), id, rights, groups, func(added users.AddResult) error {
-		key = users.Key{ID: added.AccessKey, Secret: added.SecretKey, Expires: r.User.Identity.KeyExpires}
+	var key iamclient.Key
+	err = removingClient(r, id).Add(r.Context(), id, rights, groups, func(added iamclient.AddResult) error {
+		key = iamclient.Key{ID: added.AccessKey, Secret: added.SecretKey, Expires: r.User.Identity.KeyExpires}
 		return allowOwnKeys(r, id)
 	})
 	switch {
 	case err != nil:
 		return err
-	case k.kind == users.User:
+	case k.kind == iamclient.User:
 		return showSecret(r, "Created "+id.String(), key, urlOf(id))
 	}
 	return r.Done(urlOf(id), "Created "+id.String()+".")
 }
 
 // removingClient returns an issuingClient that can remove id. The commands lock a user out through the admin API, which the signed-in user may lack.
-func removingClient(r *web.Request, id users.Identity) users.Client {
+func removingClient(r *web.Request, id iamclient.Identity) iamclient.Client {
 	c := issuingClient(r)
 	c.DisableKeys = func(ctx context.Context, _ string) (string, error) { return "", deleteKeys(ctx, c, id.Name) }
 	return c
@@ -155,9 +155,9 @@ func (k identities) remove(r *web.Request) error {
 	return r.Done(k.kind.String()+"s", "Deleted "+id.String()+".")
 }
 
-func losses(kind users.Kind, d users.Details) []string {
+func losses(kind iamclient.Kind, d iamclient.Details) []string {
 	lost := []string{"The " + kind.String() + " " + d.Name}
-	if kind == users.Role {
+	if kind == iamclient.Role {
 		lost = append(lost, "All its sessions, including sign-ins to this console")
 	}
 	if len(d.Keys) > 0 {
@@ -182,7 +182,7 @@ func (k identities) setStatus(r *web.Request) error {
 	id, disable, verb := k.named(r), r.FormValue("status") != "Active", "Enabled "
 	if disable {
 		if verb = "Disabled "; !r.Confirmed() {
-			lost := map[users.Kind]string{users.User: "The use of its keys and share links. Its sessions end for good", users.Group: "What it allows or denies its members"}
+			lost := map[iamclient.Kind]string{iamclient.User: "The use of its keys and share links. Its sessions end for good", iamclient.Group: "What it allows or denies its members"}
 			return r.Confirm(web.Confirmation{
 				Title: "Disable " + id.String() + "?", Text: "Until you enable it again, this stops:", Lost: []string{lost[k.kind]},
 				Action: "Disable " + k.kind.String(), Back: urlOf(id),
@@ -197,7 +197,7 @@ func (k identities) setStatus(r *web.Request) error {
 
 // membership returns the group and the user of a request from the page of either.
 func (k identities) membership(r *web.Request) (group, user string) {
-	if k.kind == users.Group {
+	if k.kind == iamclient.Group {
 		return field(r, "name"), field(r, "other")
 	}
 	return field(r, "other"), field(r, "name")

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"time"
 
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/iam"
 )
 
@@ -22,7 +22,7 @@ func keyRoutes(page, nav string, form func(*web.Request) error) []web.Route {
 type keyList struct {
 	// Page is the argument of keyRoutes.
 	Page, Owner string
-	Keys        []users.Key
+	Keys        []iamclient.Key
 	IsHidden    bool
 	// InUse is the key of this sign-in, and Configured the one that only the servers' settings can change.
 	InUse, Configured string
@@ -32,7 +32,7 @@ func ownerURL(owner string) string {
 	if owner == "" {
 		return "keys"
 	}
-	return urlOf(users.Identity{Kind: users.User, Name: owner})
+	return urlOf(iamclient.Identity{Kind: iamclient.User, Name: owner})
 }
 
 func (c Config) ownKeys(r *web.Request) error {
@@ -46,8 +46,8 @@ func (c Config) ownKeys(r *web.Request) error {
 	return r.Render("keys", object{"List": keyList{Page: "key", Keys: keys, IsHidden: err != nil, InUse: r.User.Principal.Origin, Configured: c.RootKey}})
 }
 
-func keySpec(r *web.Request) (spec users.KeySpec, err error) {
-	spec = users.KeySpec{Name: field(r, "label"), ID: field(r, "id"), Policy: submittedPolicy(r)}
+func keySpec(r *web.Request) (spec iamclient.KeySpec, err error) {
+	spec = iamclient.KeySpec{Name: field(r, "label"), ID: field(r, "id"), Policy: submittedPolicy(r)}
 	if text := r.FormValue("lifetime"); text != "" {
 		lifetime, err := input.ParseDuration(text)
 		if err != nil {
@@ -62,12 +62,12 @@ func keySpec(r *web.Request) (spec users.KeySpec, err error) {
 	if spec.Policy != "" {
 		return spec, invalid("Limit the key either to buckets or by a policy, not both.")
 	}
-	spec.Policy = string(users.PresetDocument(preset.Policies[0], r.User.Identity.Principal.Canonical, preset.Buckets))
+	spec.Policy = string(iamclient.PresetDocument(preset.Policies[0], r.User.Identity.Principal.Canonical, preset.Buckets))
 	return spec, nil
 }
 
 // issuingClient returns a client whose new keys expire, by default, with the key of the sign-in. IAM ensures that only for keys of the same owner.
-func issuingClient(r *web.Request) users.Client {
+func issuingClient(r *web.Request) iamclient.Client {
 	c, limit := r.IAM(), r.User.Identity.KeyExpires
 	c.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
 		if action == "CreateAccessKey" && params["Expiration"] == "" && !limit.IsZero() {
@@ -91,13 +91,13 @@ func addKey(r *web.Request) error {
 }
 
 // showSecret answers the POST itself, because a redirect would have to store the secret somewhere.
-func showSecret(r *web.Request, title string, key users.Key, back string) error {
+func showSecret(r *web.Request, title string, key iamclient.Key, back string) error {
 	exports := r.Exports(web.Credentials{AccessKey: key.ID, SecretKey: key.Secret})
 	return r.Render("secret", object{"Title": title, "Key": key, "Exports": exports, "Back": back})
 }
 
 // keysOf returns a client whose calls name the owner of a key, which only a root and the owner may omit.
-func keysOf(c users.Client, owner string) users.Client {
+func keysOf(c iamclient.Client, owner string) iamclient.Client {
 	send := c.Send
 	c.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
 		if owner != "" {
@@ -138,7 +138,7 @@ func changeKey(r *web.Request) error {
 }
 
 // deleteKeys succeeds only after it has seen the user without a key. Until then, the holder of one could create the next.
-func deleteKeys(ctx context.Context, c users.Client, user string) error {
+func deleteKeys(ctx context.Context, c iamclient.Client, user string) error {
 	for range 3 {
 		keys, err := c.Keys(ctx, user)
 		if err != nil || len(keys) == 0 {

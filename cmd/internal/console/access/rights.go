@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 // ownKeysPolicy lets a user with any path manage its own keys.
@@ -14,22 +14,22 @@ const ownKeysPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` 
 	`"Resource":["arn:aws:iam::*:user/${aws:username}","arn:aws:iam::*:user/*/${aws:username}"]}]}`
 
 // presetOf returns the preset and the buckets in a form, if it has any.
-func presetOf(r *web.Request) (users.Rights, error) {
+func presetOf(r *web.Request) (iamclient.Rights, error) {
 	preset, buckets := r.FormValue("preset"), strings.Fields(strings.ReplaceAll(r.FormValue("buckets"), ",", " "))
 	switch {
 	case preset == "" && len(buckets) == 0:
-		return users.Rights{}, nil
-	case !users.IsPreset(preset):
-		return users.Rights{}, invalid("Choose the kind of access to these buckets, or leave them empty.")
+		return iamclient.Rights{}, nil
+	case !iamclient.IsPreset(preset):
+		return iamclient.Rights{}, invalid("Choose the kind of access to these buckets, or leave them empty.")
 	case len(buckets) == 0:
-		return users.Rights{}, invalid("Name the buckets that this access is for, or write * for all.")
+		return iamclient.Rights{}, invalid("Name the buckets that this access is for, or write * for all.")
 	}
-	rights := users.Rights{Policies: []string{preset}, Buckets: buckets}
+	rights := iamclient.Rights{Policies: []string{preset}, Buckets: buckets}
 	return rights, rights.Validate()
 }
 
 // rightsOf is like presetOf, but includes the form's managed policy.
-func rightsOf(r *web.Request) (users.Rights, error) {
+func rightsOf(r *web.Request) (iamclient.Rights, error) {
 	rights, err := presetOf(r)
 	if arn := field(r, "managed"); strings.HasPrefix(arn, "arn:") {
 		rights.Policies = append(rights.Policies, arn)
@@ -40,7 +40,7 @@ func rightsOf(r *web.Request) (users.Rights, error) {
 }
 
 // allowOwnKeys adds ownKeysPolicy if the form asks for it.
-func allowOwnKeys(r *web.Request, id users.Identity) error {
+func allowOwnKeys(r *web.Request, id iamclient.Identity) error {
 	const name = "own-keys"
 	if r.FormValue(name) == "" {
 		return nil

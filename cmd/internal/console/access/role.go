@@ -8,7 +8,7 @@ import (
 
 	"catena/cmd/internal/console/oidc"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/iam"
 )
 
@@ -93,7 +93,7 @@ func (k identities) addRole(r *web.Request) error {
 	var trust string
 	switch p, user, claim, value := k.provider(r), field(r, "user"), field(r, "claim"), field(r, "value"); {
 	case user != "" && value == "":
-		e, err := r.IAM().Find(r.Context(), users.Identity{Kind: users.User, Name: user})
+		e, err := r.IAM().Find(r.Context(), iamclient.Identity{Kind: iamclient.User, Name: user})
 		if err != nil {
 			return err
 		}

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"strings"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/access"
 	"catena/s3api/iam"
 	"catena/s3api/policy"
@@ -28,7 +28,7 @@ type whyPage struct {
 }
 
 type answer struct {
-	admin.Decision
+	adminapi.Decision
 	Principal string
 	IsAllowed bool
 	// PolicyURL and Source lead to the deciding statement, if the user may read its policy.
@@ -49,8 +49,8 @@ func (c Config) why(r *web.Request) error {
 }
 
 // request returns the question without its principal. For a listing, the rest of the path is its prefix.
-func (p whyPage) request() (admin.SimulateRequest, error) {
-	in := admin.SimulateRequest{Action: p.Action, Context: map[string][]string{}}
+func (p whyPage) request() (adminapi.SimulateRequest, error) {
+	in := adminapi.SimulateRequest{Action: p.Action, Context: map[string][]string{}}
 	if !strings.Contains(in.Action, ":") {
 		in.Action = "s3:" + in.Action
 	}
@@ -69,7 +69,7 @@ func (p whyPage) request() (admin.SimulateRequest, error) {
 	return in, in.Validate()
 }
 
-func (p whyPage) explain(r *web.Request, api *admin.API) (*answer, error) {
+func (p whyPage) explain(r *web.Request, api *adminapi.API) (*answer, error) {
 	in, err := p.request()
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (p whyPage) explain(r *web.Request, api *admin.API) (*answer, error) {
 	if p.Who == "" {
 		var d policy.Decision
 		d, err = r.DecideS3(access.Simulation{Action: in.Action, Bucket: in.Bucket, Key: in.Key, Keys: in.Context})
-		a.Decision = admin.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
+		a.Decision = adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
 	} else if in.Principal, err = principalOf(r, p.Who); err == nil {
 		a.Principal = in.Principal
 		a.Decision, err = api.Direct(r.Caller()).Simulate(r.Context(), in)
@@ -102,14 +102,14 @@ func principalOf(r *web.Request, who string) (string, error) {
 	if m := sessionARN.FindStringSubmatch(who); m != nil {
 		return "arn:aws:iam::" + m[1] + ":role/" + m[2], nil
 	}
-	id := users.Identity{Kind: users.User, Name: strings.TrimPrefix(who, "user/")}
+	id := iamclient.Identity{Kind: iamclient.User, Name: strings.TrimPrefix(who, "user/")}
 	switch role, isRole := strings.CutPrefix(who, "role/"); {
 	case who == anonymous:
 		return "", nil
 	case strings.HasPrefix(who, "arn:"):
 		return who, nil
 	case isRole:
-		id = users.Identity{Kind: users.Role, Name: role}
+		id = iamclient.Identity{Kind: iamclient.Role, Name: role}
 	}
 	e, err := r.IAM().Find(r.Context(), id)
 	if web.IsDenied(err) { // only an identity with a path needs the look-up
@@ -128,7 +128,7 @@ func (a *answer) findSource(r *web.Request, bucket string) {
 	case iam.ParseARN(a.Policy) != nil:
 		d, err = loadManaged(r, a.Policy)
 	case m != nil && strings.Contains(a.Principal, "::"+r.User.Identity.Principal.Account+":"):
-		d, err = loadInline(r, users.Identity{Kind: users.Kind(strings.ToUpper(m[2][:1]) + m[2][1:]), Name: m[3]}, m[1])
+		d, err = loadInline(r, iamclient.Identity{Kind: iamclient.Kind(strings.ToUpper(m[2][:1]) + m[2][1:]), Name: m[3]}, m[1])
 	case a.Policy == s3ARN+bucket:
 		if d, err = loadBucketPolicy(r, bucket); err != nil && !mayExplainOthers(r) {
 			a.Statement, a.Sid = 0, "" // the bucket may belong to another account
@@ -140,7 +140,7 @@ func (a *answer) findSource(r *web.Request, bucket string) {
 	}
 }
 
-func missingAllow(in admin.SimulateRequest) string {
+func missingAllow(in adminapi.SimulateRequest) string {
 	s := statement{Action: in.Action, Resource: s3ARN + in.Bucket}
 	switch prefix := strings.Join(in.Context["s3:prefix"], ""); {
 	case in.Bucket == "":

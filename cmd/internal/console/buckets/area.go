@@ -6,23 +6,23 @@ import (
 	"html/template"
 	"strings"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 //go:embed all:templates static
 var files embed.FS
 
-// UsageFunc is admin.Buckets.Usage. The pages show only figures that the user could add up from a listing.
-type UsageFunc func(context.Context, admin.UsageRequest) (admin.UsageResponse, error)
+// UsageFunc is adminapi.Buckets.Usage. The pages show only figures that the user could add up from a listing.
+type UsageFunc func(context.Context, adminapi.UsageRequest) (adminapi.UsageResponse, error)
 
 type area struct {
-	api   *admin.API
+	api   *adminapi.API
 	usage UsageFunc
 }
 
 // Area returns the pages about buckets.
-func Area(api *admin.API, usage UsageFunc) web.Area {
+func Area(api *adminapi.API, usage UsageFunc) web.Area {
 	a := area{api, usage}
 	settings := a.inBucket(a.settings)
 	routes := []web.Route{

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/route"
 )
 
@@ -23,7 +23,7 @@ type bucket struct {
 	*web.Request
 	Name string
 	// api has all rights. Use it through manager.
-	api *admin.API
+	api *adminapi.API
 }
 
 func newBucket(r *web.Request, name string) (bucket, error) {

@@ -14,9 +14,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/node/config"
 )
 
 func start(t *testing.T, names ...string) (*consoletest.Server, *consoletest.Browser) {

@@ -3,8 +3,8 @@ package buckets
 import (
 	"strings"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/s3xml"
 )
 
@@ -42,9 +42,9 @@ func encryptExisting(b bucket) error {
 	if err != nil {
 		return err
 	}
-	in, message := admin.EncryptRequest{Action: admin.StartEncrypt, Bucket: b.Name}, "The encryption has begun. You can close this page."
-	if b.FormValue("action") == admin.StopEncrypt {
-		in.Action, message = admin.StopEncrypt, "Stopped. What is encrypted stays so."
+	in, message := adminapi.EncryptRequest{Action: adminapi.StartEncrypt, Bucket: b.Name}, "The encryption has begun. You can close this page."
+	if b.FormValue("action") == adminapi.StopEncrypt {
+		in.Action, message = adminapi.StopEncrypt, "Stopped. What is encrypted stays so."
 	} else if !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
 			Title: "Encrypt all objects in " + b.Name + "?", Action: "Start encrypting", Back: b.settingsURL(),

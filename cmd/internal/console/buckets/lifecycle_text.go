@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"catena/chain/lifecycle"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
 )
 
 func days(n int64) string { return phrase.CountOf(int(n), "day") }

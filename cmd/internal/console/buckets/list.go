@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/policy"
 	"catena/s3api/s3xml"
@@ -28,7 +28,7 @@ type row struct {
 	// Folder is set if the user's policies name only a part of the bucket.
 	Folder                          string
 	IsPublic, IsVersioned, IsLocked bool
-	Size                            admin.BucketUsage
+	Size                            adminapi.BucketUsage
 }
 
 type listing struct {
@@ -93,7 +93,7 @@ func namedInPolicies(r *web.Request) (rows []row) {
 	for _, path := range slices.Compact(paths) {
 		name, folder, _ := strings.Cut(path, "/")
 		b, err := newBucket(r, name)
-		if err != nil || len(rows) == admin.MaxUsageBuckets || shown != "" && strings.HasPrefix(path, shown) || !b.mayUse(folder) || b.isMissing() {
+		if err != nil || len(rows) == adminapi.MaxUsageBuckets || shown != "" && strings.HasPrefix(path, shown) || !b.mayUse(folder) || b.isMissing() {
 			continue
 		}
 		rows, shown = append(rows, row{Name: name, Folder: folder}), path
@@ -118,7 +118,7 @@ func (b bucket) isMissing() bool {
 }
 
 // sizes returns the usage of those buckets that the user may list in full. Uploads need the right to list those.
-func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]admin.BucketUsage {
+func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]adminapi.BucketUsage {
 	var names []string
 	for _, b := range buckets {
 		if b.May("ListBucket") {
@@ -130,11 +130,11 @@ func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]admin.Buc
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
-	out, err := a.usage(ctx, admin.UsageRequest{Buckets: names})
-	sizes := map[string]admin.BucketUsage{}
+	out, err := a.usage(ctx, adminapi.UsageRequest{Buckets: names})
+	sizes := map[string]adminapi.BucketUsage{}
 	for i, name := range names {
 		if err != nil {
-			sizes[name] = admin.BucketUsage{Error: web.Message(err)}
+			sizes[name] = adminapi.BucketUsage{Error: web.Message(err)}
 		} else {
 			sizes[name] = out.Buckets[i]
 		}

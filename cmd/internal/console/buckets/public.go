@@ -4,8 +4,8 @@ import (
 	"io"
 	"slices"
 
-	"catena/cmd/internal/anonymous"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/anonymous"
 	"catena/s3api/access"
 	"catena/s3api/s3xml"
 )

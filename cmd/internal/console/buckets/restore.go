@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/s3xml"
 )
 
@@ -14,9 +14,9 @@ import (
 const previewTime = 15 * time.Second
 
 type restorePage struct {
-	admin.RewindRequest
+	adminapi.RewindRequest
 	Versioning setting[s3xml.VersioningConfiguration]
-	Result     *admin.Rewind
+	Result     *adminapi.Rewind
 	Err        error
 }
 
@@ -28,17 +28,17 @@ func (p restorePage) HasConflict() bool {
 // Exact formats a time for a request.
 func (restorePage) Exact(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-func rewindRequest(b bucket) admin.RewindRequest {
-	return admin.RewindRequest{
+func rewindRequest(b bucket) adminapi.RewindRequest {
+	return adminapi.RewindRequest{
 		Bucket: b.Name, At: strings.TrimSuffix(strings.TrimSpace(b.FormValue("at")), " ago"), Prefix: b.FormValue("prefix"),
 		Into: strings.TrimSpace(b.FormValue("into")), Restart: b.FormValue("restart") != "",
 	}
 }
 
 // restorer returns the admin API for the first root. No grant is enough, because a restore writes objects without asking any policy.
-func (b bucket) restorer() (admin.Client, error) {
+func (b bucket) restorer() (adminapi.Client, error) {
 	if !b.User.IsFirstRoot {
-		return admin.Client{}, web.Errorf(http.StatusForbidden, "Only the first root can restore a whole bucket.")
+		return adminapi.Client{}, web.Errorf(http.StatusForbidden, "Only the first root can restore a whole bucket.")
 	}
 	return b.manager()
 }
@@ -56,12 +56,12 @@ func restoreForm(b bucket) error {
 }
 
 // preview adds up the pages of a request with DryRun.
-func preview(b bucket, in admin.RewindRequest) (*admin.Rewind, error) {
+func preview(b bucket, in adminapi.RewindRequest) (*adminapi.Rewind, error) {
 	api, err := b.restorer()
 	if err != nil {
 		return nil, err
 	}
-	var sum admin.Rewind
+	var sum adminapi.Rewind
 	for start := time.Now(); !sum.Done && time.Since(start) < previewTime; in.At, in.After = sum.At.Format(time.RFC3339Nano), sum.After {
 		page, err := api.Rewind(b.Context(), in)
 		if err != nil {

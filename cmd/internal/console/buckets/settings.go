@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"catena/chain/lifecycle"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/cors"
 	"catena/s3api/s3xml"
 )
@@ -15,7 +15,7 @@ const enabled = "Enabled"
 
 type settingsPage struct {
 	bucket
-	Size       admin.BucketUsage
+	Size       adminapi.BucketUsage
 	Public     publicAccess
 	Versioning setting[s3xml.VersioningConfiguration]
 	Lock       setting[s3xml.ObjectLockConfiguration]

@@ -5,26 +5,26 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 )
 
 // space has the settings of a bucket that belong to the operator rather than to its owner.
 type space struct {
-	Quota setting[admin.Quota]
+	Quota setting[adminapi.Quota]
 	// Limit is the exact quota, so that saving the form does not round it.
 	Limit      string
 	Used       int64
-	Class      setting[admin.BucketCoding]
-	Encrypting setting[admin.EncryptJob]
+	Class      setting[adminapi.BucketCoding]
+	Encrypting setting[adminapi.EncryptJob]
 }
 
 // manager returns the admin API if the user manages the cluster.
-func (b bucket) manager() (admin.Client, error) {
+func (b bucket) manager() (adminapi.Client, error) {
 	if !b.Request.May(access.ManageCluster) {
-		return admin.Client{}, web.Errorf(http.StatusForbidden, "This needs the permission %s.", access.ManageCluster)
+		return adminapi.Client{}, web.Errorf(http.StatusForbidden, "This needs the permission %s.", access.ManageCluster)
 	}
 	return b.api.Direct(b.Caller()), nil
 }
@@ -50,15 +50,15 @@ func (b bucket) space() *space {
 			s.Limit += "B"
 		}
 	}
-	s.Class.Value, s.Class.Err = api.BucketCoding(b.Context(), admin.BucketCodingRequest{Bucket: b.Name, DryRun: true})
-	s.Encrypting.Value, s.Encrypting.Err = api.Encrypt(b.Context(), admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: b.Name})
+	s.Class.Value, s.Class.Err = api.BucketCoding(b.Context(), adminapi.BucketCodingRequest{Bucket: b.Name, DryRun: true})
+	s.Encrypting.Value, s.Encrypting.Err = api.Encrypt(b.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: b.Name})
 	return s
 }
 
-func (b bucket) quota(api admin.Client) (s setting[admin.Quota]) {
-	all, err := api.Quotas(b.Context(), admin.QuotasRequest{Action: admin.ListQuotas})
+func (b bucket) quota(api adminapi.Client) (s setting[adminapi.Quota]) {
+	all, err := api.Quotas(b.Context(), adminapi.QuotasRequest{Action: adminapi.ListQuotas})
 	// A former owner of the name may still have a quota. That one has an error instead of a figure.
-	for _, q := range slices.DeleteFunc(all.Quotas, func(q admin.Quota) bool { return q.Bucket != b.Name }) {
+	for _, q := range slices.DeleteFunc(all.Quotas, func(q adminapi.Quota) bool { return q.Bucket != b.Name }) {
 		if s.Value.Used == nil {
 			s.Value, s.IsSet = q, true
 		}
@@ -72,13 +72,13 @@ func setQuota(b bucket) error {
 	if err != nil {
 		return err
 	}
-	in, message := admin.QuotasRequest{Action: admin.RemoveQuota, Bucket: b.Name}, "The bucket has no quota."
+	in, message := adminapi.QuotasRequest{Action: adminapi.RemoveQuota, Bucket: b.Name}, "The bucket has no quota."
 	if text := strings.TrimSpace(b.FormValue("limit")); text != "" {
 		limit, err := input.ParseSize(text)
 		if err != nil || !input.HasUnit(text) {
 			return invalid("%.30q is not a size with a unit, such as 500MiB or 1.5TB.", text)
 		}
-		in.Action, in.Limit, message = admin.SetQuota, int64(limit), "Saved the quota. It applies within 5 seconds."
+		in.Action, in.Limit, message = adminapi.SetQuota, int64(limit), "Saved the quota. It applies within 5 seconds."
 	} else if old := b.quota(api); old.Err == nil && !old.IsSet {
 		return b.done(message)
 	}
@@ -93,7 +93,7 @@ func setClass(b bucket) error {
 	if err != nil {
 		return err
 	}
-	out, err := api.BucketCoding(b.Context(), admin.BucketCodingRequest{Bucket: b.Name, Default: b.FormValue("class")})
+	out, err := api.BucketCoding(b.Context(), adminapi.BucketCodingRequest{Bucket: b.Name, Default: b.FormValue("class")})
 	if err != nil {
 		return err
 	}

@@ -5,9 +5,9 @@ import (
 	"embed"
 	"net/http"
 
-	"catena/cmd/internal/activity"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/policy"
 )
@@ -17,8 +17,8 @@ var files embed.FS
 
 // Pages has what the pages need.
 type Pages struct {
-	API     *admin.API
-	History func(context.Context, activity.Range) (activity.Series, admin.Coverage)
+	API     *adminapi.API
+	History func(context.Context, activity.Range) (activity.Series, adminapi.Coverage)
 }
 
 // Area returns the pages as a part of the console.
@@ -62,8 +62,8 @@ func (p Pages) Area() web.Area {
 // request is an authorized request, with the current status.
 type request struct {
 	*web.Request
-	admin  admin.Client
-	status admin.Status
+	admin  adminapi.Client
+	status adminapi.Status
 }
 
 type handler func(request) error

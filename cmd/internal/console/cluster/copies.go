@@ -6,15 +6,15 @@ import (
 	"net/http"
 	"strconv"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // drawing is a chain or a coding group with some pieces of an object.
 type drawing struct {
 	// Piece is the first of Count pieces, which have Bytes in all.
-	admin.Piece
+	adminapi.Piece
 	Count   int
 	Bytes   int64
 	Members []member
@@ -22,25 +22,25 @@ type drawing struct {
 
 // member is a place in a chain or group. Store is empty if it is vacant.
 type member struct {
-	admin.PieceCopy
+	adminapi.PieceCopy
 	Role, Path string
 	Level      status.Level
 }
 
-var copyLevels = map[string]status.Level{admin.CopyUnknown: status.Warning, admin.CopyMissing: status.Danger, admin.CopyDamaged: status.Danger}
+var copyLevels = map[string]status.Level{adminapi.CopyUnknown: status.Warning, adminapi.CopyMissing: status.Danger, adminapi.CopyDamaged: status.Danger}
 
-func membersOf(st admin.Status, p admin.Piece) (out []member) {
+func membersOf(st adminapi.Status, p adminapi.Piece) (out []member) {
 	for i, c := range p.Copies {
 		d, _ := findDisk(st, c.Store) // a store that is newer than the status has no path
 		out = append(out, member{c, roleOf(p, i), d.Name, copyLevels[c.State]})
 	}
 	for len(out) < max(p.Factor, 1) {
-		out = append(out, member{PieceCopy: admin.PieceCopy{State: admin.CopyMissing}, Role: "Vacant", Level: status.Danger})
+		out = append(out, member{PieceCopy: adminapi.PieceCopy{State: adminapi.CopyMissing}, Role: "Vacant", Level: status.Danger})
 	}
 	return out
 }
 
-func roleOf(p admin.Piece, i int) string {
+func roleOf(p adminapi.Piece, i int) string {
 	switch shard := p.Copies[i].Shard; {
 	case shard != nil && *shard < int(p.Code.K):
 		return fmt.Sprint("Data ", *shard)
@@ -57,7 +57,7 @@ func roleOf(p admin.Piece, i int) string {
 }
 
 // drawingsOf draws the pieces of a chain once, unless their copies differ in state. It also returns the worst level.
-func drawingsOf(st admin.Status, pieces []admin.Piece) (out []*drawing, worst status.Level) {
+func drawingsOf(st adminapi.Status, pieces []adminapi.Piece) (out []*drawing, worst status.Level) {
 	known := map[string]*drawing{}
 	for _, p := range pieces {
 		members, key := membersOf(st, p), fmt.Sprint(p.Kind, p.Chain)
@@ -79,7 +79,7 @@ func showCopies(r request) error { return renderCopies(r, false) }
 func verifyCopies(r request) error { return renderCopies(r, true) }
 
 func renderCopies(r request, verify bool) (err error) {
-	in := admin.ObjectRequest{Bucket: r.FormValue("bucket"), Key: r.FormValue("key"), VersionID: r.FormValue("version"), Verify: verify}
+	in := adminapi.ObjectRequest{Bucket: r.FormValue("bucket"), Key: r.FormValue("key"), VersionID: r.FormValue("version"), Verify: verify}
 	if in.Offset, err = strconv.ParseInt(cmp.Or(r.FormValue("offset"), "0"), 10, 64); err != nil {
 		return web.Errorf(http.StatusBadRequest, "The offset must be a number of bytes.")
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/consoletest"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/edge"
@@ -24,14 +24,14 @@ import (
 
 // fakeCluster has states that a test cannot afford with real servers.
 type fakeCluster struct {
-	admin.Cluster
-	status admin.Status
-	object admin.Object
+	adminapi.Cluster
+	status adminapi.Status
+	object adminapi.Object
 }
 
-func (f *fakeCluster) Status(context.Context) (admin.Status, error) { return f.status, nil }
+func (f *fakeCluster) Status(context.Context) (adminapi.Status, error) { return f.status, nil }
 
-func (f *fakeCluster) Object(context.Context, admin.ObjectRequest) (admin.Object, error) {
+func (f *fakeCluster) Object(context.Context, adminapi.ObjectRequest) (adminapi.Object, error) {
 	return f.object, nil
 }
 
@@ -43,7 +43,7 @@ func (f *fakeCluster) open(t *testing.T, pages cluster.Pages) *consoletest.Brows
 	require.NoError(t, err)
 	gateway, err := edge.New(api.Attach(edge.Config{}))
 	require.NoError(t, err)
-	pages.API, err = admin.NewAPI(admin.APIConfig{Cluster: f, Credentials: directory, Now: time.Now, Log: slog.Default()})
+	pages.API, err = adminapi.NewAPI(adminapi.APIConfig{Cluster: f, Credentials: directory, Now: time.Now, Log: slog.Default()})
 	require.NoError(t, err)
 	console, err := web.New(web.Config{Gateway: gateway, Directory: directory, Authorizer: api.Authorizer(), Log: slog.Default()}, pages.Area())
 	require.NoError(t, err)
@@ -53,19 +53,19 @@ func (f *fakeCluster) open(t *testing.T, pages cluster.Pages) *consoletest.Brows
 }
 
 func healthyCluster(hosts, disks int) *fakeCluster {
-	st := admin.Status{Leader: "1", Factor: 3, Chains: 15 * hosts * disks, VotersWanted: 3, VotersReady: 3}
+	st := adminapi.Status{Leader: "1", Factor: 3, Chains: 15 * hosts * disks, VotersWanted: 3, VotersReady: 3}
 	for h := range hosts {
-		n := admin.Node{ID: chain.NodeID{1, byte(h)}.String(), Host: fmt.Sprint("node", h+1), Alive: true}
+		n := adminapi.Node{ID: chain.NodeID{1, byte(h)}.String(), Host: fmt.Sprint("node", h+1), Alive: true}
 		st.Nodes = append(st.Nodes, n)
 		for d := range disks {
 			used := int64(7000+(h*37+d*53)%29*100) << 30
-			st.Stores = append(st.Stores, admin.Store{
+			st.Stores = append(st.Stores, adminapi.Store{
 				ID: chain.StoreID{2, byte(h), byte(d)}.String(), Node: n.ID, Host: n.Host, Rack: fmt.Sprint("rack", h/10+1),
-				Path: fmt.Sprint("/mnt/disk", d+1), State: "live", Alive: true, Space: &admin.Space{Used: used, Free: 16<<40 - used},
+				Path: fmt.Sprint("/mnt/disk", d+1), State: "live", Alive: true, Space: &adminapi.Space{Used: used, Free: 16<<40 - used},
 			})
 		}
 	}
-	st.Space = admin.Total(st.Stores)
+	st.Space = adminapi.Total(st.Stores)
 	return &fakeCluster{status: st}
 }
 
@@ -102,13 +102,13 @@ func TestPagesNeedNoLeaderAndEscapeTheTextsOfNodes(t *testing.T) {
 func TestADamagedShardIsNotMergedWithIntactOnes(t *testing.T) {
 	f := healthyCluster(3, 2)
 	for range 5 {
-		p := admin.Piece{Kind: "chunk", Chain: 7, Code: chain.Code{K: 4, M: 2}, Factor: 6, Size: 1 << 20}
+		p := adminapi.Piece{Kind: "chunk", Chain: 7, Code: chain.Code{K: 4, M: 2}, Factor: 6, Size: 1 << 20}
 		for i, s := range f.status.Stores {
-			p.Copies = append(p.Copies, admin.PieceCopy{Shard: &i, Store: s.ID, Host: s.Host, State: admin.CopyPresent})
+			p.Copies = append(p.Copies, adminapi.PieceCopy{Shard: &i, Store: s.ID, Host: s.Host, State: adminapi.CopyPresent})
 		}
 		f.object.Pieces = append(f.object.Pieces, p)
 	}
-	f.object.Pieces[3].Copies[4].State = admin.CopyDamaged
+	f.object.Pieces[3].Copies[4].State = adminapi.CopyDamaged
 	page := f.open(t, cluster.Pages{}).Get("copies?bucket=bucket&key=k").Body
 	require.Regexp(t, `(?s)Some copies are damaged.*4 chunks, 4.0 MiB.*1 chunk, .*Parity 4\S+ class="badge">damaged`, page)
 }

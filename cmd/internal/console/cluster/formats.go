@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 )
 
 var formats = template.FuncMap{

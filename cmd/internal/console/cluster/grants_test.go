@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/node/config"
 )
 
 func allow(actions string) string {

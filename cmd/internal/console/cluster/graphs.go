@@ -7,9 +7,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"catena/cmd/internal/activity"
+	"catena/cmd/internal/admin/activity"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/phrase"
 )
 
 // period is a choice of the time axis.

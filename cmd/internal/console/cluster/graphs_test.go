@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/activity"
+	"catena/cmd/internal/admin/activity"
 )
 
 func TestGraphsTellUnknownFromZero(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/admin/status"
 )
 
 // maxLargeDisks is the number of disks above which each is drawn as a small bar.

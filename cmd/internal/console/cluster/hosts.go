@@ -7,21 +7,21 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // disk is a store as the pages draw it.
 type disk struct {
-	admin.Store
+	adminapi.Store
 	Name, Condition string
 	Level           status.Level
 	// Fill is the used part of the space that the store can have, in percent.
 	Fill int
 }
 
-func diskOf(st admin.Status, s admin.Store) disk {
+func diskOf(st adminapi.Status, s adminapi.Store) disk {
 	s.Host = cmp.Or(s.Host, st.Host)
 	d := disk{Store: s, Name: cmp.Or(s.Path, "store "+s.ID[:8]), Condition: status.StateText(s), Level: status.StoreLevel(s)}
 	if sp := s.Space; sp != nil {
@@ -40,8 +40,8 @@ func (d disk) Label() string { return web.Visible(d.Name + " on " + d.Host) }
 func (d disk) Tenths() int { return (d.Fill + 5) / 10 }
 
 // findDisk returns the disk of the store with an id.
-func findDisk(st admin.Status, id string) (disk, error) {
-	if i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.ID == id }); i >= 0 {
+func findDisk(st adminapi.Status, id string) (disk, error) {
+	if i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == id }); i >= 0 {
 		return diskOf(st, st.Stores[i]), nil
 	}
 	return disk{}, web.Errorf(http.StatusNotFound, "The cluster has no store %.40q.", id)
@@ -50,7 +50,7 @@ func findDisk(st admin.Status, id string) (disk, error) {
 // host has no nodes if the server has no network.
 type host struct {
 	Name, Place string
-	Nodes       []admin.Node
+	Nodes       []adminapi.Node
 	Disks       []disk
 	// Level and Condition are those of its worst part.
 	Level     status.Level
@@ -58,12 +58,12 @@ type host struct {
 }
 
 // Space returns the total of the disks.
-func (h *host) Space() admin.TotalSpace {
-	var stores []admin.Store
+func (h *host) Space() adminapi.TotalSpace {
+	var stores []adminapi.Store
 	for _, d := range h.Disks {
 		stores = append(stores, d.Store)
 	}
-	return admin.Total(stores)
+	return adminapi.Total(stores)
 }
 
 func (h *host) note(level status.Level, condition string) {
@@ -74,7 +74,7 @@ func (h *host) note(level status.Level, condition string) {
 }
 
 // hostsOf returns all hosts, the worst first. It omits the replaced stores that no chain needs.
-func hostsOf(st admin.Status) []*host {
+func hostsOf(st adminapi.Status) []*host {
 	hosts := map[string]*host{}
 	named := func(name string) *host {
 		if hosts[name] == nil {
@@ -133,7 +133,7 @@ func showDisk(r request) error {
 	if err != nil {
 		return err
 	}
-	stores := []admin.Store{d.Store}
+	stores := []adminapi.Store{d.Store}
 	data := fields{"Disk": d, "Problems": status.Advice(stores), "HasVoter": status.HasVoter(r.status, d.Store), "Scrub": scrubOf(stores)}
 	if d.Drained && !d.Removed {
 		data["Drain"] = "this store " + status.DrainedText(r.status, d.Store)

@@ -6,41 +6,41 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
-// planAction has the texts for an action of admin.PlanRequest.
+// planAction has the texts for an action of adminapi.PlanRequest.
 type planAction struct{ Title, Text, Button, Done string }
 
 var planActions = map[string]planAction{
 	"": {Title: "Plan", Text: "What the masters will copy, if every copy succeeds."},
-	admin.ActionDrain: {"Drain", "Each replica is copied elsewhere before it is deleted here. Reads and writes continue, and you can cancel the drain.",
+	adminapi.ActionDrain: {"Drain", "Each replica is copied elsewhere before it is deleted here. Reads and writes continue, and you can cancel the drain.",
 		"Start drain", "The drain has begun. Keep the hardware running until it is drained."},
-	admin.ActionRemove: {"Remove", "After a drain, it leaves the cluster for good, and its files are deleted. You can cancel that only until the drain ends.",
+	adminapi.ActionRemove: {"Remove", "After a drain, it leaves the cluster for good, and its files are deleted. You can cancel that only until the drain ends.",
 		"Remove for good", "The removal has begun."},
-	admin.ActionCancel: {"Use again", "This ends the drain or removal, so that replicas return.", "Use again", "The drain is cancelled."},
-	admin.ActionStop:   {"Stop moves", "Drains and rebalancing wait until you resume them. Repairs continue.", "Stop moves", "Moves are stopped."},
-	admin.ActionResume: {"Resume moves", "Drains and rebalancing continue.", "Resume moves", "Moves continue."},
+	adminapi.ActionCancel: {"Use again", "This ends the drain or removal, so that replicas return.", "Use again", "The drain is cancelled."},
+	adminapi.ActionStop:   {"Stop moves", "Drains and rebalancing wait until you resume them. Repairs continue.", "Stop moves", "Moves are stopped."},
+	adminapi.ActionResume: {"Resume moves", "Drains and rebalancing continue.", "Resume moves", "Moves continue."},
 }
 
 // proposal is the change that a request names.
 type proposal struct {
 	planAction
-	Request admin.PlanRequest
+	Request adminapi.PlanRequest
 	// Subject names the store or node, and Back is its page.
 	Subject, Back string
 }
 
 func proposalOf(r request) (proposal, error) {
-	in := admin.PlanRequest{Action: r.FormValue("action"), Node: r.FormValue("node"), AcceptHostRisk: r.PostForm.Has("accept-host-risk")}
+	in := adminapi.PlanRequest{Action: r.FormValue("action"), Node: r.FormValue("node"), AcceptHostRisk: r.PostForm.Has("accept-host-risk")}
 	action, ok := planActions[in.Action]
 	if !ok {
 		return proposal{}, web.Errorf(http.StatusBadRequest, "The plan has no action %.20q.", in.Action)
 	}
 	p := proposal{planAction: action, Request: in, Back: "cluster"}
-	if i := slices.IndexFunc(r.status.Nodes, func(n admin.Node) bool { return n.ID == in.Node }); i >= 0 {
+	if i := slices.IndexFunc(r.status.Nodes, func(n adminapi.Node) bool { return n.ID == in.Node }); i >= 0 {
 		p.Subject, p.Back = "node "+status.NodeName(r.status.Nodes[i]), web.URL("host", "host", r.status.Nodes[i].Host)
 	}
 	if id := r.FormValue("store"); id != "" {
@@ -55,12 +55,12 @@ func proposalOf(r request) (proposal, error) {
 
 // shift is what a plan does to a disk.
 type shift struct {
-	admin.PlannedStore
+	adminapi.PlannedStore
 	Disk disk
 }
 
 // shiftsOf returns the disks that a plan changes, beginning with those that lose most.
-func shiftsOf(st admin.Status, plan admin.Plan) (out []shift) {
+func shiftsOf(st adminapi.Status, plan adminapi.Plan) (out []shift) {
 	for _, s := range plan.Stores {
 		if d, err := findDisk(st, s.ID); err == nil && (s.ReplicasNow != s.ReplicasAfter || s.BytesNow != s.BytesAfter) {
 			out = append(out, shift{s, d})
@@ -92,7 +92,7 @@ func applyPlan(r request) error {
 	if _, err := r.admin.Plan(r.Context(), p.Request); err != nil {
 		return err
 	}
-	if p.Request.Action == admin.ActionRemove { // its page may be gone
+	if p.Request.Action == adminapi.ActionRemove { // its page may be gone
 		p.Back = "cluster"
 	}
 	return r.Done(p.Back, p.Done)

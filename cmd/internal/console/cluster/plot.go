@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/activity"
+	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/console/web"
 )
 

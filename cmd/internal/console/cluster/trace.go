@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/activity"
+	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/console/web"
 	"catena/s3api/access"
 )

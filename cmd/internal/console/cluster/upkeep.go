@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/status"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file replaces disks, maintains hosts and starts scrubs. Each GET shows what the POST would do.
@@ -20,7 +20,7 @@ func showReplace(r request) error {
 	if err != nil {
 		return err
 	}
-	return r.render("replace", fields{"Disk": &d, "Problems": status.Advice([]admin.Store{d.Store})})
+	return r.render("replace", fields{"Disk": &d, "Problems": status.Advice([]adminapi.Store{d.Store})})
 }
 
 func replace(r request) error {
@@ -28,7 +28,7 @@ func replace(r request) error {
 	if err != nil {
 		return err
 	}
-	in := admin.AddStoreRequest{Dir: strings.TrimSpace(r.FormValue("dir"))}
+	in := adminapi.AddStoreRequest{Dir: strings.TrimSpace(r.FormValue("dir"))}
 	if in.Replaces, err = chain.ParseID128(d.ID); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func replace(r request) error {
 }
 
 func showMaintain(r request) error {
-	m, err := r.admin.Maintain(r.Context(), admin.MaintenanceRequest{Host: r.FormValue("host"), Seconds: 1, DryRun: true})
+	m, err := r.admin.Maintain(r.Context(), adminapi.MaintenanceRequest{Host: r.FormValue("host"), Seconds: 1, DryRun: true})
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func showMaintain(r request) error {
 }
 
 func maintain(r request) error {
-	in := admin.MaintenanceRequest{Host: r.FormValue("host"), End: r.FormValue("action") == "end", AcceptOutage: r.PostForm.Has("accept-outage")}
+	in := adminapi.MaintenanceRequest{Host: r.FormValue("host"), End: r.FormValue("action") == "end", AcceptOutage: r.PostForm.Has("accept-outage")}
 	done := "The maintenance has ended."
 	if !in.End {
 		hours, err := strconv.ParseUint(r.FormValue("hours"), 10, 16)
@@ -78,13 +78,13 @@ type scrubState struct {
 	IsRequested bool
 }
 
-func scrubOf(stores []admin.Store) (out scrubState) {
+func scrubOf(stores []adminapi.Store) (out scrubState) {
 	for _, s := range stores {
 		if s.Scrub == nil {
 			continue
 		}
 		out.Disks++
-		out.Used += cmp.Or(s.Space, &admin.Space{}).Used
+		out.Used += cmp.Or(s.Space, &adminapi.Space{}).Used
 		out.IsRequested = out.IsRequested || s.Scrub.Requested
 		if !s.Scrub.Began.IsZero() {
 			out.Done, out.Left = out.Done+s.Scrub.Bytes, out.Left+s.Scrub.BytesLeft
@@ -101,7 +101,7 @@ func showScrub(r request) error {
 }
 
 func scrub(r request) error {
-	in := admin.ScrubRequest{ID: rand.Text(), Stop: r.FormValue("action") == "stop"}
+	in := adminapi.ScrubRequest{ID: rand.Text(), Stop: r.FormValue("action") == "stop"}
 	switch out, err := r.admin.Scrub(r.Context(), in); {
 	case err != nil:
 		return err

@@ -13,13 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/logging"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/logging"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/server"
-	"catena/cmd/internal/users"
 )
 
 // Key is a pair of keys.
@@ -34,8 +34,8 @@ type Server struct {
 	// URL is the address of the console's own listener, with a slash at its end.
 	URL   string
 	S3    *minio.Client
-	Admin admin.Client
-	IAM   users.Client
+	Admin adminapi.Client
+	IAM   iamclient.Client
 }
 
 // Start runs a server with one directory until the test ends. The functions change its settings.
@@ -57,9 +57,9 @@ func Start(t testing.TB, changes ...func(*config.Config)) *Server {
 	s3, err := minio.New(c.S3[0], &minio.Options{Creds: credentials.NewStaticV4(Root.Access, Root.Secret, ""), Region: c.Region})
 	require.NoError(t, err)
 	s := &Server{Config: c, URL: "http://" + c.ConsoleAddress + "/", S3: s3}
-	s.Admin = admin.Client{Addr: c.Admin, Access: Root.Access, Secret: Root.Secret, Now: time.Now}
+	s.Admin = adminapi.Client{Addr: c.Admin, Access: Root.Access, Secret: Root.Secret, Now: time.Now}
 	s.IAM.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
-		out, err := s.Admin.IAM(ctx, admin.IAMRequest{Action: action, Params: params})
+		out, err := s.Admin.IAM(ctx, adminapi.IAMRequest{Action: action, Params: params})
 		return out.XML, err
 	}
 	return s
@@ -71,7 +71,7 @@ func run(t testing.TB, c config.Config) {
 		Log:      slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 		LogQueue: logging.NewQueue(os.Stderr, func(int) {}), Metrics: prometheus.NewRegistry(), Signals: signals,
 	}
-	go func() { ended <- server.Run(context.Background(), p, config.Loaded{Config: c}, identity.Overrides{}) }()
+	go func() { ended <- server.Run(context.Background(), p, config.Loaded{Config: c}, datadir.Overrides{}) }()
 	t.Cleanup(func() {
 		signals <- os.Interrupt
 		require.NoError(t, <-ended)

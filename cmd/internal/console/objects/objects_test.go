@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/consoletest"
 	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/node/config"
 )
 
 const bucket = "things"

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/sync/singleflight"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 )
 
 const (

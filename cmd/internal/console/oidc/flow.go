@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/oauth2"
 
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/node/config"
 	"catena/s3api/iam"
 	"catena/s3api/iam/query"
 )

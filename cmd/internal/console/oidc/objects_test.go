@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/console/consoletest"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 )
 
 func TestASessionUploadsAndSharesUntilItEnds(t *testing.T) {
 	f := start(t)
 	require.NoError(t, f.S3.MakeBucket(t.Context(), "first", minio.MakeBucketOptions{}))
 	f.SignIn(t, consoletest.Root).Post("role-add?name=staff&session=1h&claim=realm/roles&value=other", "confirmed", "")
-	require.NoError(t, f.IAM.Attach(t.Context(), users.Identity{Kind: users.Role, Name: "staff"}, users.Rights{Policies: []string{"AmazonS3FullAccess"}}))
+	require.NoError(t, f.IAM.Attach(t.Context(), iamclient.Identity{Kind: iamclient.Role, Name: "staff"}, iamclient.Rights{Policies: []string{"AmazonS3FullAccess"}}))
 	b, callback := f.begin(t, nil)
 	b.Get(callback)
 

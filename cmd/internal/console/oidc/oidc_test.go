@@ -17,8 +17,8 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/node/config"
 )
 
 type object = map[string]any

@@ -3,10 +3,10 @@ package web
 import (
 	"net"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
-// Caller names the user for admin.API.Direct.
-func (r *Request) Caller() admin.Caller {
-	return admin.Caller{AccessKey: r.User.Principal.AccessKey, ARN: r.User.Identity.Principal.ARN, Addr: net.JoinHostPort(r.Client.Addr.String(), "0")}
+// Caller names the user for adminapi.API.Direct.
+func (r *Request) Caller() adminapi.Caller {
+	return adminapi.Caller{AccessKey: r.User.Principal.AccessKey, ARN: r.User.Identity.Principal.ARN, Addr: net.JoinHostPort(r.Client.Addr.String(), "0")}
 }

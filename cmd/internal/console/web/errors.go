@@ -11,7 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/s3err"
 )
 
@@ -41,9 +41,9 @@ func problemOf(err error) problem {
 		p.Status, p.Code = max(e.StatusCode, p.Status), e.Code
 	} else if e, ok := errors.AsType[*s3err.Error](err); ok {
 		p = problem{e.Status, string(e.Code), e.Message}
-	} else if errors.As(err, new(*admin.Refusal)) {
+	} else if errors.As(err, new(*adminapi.Refusal)) {
 		p.Status = http.StatusConflict
-	} else if errors.Is(err, admin.ErrUnavailable) {
+	} else if errors.Is(err, adminapi.ErrUnavailable) {
 		p.Status = http.StatusServiceUnavailable
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		p = problem{Status: http.StatusServiceUnavailable, Message: "The store did not answer in time. A change may still have taken effect."}

@@ -1,6 +1,6 @@
 package web
 
-import "catena/cmd/internal/phrase"
+import "catena/cmd/internal/base/phrase"
 
 // Exports returns the lines for a shell with which clients use the credentials.
 func (r *Request) Exports(c Credentials) (lines string) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
 )
 
 // formats has the template functions that do not depend on the request.

@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/edge"
 	"catena/s3api/edge/head"
 	"catena/s3api/sigv4"
@@ -51,8 +51,8 @@ func (r *Request) S3() *minio.Client {
 }
 
 // IAM returns a client that acts as the user. It has no DisableKeys, which is not a call to IAM.
-func (r *Request) IAM() users.Client {
-	return users.Client{
+func (r *Request) IAM() iamclient.Client {
+	return iamclient.Client{
 		Send: func(ctx context.Context, action string, params map[string]string) (string, error) {
 			return r.Query(ctx, "iam", action, params)
 		},

@@ -14,9 +14,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/consoletest"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/node/config"
 )
 
 const (
@@ -87,16 +87,16 @@ func TestARevokedKeyIsSignedOut(t *testing.T) {
 			return s.IAM.EnableKey(ctx, k.Access)
 		},
 		"new-secret": func(user string, k consoletest.Key) error {
-			_, err := s.IAM.UpdateKey(ctx, user, users.KeySpec{ID: k.Access, Secret: "another-secret"}, false)
+			_, err := s.IAM.UpdateKey(ctx, user, iamclient.KeySpec{ID: k.Access, Secret: "another-secret"}, false)
 			return err
 		},
 		"new-owner": func(_ string, k consoletest.Key) error {
 			require.NoError(t, s.IAM.RemoveKey(ctx, k.Access))
-			_, err := s.IAM.CreateKey(ctx, "", users.KeySpec{ID: k.Access, Secret: k.Secret})
+			_, err := s.IAM.CreateKey(ctx, "", iamclient.KeySpec{ID: k.Access, Secret: k.Secret})
 			return err
 		},
 		"user-disabled": func(user string, _ consoletest.Key) error {
-			return s.IAM.SetDisabled(ctx, users.Identity{Kind: users.User, Name: user}, true)
+			return s.IAM.SetDisabled(ctx, iamclient.Identity{Kind: iamclient.User, Name: user}, true)
 		},
 	} {
 		key := s.AddUser(t, name, allowAll)

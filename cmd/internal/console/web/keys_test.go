@@ -11,14 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/config"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/users"
 )
 
-func createKey(t *testing.T, s *consoletest.Server, owner string, spec users.KeySpec) consoletest.Key {
+func createKey(t *testing.T, s *consoletest.Server, owner string, spec iamclient.KeySpec) consoletest.Key {
 	k, err := s.IAM.CreateKey(t.Context(), owner, spec)
 	require.NoError(t, err)
 	return consoletest.Key{Access: k.ID, Secret: k.Secret}
@@ -38,11 +38,11 @@ func TestASignInHasTheLimitsOfItsKey(t *testing.T) {
 	s := start(t)
 	require.NoError(t, s.S3.MakeBucket(t.Context(), "unlisted", minio.MakeBucketOptions{}))
 	s.AddUser(t, "operator", `{"Effect":"Allow","Action":["*","catena:*"],"Resource":"*"}`)
-	for _, owner := range []string{users.Root, "operator"} {
-		limited := s.SignIn(t, createKey(t, s, owner, users.KeySpec{Policy: narrow}))
+	for _, owner := range []string{iamclient.Root, "operator"} {
+		limited := s.SignIn(t, createKey(t, s, owner, iamclient.KeySpec{Policy: narrow}))
 		issued := limited.Post("key-add", "id", owner+"child")
 		child := s.SignIn(t, consoletest.Key{Access: owner + "child", Secret: html.UnescapeString(between(t, issued, `id="secret-key">`, "<"))})
-		wildcard := s.SignIn(t, createKey(t, s, owner, users.KeySpec{Policy: `{"Version":"2012-10-17","Statement":[` + allowAll + `]}`}))
+		wildcard := s.SignIn(t, createKey(t, s, owner, iamclient.KeySpec{Policy: `{"Version":"2012-10-17","Statement":[` + allowAll + `]}`}))
 		for _, b := range []*consoletest.Browser{limited, child, wildcard} {
 			require.Contains(t, b.Get("buckets").Body, folder)
 			for _, page := range []string{"cluster", "graphs", "trace", "why?who=operator"} {
@@ -63,7 +63,7 @@ func TestASignInHasTheLimitsOfItsKey(t *testing.T) {
 
 func TestASignInAndWhatItCreatesExpireWithItsKey(t *testing.T) {
 	s, end := start(t), time.Now().Add(time.Hour).Truncate(time.Second)
-	key := createKey(t, s, users.Root, users.KeySpec{Expires: end})
+	key := createKey(t, s, iamclient.Root, iamclient.KeySpec{Expires: end})
 	b := s.SignIn(t, key)
 	b.Post("user-add", "name", "ann")
 	b.Post("user-key-add", "name", "ann")
@@ -78,7 +78,7 @@ func TestASignInAndWhatItCreatesExpireWithItsKey(t *testing.T) {
 	link := between(t, b.Post("share?bucket=first&key=x/", "lifetime", "168h"), `data-relative="`, `"`)
 	require.Equal(t, http.StatusOK, b.Get(link).Status)
 
-	_, err = s.IAM.UpdateKey(t.Context(), users.Root, users.KeySpec{ID: key.Access, Expires: time.Now().Add(-time.Minute)}, false)
+	_, err = s.IAM.UpdateKey(t.Context(), iamclient.Root, iamclient.KeySpec{ID: key.Access, Expires: time.Now().Add(-time.Minute)}, false)
 	require.NoError(t, err)
 	require.Contains(t, b.Get("cluster").URL, "sign-in")
 	require.Contains(t, b.Get(link).Body, "no longer gives access")
@@ -93,7 +93,7 @@ func TestOneCookieServesAllGatewaysOfOneCluster(t *testing.T) {
 		c.Listen = addr
 	}
 	first := start(t, listen)
-	token, err := first.Admin.Token(t.Context(), admin.TokenRequest{Seconds: 600, Roles: []string{"master", "objectd", "s3api"}})
+	token, err := first.Admin.Token(t.Context(), adminapi.TokenRequest{Seconds: 600, Roles: []string{"master", "objectd", "s3api"}})
 	require.NoError(t, err)
 	second := consoletest.Start(t, listen, func(c *config.Config) {
 		c.Host, c.Join, c.JoinToken = "second", []string{first.Config.Listen}, token.Token

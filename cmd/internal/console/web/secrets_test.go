@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestReplacedKeysEndASignIn(t *testing.T) {
 	s, root := start(t), consoletest.Root
-	for _, in := range []admin.ReplaceKeysRequest{{ClusterSecret: true}, {AccessKey: root.Access, SecretKey: "another-secret"}} {
+	for _, in := range []adminapi.ReplaceKeysRequest{{ClusterSecret: true}, {AccessKey: root.Access, SecretKey: "another-secret"}} {
 		b := s.SignIn(t, root)
 		require.NotContains(t, b.Get("buckets").URL, "sign-in")
 		_, err := s.Admin.ReplaceKeys(t.Context(), in)

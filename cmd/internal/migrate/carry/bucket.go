@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"catena/cmd/internal/mc/dialect"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/minio/dialect"
 	"catena/s3api/s3xml"
 )
 

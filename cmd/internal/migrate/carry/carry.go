@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
@@ -21,7 +21,7 @@ type Config struct {
 	// SourceName is the URL under which the server records the source.
 	SourceName string
 	// Admin runs a request against the target's admin API.
-	Admin func(context.Context, func(context.Context, admin.Client) error) error
+	Admin func(context.Context, func(context.Context, adminapi.Client) error) error
 	// Say receives a line for each identity that is removed or disabled.
 	Say func(string)
 	// AcceptRemovals is the option to follow a source that may have lost identities. It ends with the first Apply that succeeds,

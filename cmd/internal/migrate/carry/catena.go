@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/mc/sealed"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/accounts"
 	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
-	"catena/cmd/internal/phrase"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/minio/sealed"
 	"catena/s3api/iam"
 )
 
@@ -165,7 +165,7 @@ func (r *serverRun) listUnmoved(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		missing, err := identities.MissingUsers(ctx, users.Connect(r.cfg.Admin, ""), slices.Sorted(maps.Keys(all)))
+		missing, err := identities.MissingUsers(ctx, iamclient.Connect(r.cfg.Admin, ""), slices.Sorted(maps.Keys(all)))
 		for _, name := range missing {
 			r.leave("user", name, "the source does not hand out its keys; create it here, or "+remedy)
 		}

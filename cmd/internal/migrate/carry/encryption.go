@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/iam"
 	"catena/s3api/kms"
@@ -29,7 +29,7 @@ func keyName(id string) (string, error) {
 }
 
 // EnsureKey creates a named key like that of an SSE-KMS object, and returns its name, or "" for the default key. If that can never
-// succeed, the error is an *admin.Refusal.
+// succeed, the error is an *adminapi.Refusal.
 func (c *Carrier) EnsureKey(ctx context.Context, id string) (string, error) {
 	var account string
 	if parts := strings.Split(id, ":"); c.movesAccounts() && len(parts) == 6 { // a Catena names the key's account in its ARN
@@ -42,14 +42,14 @@ func (c *Carrier) EnsureKey(ctx context.Context, id string) (string, error) {
 func (c *Carrier) ensureKey(ctx context.Context, account, id string) (string, error) {
 	name, err := keyName(id)
 	if err != nil {
-		return "", &admin.Refusal{Reason: err.Error()}
+		return "", &adminapi.Refusal{Reason: err.Error()}
 	}
 	key := kms.Key{Account: account, Name: name}
 	if _, ok := c.keys.Load(key); ok || name == "" {
 		return name, nil
 	}
-	err = c.cfg.Admin(ctx, func(ctx context.Context, client admin.Client) error {
-		_, err := client.KMS(ctx, admin.KMSRequest{Action: admin.KMSEnsure, Account: account, Name: name})
+	err = c.cfg.Admin(ctx, func(ctx context.Context, client adminapi.Client) error {
+		_, err := client.KMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSEnsure, Account: account, Name: name})
 		return err
 	})
 	if err == nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/s3xml"
 )
 
@@ -60,7 +60,7 @@ func (r *bucketRun) dropCoding(ctx context.Context) error {
 	if doc == nil || !slices.Contains(doc.values(), "STANDARD_IA") {
 		return nil
 	}
-	return r.cfg.Admin(ctx, func(ctx context.Context, c admin.Client) error {
+	return r.cfg.Admin(ctx, func(ctx context.Context, c adminapi.Client) error {
 		if status, err := c.Status(ctx); err != nil || status.Coding != nil {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"slices"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/quota"
 )
 
@@ -41,16 +41,16 @@ func (r *bucketRun) carryQuota(ctx context.Context) error {
 		r.leave("quota", fmt.Sprintf("Catena has no quota of the type %.20q", q.QuotaType))
 		limit = 0
 	}
-	return r.cfg.Admin(ctx, func(ctx context.Context, c admin.Client) error { return r.setQuota(ctx, c, int64(limit)) })
+	return r.cfg.Admin(ctx, func(ctx context.Context, c adminapi.Client) error { return r.setQuota(ctx, c, int64(limit)) })
 }
 
-func (r *bucketRun) setQuota(ctx context.Context, c admin.Client, limit int64) error {
-	all, err := c.Quotas(ctx, admin.QuotasRequest{Action: admin.ListQuotas})
+func (r *bucketRun) setQuota(ctx context.Context, c adminapi.Client, limit int64) error {
+	all, err := c.Quotas(ctx, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
 	if err != nil {
 		return err
 	}
-	var has admin.Quota
-	if i := slices.IndexFunc(all.Quotas, func(q admin.Quota) bool { return q.Bucket == r.bucket }); i >= 0 {
+	var has adminapi.Quota
+	if i := slices.IndexFunc(all.Quotas, func(q adminapi.Quota) bool { return q.Bucket == r.bucket }); i >= 0 {
 		has = all.Quotas[i]
 	}
 	if limit > 0 && has.Used != nil && *has.Used >= limit {
@@ -61,9 +61,9 @@ func (r *bucketRun) setQuota(ctx context.Context, c admin.Client, limit int64) e
 		return nil
 	}
 	if r.mode == Apply {
-		in := admin.QuotasRequest{Action: admin.SetQuota, Bucket: r.bucket, Limit: limit}
+		in := adminapi.QuotasRequest{Action: adminapi.SetQuota, Bucket: r.bucket, Limit: limit}
 		if limit == 0 {
-			in.Action = admin.RemoveQuota
+			in.Action = adminapi.RemoveQuota
 		}
 		if _, err := c.Quotas(ctx, in); err != nil {
 			return err
@@ -82,6 +82,6 @@ func unreadable(res response) string {
 }
 
 func isRefusal(err error) bool {
-	_, ok := errors.AsType[*admin.Refusal](err)
+	_, ok := errors.AsType[*adminapi.Refusal](err)
 	return ok
 }

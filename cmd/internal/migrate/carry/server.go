@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/minio/sealed"
 )
 
 // appliedExport is an export for which Apply has found nothing to do.

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/identities"
-	"catena/cmd/internal/users"
 )
 
 const (
@@ -216,7 +216,7 @@ func TestAnInterruptedImportNeverAllowsMore(t *testing.T) {
 func TestLocalIdentitiesStayAsTheyAre(t *testing.T) {
 	f, ctx := newMinIO(t), t.Context()
 	local := f.here.AddUser(t, "ann", "")
-	_, err := f.here.IAM.CreateKey(ctx, users.Root, users.KeySpec{ID: "taken", Secret: "local-secret"})
+	_, err := f.here.IAM.CreateKey(ctx, iamclient.Root, iamclient.KeySpec{ID: "taken", Secret: "local-secret"})
 	require.NoError(t, err)
 	_, err = f.here.IAM.AddPolicy(ctx, "not-b", string(policyOf(allowAll)))
 	require.NoError(t, err)
@@ -241,7 +241,7 @@ func TestALaterMigrationOnlyRevokes(t *testing.T) {
 		f.key(id, "bob", nil)
 	}
 	f.converge(f.identities)
-	_, err := f.here.IAM.CreateKey(ctx, "bob", users.KeySpec{ID: "added", Secret: secretOf("added")})
+	_, err := f.here.IAM.CreateKey(ctx, "bob", iamclient.KeySpec{ID: "added", Secret: secretOf("added")})
 	require.NoError(t, errors.Join(err, f.here.IAM.DisableKey(ctx, "leaked"), f.here.IAM.RemoveKey(ctx, "deleted")))
 	f.user("ann", "all")
 	f.remove("cat", "revoked")

@@ -19,11 +19,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
 	"catena/cmd/internal/console/consoletest"
-	"catena/cmd/internal/mc/sealed"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/minio/sealed"
 )
 
 type object = map[string]any
@@ -59,7 +59,7 @@ func newFixture(t testing.TB, server string) *fixture {
 	// A server that has just started answers 503 until it has read its users.
 	cfg.Target = connect(t, source.Config{URL: f.here.S3.EndpointURL(), Access: root.Access, Secret: root.Secret, Transport: transport, RetryFor: time.Minute})
 	cfg.Importer = &target.Client{Endpoint: cfg.Target.URL.String(), AccessKey: root.Access, SecretKey: root.Secret, Transport: transport}
-	cfg.Admin = func(ctx context.Context, call func(context.Context, admin.Client) error) error {
+	cfg.Admin = func(ctx context.Context, call func(context.Context, adminapi.Client) error) error {
 		if err := f.onAdmin(); err != nil {
 			return err
 		}

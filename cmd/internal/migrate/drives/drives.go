@@ -12,7 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"catena/cmd/internal/input"
+	"catena/cmd/internal/base/input"
 )
 
 // maxDrives keeps the paths within the progress document of a bucket.

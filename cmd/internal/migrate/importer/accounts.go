@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/minio/sealed"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"

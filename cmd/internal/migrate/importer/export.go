@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/minio/sealed"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/audit"

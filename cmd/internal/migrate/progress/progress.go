@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"catena/cmd/internal/phrase"
+	"catena/cmd/internal/base/phrase"
 )
 
 // Phase is what the command does with a bucket.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/minio/sealed"
 )
 
 // maxExport limits the size of an export. The identities of one account may have 64 MiB.

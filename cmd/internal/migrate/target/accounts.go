@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"catena/cmd/internal/mc/sealed"
 	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/minio/sealed"
 )
 
 // callWithOwner makes a call that names the owner of its bucket.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/versions"
 	"catena/s3api/objects"
 )
@@ -89,8 +89,8 @@ func (s versionStore) ExpireNoncurrent(ctx context.Context, bucket string) error
 }
 
 func (s versionStore) Usage(ctx context.Context, bucket string) (objects.Usage, error) {
-	c := admin.Client{Addr: s.g.Admin, Access: s.g.AccessKey, Secret: s.g.SecretKey, Now: time.Now}
-	res, err := c.Usage(ctx, admin.UsageRequest{Buckets: []string{bucket}})
+	c := adminapi.Client{Addr: s.g.Admin, Access: s.g.AccessKey, Secret: s.g.SecretKey, Now: time.Now}
+	res, err := c.Usage(ctx, adminapi.UsageRequest{Buckets: []string{bucket}})
 	if err != nil || len(res.Buckets) != 1 || res.Buckets[0].Usage == nil {
 		return objects.Usage{}, &objects.Error{Kind: objects.KindUnavailable, Op: "usage", Bucket: bucket, Detail: fmt.Sprint(res), Cause: err}
 	}

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/input"
-	"catena/cmd/internal/mc/dialect"
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/minio/dialect"
 )
 
 // maxFile limits the size of a file in an export after decompression.

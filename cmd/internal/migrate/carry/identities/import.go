@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/removal"
 	"catena/cmd/internal/migrate/progress"
-	"catena/cmd/internal/users"
 )
 
 // Config describes an import.
 type Config struct {
-	Admin func(context.Context, func(context.Context, admin.Client) error) error
+	Admin func(context.Context, func(context.Context, adminapi.Client) error) error
 	// Source is the host and port of the server.
 	Source string
 	// Roots has the access keys that may be the name of its root. The export does not tell that from a deleted user.
@@ -130,18 +130,18 @@ const (
 type planner struct {
 	Config
 	export   *Export
-	iam      users.Remote
+	iam      iamclient.Remote
 	tasks    [phases][]*task
 	policies map[string]managedPolicy
 	groups   map[string]*task
 	// obsolete has the imported policies that the source has removed.
-	obsolete []users.Entry
+	obsolete []iamclient.Entry
 	tally    removal.Tally
 }
 
 func newPlanner(cfg Config, e *Export) *planner {
 	cfg.Source = strings.NewReplacer("[", "", "]", "", "%", "").Replace(strings.ToLower(cfg.Source)) // not valid in a tag
-	return &planner{Config: cfg, export: e, iam: users.Connect(cfg.Admin, ""), policies: map[string]managedPolicy{}, groups: map[string]*task{}}
+	return &planner{Config: cfg, export: e, iam: iamclient.Connect(cfg.Admin, ""), policies: map[string]managedPolicy{}, groups: map[string]*task{}}
 }
 
 // Import returns a phrase for each write, and what cannot move.
@@ -210,8 +210,8 @@ func (p *planner) run(ctx context.Context, t *task) (changes []string, err error
 			p.Announce("created " + t.kind + " " + t.name)
 		}
 	}
-	refusal, ok := errors.AsType[*admin.Refusal](err)
-	if !ok || users.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
+	refusal, ok := errors.AsType[*adminapi.Refusal](err)
+	if !ok || iamclient.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "ConcurrentModification", "Throttling") { // the plan is stale
 		return changes, err
 	}
 	t.refuse("%s%s", refusalPrefix, refusal.Reason)
@@ -287,8 +287,8 @@ func (p *planner) listExternal() {
 }
 
 // MissingUsers returns those of the names that no user has.
-func MissingUsers(ctx context.Context, iam users.Remote, names []string) ([]string, error) {
-	all, err := iam.List(ctx, users.User)
+func MissingUsers(ctx context.Context, iam iamclient.Remote, names []string) ([]string, error) {
+	all, err := iam.List(ctx, iamclient.User)
 	here := index(all)
 	return slices.DeleteFunc(names, func(name string) bool { return has(here, name) }), err
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/mc/dialect"
+	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/removal"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/minio/dialect"
 )
 
 // keySet has the keys of one owner by id. A user's own key is a service account without options.
@@ -53,23 +53,23 @@ func (p *planner) planRoot(ctx context.Context) (err error) {
 			keys[id] = a
 		}
 	}
-	root := owner{task: &task{}, user: users.Root, standing: followed}
-	if root.stored.Keys, err = p.iam.Keys(ctx, users.Root); err != nil {
+	root := owner{task: &task{}, user: iamclient.Root, standing: followed}
+	if root.stored.Keys, err = p.iam.Keys(ctx, iamclient.Root); err != nil {
 		return err
 	}
 	return p.planKeys(ctx, root, keys)
 }
 
 // standingOfKey takes all keys of a followed user for imported. So a revoked key cannot leave another one behind.
-func (p *planner) standingOfKey(o owner, k users.Key) standing {
-	if o.user == users.Root || o.standing == inUse && k.ID != o.user {
+func (p *planner) standingOfKey(o owner, k iamclient.Key) standing {
+	if o.user == iamclient.Root || o.standing == inUse && k.ID != o.user {
 		return p.standingOf(strings.HasSuffix(k.Description, p.keyMark()), k.Created)
 	}
 	return o.standing
 }
 
 func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
-	here := map[string]users.Key{}
+	here := map[string]iamclient.Key{}
 	room := maxKeys
 	for _, k := range o.stored.Keys {
 		s := p.standingOfKey(o, k)
@@ -86,7 +86,7 @@ func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
 		room--
 	}
 	ids := sortedKeys(want)
-	if o.user != users.Root { // the user's own key gets room first
+	if o.user != iamclient.Root { // the user's own key gets room first
 		ids = append([]string{o.user}, without(ids, []string{o.user})...)
 	}
 	for _, id := range ids {
@@ -108,7 +108,7 @@ func (p *planner) planKeys(ctx context.Context, o owner, want keySet) error {
 }
 
 // tallyKey counts a service account whose owner the source still has. MinIO deletes those that have expired.
-func (p *planner) tallyKey(o owner, k users.Key, s standing) {
+func (p *planner) tallyKey(o owner, k iamclient.Key, s standing) {
 	hasExpired := !k.Expires.IsZero() && !k.Expires.After(p.Now)
 	switch {
 	case k.ID == o.user || hasExpired:
@@ -124,7 +124,7 @@ const active = "Active"
 func (p *planner) removeKey(id string) write { return p.call("DeleteAccessKey", "AccessKeyId", id) }
 
 // specOf refuses a key that cannot have the same limits here.
-func (p *planner) specOf(t *task, o owner, a serviceAccount) users.KeySpec {
+func (p *planner) specOf(t *task, o owner, a serviceAccount) iamclient.KeySpec {
 	policy, err := dialect.TranslateForKey(string(a.SessionPolicy))
 	switch {
 	case !validKey.MatchString(t.name):
@@ -137,18 +137,18 @@ func (p *planner) specOf(t *task, o owner, a serviceAccount) users.KeySpec {
 		t.refuse("the translation of its policy has more than %d bytes", maxKeyPolicy)
 	case a.SessionPolicy == "" && a.Claims["sa-policy"] == "embedded-policy":
 		t.refuse("the export lacks its policy")
-	case o.user == users.Root && strings.Contains(strings.ToLower(policy), "aws:username"):
+	case o.user == iamclient.Root && strings.Contains(strings.ToLower(policy), "aws:username"):
 		t.refuse("its policy uses aws:username, which a root does not have here")
 	}
 	if t.name != o.user {
 		a.Description = strings.TrimSpace(a.Description + " " + p.keyMark())
 	}
-	return users.KeySpec{
+	return iamclient.KeySpec{
 		ID: t.name, Secret: a.SecretKey, Expires: a.expires().Truncate(time.Second), Policy: policy, Name: a.Name, Description: a.Description,
 	}
 }
 
-func (p *planner) planCreation(ctx context.Context, t *task, o owner, spec users.KeySpec, enabled bool) error {
+func (p *planner) planCreation(ctx context.Context, t *task, o owner, spec iamclient.KeySpec, enabled bool) error {
 	if o.standing == local {
 		t.refuse("its user exists here already, and gets no further key")
 	} else if o.standing == inUse {
@@ -174,7 +174,7 @@ func (p *planner) planCreation(ctx context.Context, t *task, o owner, spec users
 	return err
 }
 
-func (p *planner) planUpdate(ctx context.Context, t *task, o owner, stored users.Key, spec users.KeySpec, enabled bool) error {
+func (p *planner) planUpdate(ctx context.Context, t *task, o owner, stored iamclient.Key, spec iamclient.KeySpec, enabled bool) error {
 	s := p.standingOfKey(o, stored)
 	if t.problem != "" {
 		if s == followed { // its earlier form may allow more
@@ -182,7 +182,7 @@ func (p *planner) planUpdate(ctx context.Context, t *task, o owner, stored users
 		}
 		return nil
 	}
-	hasOtherSecret, err := p.iam.UpdateKey(ctx, o.user, users.KeySpec{ID: spec.ID, Secret: spec.Secret}, true)
+	hasOtherSecret, err := p.iam.UpdateKey(ctx, o.user, iamclient.KeySpec{ID: spec.ID, Secret: spec.Secret}, true)
 	hasOtherLimits := !stored.Expires.Equal(spec.Expires) || !dialect.SameStatements(stored.Policy, spec.Policy)
 	hasOtherLabels := s == followed && (stored.Name != spec.Name || stored.Description != spec.Description)
 	if hasOtherSecret || hasOtherLimits || hasOtherLabels || enabled != (stored.Status == active) {

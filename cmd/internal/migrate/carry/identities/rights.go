@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/mc/dialect"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/minio/dialect"
 	"catena/s3api/iam"
 )
 
@@ -34,15 +34,15 @@ const sourceTag = "migrated-from"
 // path marks a group or a policy.
 func (p *planner) path() string { return "/" + sourceTag + "/" + p.Source + "/" }
 
-func (p *planner) standingByPath(e users.Entry) standing {
+func (p *planner) standingByPath(e iamclient.Entry) standing {
 	if e.ARN == "" {
 		return absent
 	}
 	return p.standingOf(strings.HasSuffix(e.ARN, p.path()+e.Name), e.Created)
 }
 
-func index(all []users.Entry) map[string]users.Entry {
-	m := map[string]users.Entry{}
+func index(all []iamclient.Entry) map[string]iamclient.Entry {
+	m := map[string]iamclient.Entry{}
 	for _, e := range all {
 		m[e.Name] = e
 	}
@@ -50,7 +50,7 @@ func index(all []users.Entry) map[string]users.Entry {
 }
 
 // nameChecker returns a function that refuses an invalid name, and one that differs only in case from an earlier one.
-func nameChecker(here []users.Entry, valid *regexp.Regexp) func(*task) {
+func nameChecker(here []iamclient.Entry, valid *regexp.Regexp) func(*task) {
 	taken := map[string]string{}
 	for _, e := range here {
 		taken[strings.ToLower(e.Name)] = e.Name
@@ -81,7 +81,7 @@ func (p *planner) planPolicies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(e users.Entry) bool { return iam.ParseARN(e.ARN).Account != account.ID })
+	all = slices.DeleteFunc(all, func(e iamclient.Entry) bool { return iam.ParseARN(e.ARN).Account != account.ID })
 	here, checkName := index(all), nameChecker(all, validName)
 	for _, name := range sortedKeys(p.export.policies) {
 		want, err := dialect.Translate(string(p.export.policies[name]))
@@ -122,7 +122,7 @@ func isCanned(name, translated string) bool {
 }
 
 // planAttachments omits a policy that does not exist, as MinIO does, and one that cannot move but denies nothing.
-func (p *planner) planAttachments(t *task, kind users.Kind, m mapping, attached []string) {
+func (p *planner) planAttachments(t *task, kind iamclient.Kind, m mapping, attached []string) {
 	var want []string
 	for _, name := range m.names() {
 		if policy, ok := p.policies[name]; ok && (policy.problem == "" || !dialect.OnlyAllows(string(p.export.policies[name]))) {
@@ -145,20 +145,20 @@ func without(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(others, s) })
 }
 
-func (p *planner) setDisabled(id users.Identity, disabled bool) write {
+func (p *planner) setDisabled(id iamclient.Identity, disabled bool) write {
 	return func(ctx context.Context) error { return p.iam.SetDisabled(ctx, id, disabled) }
 }
 
 func (p *planner) planGroups(ctx context.Context) error {
-	all, err := p.iam.List(ctx, users.Group)
+	all, err := p.iam.List(ctx, iamclient.Group)
 	if err != nil {
 		return err
 	}
 	here, checkName := index(all), nameChecker(all, validName)
 	for _, name := range sortedKeys(p.export.groups) {
-		t, id := p.newTask(writing, "group", name), users.Identity{Kind: users.Group, Name: name}
+		t, id := p.newTask(writing, "group", name), iamclient.Identity{Kind: iamclient.Group, Name: name}
 		checkName(t)
-		var stored users.Details
+		var stored iamclient.Details
 		if !has(here, name) {
 			t.add("create", p.call("CreateGroup", "GroupName", name, "Path", p.path()))
 		} else if stored, err = p.iam.Show(ctx, id); err != nil {
@@ -167,7 +167,7 @@ func (p *planner) planGroups(ctx context.Context) error {
 		if len(stored.Inline) > 0 {
 			t.refuse("it exists here with the inline policy %s, which its members would get", stored.Inline[0].Name)
 		}
-		p.planAttachments(t, users.Group, p.export.groupPolicies[name], stored.Attached)
+		p.planAttachments(t, iamclient.Group, p.export.groupPolicies[name], stored.Attached)
 		switch disabled := !isEnabled(p.export.groups[name].Status); {
 		case disabled == stored.Disabled:
 		case disabled && has(here, name):
@@ -193,11 +193,11 @@ func (p *planner) planGroups(ctx context.Context) error {
 
 // stillUsed keeps a Deny from being taken from an identity that the import does not change.
 func stillUsed(by []string) error {
-	return &admin.Refusal{Reason: "the source has removed it, but here it still applies to " + by[0]}
+	return &adminapi.Refusal{Reason: "the source has removed it, but here it still applies to " + by[0]}
 }
 
 func (p *planner) removeGroup(ctx context.Context, name string) error {
-	id := users.Identity{Kind: users.Group, Name: name}
+	id := iamclient.Identity{Kind: iamclient.Group, Name: name}
 	switch stored, err := p.iam.Show(ctx, id); {
 	case err != nil:
 		return err

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"catena/cmd/internal/mc/dialect"
-	"catena/cmd/internal/users"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/minio/dialect"
 )
 
 func (p *planner) planUsers(ctx context.Context) error {
-	all, err := p.iam.List(ctx, users.User)
+	all, err := p.iam.List(ctx, iamclient.User)
 	if err != nil {
 		return err
 	}
@@ -50,14 +50,14 @@ func (p *planner) planUsers(ctx context.Context) error {
 // owner is a user or the root, as it is here.
 type owner struct {
 	*task
-	user     string // or users.Root
+	user     string // or iamclient.Root
 	standing standing
-	stored   users.Details
+	stored   iamclient.Details
 }
 
-func (o owner) id() users.Identity { return users.Identity{Kind: users.User, Name: o.user} }
+func (o owner) id() iamclient.Identity { return iamclient.Identity{Kind: iamclient.User, Name: o.user} }
 
-func (p *planner) standingOfUser(ctx context.Context, e users.Entry) (standing, error) {
+func (p *planner) standingOfUser(ctx context.Context, e iamclient.Entry) (standing, error) {
 	source, err := p.iam.Tag(ctx, e.Name, sourceTag)
 	return p.standingOf(source == p.Source, e.Created), err
 }
@@ -72,11 +72,11 @@ func (p *planner) planRights(u owner, groups []string) {
 	if u.standing == absent {
 		u.add("create", p.call("CreateUser", "UserName", u.name, "Tags.member.1.Key", sourceTag, "Tags.member.1.Value", p.Source))
 	}
-	isOwnKeys := func(i users.InlinePolicy) bool { return i.Name == dialect.OwnKeysName }
+	isOwnKeys := func(i iamclient.InlinePolicy) bool { return i.Name == dialect.OwnKeysName }
 	if u.standing <= followed && !slices.ContainsFunc(u.stored.Inline, isOwnKeys) {
 		u.add("", p.call("PutUserPolicy", "UserName", u.name, "PolicyName", dialect.OwnKeysName, "PolicyDocument", dialect.OwnKeys))
 	}
-	p.planAttachments(u.task, users.User, p.export.userPolicies[u.name], u.stored.Attached)
+	p.planAttachments(u.task, iamclient.User, p.export.userPolicies[u.name], u.stored.Attached)
 	for _, group := range without(u.stored.Groups, groups) {
 		u.add("leave the group "+group, p.call("RemoveUserFromGroup", "UserName", u.name, "GroupName", group))
 	}
@@ -113,8 +113,8 @@ func (p *planner) planStatus(u owner) {
 }
 
 // planRemoval handles a user that the source does not have.
-func (p *planner) planRemoval(ctx context.Context, e users.Entry) error {
-	id := users.Identity{Kind: users.User, Name: e.Name}
+func (p *planner) planRemoval(ctx context.Context, e iamclient.Entry) error {
+	id := iamclient.Identity{Kind: iamclient.User, Name: e.Name}
 	switch s, err := p.standingOfUser(ctx, e); {
 	case err != nil:
 		return err

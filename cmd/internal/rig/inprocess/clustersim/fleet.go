@@ -10,7 +10,7 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/chain/transport/transporttest"
-	"catena/cmd/internal/wiring"
+	"catena/cmd/internal/node/wiring"
 	"catena/master"
 )
 

@@ -13,7 +13,7 @@ import (
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/chain/transport"
-	"catena/cmd/internal/wiring"
+	"catena/cmd/internal/node/wiring"
 	"catena/master"
 	"catena/master/raftlog"
 	"catena/objectd"

@@ -14,7 +14,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/longtest"
-	"catena/cmd/internal/repair"
+	"catena/cmd/internal/admin/redundancy"
 	"catena/master"
 	"catena/master/state"
 	"catena/objectd"
@@ -54,7 +54,7 @@ func replaceHost(t *testing.T, n int, before, f func(*fleetTest)) {
 }
 
 // progress returns what `catena status` would show.
-func (f *fleetTest) progress() (repair.Below, repair.Estimate) {
+func (f *fleetTest) progress() (redundancy.Below, redundancy.Estimate) {
 	st, err := f.WaitStatus(f.within(time.Minute), "there is a leader", func(*master.Status) error { return nil })
 	require.NoError(f.t, err)
 	var reports []objectd.CopyReport
@@ -63,7 +63,7 @@ func (f *fleetTest) progress() (repair.Below, repair.Estimate) {
 			reports = append(reports, p.Node.CopyReport())
 		}
 	}
-	c := repair.New(&st, f.Processes()[0].Map(), reports)
+	c := redundancy.New(&st, f.Processes()[0].Map(), reports)
 	return c.BelowFactor(), c.Estimate(st.Forecast.Moves)
 }
 
@@ -90,10 +90,10 @@ func (f *fleetTest) chunksBelow() (chunks, bytes int64) {
 
 // followRepair calls each once a second until no chunk is below the factor, and returns how long that took. It checks the
 // estimates against that.
-func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.Duration {
+func (f *fleetTest) followRepair(each func(redundancy.Below, redundancy.Estimate)) time.Duration {
 	began := time.Now()
-	estimates := map[time.Duration]repair.Estimate{}
-	for below, e := f.progress(); below != (repair.Below{}); below, e = f.progress() {
+	estimates := map[time.Duration]redundancy.Estimate{}
+	for below, e := f.progress(); below != (redundancy.Below{}); below, e = f.progress() {
 		require.Less(f.t, time.Since(began), 10*time.Minute)
 		estimates[time.Since(began)] = e
 		each(below, e)
@@ -103,8 +103,8 @@ func (f *fleetTest) followRepair(each func(repair.Below, repair.Estimate)) time.
 	var errs []float64
 	for at, e := range estimates {
 		if left := (took - at).Seconds(); at >= 5*time.Second {
-			require.Contains(f.t, []repair.Basis{repair.Measured, repair.Measuring, repair.Earlier}, e.Basis, "after %s", at)
-			require.True(f.t, e.Basis == repair.Measured || at < 9*time.Second, "%s after %s", e.Basis, at)
+			require.Contains(f.t, []redundancy.Basis{redundancy.Measured, redundancy.Measuring, redundancy.Earlier}, e.Basis, "after %s", at)
+			require.True(f.t, e.Basis == redundancy.Measured || at < 9*time.Second, "%s after %s", e.Basis, at)
 			errs = append(errs, (math.Abs(float64(e.Seconds)-left)-2)/left) // both times are rounded to seconds
 		}
 	}
@@ -123,7 +123,7 @@ func TestIdleRepairIsFastAndCountedExactly(t *testing.T) {
 	const objects = 80
 	replaceHost(t, objects, func(*fleetTest) {}, func(f *fleetTest) {
 		seen := map[int64]bool{}
-		took := f.followRepair(func(below repair.Below, e repair.Estimate) {
+		took := f.followRepair(func(below redundancy.Below, e redundancy.Estimate) {
 			synctest.Wait()
 			below, _ = f.progress()
 			chunks, bytes := f.chunksBelow()
@@ -154,7 +154,7 @@ func TestLightLoadDoesNotSlowARepair(t *testing.T) {
 				}
 			}
 		})
-		took := f.followRepair(func(repair.Below, repair.Estimate) {})
+		took := f.followRepair(func(redundancy.Below, redundancy.Estimate) {})
 		require.Less(t, took, stored*pacedObject/linkRate*time.Second*3/2)
 		require.Greater(t, float64(written.Load()), 2*took.Seconds())
 	})
@@ -168,7 +168,7 @@ func TestRepairFollowsItsCap(t *testing.T) {
 		_, err := f.Processes()[0].Operator.SetRepair(f.within(time.Minute), state.SetRepair{Cap: new(int64(limit))})
 		require.NoError(t, err)
 	}, func(f *fleetTest) {
-		took := f.followRepair(func(repair.Below, repair.Estimate) {})
+		took := f.followRepair(func(redundancy.Below, redundancy.Estimate) {})
 		require.InEpsilon(t, stored*pacedObject/limit, took.Seconds(), 0.15)
 	})
 }

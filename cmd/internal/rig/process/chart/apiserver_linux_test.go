@@ -18,8 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/tlsconf"
 )
 
 const (

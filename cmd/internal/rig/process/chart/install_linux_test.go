@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -73,7 +73,7 @@ func (u user) get(p *pod) {
 }
 
 // awaitRedundancy waits until the cluster has three copies and three voters.
-func awaitRedundancy(p *pod) (st admin.Status) {
+func awaitRedundancy(p *pod) (st adminapi.Status) {
 	p.k.await("three copies", func() error {
 		out := p.exec("status", "--json", "--wait", "2m")
 		if err := json.Unmarshal([]byte(out), &st); err != nil || st.Factor != 3 || st.VotersReady != 3 {
@@ -107,7 +107,7 @@ func TestInstallCluster(t *testing.T) {
 		pods = runAll()
 		k.publishNames(pods...)
 		backup.get(pods[2])
-		lost := nodes[slices.IndexFunc(nodes, func(n admin.Node) bool { return n.Host == "catena-0" })]
+		lost := nodes[slices.IndexFunc(nodes, func(n adminapi.Node) bool { return n.Host == "catena-0" })]
 		pods[0].exec("node", "remove", lost.ID, "--wait")
 		awaitRedundancy(pods[0])
 

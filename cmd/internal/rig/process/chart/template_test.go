@@ -8,7 +8,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/config"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/process/harness"
 )
 

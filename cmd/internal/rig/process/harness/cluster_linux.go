@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
@@ -160,7 +160,7 @@ func (c *Cluster) Grow(ctx context.Context) error {
 func (c *Cluster) setFactor(ctx context.Context) error {
 	st, n, err := c.status(ctx)
 	if err == nil && st.Factor != factor {
-		_, err = n.Admin().Factor(ctx, admin.FactorRequest{From: st.Factor, To: factor})
+		_, err = n.Admin().Factor(ctx, adminapi.FactorRequest{From: st.Factor, To: factor})
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // Output runs a command and returns its standard output, even if it fails. An error has the end of all output.
@@ -49,6 +49,6 @@ func (o *Options) operator(ctx context.Context, line []string) *exec.Cmd {
 }
 
 // AdminClient returns a client for the admin listener of a server without TLS.
-func (o *Options) AdminClient() admin.Client {
-	return admin.Client{Addr: o.Admin, Access: o.AccessKey, Secret: o.SecretKey, Now: time.Now}
+func (o *Options) AdminClient() adminapi.Client {
+	return adminapi.Client{Addr: o.Admin, Access: o.AccessKey, Secret: o.SecretKey, Now: time.Now}
 }

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/dirfile"
+	"catena/cmd/internal/base/dirfile"
 	"catena/cmd/internal/rig/process/loopfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
@@ -76,7 +76,7 @@ func (n *Node) Gateway() load.Gateway {
 }
 
 // Admin returns a client for the node's admin listener.
-func (n *Node) Admin() admin.Client { return n.listeners().AdminClient() }
+func (n *Node) Admin() adminapi.Client { return n.listeners().AdminClient() }
 
 // AddNode creates a host. It does not start the daemon.
 func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {

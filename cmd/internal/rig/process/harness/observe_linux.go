@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -36,7 +36,7 @@ func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, c
 }
 
 // status returns the status from the first node that knows a leader.
-func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
+func (c *Cluster) status(ctx context.Context) (adminapi.Status, *Node, error) {
 	var errs []error
 	for _, n := range c.Nodes {
 		st, err := n.status(ctx)
@@ -48,11 +48,11 @@ func (c *Cluster) status(ctx context.Context) (admin.Status, *Node, error) {
 		}
 		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
 	}
-	return admin.Status{}, nil, errors.Join(errs...)
+	return adminapi.Status{}, nil, errors.Join(errs...)
 }
 
 // AnyStatus returns the status from a node that responds, even if it knows no leader. turn selects the node that is asked first.
-func (c *Cluster) AnyStatus(ctx context.Context, turn int) (admin.Status, error) {
+func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, error) {
 	var errs []error
 	for i := range c.Nodes {
 		n := c.Nodes[(turn+i)%len(c.Nodes)]
@@ -62,10 +62,10 @@ func (c *Cluster) AnyStatus(ctx context.Context, turn int) (admin.Status, error)
 		}
 		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
 	}
-	return admin.Status{}, errors.Join(errs...)
+	return adminapi.Status{}, errors.Join(errs...)
 }
 
-func (n *Node) status(ctx context.Context) (admin.Status, error) {
+func (n *Node) status(ctx context.Context) (adminapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return n.Admin().Status(ctx)
@@ -141,7 +141,7 @@ func (c *Cluster) WaitSettled(ctx context.Context) error {
 	})
 }
 
-func (c *Cluster) checkHealed(ctx context.Context) (admin.Status, error) {
+func (c *Cluster) checkHealed(ctx context.Context) (adminapi.Status, error) {
 	st, _, err := c.status(ctx)
 	if err != nil {
 		return st, err

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -70,7 +70,7 @@ func (c *Cluster) Retire(n *Node) {
 
 // Audit is a status, and what the stores contained a moment later.
 type Audit struct {
-	Status admin.Status
+	Status adminapi.Status
 	// Map has the version that Status names.
 	Map    *chain.Map
 	Census replicas.Census
@@ -111,7 +111,7 @@ func (c *Cluster) Audit(ctx context.Context, lost []string) (a Audit, err error)
 }
 
 // Observe returns a status, and the newest stored map a moment later.
-func (c *Cluster) Observe(ctx context.Context) (admin.Status, *chain.Map, error) {
+func (c *Cluster) Observe(ctx context.Context) (adminapi.Status, *chain.Map, error) {
 	st, _, err := c.status(ctx)
 	if err != nil {
 		return st, nil, err

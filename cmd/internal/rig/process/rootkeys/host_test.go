@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -111,8 +111,8 @@ func (h *host) refuses(command, reason string) {
 	require.ErrorContains(h.t, err, reason)
 }
 
-func (h *host) kms(action, name string) (admin.KMSResponse, error) {
-	return h.opts.AdminClient().KMS(h.t.Context(), admin.KMSRequest{Action: action, Name: name})
+func (h *host) kms(action, name string) (adminapi.KMSResponse, error) {
+	return h.opts.AdminClient().KMS(h.t.Context(), adminapi.KMSRequest{Action: action, Name: name})
 }
 
 func (h *host) await(what string, check func() error) {

@@ -12,10 +12,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/identity"
-	"catena/cmd/internal/keys"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/secrets/keys"
 )
 
 func TestNamedKeys(t *testing.T) {
@@ -40,9 +40,9 @@ func TestNamedKeys(t *testing.T) {
 	h.run("kms enable app")
 	h.readAll()
 
-	mine, err := h.kms(admin.KMSEnsure, "app")
+	mine, err := h.kms(adminapi.KMSEnsure, "app")
 	require.NoError(t, err)
-	added, err := h.opts.AdminClient().Accounts(t.Context(), admin.AccountsRequest{Action: admin.AddAccount, Account: "acme"})
+	added, err := h.opts.AdminClient().Accounts(t.Context(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: "acme"})
 	require.NoError(t, err)
 	acme := h.client(added.Accounts[0].AccessKey, added.Accounts[0].SecretKey)
 	require.NoError(t, acme.MakeBucket(t.Context(), "acme", minio.MakeBucketOptions{}))
@@ -114,7 +114,7 @@ func (h *host) backup() (restore func(flags ...string)) {
 	h.run("backup " + path)
 	return func(flags ...string) {
 		h.kill()
-		require.NoError(h.t, os.RemoveAll(filepath.Join(dir, identity.RaftFolder)))
+		require.NoError(h.t, os.RemoveAll(filepath.Join(dir, datadir.RaftFolder)))
 		require.NoError(h.t, os.Remove(filepath.Join(dir, keys.FileName)))
 		args := []string{"restore", "--passphrase-file", writeFile(h.t, h.opts.SecretKey), "--state-dir", h.opts.StateDir, path, dir}
 		_, err := harness.RunIn(h.t.Context(), ".", h.opts.Binary, append(args, flags...)...)
@@ -214,7 +214,7 @@ func TestMoveHostByHost(t *testing.T) {
 		for i, h := range hosts {
 			h.start(args...)
 			key := fmt.Sprint("key", round, "-", i)
-			h.await("a new key", func() error { _, err := h.kms(admin.KMSEnsure, key); return err })
+			h.await("a new key", func() error { _, err := h.kms(adminapi.KMSEnsure, key); return err })
 			h.put(withKey(key))
 			if i < len(hosts)-1 {
 				h.refuses("kms rewrap", "have not moved")

@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // Each round kills the server while it rotates a key and moves all keys to another root key.
@@ -19,21 +19,21 @@ func TestKillDuringRotation(t *testing.T) {
 	h, files := newHost(t), []string{writeFile(t, newKey()), writeFile(t, newKey())}
 	h.start()
 	for i := range 100 {
-		_, err := h.kms(admin.KMSCreate, fmt.Sprint("key", i))
+		_, err := h.kms(adminapi.KMSCreate, fmt.Sprint("key", i))
 		require.NoError(t, err)
 		h.put(withKey(fmt.Sprint("key", i)))
 	}
 	acknowledged := 0
 	for round := range 8 {
 		h.start("--kms-key-file", files[round%2], "--kms-old-key-file", files[1-round%2])
-		out, err := h.kms(admin.KMSStatus, "")
+		out, err := h.kms(adminapi.KMSStatus, "")
 		require.NoError(t, err)
 		t.Log("records to move after the start:", out.Status.Pending)
-		_, err = h.kms(admin.KMSRewrap, "")
+		_, err = h.kms(adminapi.KMSRewrap, "")
 		require.NoError(t, err)
 		time.AfterFunc(time.Duration(round)*170*time.Millisecond, h.Kill)
 		for err == nil {
-			if _, err = h.kms(admin.KMSRotate, "key0"); err == nil {
+			if _, err = h.kms(adminapi.KMSRotate, "key0"); err == nil {
 				acknowledged++
 				_, err = h.tryPut(100, withKey("key0"))
 			}
@@ -47,7 +47,7 @@ func TestKillDuringRotation(t *testing.T) {
 	require.Contains(t, h.settled(), "on the same disks")
 	h.start()
 	h.readAll()
-	key, err := h.kms(admin.KMSEnsure, "key0")
+	key, err := h.kms(adminapi.KMSEnsure, "key0")
 	require.NoError(t, err)
 	require.Greater(t, key.Keys[0].Versions, acknowledged)
 	t.Log("acknowledged rotations:", acknowledged)

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -91,9 +91,9 @@ func filesWithMarker(t *testing.T, hosts ...*host) (found []string) {
 func (h *host) awaitWait(reasons ...string) {
 	h.t.Helper()
 	h.await(strings.Join(reasons, " or "), func() error {
-		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: bucket})
+		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
 		require.Zero(h.t, job.Finished)
-		if slices.ContainsFunc(job.Waits, func(w admin.EncryptWait) bool { return slices.Contains(reasons, w.Reason) }) {
+		if slices.ContainsFunc(job.Waits, func(w adminapi.EncryptWait) bool { return slices.Contains(reasons, w.Reason) }) {
 			return nil
 		}
 		return errors.Join(fmt.Errorf("the job is %+v", job), err)
@@ -104,7 +104,7 @@ func (h *host) awaitWait(reasons ...string) {
 func (h *host) requireErased(hosts ...*host) {
 	h.t.Helper()
 	h.await("the end", func() error {
-		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), admin.EncryptRequest{Action: admin.ShowEncrypt, Bucket: bucket})
+		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
 		if job.Finished.IsZero() {
 			return errors.Join(fmt.Errorf("the job is %+v", job), err)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/rig/process/harness"
-	"catena/cmd/internal/rootkey"
+	"catena/cmd/internal/secrets/rootkey"
 )
 
 const rootToken = "root-token"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
-	"catena/cmd/internal/dirfile"
-	"catena/cmd/internal/network"
+	"catena/cmd/internal/base/dirfile"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
@@ -70,7 +70,7 @@ func (c *cluster) checkGrown(ctx context.Context) error {
 	client := c.servers[0].AdminClient()
 	st, err := client.Status(ctx)
 	if err == nil && st.Factor != 3 {
-		_, err = client.Factor(ctx, admin.FactorRequest{From: st.Factor, To: 3})
+		_, err = client.Factor(ctx, adminapi.FactorRequest{From: st.Factor, To: 3})
 	}
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -23,8 +23,8 @@ type expectation struct {
 }
 
 // judge returns an error if a status is wrong. lags reports whether the status has not noticed a recent loss.
-func (e *expectation) judge(st *admin.Status) (lags bool, err error) {
-	lags = slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Serves() && slices.Contains(e.lost, s.ID) })
+func (e *expectation) judge(st *adminapi.Status) (lags bool, err error) {
+	lags = slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Serves() && slices.Contains(e.lost, s.ID) })
 	if lags && !e.isLossRecent {
 		return false, fmt.Errorf("%w: it shows a lost store as working", errStatus)
 	}
@@ -39,7 +39,7 @@ func (e *expectation) judge(st *admin.Status) (lags bool, err error) {
 }
 
 // checkChains compares the numbers of chains and tablets below the factor with the maps.
-func (e *expectation) checkChains(st *admin.Status, lags bool) error {
+func (e *expectation) checkChains(st *adminapi.Status, lags bool) error {
 	if st.Factor == 0 { // no master has responded, so the status has no numbers of chains
 		return nil
 	}
@@ -96,7 +96,7 @@ func (e *expectation) below(uncounted int) (sum replicas.Range) {
 	return sum
 }
 
-func checkBelow(st *admin.Status, r replicas.Range) error {
+func checkBelow(st *adminapi.Status, r replicas.Range) error {
 	if st.ChunksBelow < r.Min.Chunks || st.ChunksBelow > r.Max.Chunks || st.BytesBelow < r.Min.Bytes || st.BytesBelow > r.Max.Bytes {
 		return fmt.Errorf("%w: it counts %d chunks with %d bytes below the factor, and %d uncounted chains; the stores allow %+v",
 			errStatus, st.ChunksBelow, st.BytesBelow, st.Uncounted, r)
@@ -109,9 +109,9 @@ func checkBelow(st *admin.Status, r replicas.Range) error {
 const maxClonesInFlight = userCount
 
 // checkStores checks the chunks of each intact store. The status must show each one that has chunks as working.
-func (e *expectation) checkStores(st *admin.Status) error {
+func (e *expectation) checkStores(st *adminapi.Status) error {
 	for id, r := range e.Stores {
-		i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.ID == id.String() })
+		i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == id.String() })
 		if r.Min.Chunks > 0 && st.Leader != "" && (i < 0 || !st.Stores[i].Serves()) {
 			return fmt.Errorf("%w: it does not show store %s as working", errStatus, id)
 		}
@@ -126,6 +126,6 @@ func (e *expectation) checkStores(st *admin.Status) error {
 }
 
 // isIncomplete reports whether a status admits that it lacks a leader, a chain's count, or that of a working store.
-func isIncomplete(st *admin.Status) bool {
-	return st.Leader == "" || st.Uncounted > 0 || slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.Serves() && s.Space == nil })
+func isIncomplete(st *adminapi.Status) bool {
+	return st.Leader == "" || st.Uncounted > 0 || slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Serves() && s.Space == nil })
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -17,12 +17,12 @@ func chunkRange(least, most int64) replicas.Range {
 }
 
 // afterLoss returns the expectation after store 9 was lost, and a status that agrees with it.
-func afterLoss() (*expectation, *admin.Status) {
+func afterLoss() (*expectation, *adminapi.Status) {
 	t := &expectation{before: mapWith(1, 2, 9), after: mapWith(1, 2, 9), lost: []string{chain.StoreID{9}.String()}, Bounds: replicas.Bounds{
 		Uncopied: []replicas.Range{chunkRange(7, 8), chunkRange(3, 4)}, Stores: map[chain.StoreID]replicas.Range{{1}: chunkRange(20, 22)},
 	}}
-	return t, &admin.Status{Factor: 3, MapVersion: 7, Below: 1, ChunksBelow: 10, BytesBelow: 100, Stores: []admin.Store{
-		{ID: chain.StoreID{1}.String(), State: "live", Alive: true, Space: &admin.Space{Chunks: 20}}, {ID: t.lost[0], State: "absent"},
+	return t, &adminapi.Status{Factor: 3, MapVersion: 7, Below: 1, ChunksBelow: 10, BytesBelow: 100, Stores: []adminapi.Store{
+		{ID: chain.StoreID{1}.String(), State: "live", Alive: true, Space: &adminapi.Space{Chunks: 20}}, {ID: t.lost[0], State: "absent"},
 	}}
 }
 
@@ -109,7 +109,7 @@ func TestAStatusMustShowAnIntactStoreAsWorking(t *testing.T) {
 
 func TestAStatusMayBeIncompleteOnlyBriefly(t *testing.T) {
 	var o observer
-	complete, incomplete, now := &admin.Status{Leader: "a"}, &admin.Status{Leader: "a", Uncounted: 1}, time.Unix(1, 0)
+	complete, incomplete, now := &adminapi.Status{Leader: "a"}, &adminapi.Status{Leader: "a", Uncounted: 1}, time.Unix(1, 0)
 	require.NoError(t, o.limitIncomplete(incomplete, now))
 	require.NoError(t, o.limitIncomplete(complete, now.Add(lossLag)))
 	require.NoError(t, o.limitIncomplete(incomplete, now.Add(2*lossLag)))

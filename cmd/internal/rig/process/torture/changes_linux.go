@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -94,7 +94,7 @@ func (c *change) prepare(ctx context.Context) error {
 }
 
 // goal reports whether a status shows the result of a change. The replicas may still move.
-type goal func(*admin.Status) bool
+type goal func(*adminapi.Status) bool
 
 // withLightLoad calls f while users send requests to the gateway. Their bodies are small, unless some must be coded.
 func (c *change) withLightLoad(ctx context.Context, f func(*users) error) error {
@@ -146,7 +146,7 @@ func underLoad(begin func(*change, context.Context) (goal, error)) func(*change,
 }
 
 // replicasOn returns the number of replicas that a status shows on some disks.
-func replicasOn(st *admin.Status, keep func(*admin.Store) bool) (n int) {
+func replicasOn(st *adminapi.Status, keep func(*adminapi.Store) bool) (n int) {
 	for i := range st.Stores {
 		if keep(&st.Stores[i]) {
 			n += st.Stores[i].Replicas
@@ -155,8 +155,8 @@ func replicasOn(st *admin.Status, keep func(*admin.Store) bool) (n int) {
 	return n
 }
 
-func onHost(n *harness.Node) func(*admin.Store) bool {
-	return func(s *admin.Store) bool { return n.Has(s.ID) }
+func onHost(n *harness.Node) func(*adminapi.Store) bool {
+	return func(s *adminapi.Store) bool { return n.Has(s.ID) }
 }
 
 // addHost needs no command.
@@ -165,13 +165,13 @@ func (c *change) addHost(ctx context.Context) (goal, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(st *admin.Status) bool { return replicasOn(st, onHost(n)) > 0 }, c.cluster.Join(ctx, n)
+	return func(st *adminapi.Status) bool { return replicasOn(st, onHost(n)) > 0 }, c.cluster.Join(ctx, n)
 }
 
 func (c *change) drainHost(ctx context.Context) (goal, error) {
 	c.drained = c.victim
 	_, err := c.gateway.Run(ctx, "node", "drain", c.victim.Name)
-	return func(st *admin.Status) bool { return replicasOn(st, onHost(c.victim)) == 0 }, err
+	return func(st *adminapi.Status) bool { return replicasOn(st, onHost(c.victim)) == 0 }, err
 }
 
 func (c *change) replaceHost(ctx context.Context) (goal, error) {
@@ -229,7 +229,7 @@ func (c *change) failDisk(ctx context.Context) (*harness.Disk, error) {
 			return nil, err
 		}
 		// If the disk held the leading master, its replicas leave their chains only after an election.
-		isShownServing := slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return s.ID == d.Store.String() && s.Serves() })
+		isShownServing := slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == d.Store.String() && s.Serves() })
 		if !isShownServing && !hasMemberOn(m, d.Store) {
 			return d, nil
 		}
@@ -272,16 +272,16 @@ const useWithin = time.Minute
 
 // waitReplaced waits until the status shows a successor of a store.
 func (c *change) waitReplaced(ctx context.Context, old *harness.Disk) (goal, error) {
-	isSuccessor := func(s *admin.Store) bool { return s.Replaces == old.Store.String() }
+	isSuccessor := func(s *adminapi.Store) bool { return s.Replaces == old.Store.String() }
 	for began := time.Now(); time.Since(began) < useWithin; {
 		st, _, err := c.observe(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return isSuccessor(&s) }) {
+		if slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return isSuccessor(&s) }) {
 			c.figures["in_use_after_s"] = time.Since(began).Round(100 * time.Millisecond).Seconds()
 			c.logf("%s: the new disk is in use after %v s", c.name, c.figures["in_use_after_s"])
-			return func(st *admin.Status) bool { return replicasOn(st, isSuccessor) > 0 }, c.victim.ReadIdentities()
+			return func(st *adminapi.Status) bool { return replicasOn(st, isSuccessor) > 0 }, c.victim.ReadIdentities()
 		}
 	}
 	return nil, fmt.Errorf("torture: the new disk is not in use after %s", useWithin)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
@@ -54,7 +54,7 @@ func mapWith(stores ...byte) *chain.Map {
 func TestCountsMustLieWithinThoseOfTheStores(t *testing.T) {
 	n := replicas.Census{Below: replicas.Amount{Chunks: 5, Bytes: 50}, Uncopied: replicas.Amount{Chunks: 3, Bytes: 30}}
 	for count, ok := range map[[2]int64]bool{{5, 50}: true, {3, 30}: true, {6, 50}: false, {2, 30}: false, {4, 29}: false, {4, 51}: false} {
-		require.Equal(t, ok, checkCounts(&admin.Status{ChunksBelow: count[0], BytesBelow: count[1]}, n) == nil, count)
+		require.Equal(t, ok, checkCounts(&adminapi.Status{ChunksBelow: count[0], BytesBelow: count[1]}, n) == nil, count)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 )
@@ -41,7 +41,7 @@ type observer struct {
 
 // observe pauses, and then returns a status that has a leader. With judgesStatus, it judges that status, and all
 // without a leader that precede it.
-func (c *change) observe(ctx context.Context) (st admin.Status, m *chain.Map, err error) {
+func (c *change) observe(ctx context.Context) (st adminapi.Status, m *chain.Map, err error) {
 	if !c.judgesStatus {
 		harness.Sleep(ctx, observeEvery)
 		err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
@@ -94,7 +94,7 @@ func (c *change) takeSnapshot(ctx context.Context) error {
 }
 
 // judgeNextStatus takes a status and a snapshot, and judges the status by that snapshot and the previous one.
-func (c *change) judgeNextStatus(ctx context.Context) (st admin.Status, err error) {
+func (c *change) judgeNextStatus(ctx context.Context) (st adminapi.Status, err error) {
 	before := c.observer.snapshot
 	var asked time.Time
 	err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
@@ -123,7 +123,7 @@ func (c *change) judgeNextStatus(ctx context.Context) (st admin.Status, err erro
 }
 
 // limitIncomplete returns an error once all statuses have been incomplete for lossLag. They would otherwise escape most checks.
-func (o *observer) limitIncomplete(st *admin.Status, asked time.Time) error {
+func (o *observer) limitIncomplete(st *adminapi.Status, asked time.Time) error {
 	switch {
 	case !isIncomplete(st):
 		o.incompleteSince = time.Time{}
@@ -135,7 +135,7 @@ func (o *observer) limitIncomplete(st *admin.Status, asked time.Time) error {
 	return nil
 }
 
-func (c *change) countStatus(st *admin.Status, below replicas.Range) {
+func (c *change) countStatus(st *adminapi.Status, below replicas.Range) {
 	c.observer.statuses++
 	if below.Min.Chunks > 0 {
 		c.observer.degraded++

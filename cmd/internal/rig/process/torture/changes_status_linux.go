@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
@@ -46,12 +46,12 @@ func (c *change) audit(ctx context.Context, atRest bool) (harness.Audit, error) 
 
 // checkCounts returns an error unless the status counts between what joiners still lack and what the members lack. The joiners have
 // continued since the status. Chunks of failed writes need not count.
-func checkCounts(st *admin.Status, n replicas.Census) error {
+func checkCounts(st *adminapi.Status, n replicas.Census) error {
 	least := replicas.Amount{Chunks: n.Uncopied.Chunks - n.Partial.Chunks, Bytes: n.Uncopied.Bytes - n.Partial.Bytes}
 	return checkBelow(st, replicas.Range{Min: least, Max: n.Below})
 }
 
-func checkStoreCounts(st *admin.Status, n replicas.Census) error {
+func checkStoreCounts(st *adminapi.Status, n replicas.Census) error {
 	for _, s := range st.Stores {
 		id, err := chain.ParseID128(s.ID)
 		if err != nil {
@@ -85,8 +85,8 @@ func (c *change) auditRepair(ctx context.Context) error {
 		return err
 	}
 	for _, isDue := range []goal{
-		func(st *admin.Status) bool { return st.ChunksBelow < lost.Status.ChunksBelow },
-		func(st *admin.Status) bool { return st.Below == 0 },
+		func(st *adminapi.Status) bool { return st.ChunksBelow < lost.Status.ChunksBelow },
+		func(st *adminapi.Status) bool { return st.Below == 0 },
 	} {
 		if err := c.observeUntil(ctx, isDue); err != nil {
 			return err
@@ -113,7 +113,7 @@ func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 		}
 		sawJoiner := false
 		for limit := int64(math.MaxInt64); limit > 0; {
-			if err := c.observeUntil(ctx, func(st *admin.Status) bool { return st.Uncounted == 0 && st.BytesBelow <= limit }); err != nil {
+			if err := c.observeUntil(ctx, func(st *adminapi.Status) bool { return st.Uncounted == 0 && st.BytesBelow <= limit }); err != nil {
 				return err
 			}
 			u.stop()

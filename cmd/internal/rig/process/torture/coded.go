@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
@@ -21,12 +21,12 @@ var errNotCoded = errors.New("torture: no object was coded")
 type codedSet map[load.Object]bool
 
 // update asks how the objects are stored that are not in the set yet. It returns those that are still replicated.
-func (s codedSet) update(ctx context.Context, client admin.Client, objects []load.Object) (replicated []load.Object, err error) {
+func (s codedSet) update(ctx context.Context, client adminapi.Client, objects []load.Object) (replicated []load.Object, err error) {
 	for _, o := range objects {
 		if s[o] {
 			continue
 		}
-		page, err := client.Object(ctx, admin.ObjectRequest{Bucket: o.Bucket, Key: o.Key})
+		page, err := client.Object(ctx, adminapi.ObjectRequest{Bucket: o.Bucket, Key: o.Key})
 		if err != nil {
 			return nil, fmt.Errorf("torture: locate %s/%s: %w", o.Bucket, o.Key, err)
 		}
@@ -40,7 +40,7 @@ func (s codedSet) update(ctx context.Context, client admin.Client, objects []loa
 }
 
 // isCoded reports whether an object has coded chunks, and no large replicated one. A small last part stays replicated.
-func isCoded(pieces []admin.Piece) (hasCoded bool) {
+func isCoded(pieces []adminapi.Piece) (hasCoded bool) {
 	for _, p := range pieces {
 		switch {
 		case !p.Code.IsZero():

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -144,7 +144,7 @@ func (t *trial) removeHost(ctx context.Context, n *harness.Node) error {
 // makes later starts refuse.
 func checkEmpty(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || path == filepath.Join(dir, identity.FileName) || path == filepath.Join(dir, identity.LockName) {
+		if err != nil || d.IsDir() || path == filepath.Join(dir, datadir.FileName) || path == filepath.Join(dir, datadir.LockName) {
 			return err
 		}
 		info, err := d.Info()

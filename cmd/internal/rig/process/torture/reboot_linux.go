@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -58,7 +58,7 @@ func (c *change) followReturn(ctx context.Context) error {
 		for _, cfg := range m.Chains {
 			lacking[cfg.Kind] = lacking[cfg.Kind] || len(cfg.Settled) < int(cfg.Factor)
 		}
-		isAlive := !slices.ContainsFunc(st.Stores, func(s admin.Store) bool { return !s.Alive })
+		isAlive := !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return !s.Alive })
 		note("stores_alive", isAlive)
 		note("first_joiner", hasJoiner(m))
 		note("tablets_complete", !lacking[chain.KindIndex])
@@ -78,8 +78,8 @@ func (c *change) returnLate(ctx context.Context) (goal, error) {
 		return func() error { _, err := c.gateway.Run(ctx, args...); return err }
 	}
 	isCopying := func(ctx context.Context) (bool, error) {
-		plan, err := c.gateway.Admin().Plan(ctx, admin.PlanRequest{})
-		return slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return m.Running }), err
+		plan, err := c.gateway.Admin().Plan(ctx, adminapi.PlanRequest{})
+		return slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool { return m.Running }), err
 	}
 	stayDown := func() error {
 		harness.Sleep(ctx, 2*replaceAfter)
@@ -108,5 +108,5 @@ func (c *change) returnLate(ctx context.Context) (goal, error) {
 			return nil, err
 		}
 	}
-	return func(st *admin.Status) bool { return replicasOn(st, onHost(c.victim)) > 0 }, nil
+	return func(st *adminapi.Status) bool { return replicasOn(st, onHost(c.victim)) > 0 }, nil
 }

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -44,7 +44,7 @@ func (c *change) measureRebuild(ctx context.Context) error {
 	if err := c.removeVictim(ctx); err != nil {
 		return err
 	}
-	course, err := c.follow(ctx, func(*admin.Status) bool { return true })
+	course, err := c.follow(ctx, func(*adminapi.Status) bool { return true })
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
@@ -74,13 +74,13 @@ func (r *run) endRepair(ctx context.Context) error {
 // awaitCopy waits for the planned copies to begin, and counts the kinds that run.
 func (r *run) awaitCopy(ctx context.Context) {
 	for began := time.Now(); time.Since(began) < preferFor; time.Sleep(20 * time.Millisecond) {
-		plan, err := r.srv.AdminClient().Plan(ctx, admin.PlanRequest{})
+		plan, err := r.srv.AdminClient().Plan(ctx, adminapi.PlanRequest{})
 		if err != nil || len(plan.Moves) == 0 {
 			return
 		}
-		isTablet := func(m admin.Move) bool { return m.Running && m.Kind == chain.KindIndex.String() }
+		isTablet := func(m adminapi.Move) bool { return m.Running && m.Kind == chain.KindIndex.String() }
 		hitsTablet := slices.ContainsFunc(plan.Moves, isTablet)
-		hitsChunks := slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return m.Running && !isTablet(m) })
+		hitsChunks := slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool { return m.Running && !isTablet(m) })
 		if hitsTablet {
 			r.res.TabletCopies++
 		}

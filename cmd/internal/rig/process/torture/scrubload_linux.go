@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -18,7 +18,7 @@ type scrubLoad struct {
 
 // start keeps scrubs running until stop is called, just before a fault. The last scrub continues.
 // stop returns an error if a store has found damage.
-func (l *scrubLoad) start(ctx context.Context, client admin.Client) (stop func() error) {
+func (l *scrubLoad) start(ctx context.Context, client adminapi.Client) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	result := make(chan error, 1)
 	go func() { result <- l.run(ctx, client) }()
@@ -28,8 +28,8 @@ func (l *scrubLoad) start(ctx context.Context, client admin.Client) (stop func()
 	}
 }
 
-func (l *scrubLoad) run(ctx context.Context, client admin.Client) error {
-	isIdle := func(s admin.Store) bool { return s.Scrub != nil && !s.Scrub.Requested }
+func (l *scrubLoad) run(ctx context.Context, client adminapi.Client) error {
+	isIdle := func(s adminapi.Store) bool { return s.Scrub != nil && !s.Scrub.Requested }
 	isRunning := false
 	for ctx.Err() == nil {
 		st, err := client.Status(ctx)
@@ -48,14 +48,14 @@ func (l *scrubLoad) run(ctx context.Context, client admin.Client) error {
 }
 
 // request starts a scrub, and reports whether all stores have accepted it.
-func (l *scrubLoad) request(ctx context.Context, client admin.Client) bool {
+func (l *scrubLoad) request(ctx context.Context, client adminapi.Client) bool {
 	l.requested++
-	resp, err := client.Scrub(ctx, admin.ScrubRequest{ID: fmt.Sprint("torture", l.requested)})
+	resp, err := client.Scrub(ctx, adminapi.ScrubRequest{ID: fmt.Sprint("torture", l.requested)})
 	return err == nil && len(resp.Errors) == 0
 }
 
 // checkUndamaged returns an error if a store has ever found damage. A repair would hide what a power cut has destroyed.
-func checkUndamaged(stores []admin.Store) error {
+func checkUndamaged(stores []adminapi.Store) error {
 	for _, s := range stores {
 		if s.Space != nil && s.Space.DamagedReads > 0 {
 			return fmt.Errorf("torture: the store in %s counts %d damaged reads", s.Path, s.Space.DamagedReads)

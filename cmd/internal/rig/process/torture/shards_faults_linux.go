@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -146,7 +146,7 @@ func (l *shardLoss) checkWaiting(ctx context.Context, objects []load.Object) err
 	if len(replicated) < len(objects) {
 		return fmt.Errorf("torture: %d objects were coded while disks were missing", len(objects)-len(replicated))
 	}
-	return l.observeUntil(ctx, "the objects that wait for conversion", probePatience, func(st *admin.Status) bool {
+	return l.observeUntil(ctx, "the objects that wait for conversion", probePatience, func(st *adminapi.Status) bool {
 		return st.Coding.Objects != nil && st.Coding.Objects.ToCode.Bytes >= l.stock.live.Load()-l.truth.codedBytes
 	})
 }
@@ -169,7 +169,7 @@ func (l *shardLoss) loseOneTooMany(ctx context.Context, d hostDisk) error {
 	if err := restart(ctx, d.node); err != nil {
 		return err
 	}
-	isRecovered := func(st *admin.Status) bool { return l.truth.isShown(st) && st.Unwritable == 0 }
+	isRecovered := func(st *adminapi.Status) bool { return l.truth.isShown(st) && st.Unwritable == 0 }
 	if err := l.observeUntil(ctx, "the returned disk", changeWithin, isRecovered); err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -179,7 +179,7 @@ func (l *shardLoss) readStock(ctx context.Context) error {
 
 // checkRestored checks the cluster after its repair. Reads skip the parity shards, so fsck has to check these.
 func (l *shardLoss) checkRestored(ctx context.Context) error {
-	err := l.observeUntil(ctx, "a complete cluster with only coded objects", changeWithin, func(st *admin.Status) bool {
+	err := l.observeUntil(ctx, "a complete cluster with only coded objects", changeWithin, func(st *adminapi.Status) bool {
 		o := st.Coding.Objects
 		return isComplete(st) && o != nil && o.ToCode.Objects == 0 && o.Coded.Bytes >= l.stock.live.Load()
 	})

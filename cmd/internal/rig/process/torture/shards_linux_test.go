@@ -8,25 +8,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
 func TestACodedStatusMayNotClaimTooMuchHealth(t *testing.T) {
 	truth := shardTruth{gone: []string{"a", "b"}, missing: 2, codedBytes: 400}
-	newStatus := func() *admin.Status {
-		return &admin.Status{
-			Stores: []admin.Store{{ID: "a", State: "failed"}, {ID: "c", State: "live", Alive: true, Space: &admin.Space{ChunkBytes: 100}}},
-			Coding: &admin.Coding{Groups: 8, Degraded: 8, BytesBelow: 400, Unwritable: []chain.Code{shardCode}},
+	newStatus := func() *adminapi.Status {
+		return &adminapi.Status{
+			Stores: []adminapi.Store{{ID: "a", State: "failed"}, {ID: "c", State: "live", Alive: true, Space: &adminapi.Space{ChunkBytes: 100}}},
+			Coding: &adminapi.Coding{Groups: 8, Degraded: 8, BytesBelow: 400, Unwritable: []chain.Code{shardCode}},
 		}
 	}
 	require.NoError(t, truth.check(newStatus()))
-	for name, change := range map[string]func(*admin.Status){
-		"a lost store serves": func(st *admin.Status) { st.Stores[1].ID = "b" },
-		"a complete group":    func(st *admin.Status) { st.Coding.Degraded-- },
-		"a store to spare":    func(st *admin.Status) { st.Coding.Margin++ },
-		"codes new objects":   func(st *admin.Status) { st.Coding.Unwritable = nil },
-		"too few bytes":       func(st *admin.Status) { st.Coding.BytesBelow-- },
+	for name, change := range map[string]func(*adminapi.Status){
+		"a lost store serves": func(st *adminapi.Status) { st.Stores[1].ID = "b" },
+		"a complete group":    func(st *adminapi.Status) { st.Coding.Degraded-- },
+		"a store to spare":    func(st *adminapi.Status) { st.Coding.Margin++ },
+		"codes new objects":   func(st *adminapi.Status) { st.Coding.Unwritable = nil },
+		"too few bytes":       func(st *adminapi.Status) { st.Coding.BytesBelow-- },
 	} {
 		st := newStatus()
 		change(st)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -77,7 +77,7 @@ func (l *shardLoss) repairWithKills(ctx context.Context, replicated []load.Objec
 }
 
 // restoredBytes returns the size of the chunks on the stores that the cluster did not have at first.
-func (l *shardLoss) restoredBytes(st *admin.Status) (n int64) {
+func (l *shardLoss) restoredBytes(st *adminapi.Status) (n int64) {
 	for _, s := range st.Stores {
 		if s.Space != nil && !slices.ContainsFunc(l.disks, func(d hostDisk) bool { return d.Store.String() == s.ID }) {
 			n += s.Space.ChunkBytes
@@ -152,7 +152,7 @@ func (l *shardLoss) repairOne(ctx context.Context, disk int, name string) (r sto
 		err = l.replace(ctx, disk)
 	}
 	if err == nil {
-		err = l.observeUntil(ctx, "the end of the repair", changeWithin, func(st *admin.Status) bool { return r.note(st, l.disks[disk].Store.String()) })
+		err = l.observeUntil(ctx, "the end of the repair", changeWithin, func(st *adminapi.Status) bool { return r.note(st, l.disks[disk].Store.String()) })
 	}
 	if err != nil {
 		return r, err
@@ -166,8 +166,8 @@ func (l *shardLoss) repairOne(ctx context.Context, disk int, name string) (r sto
 }
 
 // note records a status, and reports whether the successor of a store has all its shards.
-func (r *storeRepair) note(st *admin.Status, lost string) bool {
-	i := slices.IndexFunc(st.Stores, func(s admin.Store) bool { return s.Replaces == lost && s.Space != nil })
+func (r *storeRepair) note(st *adminapi.Status, lost string) bool {
+	i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.Replaces == lost && s.Space != nil })
 	if i < 0 {
 		return false
 	}

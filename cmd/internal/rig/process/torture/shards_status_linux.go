@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -24,7 +24,7 @@ type shardTruth struct {
 }
 
 // check returns an error if a status claims more health than the truth allows. It may claim less, as after a restart.
-func (t *shardTruth) check(st *admin.Status) error {
+func (t *shardTruth) check(st *adminapi.Status) error {
 	c := st.Coding
 	for _, s := range st.Stores {
 		switch {
@@ -51,7 +51,7 @@ func (t *shardTruth) shardBytes() int64 { return t.codedBytes / int64(shardCode.
 func (t *shardTruth) margin() int { return int(shardCode.M) - t.missing }
 
 // isShown reports whether a status has exactly the truth's losses.
-func (t *shardTruth) isShown(st *admin.Status) bool {
+func (t *shardTruth) isShown(st *adminapi.Status) bool {
 	serving := 0
 	for _, s := range st.Stores {
 		if s.Serves() {
@@ -63,14 +63,14 @@ func (t *shardTruth) isShown(st *admin.Status) bool {
 }
 
 // isComplete reports whether a status shows all shards, copies and voters.
-func isComplete(st *admin.Status) bool {
+func isComplete(st *adminapi.Status) bool {
 	return new(shardTruth).isShown(st) && st.Below == 0 && st.VotersReady == 2*int(shardCode.M)+1
 }
 
 var errNoLeader = errors.New("the status has no leader, or no code")
 
 // observe returns a status that agrees with the truth.
-func (l *shardLoss) observe(ctx context.Context) (st admin.Status, err error) {
+func (l *shardLoss) observe(ctx context.Context) (st adminapi.Status, err error) {
 	err = l.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
 		if st, err = l.gateway.Admin().Status(ctx); err == nil && (st.Leader == "" || st.Coding == nil) {
 			return errNoLeader

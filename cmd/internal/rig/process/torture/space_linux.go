@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/loopfs"
 )
 
@@ -35,7 +35,7 @@ type spaceRun struct {
 // segmentSizeFor scales the segments with the disk, up to the default at 8 GiB. Otherwise the few that
 // are open or free would outweigh the dead bytes.
 func segmentSizeFor(disk int64) int64 {
-	return min(minSegmentSize+max(disk>>30-1, 0)*chain.MaxChunk, identity.DefaultSegmentSize)
+	return min(minSegmentSize+max(disk>>30-1, 0)*chain.MaxChunk, datadir.DefaultSegmentSize)
 }
 
 // spaceResult returns a result whose figures describe the setup.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const (
@@ -56,8 +56,8 @@ func (r *run) splitsBegun(ctx context.Context) float64 {
 }
 
 func (r *run) isMovingTablet(ctx context.Context) bool {
-	plan, err := r.srv.AdminClient().Plan(ctx, admin.PlanRequest{})
-	return err == nil && slices.ContainsFunc(plan.Moves, func(m admin.Move) bool {
+	plan, err := r.srv.AdminClient().Plan(ctx, adminapi.PlanRequest{})
+	return err == nil && slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool {
 		return m.Running && m.From != "" && m.Kind == chain.KindIndex.String()
 	})
 }

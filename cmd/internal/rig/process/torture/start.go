@@ -7,16 +7,16 @@ import (
 	"strings"
 
 	"catena/chain"
-	"catena/cmd/internal/identity"
+	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/harness"
 )
 
 // minSegmentSize has room for the headers and one chunk.
-const minSegmentSize = chain.MaxChunk + identity.DefaultSegmentSize%chain.MaxChunk
+const minSegmentSize = chain.MaxChunk + datadir.DefaultSegmentSize%chain.MaxChunk
 
 // createCluster prepares the directories for the first start. The server has no flag for the size of segments.
 func (r *run) createCluster(segmentSize int64) error {
-	set, err := identity.Open(identity.Config{Dirs: r.dirs, StateDir: r.options.StateDir, SegmentSize: segmentSize})
+	set, err := datadir.Open(datadir.Config{Dirs: r.dirs, StateDir: r.options.StateDir, SegmentSize: segmentSize})
 	if err == nil {
 		set.Close()
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -70,7 +70,7 @@ func (r *run) leader(ctx context.Context) (int, error) {
 	return 0, fmt.Errorf("torture: no directory of %v has the leader %q", r.dirs, st.Leader)
 }
 
-func (r *run) status(ctx context.Context) (admin.Status, error) {
+func (r *run) status(ctx context.Context) (adminapi.Status, error) {
 	return r.srv.AdminClient().Status(ctx)
 }
 

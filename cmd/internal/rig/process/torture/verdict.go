@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 )
 
@@ -67,7 +67,7 @@ func (r *run) checkHealthy(ctx context.Context) error {
 // checkStores returns an error if more than one store is lost. A run removes only one at a time, so
 // the others were lost for external reasons. A full store does not count as lost, since it still
 // responds.
-func checkStores(stores []admin.Store) error {
+func checkStores(stores []adminapi.Store) error {
 	lost := 0
 	for _, s := range stores {
 		// The place of a replaced one was filled.

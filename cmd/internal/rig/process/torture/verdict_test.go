@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -66,21 +66,21 @@ func TestTheLimitEndsARunBetweenRounds(t *testing.T) {
 }
 
 func TestOneLostStoreIsNoExcuse(t *testing.T) {
-	live := admin.Store{State: "live", Alive: true}
-	silent := admin.Store{State: "live"}
-	failed, absent, replaced := admin.Store{State: "failed"}, admin.Store{State: "absent"}, admin.Store{State: "replaced"}
-	full := admin.Store{State: "live", Alive: true, Full: true}
+	live := adminapi.Store{State: "live", Alive: true}
+	silent := adminapi.Store{State: "live"}
+	failed, absent, replaced := adminapi.Store{State: "failed"}, adminapi.Store{State: "absent"}, adminapi.Store{State: "replaced"}
+	full := adminapi.Store{State: "live", Alive: true, Full: true}
 	for name, c := range map[string]struct {
-		stores  []admin.Store
+		stores  []adminapi.Store
 		excused bool
 	}{
-		"all":                 {[]admin.Store{live, live, live}, false},
-		"one failed":          {[]admin.Store{live, failed, live}, false},
-		"one absent":          {[]admin.Store{absent, live, live}, false},
-		"one replaced":        {[]admin.Store{replaced, replaced, live, live, live}, false},
-		"two failed":          {[]admin.Store{live, failed, failed}, true},
-		"one failed, a slow":  {[]admin.Store{live, failed, silent}, true},
-		"one is without room": {[]admin.Store{live, full, live}, false},
+		"all":                 {[]adminapi.Store{live, live, live}, false},
+		"one failed":          {[]adminapi.Store{live, failed, live}, false},
+		"one absent":          {[]adminapi.Store{absent, live, live}, false},
+		"one replaced":        {[]adminapi.Store{replaced, replaced, live, live, live}, false},
+		"two failed":          {[]adminapi.Store{live, failed, failed}, true},
+		"one failed, a slow":  {[]adminapi.Store{live, failed, silent}, true},
+		"one is without room": {[]adminapi.Store{live, full, live}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.excused, checkStores(c.stores) != nil)

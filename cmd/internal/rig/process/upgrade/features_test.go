@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
@@ -179,14 +179,14 @@ func (w *writer) writeUsers() {
 	}
 }
 
-func (h *host) admin() admin.Client {
-	return admin.Client{Addr: h.Admin, Access: h.AccessKey, Secret: h.SecretKey, Now: time.Now}
+func (h *host) admin() adminapi.Client {
+	return adminapi.Client{Addr: h.Admin, Access: h.AccessKey, Secret: h.SecretKey, Now: time.Now}
 }
 
 // assumeRole adds a role with a managed policy, and returns the temporary keys that a user gets for it.
 func (w *writer) assumeRole(role, managed string, user *credentials.Value) *credentials.Value {
 	iam := func(action string, params map[string]string) string {
-		out, err := w.admin().IAM(w.t.Context(), admin.IAMRequest{Account: "root", Action: action, Params: params})
+		out, err := w.admin().IAM(w.t.Context(), adminapi.IAMRequest{Account: "root", Action: action, Params: params})
 		require.NoError(w.t, err, action)
 		return response{text: out.XML}.element("Arn")
 	}
@@ -262,8 +262,8 @@ func (w *writer) snapshotMasters() {
 	before := w.snapshots()
 	w.await("a snapshot of the masters", func() bool {
 		for range 40 {
-			for _, action := range []string{admin.ActionStop, admin.ActionResume} {
-				_, err := w.admin().Plan(w.t.Context(), admin.PlanRequest{Action: action})
+			for _, action := range []string{adminapi.ActionStop, adminapi.ActionResume} {
+				_, err := w.admin().Plan(w.t.Context(), adminapi.PlanRequest{Action: action})
 				require.NoError(w.t, err)
 			}
 		}

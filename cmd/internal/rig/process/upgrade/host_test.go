@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -88,7 +88,7 @@ func (h *host) run(args ...string) string {
 	return out
 }
 
-func (h *host) status() (st admin.Status) {
+func (h *host) status() (st adminapi.Status) {
 	h.t.Helper()
 	require.NoError(h.t, json.Unmarshal([]byte(h.run("status", "--json")), &st))
 	return st

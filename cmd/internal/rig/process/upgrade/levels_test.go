@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"catena/chain"
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
@@ -138,7 +138,7 @@ func useOldLevel(w *writer, bucket string) {
 
 // useNullVersions overwrites the old objects, which must remain as null versions, and completes the old upload.
 func useNullVersions(w *writer, bucket string) {
-	var want admin.Usage
+	var want adminapi.Usage
 	for _, o := range slices.Clone(w.objects) {
 		w.put(bucket, o.key, 10)
 		if o.key != "tagged" {
@@ -152,7 +152,7 @@ func useNullVersions(w *writer, bucket string) {
 	require.NotEqual(w.t, "null", o.version)
 	want.Objects, want.Bytes = want.Objects+1, want.Bytes+int64(o.content().size())
 
-	var du admin.UsageResponse
+	var du adminapi.UsageResponse
 	w.await("the usage to be counted", func() bool {
 		require.NoError(w.t, json.Unmarshal([]byte(w.run("du", "--json", bucket)), &du))
 		return du.Buckets[0].Usage != nil

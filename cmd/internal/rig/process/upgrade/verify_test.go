@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/admin"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // verify checks that the running binary serves everything in the ledger.
@@ -179,7 +179,7 @@ func (h *host) verifyUploads(l *ledger, bucket string) {
 }
 
 // fsck checks the cluster, and returns the report.
-func (h *host) fsck(args ...string) (report admin.Fsck) {
+func (h *host) fsck(args ...string) (report adminapi.Fsck) {
 	h.t.Helper()
 	h.awaitCopies()
 	out, err := h.try(append([]string{"fsck", "--json", "--full-speed"}, args...)...)

@@ -1,0 +1,28 @@
+package operator
+
+import (
+	"context"
+	"reflect"
+
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master"
+)
+
+// SetCoding implements adminapi.Cluster.
+func (o *Operator) SetCoding(ctx context.Context, in adminapi.CodingRequest) (adminapi.CodingChange, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return adminapi.CodingChange{}, adminapi.ErrUnavailable
+	}
+	c, err := srv.Operator.SetCoding(ctx, master.CodingOrder{
+		Code: in.Code, IsDefault: in.IsDefault, AcceptHostRisk: in.AcceptHostRisk, AcceptWeaker: in.AcceptWeakerCode, DryRun: in.DryRun,
+	})
+	if err != nil {
+		return adminapi.CodingChange{}, operatorError(err)
+	}
+	return adminapi.CodingChange{
+		Code: c.Code, IsDefault: c.To.IsDefault, NewGroups: c.NewGroups, TabletFactor: int(c.TabletFactor), Voters: c.Voters,
+		Effects: status.CodingEffects(c), Changed: !in.DryRun && !reflect.DeepEqual(c.From, c.To),
+	}, nil
+}

@@ -1,0 +1,127 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master"
+)
+
+// This file has the settings of buckets for erasure coding, and the counts of their objects. Only a gateway can read them.
+
+// codedCountTimeout is how long a response waits for the counts. It must also arrive while tablets are down.
+const codedCountTimeout = time.Second
+
+func codedObjectsOf(u tablet.CodingUsage) *adminapi.CodedObjects {
+	return &adminapi.CodedObjects{Coded: adminapi.Tally(u.Coded), ToCode: adminapi.Tally(u.ToCode), ToReplicate: adminapi.Tally(u.ToReplicate), Small: adminapi.Tally(u.Small)}
+}
+
+// addCodedObjects adds the counts of all buckets to a status. It ignores errors, because the counts are optional.
+func (o *Operator) addCodedObjects(ctx context.Context, st *adminapi.Status) {
+	srv, err := o.bucketGateway()
+	if err != nil || st.Coding == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
+	defer cancel()
+	if u, err := srv.Backend.TotalCodingUsage(ctx); err == nil {
+		st.Coding.Objects = codedObjectsOf(u)
+	}
+}
+
+// BucketCoding implements adminapi.Cluster. It reads the bucket first, so that a wrong name enables no code.
+func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingRequest) (adminapi.BucketCoding, error) {
+	srv, err := o.bucketGateway()
+	if err != nil {
+		return adminapi.BucketCoding{}, err
+	}
+	old, err := srv.Backend.BucketCoding(ctx, in.Bucket)
+	if err != nil {
+		return adminapi.BucketCoding{}, bucketError(err)
+	}
+	next, cluster := withBucketRequest(old, in), srv.Coding()
+	var effects []string
+	if !next.Code.IsZero() && !cluster.Has(next.Code) {
+		order := master.CodingOrder{Code: next.Code, ForBuckets: true, AcceptHostRisk: in.AcceptHostRisk, DryRun: in.DryRun}
+		change, err := srv.Operator.SetCoding(ctx, order)
+		if err != nil {
+			return adminapi.BucketCoding{}, operatorError(err)
+		}
+		cluster, effects = change.To, status.CodingEffects(change)
+	}
+	out := adminapi.BucketCoding{
+		Bucket: in.Bucket, Code: next.Code, Default: adminapi.BucketDefaults[next.Default],
+		Effects: append(effects, bucketCodingText(in.Bucket, next, cluster)), Changed: next != old && !in.DryRun,
+	}
+	if out.Changed {
+		srv.awaitCode(ctx, next.Code)
+		if err := srv.Backend.SetBucketCoding(ctx, in.Bucket, next); err != nil {
+			return adminapi.BucketCoding{}, bucketError(err)
+		}
+	}
+	out.Objects = srv.countBucket(ctx, in.Bucket)
+	return out, nil
+}
+
+// countBucket counts the versions of a bucket, including the replicated ones. It returns nil after an error.
+func (srv *Server) countBucket(ctx context.Context, bucket string) *adminapi.CodedObjects {
+	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
+	defer cancel()
+	all, err := srv.Backend.UsageWithCoding(ctx, bucket)
+	if err != nil {
+		return nil
+	}
+	out := codedObjectsOf(all.Coding)
+	out.Replicated = replicatedTally(all, out)
+	return out
+}
+
+// replicatedTally returns the versions of a bucket that are in no tally for coding.
+func replicatedTally(all tablet.Usage, o *adminapi.CodedObjects) adminapi.Tally {
+	var sum adminapi.Tally
+	for _, t := range []adminapi.Tally{o.Coded, o.ToCode, o.ToReplicate, o.Small} {
+		sum.Add(t)
+	}
+	return adminapi.Tally{Objects: all.Objects + all.Versions - sum.Objects, Bytes: all.Bytes + all.VersionBytes - sum.Bytes}
+}
+
+// withBucketRequest returns the settings of a bucket after a valid request.
+func withBucketRequest(b tablet.BucketCoding, in adminapi.BucketCodingRequest) tablet.BucketCoding {
+	if b.Code = cmp.Or(in.Code, b.Code); in.UseClusterCode {
+		b.Code = chain.Code{}
+	}
+	if i := slices.Index(adminapi.BucketDefaults, in.Default); i >= 0 {
+		b.Default = tablet.DefaultClass(i)
+	}
+	return b
+}
+
+// bucketCodingText describes what the settings of a bucket and of the cluster mean together.
+func bucketCodingText(bucket string, b tablet.BucketCoding, cluster chain.Coding) string {
+	if cluster.IsZero() {
+		return fmt.Sprintf("In bucket %s, all objects are replicated, because no code is enabled.", bucket)
+	}
+	return fmt.Sprintf("In bucket %s, %s.", bucket, status.ClassText(b.CodeFor(tablet.ClassCoded, cluster), !b.CodeFor("", cluster).IsZero()))
+}
+
+// awaitCode waits until the map of this node has a code, unless that is zero. If the wait ends early, SetBucketCoding refuses.
+func (srv *Server) awaitCode(ctx context.Context, code chain.Code) {
+	if code.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, featureWait)
+	defer cancel()
+	defer srv.Subscribe(func(m *chain.Map) {
+		if m.Coding.Has(code) {
+			cancel()
+		}
+	})()
+	<-ctx.Done()
+}

@@ -1,0 +1,60 @@
+package operator
+
+import (
+	"context"
+	"time"
+
+	"catena/chain/lifecycle"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// A request marks pages of convertPage versions until convertStep has passed. One page must fit into the time limit of a request,
+// even on slow disks. Shorter steps would send more requests than the API's replay protection can remember.
+const (
+	convertPage = 256
+	convertStep = 2 * time.Second
+)
+
+// Convert implements adminapi.Cluster.
+func (o *Operator) Convert(ctx context.Context, in adminapi.ConvertRequest) (adminapi.Conversion, error) {
+	srv, err := o.bucketGateway()
+	if err != nil {
+		return adminapi.Conversion{}, err
+	}
+	return MarkVersions(ctx, srv.Backend, in, convertPage, convertStep)
+}
+
+// MarkVersions marks pages until step has passed, and at least one. After an error, the result counts the versions that are known to be marked.
+func MarkVersions(ctx context.Context, b *cluster.Cluster, in adminapi.ConvertRequest, pageSize int, step time.Duration) (out adminapi.Conversion, err error) {
+	if out.OpposingRules, err = opposingRules(ctx, b, in); err != nil {
+		return out, bucketError(err)
+	}
+	list := objects.ListVersions{Bucket: in.Bucket, Prefix: in.Prefix, AfterKey: in.After, AfterVersion: in.AfterVersion, Max: pageSize}
+	for began := time.Now(); ; list.AfterKey, list.AfterVersion = out.After, out.AfterVersion {
+		page, err := b.MarkVersions(ctx, list, in.To)
+		out.Marked.Add(adminapi.Tally(page.Marked))
+		out.Unchanged.Add(adminapi.Tally(page.Unchanged))
+		out.Small.Add(adminapi.Tally(page.Small))
+		if out.After, out.AfterVersion = page.NextKey, page.NextVersion; err != nil || out.After == "" || time.Since(began) >= step {
+			return out, bucketError(err)
+		}
+	}
+}
+
+// opposingRules returns the IDs of the lifecycle rules that may undo a request.
+func opposingRules(ctx context.Context, b *cluster.Cluster, in adminapi.ConvertRequest) ([]string, error) {
+	if in.To == adminapi.ClassCoded {
+		return nil, nil
+	}
+	setting, err := b.Setting(ctx, in.Bucket, lifecycle.SettingName)
+	if err != nil || len(setting.Value) == 0 {
+		return nil, err
+	}
+	config, err := lifecycle.Decode(setting.Value)
+	if err != nil {
+		return nil, err
+	}
+	return lifecycle.TransitionsUnder(config.Rules, in.Prefix), nil
+}

@@ -1,0 +1,88 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"catena/chain"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master/state"
+	"catena/objectd/store"
+)
+
+// This file connects the plan of the admin API to the masters' forecast.
+
+// Plan implements adminapi.Cluster.
+func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.Plan, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return adminapi.Plan{}, adminapi.ErrUnavailable
+	}
+	p, err := ProposalOf(in)
+	if err != nil {
+		return adminapi.Plan{}, err
+	}
+	f, err := srv.Operator.Propose(ctx, p, in.DryRun || in.Action == "")
+	if err != nil {
+		return adminapi.Plan{}, operatorError(err)
+	}
+	out := planOf(&f)
+	if len(f.Moves) == 0 {
+		return out, nil
+	}
+	// The change has been made, so the request must not fail for lack of an estimate.
+	if st, views, err := srv.masterStatus(ctx); err == nil {
+		e := status.ReplicasOf(&st, views, srv.Map()).Estimate(f.Moves)
+		out.Bytes, out.Seconds, out.Rate, out.Basis = e.Bytes, e.Seconds, e.Rate, string(e.Basis)
+	}
+	return out, nil
+}
+
+// ProposalOf converts a valid request.
+func ProposalOf(in adminapi.PlanRequest) (p state.Proposal, err error) {
+	p.AcceptHostRisk = in.AcceptHostRisk
+	switch in.Action {
+	case adminapi.ActionDrain, adminapi.ActionRemove, adminapi.ActionCancel:
+		p.Intent, p.AcceptDataLoss = &state.SetIntent{}, in.AcceptDataLoss
+		if in.Action != adminapi.ActionCancel {
+			p.Intent.Intent = chain.Intent(in.Action)
+		}
+		p.Intent.Stores, p.Intent.Node, err = in.Subjects()
+	case adminapi.ActionAdd:
+		for i, s := range in.Add {
+			domain := [4]string{s.Zone, s.Rack, s.Host, fmt.Sprint("proposed disk ", i+1)}
+			if s.Class == chain.ClassHDD {
+				s.Class = "" // the masters have no name for this class
+			}
+			p.Add = append(p.Add, state.ProposedStore{Domain: domain, Class: s.Class, Capacity: max(store.Capacity(s.Capacity), 1)})
+		}
+	case adminapi.ActionFactor:
+		p.Factor = uint8(min(in.Factor, math.MaxUint8)) // the masters refuse the largest one
+	case adminapi.ActionStop, adminapi.ActionResume:
+		p.Pause = new(in.Action == adminapi.ActionStop)
+	case adminapi.ActionRevert:
+		p.Revert = true
+	}
+	return p, err
+}
+
+// planOf converts a forecast. The caller sets the time.
+func planOf(f *state.Forecast) adminapi.Plan {
+	out := adminapi.Plan{
+		Moves: []adminapi.Move{}, Bytes: f.Bytes, Splits: f.Splits, NewChains: f.NewChains, Stores: []adminapi.PlannedStore{},
+		Notes: append([]string{}, f.Notes...), Paused: f.Paused, Reverts: f.Reverts,
+	}
+	for _, m := range f.Moves {
+		out.Moves = append(out.Moves, adminapi.Move{
+			Chain: m.Chain, Kind: m.Kind.String(), From: status.OptionalID(m.From), To: m.To.String(), Bytes: m.Bytes, Reason: m.Reason, Running: m.Running,
+		})
+	}
+	for _, s := range f.Stores {
+		out.Stores = append(out.Stores, adminapi.PlannedStore{
+			ID: s.ID.String(), Capacity: s.Capacity, BytesNow: s.BytesNow, BytesAfter: s.BytesAfter, ReplicasNow: s.ReplicasNow, ReplicasAfter: s.ReplicasAfter,
+		})
+	}
+	return out
+}

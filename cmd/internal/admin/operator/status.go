@@ -1,0 +1,59 @@
+package operator
+
+import (
+	"context"
+
+	"catena/chain"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/buildinfo"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/network"
+	"catena/master"
+	masterclient "catena/master/client"
+)
+
+// Status implements adminapi.Cluster.
+func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return adminapi.Status{}, adminapi.ErrUnavailable
+	}
+	if srv.isRemoved() { // its other parts may have stopped
+		return adminapi.Status{}, adminapi.ErrRemoved
+	}
+	st, views, err := srv.masterStatus(ctx)
+	if srv.isRemoved() {
+		err = adminapi.ErrRemoved
+	} else if srv.IsRemovalWithheld() {
+		err = &adminapi.Refusal{Reason: masterclient.ErrRemovalWithheld.Error() + "; keep its disks while chains are down, because they may have the last copies; " +
+			"stop it before you use `catena force`, or it deletes them; " +
+			"`catena status` on another node shows the cluster"}
+	}
+	if err != nil {
+		return adminapi.Status{}, err
+	}
+	out := status.Merge(&st, views, srv.Map(), srv.voters(&st))
+	out.Software, out.Host = buildinfo.Line(), network.HostName(srv.Config)
+	if c := srv.Config; c.Roles.HasAny(chain.RoleGateway) && len(c.S3) > 0 {
+		out.S3 = c.S3[0]
+	}
+	if rec := srv.Identity.Record(); !rec.Shared { // otherwise the recorded voters are not those of the masters
+		out.VotersRecorded = len(rec.Voters())
+	}
+	status.AddRestore(&out, srv.Restore())
+	o.addCodedObjects(ctx, &out)
+	o.addMigrations(ctx, &out)
+	o.addUploads(ctx, &out)
+	out.Notable = o.notableTablets(ctx, st.Notable)
+	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
+	status.OmitOldDiskRemedy(&out)
+	return out, nil
+}
+
+// voters returns the stores of whose voters the masters need a majority.
+func (srv *Server) voters(st *master.Status) []chain.StoreID {
+	if rec := srv.Identity.Record(); !rec.Shared {
+		return rec.Voters()
+	}
+	return status.ClusterVoters(st)
+}

@@ -1,0 +1,132 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"catena/chain"
+	"catena/cmd/internal/admin/redundancy"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master"
+	"catena/master/state"
+)
+
+// CodedConflict returns a warning if the code of --coded is not the cluster's default, or "".
+func CodedConflict(flag chain.Code, has chain.Coding) string {
+	if flag.IsZero() || has.IsDefault && has.Code == flag {
+		return ""
+	}
+	current := "replication"
+	if has.IsDefault {
+		current = "the code " + has.Code.String()
+	}
+	return fmt.Sprintf("--coded %[1]s has no effect, because the cluster exists and its default is %[2]s; "+
+		"remove the setting, or run `catena coding enable %[1]s --default`", flag, current)
+}
+
+// codedConflicts returns a warning for each node whose --coded has no effect.
+func codedConflicts(st *master.Status, views *ClusterView) (out []string) {
+	if st.Factor == 0 { // the settings are unknown
+		return nil
+	}
+	for id, v := range views.Nodes {
+		why := CodedConflict(v.Coded, CodingSettings(st))
+		if n := findNode(st, id); n != nil && why != "" {
+			why = fmt.Sprintf("on host %s, %s", n.Host, why)
+		}
+		if why != "" {
+			out = append(out, why)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// CodingSettings returns the cluster's settings. They are zero if no code is enabled.
+func CodingSettings(st *master.Status) chain.Coding {
+	if st.Coding == nil {
+		return chain.Coding{}
+	}
+	return st.Coding.Settings
+}
+
+// CodingEffects describes a change of the settings.
+func CodingEffects(c state.CodingChange) (out []string) {
+	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	if c.From.Has(c.Code) {
+		add("The code %s is already enabled.", c.Code)
+	} else {
+		add("The code %s gets %s of %d stores each. A coded object takes %.3g times its size, and survives the loss of %s. A code cannot be disabled again.",
+			c.Code, phrase.CountOf(c.NewGroups, "group"), c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K), phrase.CountOf(int(c.Code.M), "store"))
+	}
+	add("In the cluster, %s.", ClassText(c.To.Code, c.To.IsDefault))
+	if why := c.Weakening(); why != "" {
+		add("Warning: %s.", why)
+	}
+	if c.Grow > 0 {
+		add("%s grow to %d copies, so that writes continue after the loss of %s.", phrase.CountOf(c.Grow, "tablet"), c.TabletFactor, phrase.CountOf(int(c.To.Parity()), "store"))
+	}
+	if c.Seats < c.Voters {
+		add("Warning: %s.", voterShortage(c.Voters, c.Seats))
+	} else if c.To.Parity() > c.From.Parity() {
+		add("The masters get %d voters, several on one host if hosts are fewer.", c.Voters)
+	}
+	for _, d := range c.Crowded {
+		add("Warning: %s.", crowdedText(d))
+	}
+	return out
+}
+
+func voterShortage(needed, have int) string {
+	return fmt.Sprintf("the masters need %d voters to survive the loss of %s, but can have only %d; "+
+		"add %d more: join new nodes with the role master, or add stores to nodes that have both the roles master and objectd",
+		needed, phrase.CountOf(needed/2, "store"), have, needed-have)
+}
+
+func crowdedText(d state.CrowdedDomain) string {
+	return fmt.Sprintf("%s, whose loss makes their objects unreadable; add stores elsewhere", d)
+}
+
+// codingOf returns the status of erasure coding, or nil if no code is enabled.
+func codingOf(st *master.Status, lacking redundancy.Lacking) *adminapi.Coding {
+	c := st.Coding
+	if c == nil {
+		return nil
+	}
+	out := &adminapi.Coding{
+		Code: c.Settings.Code, Codes: c.Settings.Codes, IsDefault: c.Settings.IsDefault, TabletFactor: int(c.TabletFactor), Groups: len(c.Groups),
+		Margin: int(c.Settings.Parity()), ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
+	}
+	out.Unwritable, out.Margins = slices.Clone(out.Codes), codeMargins(c)
+	for _, g := range c.Groups {
+		out.Margin, out.Rebuilding = min(out.Margin, g.Margin()), out.Rebuilding+len(g.Rebuilding)
+		if g.IsComplete() {
+			out.Unwritable = slices.DeleteFunc(out.Unwritable, func(code chain.Code) bool { return code == g.Code })
+		} else {
+			out.Degraded++
+		}
+		if g.Margin() < 0 {
+			out.Unreadable++
+		}
+	}
+	if st.VotersWanted < c.Voters {
+		out.Warnings = append(out.Warnings, voterShortage(c.Voters, st.VotersWanted))
+	}
+	for _, d := range c.Crowded {
+		out.Warnings = append(out.Warnings, crowdedText(d))
+	}
+	return out
+}
+
+// codeMargins returns the least margin among the groups of each code.
+func codeMargins(c *master.CodingStatus) map[string]int {
+	margins := map[string]int{}
+	for _, code := range c.Settings.Codes {
+		margins[code.String()] = int(code.M)
+	}
+	for _, g := range c.Groups {
+		margins[g.Code.String()] = min(margins[g.Code.String()], g.Margin())
+	}
+	return margins
+}

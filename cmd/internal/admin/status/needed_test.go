@@ -1,0 +1,69 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/chain"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/fixture"
+)
+
+// The advice used to be to unplug a disk that had other stores.
+func TestSharedHardwareMustStay(t *testing.T) {
+	st := fixture.TwoHosts()
+	for i, device := range []string{"8:1", "8:1", "8:2"} {
+		st.Stores[i].Space = &adminapi.Space{Device: device, Disk: "8:0"}
+	}
+	require.Contains(t, UnplugAdvice(st, st.Stores[2]), "keep its disk, which also has /d1")
+	require.Contains(t, UnplugAdvice(st, st.Stores[1]), "safe to unplug", "the numbers of another host mean nothing")
+	require.Contains(t, SwitchOffAdvice(st, st.Nodes[1]), "safe to switch off its host; it still serves S3")
+	st.Nodes[0].Host = "h2"
+	require.Contains(t, SwitchOffAdvice(st, st.Nodes[1]), "keep its host, which also runs node 11110000")
+}
+
+// Regression: the advice was to unplug a disk that another host on the same machine used.
+func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
+	st := fixture.TwoHosts()
+	st.Stores = st.Stores[:2]
+	require.NotEqual(t, st.Stores[0].Host, st.Stores[1].Host)
+	for i := range st.Stores {
+		st.Stores[i].Space = &adminapi.Space{Machine: "m", Device: "8:1", Disk: "8:0"}
+	}
+	require.Contains(t, UnplugAdvice(st, st.Stores[1]), "keep its disk")
+	st.Stores[0].Space.Machine = "other"
+	require.Contains(t, UnplugAdvice(st, st.Stores[1]), "safe to unplug")
+}
+
+func TestStoreIsNeededUntilNothingDependsOnIt(t *testing.T) {
+	for want, change := range map[string]func(*adminapi.Status, *adminapi.Store){
+		"":                                    func(*adminapi.Status, *adminapi.Store) {},
+		"waits for a leader of the masters":   func(st *adminapi.Status, _ *adminapi.Store) { st.Leader = "" },
+		"still has 1 replica":                 func(_ *adminapi.Status, s *adminapi.Store) { s.Replicas = 1 },
+		"still has the only copy of 2 chains": func(_ *adminapi.Status, s *adminapi.Store) { s.OnlyCopy = 2 },
+		"still has a voter":                   func(st *adminapi.Status, s *adminapi.Store) { st.Masters[0].Store = s.ID },
+		"still has to delete 1 moved replica": func(_ *adminapi.Status, s *adminapi.Store) { s.Leftover = 1 },
+		"waits until all voters are ready":    func(st *adminapi.Status, _ *adminapi.Store) { st.VotersWanted = 3 },
+
+		"is kept while 4 of 30 chains lack a copy": func(st *adminapi.Status, s *adminapi.Store) { s.State, s.Leftover, st.Below = "absent", 4, 4 },
+	} {
+		st := fixture.TwoHosts()
+		st.Stores[1].Replicas = 0
+		change(&st, &st.Stores[1])
+		require.Equal(t, want, StoreNeededFor(st, st.Stores[1]))
+		require.Equal(t, want, NodeNeededFor(st, st.Nodes[1]))
+	}
+}
+
+func TestStatusHasTheDeletionOfARemovedStore(t *testing.T) {
+	known, views := threeHosts()
+	old := &known.Stores[2]
+	old.State, old.Removed = chain.StoreReplaced, true
+	views.Nodes[old.Node].Stores[old.ID] = StoreView{AwaitsDeletion: true, DeleteError: "read-only file system"}
+	s := StoresOf(known, views, nil, nil)[2]
+	require.True(t, s.Deleting)
+	require.Equal(t, "read-only file system", s.DeleteError)
+	delete(views.Nodes, old.Node)
+	require.True(t, StoresOf(known, views, nil, nil)[2].DeleteUnconfirmed)
+}

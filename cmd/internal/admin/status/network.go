@@ -1,0 +1,64 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// This file reports faults of the network that look like faults of hosts. They come first, because the later advice does not apply to them.
+
+// nodeWithLeader returns another node that reaches the leader of the masters if this one does not, or nil.
+func nodeWithLeader(st adminapi.Status) *adminapi.Node {
+	i := slices.IndexFunc(st.Nodes, func(n adminapi.Node) bool { return n.HasLeader && n.ID != st.Node })
+	// For a moment after the loss of the leader, nodes still count on it. This one then does too.
+	if st.Leader != "" || i < 0 || slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.HasLeader && n.ID == st.Node }) {
+		return nil
+	}
+	return &st.Nodes[i]
+}
+
+// printCutOff prints the status of a node that cannot reach the leader, although the other node can.
+func printCutOff(b *strings.Builder, other *adminapi.Node) {
+	fmt.Fprintf(b, "network: CUT OFF: this node has no contact with the leader of the masters, but node %s has\n", NodeName(*other))
+	b.WriteString("  the cluster may work, but requests through this node can fail, and it cannot tell the state of the data\n" +
+		"  if this lasts for more than a few seconds, send clients elsewhere, run `catena status` on that node, and check the network and the firewalls\n")
+}
+
+// printBrokenLinks names the nodes that run, but cannot connect to each other.
+func printBrokenLinks(b *strings.Builder, st adminapi.Status) {
+	links := brokenLinks(st)
+	if len(links) == 0 {
+		return
+	}
+	for _, link := range links {
+		fmt.Fprintf(b, "network: %s\n", link)
+	}
+	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish\n" +
+		"  unless a node is starting, stopping or hanging, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
+}
+
+// brokenLinks describes each connection that fails although both nodes run.
+func brokenLinks(st adminapi.Status) (links []string) {
+	for _, n := range st.Nodes {
+		switch {
+		case n.Unheard:
+			links = append(links, fmt.Sprintf("node %s runs, but its heartbeats do not reach the leader of the masters", NodeName(n)))
+		case n.Alive && n.Error != "":
+			links = append(links, fmt.Sprintf("node %s has sent heartbeats recently, but does not respond to this node", NodeName(n)))
+		}
+		var others []string
+		for _, o := range st.Nodes {
+			if slices.Contains(n.CannotReach, o.ID) {
+				others = append(others, NodeName(o))
+			}
+		}
+		if len(others) > 0 {
+			links = append(links, fmt.Sprintf("node %s cannot connect to %s", NodeName(n), phrase.ShortList(others)))
+		}
+	}
+	return links
+}

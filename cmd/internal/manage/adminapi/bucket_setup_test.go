@@ -1,0 +1,35 @@
+package adminapi
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/bucketspec"
+)
+
+type setupCluster struct{ Cluster }
+
+func (setupCluster) ApplyBucket(_ context.Context, _ Caller, in ApplyBucketRequest) (bucketspec.Result, error) {
+	return bucketspec.Result{Changes: []string{fmt.Sprintf("lifecycle %t, cors %t", in.Lifecycle != nil, in.CORS != nil)}}, nil
+}
+
+func TestApplyBucketRequests(t *testing.T) {
+	c := newTestAPI(t, setupCluster{}, &strings.Builder{}).Direct(Caller{})
+	for want, spec := range map[string]bucketspec.Spec{
+		"invalid bucket name": {},
+		"public: want":        {Name: "site", Public: "custom"},
+		"a quota must":        {Name: "site", Quota: -1},
+		"rule 1":              {Name: "site", Lifecycle: []bucketspec.LifecycleRule{{ExpireDays: -1}}},
+		"cors:":               {Name: "site", CORS: []bucketspec.CORSRule{{}}},
+	} {
+		_, err := c.ApplyBucket(t.Context(), ApplyBucketRequest{Spec: spec})
+		require.ErrorContains(t, err, want)
+	}
+	out, err := c.ApplyBucket(t.Context(), ApplyBucketRequest{Spec: bucketspec.Spec{Name: "site", CORS: []bucketspec.CORSRule{}}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"lifecycle false, cors true"}, out.Changes, "an empty list removes rules, but an absent one must not")
+}

@@ -1,0 +1,169 @@
+package adminapi
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"catena/chain"
+	"catena/master/state"
+)
+
+// This file has the part of the API that concerns several nodes.
+
+// Paths of the API.
+const (
+	PathToken   = "/v1/token"
+	PathUpgrade = "/v1/upgrade"
+)
+
+// MaxTokenTTL is the longest lifetime of a join token.
+const MaxTokenTTL = 30 * 24 * time.Hour
+
+// Membership is the part of Cluster that concerns its nodes.
+type Membership interface {
+	// NewToken returns a token that admits nodes with some of the given roles for the time ttl.
+	NewToken(ttl time.Duration, roles chain.Roles) (string, error)
+	// ChangeTrust begins to replace a secret between the nodes.
+	ChangeTrust(context.Context, state.ChangeTrust) error
+	// Upgrade raises the feature level to the newest one. It ignores the releases of the nodes in without.
+	Upgrade(ctx context.Context, without []chain.NodeID) (UpgradeResponse, error)
+}
+
+// Node is a daemon of the cluster.
+type Node struct {
+	ID      string   `json:"id"`
+	Host    string   `json:"host"`
+	Address string   `json:"address"`
+	Roles   []string `json:"roles"`
+	// Feature is the highest feature level that its release supports.
+	Feature uint32 `json:"feature"`
+	Voter   bool   `json:"voter"`
+	// Intent and Drained are as in Store, for the node with all its stores.
+	Intent  string `json:"intent,omitempty"`
+	Drained bool   `json:"drained,omitempty"`
+	// Locked is set if it is locked out, and ReplacingKey until it has replaced its key as ordered.
+	Locked       bool `json:"locked,omitempty"`
+	ReplacingKey bool `json:"replacing_key,omitempty"`
+	// MaintenanceUntil is zero unless its host is in maintenance.
+	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"`
+	// Alive is set if the masters get its heartbeats. Reason is why they do not.
+	Alive  bool   `json:"alive"`
+	Reason string `json:"reason,omitempty"`
+	// Error is why the server could not ask the node about its stores.
+	Error string `json:"error,omitempty"`
+	// HasLeader is set if the node has responded, and is in contact with a leader of the masters.
+	HasLeader bool `json:"has_leader,omitempty"`
+	// Unheard is set if the node has responded, although the masters miss its heartbeats.
+	Unheard bool `json:"unheard,omitempty"`
+	// CannotReach has the ids of the nodes that run, but that it has just failed to connect to.
+	CannotReach []string `json:"cannot_reach,omitempty"`
+	// MasterDiskFull is set if the node has a master but no stores, and its disk is almost full.
+	MasterDiskFull bool `json:"master_disk_full,omitempty"`
+	// Ignored and StateDirError are as in Status, for the other nodes.
+	Ignored       []IgnoredDir `json:"ignored_dirs,omitempty"`
+	StateDirError string       `json:"state_dir_error,omitempty"`
+}
+
+// TokenRequest is the body of POST /v1/token.
+type TokenRequest struct {
+	Seconds int64 `json:"ttl_seconds"`
+	// Roles has the roles that the token allows: master, objectd, s3api.
+	Roles []string `json:"roles"`
+}
+
+// TokenResponse is the response to a TokenRequest.
+type TokenResponse struct {
+	Token   string    `json:"token"`
+	Expires time.Time `json:"expires"`
+}
+
+// UpgradeRequest is the optional body of POST /v1/upgrade.
+type UpgradeRequest struct {
+	// Without has the ids of nodes that are gone for good.
+	Without []string `json:"without"`
+}
+
+// UpgradeResponse is the response to POST /v1/upgrade. Both levels are equal if the cluster had the newest.
+type UpgradeResponse struct {
+	From uint32 `json:"from"`
+	To   uint32 `json:"to"`
+}
+
+// Token creates a join token.
+func (c Client) Token(ctx context.Context, in TokenRequest) (out TokenResponse, err error) {
+	err = c.call(ctx, http.MethodPost, PathToken, in, &out)
+	return out, err
+}
+
+// Upgrade raises the feature level.
+func (c Client) Upgrade(ctx context.Context, in UpgradeRequest) (out UpgradeResponse, err error) {
+	var body any // an older server accepts none
+	if len(in.Without) > 0 {
+		body = in
+	}
+	err = c.call(ctx, http.MethodPost, PathUpgrade, body, &out)
+	return out, err
+}
+
+// Parse returns the lifetime and the roles of the token, or an error if the request is invalid.
+func (r TokenRequest) Parse() (ttl time.Duration, roles chain.Roles, err error) {
+	if r.Seconds < 1 || r.Seconds > int64(MaxTokenTTL/time.Second) {
+		return 0, 0, fail(http.StatusBadRequest, "bad_request", "the lifetime of a token must be between 1s and %s", MaxTokenTTL)
+	}
+	known := []chain.Roles{chain.RoleMaster, chain.RoleStore, chain.RoleGateway}
+	for _, name := range r.Roles {
+		i := slices.IndexFunc(known, func(r chain.Roles) bool { return r.String() == name })
+		if i < 0 {
+			return 0, 0, fail(http.StatusBadRequest, "bad_request", "unknown role %.20q: want some of %s", name, chain.AllRoles)
+		}
+		roles |= known[i]
+	}
+	if roles == 0 {
+		return 0, 0, fail(http.StatusBadRequest, "bad_request", "a token needs a role: want some of %s", chain.AllRoles)
+	}
+	return time.Duration(r.Seconds) * time.Second, roles, nil
+}
+
+func (a *API) token(_ context.Context, access string, body []byte) (any, error) {
+	var in TokenRequest
+	if err := decodeStrict(body, &in); err != nil {
+		return nil, err
+	}
+	ttl, roles, err := in.Parse()
+	if err != nil {
+		return nil, err
+	}
+	out := TokenResponse{Expires: a.cfg.Now().Add(ttl).UTC().Truncate(time.Second)}
+	if out.Token, err = a.cfg.Cluster.NewToken(ttl, roles); err != nil {
+		return nil, err
+	}
+	a.cfg.Log.Info("join token created", "roles", roles.String(), "expires", out.Expires, "access_key", access)
+	return out, nil
+}
+
+func (a *API) upgrade(ctx context.Context, access string, body []byte) (any, error) {
+	var in UpgradeRequest
+	if len(body) > 0 {
+		if err := decodeStrict(body, &in); err != nil {
+			return nil, err
+		}
+	}
+	without, err := parseIDs("node", in.Without...)
+	if err != nil {
+		return nil, err
+	}
+	out, err := a.cfg.Cluster.Upgrade(ctx, without)
+	if err == nil && out.From != out.To {
+		a.cfg.Log.Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without, "access_key", access)
+	}
+	return out, err
+}
+
+// WithoutKeys returns the handler of /v1/ for a node that cannot check signatures.
+func WithoutKeys() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, http.StatusNotFound, "a node with only the role objectd lacks the keys: ask a master or a gateway")
+	})
+}

@@ -1,0 +1,83 @@
+package adminapi
+
+import (
+	"context"
+	"net/http"
+
+	"catena/master/state"
+)
+
+// PathRepair is a path of the API.
+const PathRepair = "/v1/repair"
+
+// Repairer is the part of Cluster that controls when and how fast lost copies are replaced.
+type Repairer interface {
+	// SetRepair returns the settings after the change.
+	SetRepair(context.Context, RepairRequest) (RepairSettings, error)
+	// Maintain returns no error for a stop that is not safe.
+	Maintain(context.Context, MaintenanceRequest) (Maintenance, error)
+}
+
+// Copies describes the copies that are running or planned.
+type Copies struct {
+	// Repairs counts the copies that add a missing replica, and Moves those that replace one. Stopped counts
+	// the moves that wait for an operator to resume them. No other field includes those.
+	Repairs   int   `json:"repairs"`
+	Moves     int   `json:"moves"`
+	Stopped   int   `json:"stopped"`
+	BytesLeft int64 `json:"bytes_left"`
+	// Rate is the expected average in bytes per second. Basis is measured, measuring, earlier, assumed or stalled.
+	Rate  int64  `json:"bytes_per_second"`
+	Basis string `json:"basis"`
+	// Yields is set while copies share their disks with clients.
+	Yields bool `json:"yields"`
+	// RepairSeconds is the estimated time for the repairs alone.
+	RepairSeconds int64 `json:"repair_seconds_left,omitempty"`
+}
+
+// RepairSettings are the settings of repair that apply, whether chosen or by default. See chain.RepairSettings.
+type RepairSettings struct {
+	Share        int   `json:"share_percent"`
+	Cap          int64 `json:"cap_bytes_per_second"`
+	ReplaceAfter int64 `json:"replace_after_seconds"`
+}
+
+// RepairRequest is the body of POST /v1/repair. A nil field keeps its setting, and zero selects the default.
+type RepairRequest struct {
+	Share        *uint8  `json:"share_percent,omitempty"`
+	Cap          *int64  `json:"cap_bytes_per_second,omitempty"`
+	ReplaceAfter *uint32 `json:"replace_after_seconds,omitempty"`
+}
+
+// Command returns the masters' command for the request.
+func (r RepairRequest) Command() *state.SetRepair {
+	c := &state.SetRepair{Share: r.Share, Cap: r.Cap}
+	if r.ReplaceAfter != nil {
+		c.ReplaceAfterMs = new(int64(*r.ReplaceAfter) * 1000)
+	}
+	return c
+}
+
+// SetRepair changes the settings of repair.
+func (c Client) SetRepair(ctx context.Context, in RepairRequest) (out RepairSettings, err error) {
+	err = c.call(ctx, http.MethodPost, PathRepair, in, &out)
+	return out, err
+}
+
+func (a *API) repair(ctx context.Context, access string, body []byte) (any, error) {
+	var in RepairRequest
+	if err := decodeStrict(body, &in); err != nil {
+		return nil, err
+	}
+	if in == (RepairRequest{}) {
+		return nil, fail(http.StatusBadRequest, "bad_request", "the request names no setting; %s shows them", PathStatus)
+	}
+	if err := in.Command().Validate(); err != nil {
+		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)
+	}
+	out, err := a.cfg.Cluster.SetRepair(ctx, in)
+	if err == nil {
+		a.cfg.Log.Info("settings of repair changed", "share", out.Share, "cap", out.Cap, "replace_after_seconds", out.ReplaceAfter, "access_key", access)
+	}
+	return out, err
+}

@@ -1,0 +1,55 @@
+package adminapi
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// crowded is a listener that closes the next connections before their requests arrive.
+type crowded struct {
+	net.Listener
+	next int
+}
+
+func (l *crowded) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil || l.next == 0 {
+			return c, err
+		}
+		if l.next--; l.next%2 == 0 {
+			_ = c.(*net.TCPConn).SetLinger(0) // resets the connection
+		}
+		_ = c.Close()
+	}
+}
+
+// When strangers opened many connections, a healthy server looked dead: the listener had closed the
+// connection of `catena healthcheck` to make room.
+func TestClientsTryAgainIfTheirConnectionIsClosed(t *testing.T) {
+	for want, request := range map[string]func(addr string) error{
+		"": func(addr string) error { return Check(t.Context(), addr) },
+		`{"from":3,"to":2,"dry_run":false,"accept_data_loss":false}`: func(addr string) error {
+			c := Client{Addr: addr, Access: "a", Secret: "hush-hush-77", Now: time.Now}
+			_, err := c.Factor(t.Context(), FactorRequest{From: 3, To: 2})
+			return err
+		},
+	} {
+		var body []byte
+		srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ = io.ReadAll(r.Body)
+			_, _ = io.WriteString(w, "{}")
+		}))
+		srv.Listener = &crowded{Listener: srv.Listener, next: maxAttempts - 1}
+		srv.Start()
+		defer srv.Close()
+		require.NoError(t, request(srv.Listener.Addr().String()))
+		require.Equal(t, want, string(body))
+	}
+}

@@ -1,0 +1,67 @@
+package adminapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"catena/cmd/internal/admin/activity"
+	"catena/cmd/internal/base/phrase"
+)
+
+// PathTrace takes an activity.Poll, and returns a Trace.
+const PathTrace = "/v1/trace"
+
+// Tracer is the part of Cluster that shows requests as they end.
+type Tracer interface {
+	// Trace passes a valid poll to all gateways.
+	Trace(context.Context, activity.Poll) (Trace, error)
+}
+
+// Trace is the response to POST /v1/trace.
+type Trace struct {
+	activity.Batch
+	Coverage
+}
+
+// Coverage describes which gateways a response includes.
+type Coverage struct {
+	// Gateways is the number of those that have answered. Missing has a line for each other one.
+	Gateways int      `json:"gateways"`
+	Missing  []string `json:"missing,omitempty"`
+}
+
+// Describe returns the coverage as the end of a sentence.
+func (c Coverage) Describe() string {
+	switch {
+	case len(c.Missing) > 0:
+		return fmt.Sprintf("only %d of %s: %s", c.Gateways, phrase.CountOf(c.Gateways+len(c.Missing), "gateway"), strings.Join(c.Missing, "; "))
+	case c.Gateways == 0:
+		return "nothing, because the cluster has no gateway"
+	case c.Gateways == 1:
+		return "the only gateway"
+	}
+	return fmt.Sprintf("all %d gateways", c.Gateways)
+}
+
+// Trace returns the requests since the last equal poll.
+func (c Client) Trace(ctx context.Context, in activity.Poll) (out Trace, err error) {
+	err = c.call(ctx, http.MethodPost, PathTrace, in, &out)
+	return out, err
+}
+
+func (a *API) trace(ctx context.Context, access string, body []byte) (any, error) {
+	var in activity.Poll
+	if err := decodeStrict(body, &in); err != nil {
+		return nil, err
+	}
+	if err := in.Validate(); err != nil {
+		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)
+	}
+	out, err := a.cfg.Cluster.Trace(ctx, in)
+	if out.Began {
+		a.cfg.Log.Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status, "access_key", access)
+	}
+	return out, err
+}

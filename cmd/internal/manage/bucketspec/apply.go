@@ -1,0 +1,210 @@
+package bucketspec
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"catena/chain/lifecycle"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/anonymous"
+	"catena/s3api/access"
+	"catena/s3api/cors"
+	"catena/s3api/kms"
+	"catena/s3api/objects"
+	"catena/s3api/s3err"
+)
+
+// Editor applies specs to the buckets of one account.
+type Editor struct {
+	Backend    objects.Backend
+	Authorizer *access.Authorizer
+	Keys       *kms.Keyring
+	// Owner is the canonical id of the account, and Ownership the object ownership of its new buckets.
+	Owner     string
+	Ownership access.Ownership
+	// Quota returns 0 for a bucket without a quota.
+	Quota    func(ctx context.Context, bucket string) (int64, error)
+	SetQuota func(ctx context.Context, bucket string, limit int64) error
+	// Exists, unless it is nil, says whether the bucket must exist or must be new.
+	Exists *bool
+	DryRun bool
+}
+
+// Result is the outcome of Apply.
+type Result struct {
+	// Changes has a phrase for each write, such as "enable versioning".
+	Changes  []string `json:"changes,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// maxAttempts limits how often a step runs while others change the bucket.
+const maxAttempts = 5
+
+// edit is one run of Apply.
+type edit struct {
+	Editor
+	Result
+	spec   Spec
+	bucket objects.Bucket
+	// isMissing is set in a dry run for a bucket that does not exist. It has no settings to read.
+	isMissing bool
+}
+
+// Apply creates the bucket of a valid spec, and changes the settings that differ. Errors are *s3err.Error, or come from the Backend.
+func (e Editor) Apply(ctx context.Context, s Spec) (Result, error) {
+	x := &edit{Editor: e, spec: s}
+	// Versioning precedes rules that expire objects, and the quota precedes public uploads.
+	for _, step := range []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota, x.setLifecycle, x.setCORS, x.setPublic} {
+		err := step(ctx)
+		for try := 1; try < maxAttempts && objects.KindOf(err) == objects.KindConflict; try++ {
+			err = step(ctx)
+		}
+		if err != nil {
+			return x.Result, err
+		}
+	}
+	return x.Result, nil
+}
+
+// change makes a write, unless this is a dry run, and records it.
+func (x *edit) change(text string, write func() error) error {
+	if !x.DryRun {
+		if err := write(); err != nil {
+			return err
+		}
+	}
+	x.Changes = append(x.Changes, text)
+	return nil
+}
+
+// create reads first, because CreateBucket would wait if the system tablet accepts no writes.
+func (x *edit) create(ctx context.Context) (err error) {
+	name := x.spec.Name
+	if x.bucket, err = x.Backend.Bucket(ctx, name); objects.KindOf(err) == objects.KindNoSuchBucket {
+		if x.Exists != nil && *x.Exists {
+			return s3err.NewMessage(s3err.NoSuchBucket, "There is no such bucket. See `catena bucket list`.")
+		}
+		x.isMissing = x.DryRun
+		err = x.change("create", func() (err error) {
+			if x.bucket, err = x.Backend.CreateBucket(ctx, objects.Bucket{Name: name, Owner: x.Owner, Created: time.Now()}); err != nil {
+				return err
+			}
+			return x.Authorizer.InitBucket(ctx, name, access.Settings{Ownership: x.Ownership})
+		})
+		if objects.KindOf(err) != objects.KindBucketExists {
+			return err
+		}
+	} else if err != nil {
+		return err
+	}
+	switch {
+	case x.bucket.Owner != x.Owner:
+		return s3err.NewMessage(s3err.BucketAlreadyExists, "The bucket belongs to another account, which can receive its uploads. `catena bucket list` names it.")
+	case x.Exists != nil && !*x.Exists:
+		return s3err.NewMessage(s3err.BucketAlreadyOwnedByYou, "The bucket exists, and was not changed.")
+	}
+	return nil
+}
+
+func (x *edit) setVersioning(ctx context.Context) error {
+	text, state := "enable versioning", objects.VersioningEnabled
+	switch want := x.spec.Versioned; {
+	case want == nil || *want == (x.bucket.Versioning == objects.VersioningEnabled):
+		return nil
+	case x.bucket.Lock.Enabled:
+		return s3err.NewMessage(s3err.InvalidBucketState, "A bucket with object lock must stay versioned.")
+	case !*want:
+		text, state = "suspend versioning", objects.VersioningSuspended
+	}
+	return x.change(text, func() error { return x.Backend.SetVersioning(ctx, x.spec.Name, state) })
+}
+
+func (x *edit) setQuota(ctx context.Context) error {
+	if x.spec.Quota == 0 {
+		return nil
+	}
+	if limit, err := x.Quota(ctx, x.spec.Name); err != nil || limit == x.spec.Quota {
+		return err
+	}
+	return x.change("set the quota to "+phrase.FormatSize(x.spec.Quota), func() error { return x.SetQuota(ctx, x.spec.Name, x.spec.Quota) })
+}
+
+func (x *edit) setLifecycle(ctx context.Context) error {
+	return setRules(ctx, x, lifecycle.SettingName, "set the lifecycle rules", x.spec.Lifecycle, mergeLifecycle)
+}
+
+func (x *edit) setCORS(ctx context.Context) error {
+	return setRules(ctx, x, cors.SettingName, "set the CORS rules", x.spec.CORS, mergeCORS)
+}
+
+func setRules[R any](ctx context.Context, x *edit, name, text string, rules []R, merge func([]byte, []R) (objects.PutSetting, error)) (err error) {
+	if rules == nil {
+		return nil
+	}
+	var stored objects.Setting
+	if !x.isMissing {
+		if stored, err = x.Backend.Setting(ctx, x.spec.Name, name); err != nil {
+			return err
+		}
+	}
+	put, err := merge(stored.Value, rules)
+	if err != nil {
+		return s3err.NewMessage(s3err.InvalidArgument, "Together with the bucket's other rules: "+err.Error())
+	}
+	if bytes.Equal(put.Value, stored.Value) {
+		return nil
+	}
+	put.Bucket, put.Name, put.Compare, put.IfRev = x.spec.Name, name, true, stored.Rev
+	return x.change(text, func() error { return x.Backend.PutSetting(ctx, put) })
+}
+
+func (x *edit) loadAccess(ctx context.Context) (*access.Bucket, error) {
+	if x.isMissing {
+		return &access.Bucket{}, nil
+	}
+	return x.Authorizer.LoadBucket(ctx, x.spec.Name)
+}
+
+func (x *edit) setPublic(ctx context.Context) error {
+	if x.spec.Public == "" {
+		return nil
+	}
+	stored, err := x.loadAccess(ctx)
+	if err != nil {
+		return err
+	}
+	wanted := stored.Settings
+	if err := x.editPolicy(&wanted); err != nil {
+		return err
+	}
+	if PublicLevel(x.spec.Name, wanted) == anonymous.Custom {
+		x.Warnings = append(x.Warnings, "other statements of its policy, or its ACL, still give public access")
+	}
+	if x.spec.Public != anonymous.None && x.spec.Public != anonymous.Upload && stored.Encryption.Algorithm == "aws:kms" {
+		x.Warnings = append(x.Warnings, "clients without a key cannot download objects with sse-kms: use sse-s3")
+	}
+	if wanted.Policy == stored.Policy {
+		return nil
+	}
+	return x.change("set public access to "+string(x.spec.Public), func() error { return x.Authorizer.Edit(ctx, x.spec.Name, x.editPolicy) })
+}
+
+func (x *edit) editPolicy(s *access.Settings) (err error) {
+	if block := s.Blocks(); x.spec.Public != anonymous.None && (block.BlockPublicPolicy || block.RestrictPublicBuckets) {
+		return s3err.NewMessage(s3err.AccessDenied, "The bucket has a public access block. `aws s3api delete-public-access-block` removes it.")
+	}
+	s.Policy, err = anonymous.Set(s.Policy, x.spec.Name, x.spec.Public)
+	return err
+}
+
+// PublicLevel is like anonymous.Of, but also considers the bucket's ACL and its public access block.
+func PublicLevel(bucket string, s access.Settings) anonymous.Level {
+	switch {
+	case s.ACLsEnabled() && s.ACL.IsPublic() && !s.Blocks().IgnorePublicACLs:
+		return anonymous.Custom
+	case s.Blocks().RestrictPublicBuckets:
+		return anonymous.None
+	}
+	return anonymous.Of(s.Policy, bucket)
+}

@@ -1,0 +1,55 @@
+package bucketspec
+
+import (
+	"errors"
+	"fmt"
+
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/manage/anonymous"
+	"catena/s3api/quota"
+	"catena/s3api/route"
+)
+
+// Spec has the wanted settings of a bucket. A zero field leaves its setting as it is.
+type Spec struct {
+	Name   string          `json:"name"`
+	Public anonymous.Level `json:"public,omitempty"`
+	// Versioned suspends versioning if it is false.
+	Versioned *bool `json:"versioned,omitempty"`
+	Quota     int64 `json:"quota_bytes,omitempty"`
+	// Encryption also creates the key that it names.
+	Encryption Encryption `json:"encryption,omitempty"`
+	// Lifecycle and CORS replace the rules of earlier specs, unless they are nil. Rules that clients have added stay.
+	Lifecycle []LifecycleRule `json:"lifecycle,omitzero"`
+	CORS      []CORSRule      `json:"cors,omitzero"`
+}
+
+// Validate returns an error if no bucket could have the settings.
+func (s Spec) Validate() error {
+	if route.ValidBucketName(s.Name) != nil {
+		return fmt.Errorf("invalid bucket name %.70q: want 3 to 63 lower-case letters, digits, dots and hyphens", s.Name)
+	}
+	if level, _ := anonymous.Parse(string(s.Public)); level != s.Public {
+		return errors.New("public: want none, read, download, upload or public")
+	}
+	if e, err := ParseEncryption(string(s.Encryption)); s.Encryption != "" && (err != nil || e != s.Encryption) {
+		return fmt.Errorf("encryption: %w", errEncryption)
+	}
+	if s.Quota < 0 || s.Quota > quota.Max {
+		return errors.New("a quota must be between 1 byte and 1 EiB")
+	}
+	if _, err := mergeLifecycle(nil, s.Lifecycle); err != nil {
+		return err
+	}
+	_, err := mergeCORS(nil, s.CORS)
+	return err
+}
+
+// ParseQuota parses a size. It needs a unit, because a forgotten one would stop all writes.
+func ParseQuota(text string) (int64, error) {
+	n, err := input.ParseSize(text)
+	if err != nil || !input.HasUnit(text) || n == 0 {
+		return 0, errors.New("want a size above 0 with its unit, like 20GiB or 1.5TB")
+	}
+	return int64(n), nil
+}

@@ -1,0 +1,230 @@
+package provision
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/input/yamlfile"
+	"catena/cmd/internal/manage/anonymous"
+	"catena/cmd/internal/manage/bucketspec"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/s3api/policy"
+)
+
+// File is what a file declares. It has secret keys.
+type File struct {
+	buckets  []bucketspec.Spec
+	policies []managedPolicy
+	users    []user
+	// warnings are about likely mistakes.
+	warnings []string
+}
+
+type managedPolicy struct{ name, document string }
+
+type user struct {
+	name string
+	// presets has the buckets for each of presetNames.
+	presets  [len(presetNames)][]string
+	policies []string
+	keys     []iamclient.KeySpec
+}
+
+var presetNames = [...]string{"readonly", "readwrite", "writeonly"}
+
+// Read reads and checks a file, together with the files and variables that it names.
+func Read(path string, env input.Env) (File, error) {
+	text, err := input.ReadText(path)
+	if err != nil {
+		return File{}, err
+	}
+	return decode(path, text, env)
+}
+
+func decode(path, text string, env input.Env) (f File, err error) {
+	d := &decoder{path: path, env: env, declared: map[string]int{}}
+	if root := d.parse(text); root.value == nil {
+		d.warnings = append(d.warnings, path+" is empty")
+	} else if len(d.errs) == 0 {
+		d.read(root, fields{"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.policies, d.policy), "users": list(d, &f.users, d.user)})
+	}
+	f.warnings = d.warnings
+	return f, errors.Join(d.errs...)
+}
+
+// AddBuckets adds the items of the setting "buckets", which have the form NAME or NAME:LEVEL. A level in the file takes precedence.
+func (f *File) AddBuckets(items []string) error {
+	for _, item := range items {
+		name, level, hasLevel := strings.Cut(item, ":")
+		i := slices.IndexFunc(f.buckets, func(b bucketspec.Spec) bool { return b.Name == name })
+		if i < 0 {
+			i, f.buckets = len(f.buckets), append(f.buckets, bucketspec.Spec{Name: name})
+		}
+		if b := &f.buckets[i]; hasLevel && b.Public == "" {
+			var err error
+			if b.Public, err = anonymous.Parse(level); err != nil {
+				return fmt.Errorf("buckets: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// declare refuses a second declaration, because each run would apply both in turn.
+func (d *decoder) declare(n node, kind, name string) {
+	if line, ok := d.declared[kind+" "+name]; ok {
+		d.failf(n, "this %s is already declared in line %d", kind, line)
+	}
+	d.declared[kind+" "+name] = n.line
+}
+
+func (d *decoder) bucket(n node) (b bucketspec.Spec) {
+	if name, ok := n.value.(string); ok {
+		n.value = mapping{{"name", n.line, name}}
+	}
+	ok := d.read(n, fields{
+		"name":       scalar(d, &b.Name, verbatim),
+		"public":     scalar(d, &b.Public, parseLevel),
+		"versioned":  scalar(d, &b.Versioned, optional(input.ParseBool)),
+		"quota":      scalar(d, &b.Quota, bucketspec.ParseQuota),
+		"encryption": scalar(d, &b.Encryption, bucketspec.ParseEncryption),
+		"lifecycle":  list(d, &b.Lifecycle, d.lifecycleRule),
+		"cors":       list(d, &b.CORS, d.corsRule),
+	}, "name")
+	if ok && d.check(n, b.Validate()) {
+		d.declare(n, "bucket", b.Name)
+	}
+	return b
+}
+
+func (d *decoder) lifecycleRule(n node) (r bucketspec.LifecycleRule) {
+	ok := d.read(n, fields{
+		"prefix":            scalar(d, &r.Prefix, verbatim),
+		"expire-days":       scalar(d, &r.ExpireDays, atLeast(1)),
+		"noncurrent-days":   scalar(d, &r.NoncurrentDays, atLeast(1)),
+		"keep-versions":     scalar(d, &r.KeepVersions, atLeast(1)),
+		"abort-upload-days": scalar(d, &r.AbortUploadDays, atLeast(1)),
+	})
+	if ok && r == (bucketspec.LifecycleRule{Prefix: r.Prefix}) {
+		d.failf(n, "a lifecycle rule needs expire-days, noncurrent-days, keep-versions or abort-upload-days")
+	}
+	return r
+}
+
+func (d *decoder) corsRule(n node) (r bucketspec.CORSRule) {
+	d.read(n, fields{
+		"origins": d.words(&r.Origins, parseWord),
+		"methods": d.words(&r.Methods, func(s string) (string, error) { return parseWord(strings.ToUpper(s)) }),
+		"headers": d.words(&r.Headers, parseWord),
+		"expose":  d.words(&r.Expose, parseWord),
+		"max-age": scalar(d, &r.MaxAge, optional(atLeast(0))),
+	}, "origins", "methods")
+	return r
+}
+
+func (d *decoder) policy(n node) (p managedPolicy) {
+	all := fields{"name": scalar(d, &p.name, parsePolicyName), "document": d.document(&p.document)}
+	d.allowFile(all, "document", func(text string) string { return text })
+	if !d.read(n, all, "name") {
+		return p
+	}
+	if p.document == "" {
+		d.failf(n, "a policy needs document or document-file")
+	}
+	d.declare(n, "policy", strings.ToLower(p.name))
+	return p
+}
+
+func (d *decoder) user(n node) (u user) {
+	all := fields{"name": scalar(d, &u.name, parseUserName), "policies": d.words(&u.policies, parsePolicyReference), "keys": list(d, &u.keys, d.key)}
+	for i, name := range presetNames {
+		all[name] = d.words(&u.presets[i], parsePresetBucket)
+	}
+	if d.read(n, all, "name") {
+		d.declare(n, "user", strings.ToLower(u.name))
+	}
+	return u
+}
+
+func (d *decoder) key(n node) (k iamclient.KeySpec) {
+	all := fields{
+		"access-key": scalar(d, &k.ID, parseAccessKey),
+		"secret-key": scalar(d, &k.Secret, parseSecretKey),
+		"expires":    scalar(d, &k.Expires, parseExpiry),
+		"policy":     d.document(&k.Policy),
+	}
+	d.allowFile(all, "access-key", input.Escape)
+	d.allowFile(all, "secret-key", input.Escape)
+	if !d.read(n, all) {
+		return k
+	}
+	if k.ID == "" || k.Secret == "" {
+		d.failf(n, "a key needs access-key or access-key-file, and secret-key or secret-key-file")
+	} else {
+		d.declare(n, "access key", k.ID)
+	}
+	return k
+}
+
+// allowFile adds the field NAME-file, which names a file with the value of the field NAME. escape keeps that value literal.
+func (d *decoder) allowFile(all fields, name string, escape func(string) string) {
+	read, isSet := all[name], false
+	all[name] = func(n node) {
+		if isSet {
+			d.failf(n, "give either %s or %[1]s-file", name)
+		}
+		isSet = true
+		read(n)
+	}
+	all[name+"-file"] = func(n node) {
+		var text string
+		scalar(d, &text, d.readFile)(n)
+		d.charge(n, text)
+		if text != "" {
+			n.value = escape(text)
+			all[name](n)
+		}
+	}
+}
+
+// readFile returns the text of a file that is not empty. A relative path starts at the folder of the decoder's file.
+func (d *decoder) readFile(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(d.path), path)
+	}
+	file, err := input.ReadUpTo(path, yamlfile.MaxSize)
+	text := strings.TrimSpace(input.Decode(file))
+	if err == nil && text == "" {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return text, err
+}
+
+// document returns a reader for a policy, in YAML or as a string with JSON. It expands no variables, because policies have their own.
+func (d *decoder) document(dst *string) func(node) {
+	return func(n node) {
+		if n.size() > yamlfile.MaxSize { // aliases can make it far larger than the file
+			d.failf(n, "%s: policy is larger than %s", n.name, input.Size(yamlfile.MaxSize))
+			return
+		}
+		text, isJSON := n.value.(string)
+		if !isJSON {
+			raw, _ := json.Marshal(n.plain()) // cannot fail
+			text = string(raw)
+		}
+		stored, p, err := policy.Accept(text, policy.IdentityPolicy, "")
+		if err != nil {
+			d.failf(n, "%s: %s", n.name, strings.TrimPrefix(err.Error(), "line 1: "))
+			return
+		}
+		for _, w := range p.Warnings() {
+			d.warnings = append(d.warnings, fmt.Sprintf("%s:%d: %s", d.path, n.line, w))
+		}
+		*dst = stored
+	}
+}

@@ -1,0 +1,167 @@
+package minioenv
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+	"unicode"
+
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/secrets/keys"
+)
+
+// equivalents has the variables that stand for one setting. The first that is set applies.
+var equivalents = []struct {
+	variable, setting string
+	// split returns the items of a list that has other separators than commas. It is optional.
+	split func(string) []string
+}{
+	{"MINIO_VOLUMES", "dirs", strings.Fields},
+	{"MINIO_ADDRESS", "s3", nil},
+	{"MINIO_CONSOLE_ADDRESS", "console-address", nil},
+	{"MINIO_BROWSER", "console", nil},
+	{"MINIO_BROWSER_REDIRECT_URL", "console-url", nil},
+	{"MINIO_SERVER_URL", "s3-url", nil},
+	{"MINIO_DOMAIN", "domain", nil},
+	{"MINIO_SITE_REGION", "region", nil},
+	{"MINIO_REGION", "region", nil},
+	{"MINIO_REGION_NAME", "region", nil},
+	{"MINIO_API_CORS_ALLOW_ORIGIN", "cors-origins", nil},
+	{"MINIO_API_STALE_UPLOADS_EXPIRY", "upload-expiry", nil},
+	{"MINIO_KMS_AUTO_ENCRYPTION", "encrypt-all", nil},
+	{"MINIO_DEFAULT_BUCKETS", "buckets", func(s string) []string {
+		return strings.FieldsFunc(s, func(r rune) bool { return r == ';' || unicode.IsSpace(r) })
+	}},
+}
+
+// imageS3 is CATENA_S3 in Catena's image. It is a default and not the operator's choice, so MINIO_ADDRESS replaces it.
+const imageS3 = "[::]:9000"
+
+// staleUploadsExpiry is MinIO's default of MINIO_API_STALE_UPLOADS_EXPIRY.
+const staleUploadsExpiry = 24 * time.Hour
+
+// translation is the state of one call of the adapter.
+type translation struct {
+	own     config.Loaded
+	environ input.Env
+	stored  keys.Keys // zero for a new cluster
+	// unused has the variables that were neither applied nor reported yet.
+	unused   variables
+	values   []config.Adapted
+	warnings []string
+	errs     []error
+}
+
+// Adapter returns the adapter for an environment and these flags, which it reads when it is called.
+func (f *Flags) Adapter(environ input.Env) config.Adapter {
+	return func(own config.Loaded, storedKeys func() keys.Keys) ([]config.Adapted, []string, error) {
+		t := translation{own: own, environ: environ, unused: newVariables(environ)}
+		if len(t.unused) > 0 && len(own.Dirs) > 0 && own.MinIOVariables != "off" {
+			t.stored = storedKeys()
+		}
+		t.applyFlags(f)
+		switch {
+		case len(t.unused) == 0, own.MinIOVariables == "off":
+		case own.MinIOVariables == "auto" && isOlder(t.stored):
+			t.warn("ignoring %s, like the release that created this cluster; set CATENA_MINIO_VARIABLES to on or off", strings.Join(t.unused.names(), ", "))
+		default:
+			t.errs = append(t.errs, t.unused.readEnvFile())
+			t.applyEquivalents()
+			t.applyRootKey()
+			if t.applyKeys() {
+				t.applyDefaults(f)
+			}
+			t.reportUnused()
+		}
+		return t.values, t.warnings, errors.Join(t.errs...)
+	}
+}
+
+// isOlder reports whether a release without this package created the cluster.
+func isOlder(stored keys.Keys) bool { return !stored.IsZero() && stored.Edition == 0 }
+
+func (t *translation) set(setting, source string, texts ...string) {
+	t.values = append(t.values, config.Adapted{Setting: setting, Texts: texts, Source: source})
+}
+
+func (t *translation) warn(format string, args ...any) {
+	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
+}
+
+// sourceOf returns what has given a setting its value so far, or "".
+func (t *translation) sourceOf(setting string) string {
+	for _, v := range t.values {
+		if v.Setting == setting {
+			return v.Source
+		}
+	}
+	source := t.own.Sources[setting]
+	if !t.own.IsSet(setting) || source == "environment CATENA_S3" && t.environ.Get("CATENA_S3") == imageS3 {
+		return ""
+	}
+	return source
+}
+
+func (t *translation) applyEquivalents() {
+	for _, e := range equivalents {
+		value := t.unused.take(e.variable)
+		texts := []string{value}
+		if e.split != nil {
+			texts = e.split(value)
+		}
+		switch source := t.sourceOf(e.setting); {
+		case value == "":
+		case source != "":
+			t.warn("%s has no effect: the setting %s comes from %s", e.variable, e.setting, source)
+		default:
+			t.set(e.setting, "environment "+e.variable, texts...)
+		}
+	}
+}
+
+// applyKeys sets the root's keys, and reports whether it did. A pair never has one key from each program.
+func (t *translation) applyKeys() bool {
+	if cmp.Or(t.own.AccessKey, t.own.AccessKeyFile, t.own.SecretKey, t.own.SecretKeyFile) != "" {
+		return false
+	}
+	pair, from, err := t.unused.takeKeys()
+	if pair.IsZero() {
+		t.errs = append(t.errs, err)
+		return false
+	}
+	// MinIO's SDKs read the older names too, so they may have the key of an application with few rights.
+	if isIn(from[0], "ACCESS_KEY") && !t.stored.IsZero() && t.stored.Access != pair.Access {
+		t.errs = append(t.errs, fmt.Errorf("%s is not the root's key, and may be a client's: unset it, or set CATENA_MINIO_VARIABLES=off; "+
+			"to replace the root's keys, use MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", from[0]))
+		return false
+	}
+	t.set("access-key", "environment "+from[0], pair.Access)
+	t.set("secret-key", "environment "+from[1], pair.Secret)
+	return true
+}
+
+// applyDefaults gives a server that has MinIO's keys the defaults on which MinIO's clients rely. It opens no port to the network,
+// because the keys may only be left over in a shell.
+func (t *translation) applyDefaults(f *Flags) {
+	const source = "MinIO's default"
+	if t.sourceOf("cors-origins") == "" {
+		t.set("cors-origins", source, "*")
+	}
+	t.values = append(t.values, config.Adapted{Apply: func(c *config.Config) { c.DefaultUploadExpiry = staleUploadsExpiry }})
+	cert := filepath.Join(t.environ.Get("HOME"), ".minio", "certs", certFile)
+	switch _, err := os.Stat(cert); {
+	case f.certsDir != "" || t.hasTLS():
+	case err == nil:
+		t.useCertificate(filepath.Dir(cert), source)
+	case input.Exists(cert):
+		t.warn("serving without TLS: %v", err)
+	}
+	if !t.own.IsSet("s3") && t.sourceOf("s3") == "" {
+		t.warn("only this machine can reach S3: to serve all addresses as MinIO does, add --address :9000")
+	}
+}

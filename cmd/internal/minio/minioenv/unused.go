@@ -1,0 +1,93 @@
+package minioenv
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/node/config"
+)
+
+// reportUnused adds an error or a warning for each variable that is left.
+func (t *translation) reportUnused() {
+	for _, name := range t.unused.names() {
+		if missing := t.missingProtection(name); missing != "" {
+			t.errs = append(t.errs, fmt.Errorf("%s asks for %s; to start without that, remove the variable: see docs/minio.md#variables", name, missing))
+		} else {
+			t.warn("%s has no effect: %s", name, advice(name))
+		}
+	}
+}
+
+// missingProtection describes the protection that a variable asks for, if this server would lack it. Otherwise it returns "".
+func (t *translation) missingProtection(name string) string {
+	value := t.unused[name]
+	switch {
+	case name == "MINIO_API_ROOT_ACCESS" && isOff(value):
+		return "a root that cannot sign in, which Catena does not have"
+	case isOff(value), t.isDisabled(name):
+	case isIn(name, "KMS_", "SSE_"):
+		if !t.hasOwnRootKey() {
+			return "a root key outside the disks, for which Catena needs --kms-key-file or --kms-vault-key"
+		}
+	case isIn(name, "IDENTITY_OPENID_"):
+		if t.own.ConsoleOIDC.Issuer == "" {
+			return "sign-in with OpenID Connect, for which Catena needs --console-oidc-issuer and a role"
+		}
+	case isIn(name, "IDENTITY_", "POLICY_PLUGIN_", "POLICY_OPA_", "IAM_OPA_", "IAM_JWKS_"):
+		return "an outside source of identities or policies that Catena cannot use"
+	case name == "MINIO_WORM":
+		return "objects that cannot be deleted, for which Catena needs a bucket with Object Lock"
+	case name == "MINIO_SCHEME" && strings.EqualFold(value, "https") && !t.hasTLS():
+		return "TLS, for which Catena needs --certs-dir or --tls-cert"
+	case name == "MINIO_PROMETHEUS_AUTH_TYPE" && !strings.EqualFold(value, "public") && !config.IsLoopback(t.own.Admin):
+		return "metrics that need a token, but the admin listener serves them to all who reach it"
+	}
+	return ""
+}
+
+// isDisabled reports whether a variable belongs to an identity provider that is turned off, as by MINIO_IDENTITY_LDAP_ENABLE=off.
+// The variables of a named provider end with its name.
+func (t *translation) isDisabled(name string) bool {
+	for other, value := range t.unused {
+		group, provider, ok := strings.Cut(other, "_ENABLE")
+		if ok && isOff(value) && isIn(group, "IDENTITY_") && strings.HasPrefix(name, group+"_") && strings.HasSuffix(name, provider) {
+			return true
+		}
+	}
+	return false
+}
+
+// advice returns what takes the place of a variable.
+func advice(name string) string {
+	switch {
+	case isIn(name, "ROOT_USER", "ROOT_PASSWORD", "ACCESS_KEY", "SECRET_KEY"):
+		return "another setting has the root's keys"
+	case isIn(name, "PROMETHEUS_"):
+		return "the admin listener serves /metrics"
+	case isIn(name, "NOTIFY_"):
+		return "Catena sends no event notifications"
+	case isIn(name, "AUDIT_"):
+		return "use --audit-log"
+	case isIn(name, "STORAGE_CLASS_", "ERASURE_"):
+		return "Catena keeps copies, or erasure codes with --coded"
+	case isIn(name, "API_PORT_NUMBER", "CONSOLE_PORT_NUMBER"):
+		return "use --address and --console-address"
+	case name == "MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL":
+		return "Catena looks for idle uploads 24 times within upload-expiry, at most once a minute"
+	case name == "MINIO_OPTS":
+		return "flags count only on the command line"
+	}
+	return "see docs/minio.md#variables"
+}
+
+// isIn reports whether a name begins with MINIO_ and one of the groups.
+func isIn(name string, groups ...string) bool {
+	return slices.ContainsFunc(groups, func(group string) bool { return strings.HasPrefix(name, prefix+group) })
+}
+
+func isOff(value string) bool {
+	on, err := input.ParseBool(value)
+	return err == nil && !on
+}

@@ -1,0 +1,38 @@
+package config
+
+import "catena/cmd/internal/secrets/keys"
+
+// Adapter translates the settings of another program. Load calls it with Catena's own settings, before it validates them.
+// storedKeys returns the keys of this node, which are zero if it has none. It may wait for a disk.
+type Adapter func(own Loaded, storedKeys func() keys.Keys) (values []Adapted, warnings []string, err error)
+
+// Adapted is a value from an Adapter. It replaces the one that the setting has.
+type Adapted struct {
+	Setting string
+	// Texts has one text, or the items of a list.
+	Texts []string
+	// Source names the flag or variable, for Loaded.Sources and for errors.
+	Source string
+	// Apply, if set, replaces the other fields. It sets what is not a setting.
+	Apply func(*Config)
+}
+
+// adapt applies the result of Input.Adapter.
+func (l *loader) adapt() []error {
+	if l.in.Adapter == nil {
+		return nil
+	}
+	values, warnings, err := l.in.Adapter(l.Loaded, l.storedKeys)
+	l.Warnings = append(l.Warnings, warnings...)
+	errs := []error{err}
+	for _, v := range values {
+		if v.Apply != nil {
+			v.Apply(&l.Config)
+			continue
+		}
+		s, _ := findSetting(v.Setting)
+		l.Sources[s.name], l.places[s.name] = v.Source, v.Source
+		errs = append(errs, l.set(s, given{texts: v.Texts, where: v.Source, isList: true}))
+	}
+	return errs
+}

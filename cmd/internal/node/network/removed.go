@@ -1,0 +1,35 @@
+package network
+
+import (
+	"context"
+	"time"
+
+	"catena/chain"
+	"catena/cmd/internal/node/wiring"
+	masterclient "catena/master/client"
+)
+
+// removalGrace is the minimum time during which a newly removed node may still call the others. Its gateway needs that time to
+// finish in-flight requests.
+const removalGrace = 20 * time.Second
+
+// exclude rejects requests from the nodes that a map lists as removed. They may still fetch the map, which tells
+// them of their removal. From chain.FeatureSecrets on, package pki refuses their connections too.
+func (n *Node) exclude(m *chain.Map) {
+	if m != nil {
+		n.Endpoint.Exclude(m.RemovedNodes, masterclient.MapService)
+	}
+}
+
+// excludeRemoved calls exclude with maps that are at least removalGrace old, until ctx ends.
+func (n *Node) excludeRemoved(ctx context.Context, sys *wiring.System) {
+	for {
+		m := sys.Map()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(removalGrace):
+			n.exclude(m)
+		}
+	}
+}

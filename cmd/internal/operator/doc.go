@@ -1,3 +1,0 @@
-// Package operator carries out what an operator asks of a running cluster. Operator implements admin.Cluster with the
-// masters, the stores of all nodes and the gateway. It knows nothing of HTTP or of the command line.
-package operator

@@ -1,0 +1,196 @@
+package rootkey
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/base/input"
+)
+
+const (
+	vaultKind    = "vault"
+	vaultTimeout = 5 * time.Second
+	maxResponse  = 1 << 20
+)
+
+// VaultSettings name keys in the Transit engine of Vault or OpenBao.
+type VaultSettings struct {
+	Address, Namespace string
+	// Mount is the path of the engine. The default is "transit".
+	Mount       string
+	Key, OldKey string
+	// Token and TokenFile are both empty behind a proxy that adds the token.
+	Token, TokenFile string
+	// CA is the path of a PEM file. The default is the system's CAs.
+	CA string
+}
+
+var (
+	vaultName = regexp.MustCompile(`^(\w[\w.-]*)?$`)
+	vaultPath = regexp.MustCompile(`^/?(\w[\w.-]*(/|$))*$`)
+)
+
+func (s VaultSettings) validate() error {
+	u, err := url.Parse(s.Address)
+	switch {
+	case s == VaultSettings{}:
+	case err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.ContainsAny(s.Address, "?#"):
+		return errors.New("kms-vault-address: the kms-vault settings need Vault's URL, such as https://vault.example.com:8200")
+	case s.Key == "" && s.OldKey == "":
+		return errors.New("kms-vault-key: give the name of a key in Vault's Transit engine")
+	case !vaultName.MatchString(s.Key) || !vaultName.MatchString(s.OldKey):
+		return errors.New("kms-vault-key: give only the name of a key; the path of the engine belongs in kms-vault-mount")
+	case !vaultPath.MatchString(s.Mount):
+		return errors.New("kms-vault-mount: want a path such as transit")
+	case !vaultPath.MatchString(s.Namespace):
+		return errors.New("kms-vault-namespace: want a path such as admin/storage")
+	case s.Token != "" && s.TokenFile != "":
+		return errors.New("kms-vault-token-file: give the token or its file, not both")
+	}
+	return nil
+}
+
+// transit is a root key in Vault. Calls are rare, so each reads the token and the CA again, and has its own connection.
+type transit struct {
+	settings VaultSettings
+	key      string
+}
+
+// transitData has the fields of requests and responses.
+type transitData struct {
+	Plaintext  []byte `json:"plaintext,omitempty"`
+	Ciphertext string `json:"ciphertext,omitempty"`
+}
+
+var (
+	errNoTransitKey = errors.New("the Transit key does not exist in Vault")
+	errRejected     = errors.New("the Transit key is not the expected one, or this version of it is retired")
+)
+
+func (t transit) mount() string { return cmp.Or(strings.Trim(t.settings.Mount, "/"), "transit") }
+
+// ID implements kms.Root. It omits the address and the mount, which can change while the key stays.
+func (t transit) ID() string { return vaultKind + ":" + t.key }
+
+// Seal implements kms.Root.
+func (t transit) Seal(ctx context.Context, plain []byte) ([]byte, error) {
+	// With a generous token, encrypt creates a key that is missing. Decrypt reports it, and needs no further permission.
+	if _, err := t.Open(ctx, []byte("vault:v1:")); err != nil && !errors.Is(err, errRejected) {
+		return nil, err
+	}
+	out, err := t.call(ctx, "encrypt", transitData{Plaintext: plain})
+	return []byte(out.Ciphertext), err
+}
+
+// Open implements kms.Root.
+func (t transit) Open(ctx context.Context, sealed []byte) ([]byte, error) {
+	out, err := t.call(ctx, "decrypt", transitData{Ciphertext: string(sealed)})
+	return out.Plaintext, err
+}
+
+func (t transit) call(ctx context.Context, op string, in transitData) (transitData, error) {
+	ctx, cancel := context.WithTimeout(ctx, vaultTimeout)
+	defer cancel()
+	req, err := t.newRequest(ctx, op, in)
+	if err != nil {
+		return transitData{}, err
+	}
+	conf, err := t.settings.tlsConfig()
+	if err != nil {
+		return transitData{}, err
+	}
+	// RoundTrip follows no redirect, so only the configured host gets the token.
+	res, err := (&http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		if e, ok := errors.AsType[*net.OpError](err); ok {
+			err = e.Err // clients need not learn the address
+		}
+		return transitData{}, fmt.Errorf("cannot reach Vault: %v", err)
+	}
+	defer res.Body.Close()
+	return parseResponse(op, res.StatusCode, res.Body)
+}
+
+func (t transit) newRequest(ctx context.Context, op string, in transitData) (*http.Request, error) {
+	s := t.settings
+	body, err := json.Marshal(in)
+	if err != nil {
+		return nil, err
+	}
+	base := strings.TrimSuffix(strings.TrimRight(s.Address, "/"), "/v1")
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+"/v1/"+t.mount()+"/"+op+"/"+t.key, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if s.TokenFile != "" {
+		if s.Token, err = input.ReadText(s.TokenFile); err != nil {
+			return nil, fmt.Errorf("cannot read the file with Vault's token: %v", withoutPath(err))
+		}
+	}
+	if len(strings.Fields(s.Token)) > 1 {
+		return nil, errors.New("the token for Vault has more than one word")
+	}
+	for name, value := range map[string]string{
+		"Content-Type": "application/json", "X-Vault-Request": "true", "X-Vault-Token": strings.TrimSpace(s.Token), "X-Vault-Namespace": s.Namespace,
+	} {
+		if value != "" {
+			req.Header.Set(name, value)
+		}
+	}
+	return req, nil
+}
+
+func (s VaultSettings) tlsConfig() (*tls.Config, error) {
+	conf := &tls.Config{MinVersion: tls.VersionTLS12}
+	if s.CA == "" {
+		return conf, nil
+	}
+	pem, err := input.ReadText(s.CA)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the file with Vault's CA: %v", withoutPath(err))
+	}
+	if conf.RootCAs = x509.NewCertPool(); !conf.RootCAs.AppendCertsFromPEM([]byte(pem)) {
+		return nil, errors.New("the file with Vault's CA has no PEM certificate")
+	}
+	return conf, nil
+}
+
+func parseResponse(op string, status int, body io.Reader) (transitData, error) {
+	var out struct {
+		Data   transitData
+		Errors []string
+	}
+	err := json.NewDecoder(io.LimitReader(body, maxResponse)).Decode(&out)
+	hasResult := op == "encrypt" && out.Data.Ciphertext != "" || op == "decrypt" && len(out.Data.Plaintext) > 0
+	said := fmt.Sprintf("%.200s", strings.Join(strings.Fields(strings.Join(out.Errors, "; ")), " "))
+	switch {
+	case err == nil && status == http.StatusOK && hasResult:
+		return out.Data, nil
+	case err != nil || said == "":
+		err = fmt.Errorf("unexpected response with status %d: check kms-vault-address and its scheme", status)
+	case status == http.StatusForbidden:
+		err = fmt.Errorf("the token for Vault is missing, has expired, or may not %s with this key", op)
+	case status == http.StatusNotFound:
+		err = errors.New("no Transit engine at this path in Vault: check kms-vault-mount and kms-vault-namespace")
+	case strings.Contains(said, "key not found"):
+		err = errNoTransitKey
+	case status == http.StatusBadRequest && op == "decrypt":
+		err = fmt.Errorf("%w: %s", errRejected, said)
+	default:
+		err = fmt.Errorf("status %d from Vault: %s", status, said)
+	}
+	return transitData{}, err
+}
