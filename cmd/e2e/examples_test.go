@@ -29,12 +29,22 @@ func documented(t *testing.T, page, heading string) (code string) {
 	return code
 }
 
-// example returns a client's lines in docs/clients.md, with the port of the server.
+// clientLines returns a client's lines in the manual. The common clients are in docs/clients.md, and the others in the reference.
+func clientLines(t *testing.T, heading string) string {
+	t.Helper()
+	page := "docs/clients.md"
+	if !strings.Contains(readText(t, "../../"+page), "\n### "+heading+"\n") {
+		page = "docs/reference/clients.md"
+	}
+	return documented(t, page, heading)
+}
+
+// example returns a client's lines in the manual, with the port of the server.
 func (f front) example(t *testing.T, heading string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(f.srv.S3)
 	require.NoError(t, err)
-	return strings.ReplaceAll(documented(t, "docs/clients.md", heading), "9000", port)
+	return strings.ReplaceAll(clientLines(t, heading), "9000", port)
 }
 
 // replaced replaces a part that the text must have.
@@ -88,7 +98,7 @@ func TestExamplesRun(t *testing.T) {
 	})
 }
 
-// TestExamplesAreQuotes checks the examples in docs/clients.md that are parts of a test's source.
+// TestExamplesAreQuotes checks the examples for clients that are parts of a test's source.
 func TestExamplesAreQuotes(t *testing.T) {
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	for heading, file := range map[string]string{
@@ -97,6 +107,6 @@ func TestExamplesAreQuotes(t *testing.T) {
 		"OpenTofu":                "testdata/state.tf",
 		"OpenTofu's AWS provider": "testdata/provider.tf",
 	} {
-		require.Contains(t, words(readText(t, file)), words(documented(t, "docs/clients.md", heading)), file)
+		require.Contains(t, words(readText(t, file)), words(clientLines(t, heading)), file)
 	}
 }

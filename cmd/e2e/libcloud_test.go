@@ -2,7 +2,7 @@ package e2e
 
 import "testing"
 
-// checkLibcloud runs testdata/libcloud_suite.py with each driver that docs/clients.md names.
+// checkLibcloud runs testdata/libcloud_suite.py with each driver that docs/reference/clients.md names.
 func (f front) checkLibcloud(t *testing.T) {
 	needClients(t, "python-libcloud")
 	tree := oddTree(t, 12*mib)

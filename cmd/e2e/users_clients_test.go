@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -45,18 +44,17 @@ func TestReadWriteSufficesForS3cmd(t *testing.T) {
 	}
 }
 
-// TestUsersGuide runs the commands in docs/access.md.
+// TestUsersGuide runs the commands in docs/access.md, and then those in docs/reference/access.md, which build on them.
 func TestUsersGuide(t *testing.T) {
 	longtest.Skip(t)
 	needClients(t, "aws")
 	for _, name := range []string{"bash", "curl", "jq"} {
 		requireProgram(t, name)
 	}
-	guide, err := os.ReadFile("../../docs/access.md")
-	require.NoError(t, err)
+	guide := readText(t, "../../docs/access.md") + readText(t, "../../docs/reference/access.md")
 	script := `catena() { "$binary" "$@"; }` + "\n"
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(guide, -1) {
-		script += string(block[1])
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(guide, -1) {
+		script += block[1]
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = t.TempDir()

@@ -1,4 +1,4 @@
-// Follows the lines in docs/clients.md, which define s3. Arguments: BUCKET DIRECTORY
+// Follows the lines in docs/reference/clients.md, which define s3. Arguments: BUCKET DIRECTORY
 // It leaves the directory's files below copied/ and presigned/.
 const assert = require("assert");
 const fs = require("fs");
