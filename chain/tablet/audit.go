@@ -203,7 +203,7 @@ func (x *auditor) checkParts(o *Object) {
 	if err := (PartList{sizes: m.Parts}).Check(o); err != nil {
 		x.report(x.row, MalformedRow, "%v", err)
 	}
-	// No reader needs the row of an empty part. Release e37a88b6 removes it if it is the only part in a manifest without groups.
+	// No reader needs the row of an empty part. Release 0.2 removes it if it is the only part in a manifest without groups.
 	missing := slices.DeleteFunc(m.Parts, func(p PartSize) bool { return p.Size == 0 || x.has(partKey(x.bucket, x.key, upload, p.Number)) })
 	if len(missing) > 0 {
 		x.report(x.row, MissingRow, "the %s lacks %d part rows, starting with part %d", RowKindName(x.row), len(missing), missing[0].Number)

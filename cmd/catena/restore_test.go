@@ -102,11 +102,11 @@ func TestRestoreWritesLostKeys(t *testing.T) {
 	fixture.RequireDamagedFile(t, dirs[0], keys.FileName)
 
 	good, pending := backupFor(t, cluster), filepath.Join(dirs[0], "restore")
-	require.Contains(t, restore(good, dirs), "restored the master key")
+	require.Contains(t, restore(good, dirs), "restored the cluster secret")
 	fixture.RequireDamagedFile(t, dirs[0], keys.OldFileName)
 	require.NoFileExists(t, pending, "the masters have their logs")
 
-	require.Contains(t, restore(good, dirs[:1]), "restored the master key")
+	require.Contains(t, restore(good, dirs[:1]), "restored the cluster secret")
 	require.FileExists(t, pending)
 	for _, f := range keys.Read(dirfile.OS{}, dirs) {
 		require.Equal(t, fixture.BackupOf(cluster).Keys.ClusterSecret, f.Keys.ClusterSecret)

@@ -22,7 +22,7 @@ func TestBucketsAndUsersSurviveANewMasterKey(t *testing.T) {
 	for _, dir := range opts.Dirs {
 		require.NoError(t, os.Remove(filepath.Join(dir, "keys")))
 	}
-	opts.Args = []string{"--new-master-key"}
+	opts.Args = []string{"--new-cluster-secret"}
 	var err error
 	c.srv, err = harness.Start(t.Context(), opts)
 	require.NoError(t, err)

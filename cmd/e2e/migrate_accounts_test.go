@@ -202,7 +202,7 @@ func TestOnlyTheFirstRootExportsAccounts(t *testing.T) {
 	}
 	for _, op := range []string{"List", "Abandon"} {
 		_, _, err := operator.try("POST", "", "catena-migration="+op, `{"bucket":"invoices"}`, "X-Amz-Catena-Migration", "0")
-		require.ErrorContains(t, err, "Only the root keys", op)
+		require.ErrorContains(t, err, "Only the admin credentials", op)
 	}
 	_, body := m.from.do(t, "GET", "", "catena-export=Identities", "")
 	require.NotContains(t, body, sales.secret)
@@ -210,7 +210,7 @@ func TestOnlyTheFirstRootExportsAccounts(t *testing.T) {
 
 	root := m.from
 	for _, m.from = range []s3Side{sales, operator} {
-		m.run(t, "FROM --dry-run", 1, `"other accounts"`, "root keys with which the source was started")
+		m.run(t, "FROM --dry-run", 1, `"other accounts"`, "admin credentials with which the source was started")
 	}
 
 	// An earlier release answers an export with its list of buckets.

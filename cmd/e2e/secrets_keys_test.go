@@ -29,7 +29,7 @@ func usePair(p printedPair, nodes ...*clusterNode) {
 
 func (n *clusterNode) replaceRootKeys(flags string) printedPair {
 	n.t.Helper()
-	out := n.console().run("secrets replace root-keys " + flags)
+	out := n.console().run("secrets replace admin-credentials " + flags)
 	require.Contains(n.t, out, "Make a new backup")
 	m := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+)\nexport AWS_SECRET_ACCESS_KEY=(\S+)`).FindStringSubmatch(out)
 	return printedPair{m[1], m[2]}
@@ -74,14 +74,14 @@ func TestKeysAreReplacedInASingleProcess(t *testing.T) {
 	c.run("backup " + backup)
 
 	c.fails(2, "secrets replace root-keys --new-secret-key-file "+secretFile(t, "short"), "5 characters")
-	c.fails(1, "secrets replace root-keys --new-access-key-file "+secretFile(t, user.access), "already has the access key")
+	c.fails(1, "secrets replace admin-credentials --new-access-key-file "+secretFile(t, user.access), "already has the access key")
 	chosen := "--new-access-key-file " + secretFile(t, "chosen") + " --new-secret-key-file " + secretFile(t, "chosen-secret")
 	root := n.replaceRootKeys(chosen)
 	require.Equal(t, root, n.replaceRootKeys(chosen), "the same command line works again")
 	require.Equal(t, "InvalidAccessKeyId", c.write(old, "bucket"))
 	c.fails(1, "status", "does not accept the keys")
 	usePair(root, n)
-	c.fails(1, "secrets replace root-keys --new-access-key-file "+secretFile(t, old.access)+" --new-secret-key-file "+secretFile(t, old.secret), "replaced earlier")
+	c.fails(1, "secrets replace admin-credentials --new-access-key-file "+secretFile(t, old.access)+" --new-secret-key-file "+secretFile(t, old.secret), "replaced earlier")
 
 	require.Contains(t, c.run("secrets replace cluster-secret"), "Make a new backup")
 	s3, err := minio.New(n.S3, &minio.Options{Creds: credentials.New(&credentials.Static{Value: session}), Region: "us-east-1"})
@@ -103,7 +103,7 @@ func TestKeysAreReplacedInASingleProcess(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, buckets, 1, "the first account has kept its id")
 	require.Contains(t, c.run("secrets"), "its settings have a replaced pair")
-	require.True(t, n.log.Matches("ignoring the root's keys in the settings"))
+	require.True(t, n.log.Matches("ignoring the admin credentials in the settings"))
 	requireNone(t, "log", []byte(n.log.String()), root.secret, string(after.ClusterSecret[:]))
 }
 

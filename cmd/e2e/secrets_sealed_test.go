@@ -158,7 +158,7 @@ func TestSealedKeysInCommandsAndBackups(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(n.Dirs[0], "keys")))
 		out, err := n.restore(backup, passphrase)
 		require.Error(t, err)
-		require.Contains(t, out, "outside root key "+before.SealedBy())
+		require.Contains(t, out, "outside KMS root key "+before.SealedBy())
 		out, err = n.restore(backup, passphrase, flag)
 		require.NoError(t, err, out)
 		require.Equal(t, flag == withKey, n.storedKeys().IsLocked())

@@ -14,7 +14,7 @@ imagePullSecrets: []
 fullnameOverride: ""
 clusterDomain: cluster.local
 
-# The root's keys. If none are given, the first installation creates them. To change them in a cluster, see docs/secrets.md.
+# The admin credentials. If none are given, the first installation creates them. To change them in a cluster, see docs/secrets.md.
 auth:
   accessKey: ""
   secretKey: ""
@@ -63,10 +63,10 @@ settings:
 tls:
   existingSecret: ""
 
-# A secret that is mounted at /kms, for the root key of encryption. Name its entries in the settings, for example:
+# A secret that is mounted at /kms, for the KMS root key. Name its entries in the settings, for example:
 #   kms-key-file: /kms/root-key
 #   kms-vault-token-file: /kms/token   # with kms-vault-address and kms-vault-key
-# Without such settings, the root key is on the volumes. See docs/kms.md.
+# Without such settings, the KMS root key is on the volumes. See docs/kms.md.
 kms:
   existingSecret: ""
 

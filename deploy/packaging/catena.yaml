@@ -12,7 +12,7 @@ dirs: [/var/lib/catena/data]
 # tls-cert: /etc/catena/s3.crt
 # tls-key: /etc/catena/s3.key
 
-# Encrypt all new objects. Without a key file or Vault, the root key is on the data disks.
+# Encrypt all new objects. Without a key file or Vault, the KMS root key is on the data disks.
 # `openssl rand -base64 32` creates a key. The user catena must be able to read it. Keep a copy: no backup has it.
 # encrypt-all: true
 # kms-key-file: /etc/catena/root.key

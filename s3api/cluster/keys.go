@@ -99,7 +99,7 @@ func (r *request) newKeys(ctx context.Context, ref bucketRef, e objects.Encrypti
 	return err
 }
 
-var errNoKeyring = fmt.Errorf("%w: this gateway has no root key", kms.ErrUnavailable)
+var errNoKeyring = fmt.Errorf("%w: this gateway has no KMS root key", kms.ErrUnavailable)
 
 func (r *request) sealNamed(ctx context.Context, k *objectKeys, name string) (err error) {
 	ring, v := r.c.cfg.Keys(), k.envelope

@@ -52,7 +52,7 @@ func (c Config) Validate() error {
 	case c.Records == nil:
 		return errors.New("iam: no record store")
 	case c.MasterKey == [32]byte{}:
-		return errors.New("iam: no master key")
+		return errors.New("iam: no cluster secret")
 	case c.Root.SecretKey == "" || c.Root.Principal.AccessKey == "" || c.Root.Principal.ID == "":
 		return errors.New("iam: incomplete root credential")
 	case c.Grace != 0 && c.Grace <= refreshInterval:
@@ -129,7 +129,7 @@ func (d *Directory) registerMetrics() {
 	gauge := func(name, help string, value func() float64) {
 		promauto.With(d.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}
-	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period all keys but the first root's are refused.",
+	gauge("catena_s3_identities_age_seconds", "Time since users and policies were last refreshed. After the grace period all keys but the admin credentials are refused.",
 		func() float64 { return d.cfg.Now().Sub(d.state.Load().began).Seconds() })
 	gauge("catena_s3_identities_damaged", "Identity records that cannot be decoded or have an invalid policy, which deny everything, or with a key that cannot be decrypted.",
 		func() float64 { return float64(d.Damaged()) })

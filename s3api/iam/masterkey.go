@@ -11,7 +11,7 @@ import (
 // A transaction of Reseal stays well within the limits of Tx.
 const resealEntities, resealBytes = 200, 128 << 10
 
-var errNoMasterKey = errors.New("no master key fits")
+var errNoMasterKey = errors.New("no cluster secret fits")
 
 // configuredKeys are the secrets that do not come from records. They are immutable.
 type configuredKeys struct {

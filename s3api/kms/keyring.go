@@ -94,7 +94,7 @@ func (r *Keyring) createOnFirstUse(ctx context.Context, key Key) error {
 	case errors.Is(err, ErrExists):
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return unavailable("cannot create %s: the root key or the system tablet does not respond", key.Name)
+		return unavailable("cannot create %s: the KMS root key or the system tablet does not respond", key.Name)
 	default:
 		return err
 	}
@@ -194,7 +194,7 @@ func (r *Keyring) unwrap(ctx context.Context, w wrapping) (Root, []byte, error) 
 	}
 	secret, err := root.Open(ctx, w.Sealed)
 	if err != nil {
-		return nil, nil, unavailable("root key %s: %v", w.Root, err)
+		return nil, nil, unavailable("KMS root key %s: %v", w.Root, err)
 	}
 	return root, secret, nil
 }
@@ -206,7 +206,7 @@ func wrap(ctx context.Context, root Root, epoch int, secret []byte) (wrapping, e
 		_, err = root.Open(ctx, sealed)
 	}
 	if err != nil {
-		return wrapping{}, unavailable("root key %s: %v", root.ID(), err)
+		return wrapping{}, unavailable("KMS root key %s: %v", root.ID(), err)
 	}
 	return wrapping{Root: root.ID(), Sealed: sealed, Epoch: epoch}, nil
 }

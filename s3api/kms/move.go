@@ -45,7 +45,7 @@ func (r *Keyring) RewrapLocal(ctx context.Context) error {
 func (t *tx) move(ctx context.Context, roots []Root, o MoveOptions) (err error) {
 	switch {
 	case len(roots) == 0:
-		return unavailable("this node has no root key yet")
+		return unavailable("this node has no KMS root key yet")
 	case o.AcceptLoss:
 		t.head.LostBefore = t.head.Epoch + 1
 	case !o.Again && t.head.Root == roots[0].ID():

@@ -33,9 +33,9 @@ func FindRoot(roots []Root, id string) (Root, error) {
 		have = append(have, r.ID())
 	}
 	if len(have) == 0 {
-		return nil, fmt.Errorf("the root key %s is needed, but none is configured", id)
+		return nil, fmt.Errorf("the KMS root key %s is needed, but none is configured", id)
 	}
-	return nil, fmt.Errorf("the root key %s is needed, but this node has only %s", id, strings.Join(have, ", "))
+	return nil, fmt.Errorf("the KMS root key %s is needed, but this node has only %s", id, strings.Join(have, ", "))
 }
 
 const localKind = "local"

@@ -123,7 +123,7 @@ func warnOfOverrides(log *slog.Logger, o datadir.Overrides) {
 		log.Warn("after --older-state, " + status.RevocationWarning)
 	}
 	if o.NewMasterKey {
-		log.Warn("--new-master-key is for one start only: remove it now, or a later start may replace a master key that you could restore")
+		log.Warn("--new-cluster-secret is for one start only: remove it now, or a later start may replace a cluster secret that you could restore")
 	}
 	if len(o.Replace) > 0 || len(o.ReplacedStores) > 0 || len(o.RebuildIdentity) > 0 || o.OlderState {
 		log.Warn("--replace, --replaced-store, --rebuild-identity and --older-state are for one start only: remove them now")

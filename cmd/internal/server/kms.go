@@ -97,10 +97,10 @@ func (srv *server) addKeyWatch() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	srv.Group.Add(rungroup.Part{
-		Name: "root key",
+		Name: "KMS root key",
 		Start: func(context.Context) error {
 			srv.Metrics.MustRegister(flagGauge("catena_node_kms_unavailable",
-				"1 if the node could not use its root key or a named key at the last check. Encrypted objects fail after --kms-cache.",
+				"1 if the node could not use its KMS root key or a named key at the last check. Encrypted objects fail after --kms-cache.",
 				func() bool { return srv.keysView().HasProblem() }))
 			running.Go(func() { srv.watchKeys(ctx) })
 			return nil
@@ -139,9 +139,9 @@ func (srv *server) settleKeys(ctx context.Context) status.KeysView {
 	err := srv.API.SettleRootKey(ctx, v)
 	switch now := srv.Keyring.State(); {
 	case err == nil && now != v.State && now.Pending == 0 && now.Root == v.Own:
-		srv.Log.Info("the named keys are sealed by the configured root key", "root_key", now.Root)
+		srv.Log.Info("the named keys are sealed by the configured KMS root key", "root_key", now.Root)
 	case err != nil && ctx.Err() == nil && !v.HasProblem():
-		srv.Log.Warn("cannot move the named keys to the root key", "err", err)
+		srv.Log.Warn("cannot move the named keys to the KMS root key", "err", err)
 	}
 	return v
 }

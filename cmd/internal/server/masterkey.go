@@ -13,11 +13,11 @@ import (
 
 // This file protects the master key of a cluster that has only one node.
 
-const lostKeysAdvice = "the file has the master key, which decrypts the secret keys of all users and accounts\n" +
+const lostKeysAdvice = "the file has the cluster secret, which decrypts the secret keys of all users and accounts\n" +
 	"to get it back, copy the file keys from another directory of this cluster, even an old one, or run `catena restore BACKUP DIR...`\n" +
-	"if it is lost for good, start once with --new-master-key: " + keys.MasterKeyLoss
+	"if it is lost for good, start once with --new-cluster-secret: " + keys.MasterKeyLoss
 
-const firstAccountLoss = "this release has not served from these directories yet, so a new master key also changes the id of the first account: " +
+const firstAccountLoss = "this release has not served from these directories yet, so a new cluster secret also changes the id of the first account: " +
 	"its root can use the existing buckets by name, but ListBuckets omits them"
 
 // loadOwnKeys returns the keys of a node without peers. It replaces a lost master key only if acceptLoss is set.
@@ -41,7 +41,7 @@ func loadOwnKeys(log *slog.Logger, set *datadir.Set, node keys.Node, given keys.
 	if err := keys.Replace(set.FS(), set.Dirs(), made); err != nil {
 		return k, err
 	}
-	log.Warn("created a new master key: "+keys.MasterKeyLoss+". `catena keys DIR` prints that pair. "+
+	log.Warn("created a new cluster secret: "+keys.MasterKeyLoss+". `catena keys DIR` prints the admin credentials. "+
 		"Replace the others with `catena key remove` and `catena key add`, for each USER and each --root --account NAME. Then make a new backup",
 		"root_pair_is_new", given.IsZero(), "damaged_files_renamed_to", keys.OldFileName)
 	return keys.Load(node, set.FS(), set.Dirs(), given, false)
@@ -74,7 +74,7 @@ func CheckMasterKey(dirs []string, saved keys.Keys) error {
 	if err != nil || k.HasSecretOf(saved) {
 		return err
 	}
-	return errors.New("the backup has another master key than the directories\n" +
+	return errors.New("the backup has another cluster secret than the directories\n" +
 		"to go back to it, move the file keys out of every directory and run this command again\n" +
-		"access keys and sessions created with the current master key then stop working, and the root's pair is that of the backup")
+		"access keys and sessions created with the current cluster secret then stop working, and the admin credentials are those of the backup")
 }

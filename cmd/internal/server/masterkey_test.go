@@ -45,7 +45,7 @@ func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
 		c.AccessKey, c.SecretKey = given.Access, given.Secret
 		_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 		require.ErrorIs(t, err, keys.ErrNoKeys)
-		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-master-key", err.Error())
+		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-cluster-secret", err.Error())
 		fixture.RequireDamagedFile(t, c.Dirs[0], keys.FileName)
 	}
 }
@@ -68,7 +68,7 @@ func TestNewMasterKeyKeepsTheFirstAccount(t *testing.T) {
 
 	require.NoError(t, keys.Write(dirfile.OS{}, c.Dirs[1], old))
 	later, log := openAndClose(t, c)
-	require.Contains(t, log, "another master key")
+	require.Contains(t, log, "another cluster secret")
 	require.ErrorContains(t, CheckMasterKey(c.Dirs, old), "to go back")
 	require.Equal(t, k, later.Keys, "a directory that returns does not change the key again")
 	require.FileExists(t, filepath.Join(c.Dirs[1], keys.OldFileName))

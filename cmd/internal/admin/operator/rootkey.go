@@ -102,7 +102,7 @@ func (v keyViews) checkAgreement(m *chain.Map, skipAbsent bool) error {
 		if other.OwnProblem != "" {
 			reasons = append(reasons, status.NameInMap(m, id)+": "+other.OwnProblem)
 		} else if other.Own != v.own.Own {
-			reasons = append(reasons, fmt.Sprintf("%s is set to the root key %s, not to %s", status.NameInMap(m, id), other.Own, v.own.Own))
+			reasons = append(reasons, fmt.Sprintf("%s is set to the KMS root key %s, not to %s", status.NameInMap(m, id), other.Own, v.own.Own))
 		}
 	}
 	slices.Sort(reasons)

@@ -60,17 +60,17 @@ func MergeKeys(views map[chain.NodeID]KeysView, m *chain.Map) *adminapi.Encrypti
 			e.Problems = append(e.Problems, NameInMap(m, id)+": "+phrase.Printable(cmp.Or(v.OwnProblem, v.Problem), ""))
 		case kms.IsLocal(v.Own) && !e.Outside: // a new cluster secret needs no settings
 		case v.Own != "" && v.Own != e.RootKey:
-			e.Notes, isMixed = append(e.Notes, fmt.Sprintf("%s is set to the root key %s", NameInMap(m, id), v.Own)), true
+			e.Notes, isMixed = append(e.Notes, fmt.Sprintf("%s is set to the KMS root key %s", NameInMap(m, id), v.Own)), true
 		}
 	}
 	if isMixed {
-		e.Notes = append(e.Notes, "give all masters and gateways the same root key; the named keys move to it once all gateways run with it")
+		e.Notes = append(e.Notes, "give all masters and gateways the same KMS root key; the named keys move to it once all gateways run with it")
 	}
 	if e.Pending > 0 {
-		e.Notes = append(e.Notes, fmt.Sprintf("keep the previous root key: %s must still move", phrase.CountOf(e.Pending, "record")))
+		e.Notes = append(e.Notes, fmt.Sprintf("keep the previous KMS root key: %s must still move", phrase.CountOf(e.Pending, "record")))
 	}
 	if e.Outside && m != nil && m.Feature < chain.FeatureEncryption {
-		e.Notes = append(e.Notes, "the root key protects nothing until you run `catena upgrade`")
+		e.Notes = append(e.Notes, "the KMS root key protects nothing until you run `catena upgrade`")
 	}
 	return e
 }
@@ -93,7 +93,7 @@ func EncryptionText(e *adminapi.Encryption) string {
 	}
 	var b strings.Builder
 	if e.RootKey != "" {
-		fmt.Fprintf(&b, "encryption: %s; the root key %s is %s\n", phrase.CountOf(e.Keys, "named key"), e.RootKey, e.Where)
+		fmt.Fprintf(&b, "encryption: %s; the KMS root key %s is %s\n", phrase.CountOf(e.Keys, "named key"), e.RootKey, e.Where)
 	}
 	if kms.IsLocal(e.RootKey) {
 		b.WriteString("  a stolen disk has it too; --kms-key-file or Vault keeps it elsewhere: see docs/kms.md\n")
@@ -102,10 +102,10 @@ func EncryptionText(e *adminapi.Encryption) string {
 		fmt.Fprintf(&b, "  encrypt-all is %s\n", e.EncryptAll)
 	}
 	if e.Lost > 0 {
-		fmt.Fprintf(&b, "  the objects of %s cannot be read, because their root key was given up\n", phrase.CountOf(e.Lost, "key version"))
+		fmt.Fprintf(&b, "  the objects of %s cannot be read, because their KMS root key was given up\n", phrase.CountOf(e.Lost, "key version"))
 	}
 	for _, name := range e.Absent {
-		fmt.Fprintf(&b, "  %s does not respond, and may still need an earlier root key\n", name)
+		fmt.Fprintf(&b, "  %s does not respond, and may still need an earlier KMS root key\n", name)
 	}
 	printKeyChange(&b, adminapi.Status{Encryption: e})
 	printKeyProblems(&b, adminapi.Status{Encryption: e})
@@ -114,7 +114,7 @@ func EncryptionText(e *adminapi.Encryption) string {
 
 func printKeyChange(b *strings.Builder, st adminapi.Status) {
 	if e := st.Encryption; e != nil && len(e.Notes) > 0 {
-		fmt.Fprintf(b, "the change of the root key is not complete\n  %s\n", strings.Join(e.Notes, "\n  "))
+		fmt.Fprintf(b, "the change of the KMS root key is not complete\n  %s\n", strings.Join(e.Notes, "\n  "))
 	}
 }
 

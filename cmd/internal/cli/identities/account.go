@@ -25,7 +25,7 @@ func AccountCommand(env cli.Env) *cobra.Command {
 		accessCommand(env, &cobra.Command{Use: "show ACCOUNT", Short: "Show the ids and the buckets of an account", Args: cli.WantArgs(1, 1)}, showAccount),
 		accessCommand(env, &cobra.Command{
 			Use: "disable-keys ACCOUNT", Short: "Disable all access keys, roles and sessions of an account at once", Args: cli.WantArgs(1, 1),
-			Long: "The pair that `catena keys` prints stays valid. Afterwards, add new keys or enable those that you trust.\n" +
+			Long: "The admin credentials, which `catena keys` prints, stay valid. Afterwards, add new keys or enable those that you trust.\n" +
 				"A role works again once its trust policy is set again.",
 		}, disableAccountKeys),
 		accessCommand(env, &cobra.Command{

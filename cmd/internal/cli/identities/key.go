@@ -53,7 +53,7 @@ func ownerCommand(env cli.Env, c *cobra.Command, run func(ctx context.Context, x
 
 func addKey(ctx context.Context, x *iamCall, owner string, spec iamclient.KeySpec) error {
 	if owner == iamclient.Root && x.account == "" {
-		return cli.Usage(errors.New("--root needs --account; a key of the first root (--account root) stays valid when you replace the cluster's keys"))
+		return cli.Usage(errors.New("--root needs --account; a key of the first root (--account root) stays valid when you replace the admin credentials"))
 	}
 	arn, err := x.ownerARN(ctx, owner)
 	if err != nil {

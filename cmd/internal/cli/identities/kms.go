@@ -21,8 +21,8 @@ func KMSCommand(env cli.Env) *cobra.Command {
 	list.Flags().String("account", "", "only the keys of this `account`, by name or id")
 	return parentCommand("kms", "Manage the keys of encrypted objects, and encrypt existing objects",
 		accessCommand(env, &cobra.Command{
-			Use: "status", Short: "Show where the root key is, and try it on every node", Args: cli.NoArgs,
-			Long: "It fails if a node is down or cannot use the key, or if a change of the root key is not complete.",
+			Use: "status", Short: "Show where the KMS root key is, and try it on every node", Args: cli.NoArgs,
+			Long: "It fails if a node is down or cannot use the key, or if a change of the KMS root key is not complete.",
 		}, func(ctx context.Context, x *iamCall, _ []string) error {
 			out, err := x.callKMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSStatus})
 			if err != nil {
@@ -75,13 +75,13 @@ func (x *iamCall) runKMS(ctx context.Context, in adminapi.KMSRequest) error {
 
 func rewrapCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "rewrap", Short: "Seal all keys again with the configured root key", Args: cli.NoArgs,
-		Long: "Run it after you have rotated the root key inside Vault. It also rotates each named key, and rewrites no object.\n" +
-			"Once it has succeeded, the running nodes need no earlier root key or version.",
+		Use: "rewrap", Short: "Seal all keys again with the configured KMS root key", Args: cli.NoArgs,
+		Long: "Run it after you have rotated the KMS root key inside Vault. It also rotates each named key, and rewrites no object.\n" +
+			"Once it has succeeded, the running nodes need no earlier KMS root key or version.",
 	}
 	in := adminapi.KMSRequest{Action: adminapi.KMSRewrap}
-	c.Flags().BoolVar(&in.SkipAbsent, "skip-absent", false, "proceed although nodes are down; they need the old and the new root key when they return")
-	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "proceed although the previous root key is lost; its objects stay unreadable")
+	c.Flags().BoolVar(&in.SkipAbsent, "skip-absent", false, "proceed although nodes are down; they need the old and the new KMS root key when they return")
+	c.Flags().BoolVar(&in.AcceptDataLoss, "i-accept-data-loss", false, "proceed although the previous KMS root key is lost; its objects stay unreadable")
 	return accessCommand(env, c, func(ctx context.Context, x *iamCall, _ []string) error {
 		progress := cli.NewProgress(env)
 		out, err := x.callKMS(ctx, in)
@@ -108,7 +108,7 @@ func (x *iamCall) printRootKey(e *adminapi.Encryption, skipAbsent bool) error {
 	case len(e.Absent) > 0 && !skipAbsent:
 		return errors.New("not all nodes have responded")
 	case len(e.Notes) > 0:
-		return errors.New("the change of the root key is not complete")
+		return errors.New("the change of the KMS root key is not complete")
 	}
 	return nil
 }

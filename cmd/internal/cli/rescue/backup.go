@@ -18,11 +18,11 @@ import (
 	"catena/cmd/internal/node/backup"
 )
 
-const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the root's\n" +
-	"keys, the cluster's master key, and the key of its CA. The file has NO OBJECTS, buckets or users. Keep it on another machine.\n" +
+const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the admin\n" +
+	"credentials, the cluster secret, and the key of its CA. The file has NO OBJECTS, buckets or users. Keep it on another machine.\n" +
 	"An old backup is good enough, because a restore asks the nodes what has changed since. But make a new one\n" +
-	"whenever `catena secrets replace` says so. The file never has an outside root key.\n\n" +
-	"The keys in the file are encrypted. The passphrase is the root's current secret key, unless you give --passphrase-file.\n" +
+	"whenever `catena secrets replace` says so. The file never has an outside KMS root key.\n\n" +
+	"The keys in the file are encrypted. The passphrase is the current secret key of the admin credentials, unless you give --passphrase-file.\n" +
 	"A restore NEEDS THE PASSPHRASE. Keep it apart from the file: together they give access to all data.\n\n" +
 	"The server must run a voter of the masters; `catena status` shows which do.\n" +
 	"FILE gets mode 0600. It may be an earlier backup, which is replaced."
@@ -33,7 +33,7 @@ func BackupCommand(env cli.Env) *cobra.Command {
 		Args: cli.WantArgs(1, 1),
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
-	file := c.Flags().String("passphrase-file", "", "`file` with the passphrase that encrypts the keys (default: the root's secret key)")
+	file := c.Flags().String("passphrase-file", "", "`file` with the passphrase that encrypts the keys (default: the secret key of the admin credentials)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path, err := env.Path(args[0])
 		if err != nil {
@@ -93,7 +93,7 @@ type savedBackup struct {
 
 func (s savedBackup) text() string {
 	return fmt.Sprintf("saved the masters' state of cluster %s to %s: map version %d, %d stores, %d chains\n"+
-		"The file has no objects. It has the cluster's keys in encrypted form.\n"+
+		"The file has no objects. It has the admin credentials and the cluster secret in encrypted form.\n"+
 		"A restore needs this file AND %s. Keep both outside the cluster, in separate places.\n",
 		s.Cluster, s.File, s.MapVersion, s.Stores, s.Chains, s.Needs)
 }

@@ -30,9 +30,9 @@ const restoreHelp = "Use this when the logs of most masters are lost for good. I
 	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
 	"If the directories that are left missed the last start, add --older-state, both here and to the next start.\n\n" +
-	"If no directory has a readable file keys, the command restores that file with the master key, even if the masters work.\n" +
-	"It also replaces keys that are older than the backup's, but never newer ones. With an outside root key, it needs the kms settings.\n" +
-	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the root's secret key from DIR..., from the\n" +
+	"If no directory has a readable file keys, the command restores that file with the cluster secret, even if the masters work.\n" +
+	"It also replaces keys that are older than the backup's, but never newer ones. With an outside KMS root key, it needs the kms settings.\n" +
+	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the secret key of the admin credentials from DIR..., from the\n" +
 	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
 	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
 	"store that may know more. `catena status` on that node names these stores; see `catena restore give-up` for lost ones.\n" +
@@ -57,7 +57,7 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 	var r restoreRequest
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost master key back from a backup", Long: restoreHelp,
+		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost cluster secret back from a backup", Long: restoreHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return cli.Usage(fmt.Errorf("restore: want a backup and the directories of a node; see %s --help", c.CommandPath()))
@@ -68,7 +68,7 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 	s := cli.AddKeySettings(c, env, "state-dir")
 	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
 	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
-	c.Flags().BoolVar(&r.unsealed, "unsealed", false, "write the keys in plaintext, because the outside root key is lost")
+	c.Flags().BoolVar(&r.unsealed, "unsealed", false, "write the keys in plaintext, because the outside KMS root key is lost")
 	addRestoreOverrides(c, &r.overrides)
 	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -142,7 +142,7 @@ type restoreResult struct {
 func (r restoreResult) print(w io.Writer) {
 	source := fmt.Sprintf("cluster %s from the backup of %s", r.Cluster, r.Created.Format(time.RFC3339))
 	if r.Keys {
-		fmt.Fprintf(w, "restored the master key and the root's pair of %s\nIf you have replaced that pair since, the old one works again, unless another node has the new one.\n", source)
+		fmt.Fprintf(w, "restored the cluster secret and the admin credentials of %s\nIf you have replaced the admin credentials since, the old ones work again, unless another node has the new ones.\n", source)
 	}
 	if r.Masters {
 		fmt.Fprintf(w, "prepared the restore of %s\nAfter the restore, use `catena node remove` for each old master that will not return.\n", source)
@@ -194,7 +194,7 @@ func (r *restoreRequest) sealKeys(ctx context.Context, b *backup.Backup, rec dat
 	case err != nil || r.unsealed || max(b.State.Feature, rec.FeatureLevel()) < chain.FeatureEncryption:
 		return err
 	case b.RootKey != "" && !root.IsOutside():
-		return fmt.Errorf("the cluster seals its keys with the outside root key %s, so nothing was changed: "+
+		return fmt.Errorf("the cluster seals its keys with the outside KMS root key %s, so nothing was changed: "+
 			"give this command the server's kms settings, or --unsealed if that key is lost for good", b.RootKey)
 	}
 	b.Keys, err = b.Keys.Seal(ctx, root)

@@ -31,8 +31,9 @@ type replacedKeys struct {
 
 func rootKeysCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "root-keys", Short: "Replace the root's access key and secret key, and print the new ones", Args: cli.NoArgs,
-		Long: "Replace the root's access key and secret key, and print the new ones as shell commands. The old pair stops working, with its\n" +
+		Use: "admin-credentials", Aliases: []string{"root-keys"},
+		Short: "Replace the admin credentials, and print the new ones", Args: cli.NoArgs,
+		Long: "Replace the access key and the secret key of the root, and print the new ones as shell commands. The old ones stop working, with their\n" +
 			"sessions and presigned URLs. The request has the new secret key, so run the command on a server's host or use TLS." + replaceKeysHelp + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
@@ -49,8 +50,8 @@ func rootKeysCommand(env cli.Env) *cobra.Command {
 				return err
 			}
 			if !out.AsJSON {
-				fmt.Fprint(env.Stderr, phrase.Printable("replaced the root's keys\n"+keysTable(state)+
-					"Make a new backup now, with `catena backup`. Earlier ones have the old pair, whose secret key is their default passphrase.\n", "\n"))
+				fmt.Fprint(env.Stderr, phrase.Printable("replaced the admin credentials\n"+keysTable(state)+
+					"Make a new backup now, with `catena backup`. Earlier ones have the old credentials, whose secret key is their default passphrase.\n", "\n"))
 			}
 			return out.Print(replacedKeys{state, pair.Secret, true}, cli.ExportKeys(pair.Access, pair.Secret))
 		})
@@ -84,13 +85,13 @@ func replacePair(ctx context.Context, cl adminapi.Client, pair keys.Pair) (admin
 	if state, err := cl.Keys(ctx); err == nil {
 		return state, nil
 	}
-	return state, fmt.Errorf("%w\nAn interrupted replacement may still take effect. While a server runs, `catena keys DIR` prints the pair in force", err)
+	return state, fmt.Errorf("%w\nAn interrupted replacement may still take effect. While a server runs, `catena keys DIR` prints those in force", err)
 }
 
 func clusterSecretCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "cluster-secret", Short: "Replace the secret that seals users' keys, sessions and named keys", Args: cli.NoArgs,
-		Long: "Replace the cluster secret, also called the master key. Users' secret keys and named encryption keys are sealed again, and\n" +
+		Long: "Replace the cluster secret. Users' secret keys and named encryption keys are sealed again, and\n" +
 			"keep working. All sessions and sign-ins to the console end. No object is rewritten." + replaceKeysHelp + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
@@ -132,7 +133,7 @@ func keysSection(ctx context.Context, cl adminapi.Client) (any, string, error) {
 		}
 		return "replaced " + t.Format(time.RFC3339)
 	}
-	return state, fmt.Sprintf("root's keys: access key %s, %s\ncluster secret: %s\n%s",
+	return state, fmt.Sprintf("admin credentials: access key %s, %s\ncluster secret: %s\n%s",
 		state.AccessKey, when(state.RootKeysReplaced), when(state.ClusterSecretReplaced), keysTable(state)), err
 }
 
@@ -155,7 +156,7 @@ func keysTable(state adminapi.Keys) string {
 			fmt.Fprintf(&notes, "host %s: %s\n", n.Host, n.Error)
 		}
 		if n.HasOldPair {
-			fmt.Fprintf(&notes, "host %s: its settings have a replaced pair, which it ignores; remove or update it\n", n.Host)
+			fmt.Fprintf(&notes, "host %s: its settings have replaced admin credentials, which it ignores; remove or update them\n", n.Host)
 		}
 	}
 	if !state.Resealed {

@@ -73,7 +73,7 @@ func LockCommand(env cli.Env) *cobra.Command {
 			"were off. The command refuses if the masters would lose their majority.",
 		done: "node NODE is locked out; the CA and the gossip key are replaced, and tokens and join secret are revoked\n" +
 			"  look for strangers, and for other nodes on its host: catena node list\n" +
-			"  unless it had only the role objectd: catena secrets replace root-keys; catena secrets replace cluster-secret\n" +
+			"  unless it had only the role objectd: catena secrets replace admin-credentials; catena secrets replace cluster-secret\n" +
 			"  replace its copies: catena node remove NODE\n" + backupAfterCA,
 	}.command(env)
 }

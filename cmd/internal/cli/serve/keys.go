@@ -15,9 +15,9 @@ func KeysCommand(env cli.Env) *cobra.Command {
 	var out *cli.Output
 	var settings *cli.Settings
 	c := &cobra.Command{
-		Use: "keys DIR...", Short: "Print the root's access key and secret key from a data directory",
-		Long: "Print the keys as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
-			"The server may be running. If it has an outside root key, this command needs the same kms settings.",
+		Use: "keys DIR...", Short: "Print the admin credentials from a data directory",
+		Long: "Print the access key and the secret key as two shell commands, for `eval $(catena keys DIR)`. Given several directories, print the newest keys.\n" +
+			"The server may be running. If it has an outside KMS root key, this command needs the same kms settings.",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.Usage(errors.New("keys: name a data directory; see catena keys --help"))

@@ -49,7 +49,7 @@ func encryptExisting(b bucket) error {
 		return b.Confirm(web.Confirmation{
 			Title: "Encrypt all objects in " + b.Name + "?", Action: "Start encrypting", Back: b.settingsURL(),
 			Text: "Each plain version is rewritten with the bucket's default, which becomes SSE-S3 if there is none. You will lose:",
-			Lost: []string{"The ability to read these objects without the root key"},
+			Lost: []string{"The ability to read these objects without the KMS root key"},
 		})
 	}
 	if _, err := api.Encrypt(b.Context(), in); err != nil {

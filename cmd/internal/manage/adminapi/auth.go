@@ -47,7 +47,7 @@ func (s signatures) check(r *http.Request) (*sigv4.Result, error) {
 		return nil, err
 	case res.Kind != sigv4.AuthHeader:
 		return nil, errors.New("the request is not signed: it needs an Authorization header with Signature Version 4 for service " +
-			Service + ", made with the cluster's keys")
+			Service + ", made with the admin credentials")
 	case res.Payload.Kind != sigv4.PayloadHash:
 		return nil, errBody
 	}

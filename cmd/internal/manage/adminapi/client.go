@@ -147,7 +147,7 @@ func responseError(path string, status int, response []byte) error {
 		}
 		return fmt.Errorf("%w (%s)", ErrUnavailable, p.Message)
 	case "unauthorized":
-		return errors.New("the server does not accept the keys: " + p.Message + "\nIt accepts only those of the first root, which `catena keys` prints")
+		return errors.New("the server does not accept the keys: " + p.Message + "\nIt accepts only the admin credentials, which `catena keys` prints")
 	}
 	return errors.New(p.Message)
 }

@@ -129,7 +129,7 @@ func (r *serverRun) adviseOnAccounts(cfg accounts.Config) {
 	}
 	r.Checked = append(r.Checked, "the buckets, users, keys and policies of the source's "+phrase.CountOf(count, "account"))
 	if r.cfg.Source.Keys() != r.cfg.Target.Keys() {
-		r.note("The root keys differ. Clients that use those of the source need this Catena to start with the same ones.")
+		r.note("The admin credentials differ. Clients that use those of the source need this Catena to start with the same ones.")
 	}
 	if cfg.There.First != cfg.Here.First {
 		r.note("The first account has the id %s here, instead of %s. Policies are rewritten. Clients that name the id, as in the ARN of a role "+
@@ -144,7 +144,7 @@ func (r *serverRun) noteProxiesOnce(policy string) {
 
 // listUnmoved names what stays at a Catena that does not export its accounts to these keys.
 func (r *serverRun) listUnmoved(ctx context.Context) error {
-	const remedy = "update both servers to this release, and migrate with the root keys with which the source was started"
+	const remedy = "update both servers to this release, and migrate with the admin credentials with which the source was started"
 	r.note("The source's keys, groups, roles and policies do not move. To move them, " + remedy + ".")
 	ownsAll, err := r.ownsAllBuckets(ctx)
 	if err != nil {

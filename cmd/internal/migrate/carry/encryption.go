@@ -63,7 +63,7 @@ func (c *Carrier) EncryptionNotes() []string {
 	if c.cfg.HasOutsideRootKey {
 		return nil
 	}
-	return []string{"The source has encrypted data. Here its root key is on the same disks, so a stolen disk can be read. " +
+	return []string{"The source has encrypted data. Here its KMS root key is on the same disks, so a stolen disk can be read. " +
 		"--kms-key-file or Vault keeps it elsewhere: see docs/kms.md."}
 }
 

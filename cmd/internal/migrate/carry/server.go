@@ -133,9 +133,9 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameRoot bool) {
 	const advice = "Clients that use those of MinIO need Catena to start with the same MINIO_ROOT_USER and MINIO_ROOT_PASSWORD."
 	if export.HasKey(sourceKey) {
-		r.note("The root keys cannot be compared, because the source's key is not its root's. " + advice)
+		r.note("The admin credentials cannot be compared, because the source's key is not its root's. " + advice)
 	} else if !hasSameRoot {
-		r.note("The root keys differ. " + advice)
+		r.note("The admin credentials differ. " + advice)
 	}
 	r.note("An upload with the ACL public-read fails here unless the bucket's policy makes the object public. MinIO ignores that ACL.")
 	if !export.IsEmpty() {

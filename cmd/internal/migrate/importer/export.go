@@ -69,7 +69,7 @@ func (im *importer) requireFirstRoot(ctx context.Context, req *edge.Request) err
 		return err
 	}
 	if req.Auth != sigv4.AuthHeader || req.Principal.Token != "" || !s.IsConfiguredKey(req.Principal.AccessKey) {
-		const message = "Only the root keys with which the server was started can move other accounts, users and keys."
+		const message = "Only the admin credentials with which the server was started can move other accounts, users and keys."
 		return &s3err.Error{Code: protocol.CodeNotFirstRoot, Status: http.StatusForbidden, Message: message}
 	}
 	return nil

@@ -105,7 +105,7 @@ func addKey(c *call) (any, error) {
 		return nil, invalid("A service account cannot have the name of a user.")
 	}
 	if owner.Kind == iam.KindAccount && c.named(iam.KindUser, in.TargetUser) != nil { // it may be meant to have the user's rights
-		return nil, invalid("%s is both a user and the root's access key. Add the key with `catena key add`.", in.TargetUser)
+		return nil, invalid("%s is both a user and the access key of the admin credentials. Add the key with `catena key add`.", in.TargetUser)
 	}
 	owner = c.ByID(owner.ID)
 	expires := owner.Keys[owner.KeyIndex(id)].Expires // it may be inherited

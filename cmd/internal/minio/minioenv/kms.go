@@ -15,7 +15,7 @@ func (t *translation) applyRootKey() {
 	switch key, path := t.unused.take(name), t.unused.take(fileName); {
 	case key == "" && path == "":
 	case t.hasOwnRootKey():
-		t.warn("%s has no effect: another setting has the root key", name)
+		t.warn("%s has no effect: another setting has the KMS root key", name)
 	case key != "" && path != "":
 		t.errs = append(t.errs, errors.New("both "+name+" and "+fileName+" are set: use one"))
 	case key != "":

@@ -135,7 +135,7 @@ func TestErrorsNameTheLastVariable(t *testing.T) {
 		require.ErrorContains(t, err, name, environ)
 	}
 	_, err := load(t, "", "MINIO_CONFIG_ENV_FILE="+writeFile(t, "env", "MINIO_KMS_KES_API_KEY=hush"))
-	require.ErrorContains(t, err, "MINIO_KMS_KES_API_KEY asks for a root key")
+	require.ErrorContains(t, err, "MINIO_KMS_KES_API_KEY asks for a KMS root key")
 }
 
 func TestOneWarningForEachVariableWithoutEffect(t *testing.T) {
@@ -174,7 +174,7 @@ func TestKeyOfAClientDoesNotReplaceTheRoot(t *testing.T) {
 	require.NoError(t, err)
 	for _, access := range []string{"MINIO_ACCESS_KEY=app", "MINIO_ACCESS_KEY_FILE=" + writeFile(t, "a", "app")} {
 		_, err := load(t, dir, access, secret)
-		require.ErrorContains(t, err, "is not the root's key")
+		require.ErrorContains(t, err, "does not match the admin credentials")
 		require.Equal(t, "app", mustLoad(t, t.TempDir(), access, secret).AccessKey)
 		require.Equal(t, "new", mustLoad(t, dir, access, secret, "MINIO_ROOT_USER=new", password).AccessKey)
 	}

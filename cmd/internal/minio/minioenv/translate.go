@@ -136,8 +136,8 @@ func (t *translation) applyKeys() bool {
 	}
 	// MinIO's SDKs read the older names too, so they may have the key of an application with few rights.
 	if isIn(from[0], "ACCESS_KEY") && !t.stored.IsZero() && t.stored.Access != pair.Access {
-		t.errs = append(t.errs, fmt.Errorf("%s is not the root's key, and may be a client's: unset it, or set CATENA_MINIO_VARIABLES=off; "+
-			"to replace the root's keys, use MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", from[0]))
+		t.errs = append(t.errs, fmt.Errorf("%s does not match the admin credentials, and may be a client's: unset it, or set CATENA_MINIO_VARIABLES=off; "+
+			"to replace the admin credentials, use MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", from[0]))
 		return false
 	}
 	t.set("access-key", "environment "+from[0], pair.Access)

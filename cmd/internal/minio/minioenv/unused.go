@@ -29,7 +29,7 @@ func (t *translation) missingProtection(name string) string {
 	case isOff(value), t.isDisabled(name):
 	case isIn(name, "KMS_", "SSE_"):
 		if !t.hasOwnRootKey() {
-			return "a root key outside the disks, for which Catena needs --kms-key-file or --kms-vault-key"
+			return "a KMS root key outside the disks, for which Catena needs --kms-key-file or --kms-vault-key"
 		}
 	case isIn(name, "IDENTITY_OPENID_"):
 		if t.own.ConsoleOIDC.Issuer == "" {
@@ -63,7 +63,7 @@ func (t *translation) isDisabled(name string) bool {
 func advice(name string) string {
 	switch {
 	case isIn(name, "ROOT_USER", "ROOT_PASSWORD", "ACCESS_KEY", "SECRET_KEY"):
-		return "another setting has the root's keys"
+		return "another setting has the admin credentials"
 	case isIn(name, "PROMETHEUS_"):
 		return "the admin listener serves /metrics"
 	case isIn(name, "NOTIFY_"):

@@ -15,12 +15,12 @@ func RootKeySettings() (names []string) {
 
 func rootKeySettings() []setting {
 	return []setting{
-		{name: "kms-key", noFlag: true, secret: true, usage: "root key for encryption: 32 bytes in base64 or hex", value: func(c *Config) value { return (*text)(&c.RootKey.Key) }},
-		{name: "kms-key-file", form: formPath, usage: "`file` with the root key for encryption, on another disk than the data; by default the root key is in the data directories", value: func(c *Config) value { return (*text)(&c.RootKey.KeyFile) }},
-		{name: "kms-old-key-file", form: formPath, usage: "`file` with the previous root key, while the cluster moves to another one", value: func(c *Config) value { return (*text)(&c.RootKey.OldKeyFile) }},
-		{name: "kms-vault-address", usage: "`URL` of the Vault that has the root key", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Address) }},
-		{name: "kms-vault-key", usage: "`name` of the root key in Vault's Transit engine", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Key) }},
-		{name: "kms-vault-old-key", usage: "`name` of the previous root key in Vault, while the cluster moves to another one", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.OldKey) }},
+		{name: "kms-key", noFlag: true, secret: true, usage: "KMS root key: 32 bytes in base64 or hex", value: func(c *Config) value { return (*text)(&c.RootKey.Key) }},
+		{name: "kms-key-file", form: formPath, usage: "`file` with the KMS root key, on another disk than the data; by default the KMS root key is in the data directories", value: func(c *Config) value { return (*text)(&c.RootKey.KeyFile) }},
+		{name: "kms-old-key-file", form: formPath, usage: "`file` with the previous KMS root key, while the cluster moves to another one", value: func(c *Config) value { return (*text)(&c.RootKey.OldKeyFile) }},
+		{name: "kms-vault-address", usage: "`URL` of the Vault that has the KMS root key", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Address) }},
+		{name: "kms-vault-key", usage: "`name` of the KMS root key in Vault's Transit engine", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Key) }},
+		{name: "kms-vault-old-key", usage: "`name` of the previous KMS root key in Vault, while the cluster moves to another one", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.OldKey) }},
 		{name: "kms-vault-mount", usage: "`path` of the Transit engine, if it is not transit", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Mount) }},
 		{name: "kms-vault-namespace", usage: "`namespace` of the Transit engine", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Namespace) }},
 		{name: "kms-vault-token", noFlag: true, secret: true, usage: "token for Vault", value: func(c *Config) value { return (*text)(&c.RootKey.Vault.Token) }},

@@ -31,7 +31,7 @@ var protections = []protection{
 	{setting: "audit-log", roles: chain.RoleGateway, risk: "hosts without it record no requests",
 		isOn: func(c Config) bool { return c.AuditLog != "" }},
 	{setting: "access-grace", roles: chain.RoleGateway, risk: "during an outage, revoked keys work longer on some hosts"},
-	{setting: "kms-cache", roles: chain.RoleGateway, risk: "some hosts decrypt longer after Vault has refused the root key"},
+	{setting: "kms-cache", roles: chain.RoleGateway, risk: "some hosts decrypt longer after Vault has refused the KMS root key"},
 	{setting: "confirm-reads", roles: chain.RoleGateway, risk: "hosts without it can return stale data after a machine was paused"},
 	{setting: "upload-expiry", roles: chain.RoleGateway, risk: "the value of the host that started last applies to all"},
 	{setting: "release-grace", roles: chain.RoleGateway | chain.RoleStore, risk: "some hosts remove the data of deleted objects sooner than readers expect"},

@@ -101,7 +101,7 @@ func checkReplaceable(k keys.Keys, m *chain.Map, replies []nodeReply) error {
 		case a.State.Locked:
 			return refuse("on %s, %s", a.name(), a.State.Error)
 		case (a.State.SealedBy == "") != (k.SealedBy() == ""):
-			return refuse("only one of this node and %s has sealed its keys: give all masters and gateways the same outside root key", a.name())
+			return refuse("only one of this node and %s has sealed its keys: give all masters and gateways the same outside KMS root key", a.name())
 		}
 	}
 	return nil

@@ -297,7 +297,7 @@ func (r *Ring) admit(ctx context.Context) error {
 
 func (r *Ring) release() {
 	if r.Current().HasRetired(r.cfg.Given) {
-		r.cfg.Log.Warn("ignoring the root's keys in the settings, because they were replaced: remove or update them", "access_key", r.cfg.Given.Access)
+		r.cfg.Log.Warn("ignoring the admin credentials in the settings, because they were replaced: remove or update them", "access_key", r.cfg.Given.Access)
 	}
 	close(r.usable)
 }

@@ -143,9 +143,9 @@ func TestKeysThatTheMapDoesNotNameAreRefused(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for want, prepare := range map[string]func(*world){
-		"most nodes with a voter": func(w *world) { w.nodes[1].kill(); w.nodes[2].kill() },
-		"catena upgrade":          func(w *world) { w.setFeature(chain.FeatureSecrets - 1) },
-		"same outside root key":   func(w *world) { w.nodes[3].root = outsideKey(t, "a"); w.start(w.nodes[3]) },
+		"most nodes with a voter":   func(w *world) { w.nodes[1].kill(); w.nodes[2].kill() },
+		"catena upgrade":            func(w *world) { w.setFeature(chain.FeatureSecrets - 1) },
+		"same outside KMS root key": func(w *world) { w.nodes[3].root = outsideKey(t, "a"); w.start(w.nodes[3]) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 4, rootkey.Set{})

@@ -29,7 +29,7 @@ type History struct {
 // WithPair returns open keys with another pair, unsealed.
 func (k Keys) WithPair(p Pair, generation uint64, now time.Time) (Keys, error) {
 	if k.HasRetired(p) {
-		return Keys{}, errors.New("this pair was replaced earlier, and cannot be used again")
+		return Keys{}, errors.New("these admin credentials were replaced earlier, and cannot be used again")
 	}
 	if err := k.checkLetters(p); err != nil {
 		return Keys{}, err

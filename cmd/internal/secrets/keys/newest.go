@@ -25,5 +25,5 @@ func ReadNewest(dirs []string) (Keys, error) {
 	return Keys{}, errors.Join(errs...)
 }
 
-const MasterKeyLoss = "all sessions and access keys stop working, except for the first root's pair; objects that were encrypted without an outside root key become unreadable; " +
+const MasterKeyLoss = "all sessions and access keys stop working, except for the admin credentials; objects that were encrypted without an outside KMS root key become unreadable; " +
 	"buckets, other objects, accounts, users and policies remain"

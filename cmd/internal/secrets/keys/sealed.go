@@ -81,7 +81,7 @@ func (k Keys) Open(ctx context.Context, root rootkey.Set) (Keys, error) {
 	}
 	open, err := Unmarshal(body)
 	if err != nil || open.IsLocked() {
-		return Keys{}, errors.New("the keys file is sealed, and the root key has returned something else than keys")
+		return Keys{}, errors.New("the keys file is sealed, and the KMS root key has returned something else than keys")
 	}
 	open.Counter, open.envelope = k.Counter, k.envelope
 	return open, nil

@@ -26,13 +26,13 @@ func (k Keys) CheckGiven(given Pair) error {
 	if !k.Contradicts(given) {
 		return nil
 	}
-	return fmt.Errorf("the keys in the settings (access key %s) differ from the cluster's (access key %s), and all nodes must have the same: "+
-		"remove access-key and secret-key from the settings; `catena secrets replace root-keys` changes them", given.Access, k.Access)
+	return fmt.Errorf("the admin credentials in the settings (access key %s) differ from the cluster's (access key %s), and all nodes must have the same: "+
+		"remove access-key and secret-key from the settings; `catena secrets replace admin-credentials` changes them", given.Access, k.Access)
 }
 
 // errNoSharedKeys is returned if a node that shares its cluster has no readable keys. New ones would have another cluster secret.
 var errNoSharedKeys = errors.New("no directory has a readable keys file: copy the file " + FileName + " from a directory of another node, " +
-	"or run `catena restore BACKUP DIR...` on a server or master; a cluster of several nodes cannot start without its master key")
+	"or run `catena restore BACKUP DIR...` on a server or master; a cluster of several nodes cannot start without its cluster secret")
 
 // LoadShared is like Load for a node that shares its cluster with others. It neither creates nor replaces keys.
 func LoadShared(n Node, fsys dirfile.FS, dirs []string) (Decision, error) {

@@ -31,7 +31,7 @@ func (s Settings) Validate() error {
 	}
 	// A misspelled or empty variable must not write the secrets to the disks, because that cannot be undone.
 	if len(given) == 0 && (s.OldKeyFile != "" || s.Vault.OldKey != "") {
-		return errors.New("kms-key-file: the settings name a previous root key, but no new one; to keep the root key on the data disks again, set CATENA_KMS_KEY=" + localKey)
+		return errors.New("kms-key-file: the settings name a previous KMS root key, but no new one; to keep the KMS root key on the data disks again, set CATENA_KMS_KEY=" + localKey)
 	}
 	if s.Key != "" && s.Key != localKey {
 		if _, _, err := parseKey(s.Key); err != nil {
@@ -103,7 +103,7 @@ func (s Set) Seal(ctx context.Context, plain []byte) ([]byte, error) {
 		_, err = root.Open(ctx, sealed)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("root key %s: %w", root.ID(), err)
+		return nil, fmt.Errorf("KMS root key %s: %w", root.ID(), err)
 	}
 	return append([]byte(root.ID()+"\n"), sealed...), nil
 }
@@ -114,7 +114,7 @@ func (s Set) Check(ctx context.Context) error {
 		return nil
 	}
 	if f, ok := s.current[0].(*keyFile); ok && f.isOverwritten() {
-		return fmt.Errorf("the key file no longer has the root key %s: before a restart, put it back or name a copy in kms-old-key-file", f.ID())
+		return fmt.Errorf("the key file no longer has the KMS root key %s: before a restart, put it back or name a copy in kms-old-key-file", f.ID())
 	}
 	_, err := s.Seal(ctx, []byte("probe"))
 	return err
@@ -132,7 +132,7 @@ func (s Set) Open(ctx context.Context, sealed []byte) ([]byte, error) {
 	}
 	plain, err := root.Open(ctx, ciphertext)
 	if err != nil {
-		return nil, fmt.Errorf("root key %s: %w", id, err)
+		return nil, fmt.Errorf("KMS root key %s: %w", id, err)
 	}
 	return plain, nil
 }

@@ -48,7 +48,7 @@ func (p *planner) planRoot(ctx context.Context) (err error) {
 		case p.Roots == nil:
 			p.newTask(writing, "key", id).refuse("its owner %.200q is no user, and the source's root is switched off", a.Parent)
 		case !slices.Contains(p.Roots, a.Parent):
-			p.newTask(writing, "key", id).refuse("its owner %.200q is no user; if that is the source's root, migrate with the root's keys", a.Parent)
+			p.newTask(writing, "key", id).refuse("its owner %.200q is no user; if that is the source's root, migrate with the admin credentials", a.Parent)
 		default:
 			keys[id] = a
 		}

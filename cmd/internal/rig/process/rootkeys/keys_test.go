@@ -66,7 +66,7 @@ func TestMinIOVariables(t *testing.T) {
 	h.requireMode(h.put(nil), "AES256")
 	h.start()
 	h.readAll()
-	require.Contains(t, h.settled(), "2 named keys; the root key file:")
+	require.Contains(t, h.settled(), "2 named keys; the KMS root key file:")
 	cmd := h.opts.Operator(t.Context())
 	cmd.Args, cmd.Env = []string{"catena", "keys", h.Dirs[0]}, h.opts.Env
 	out, err := harness.Output(cmd)
@@ -105,7 +105,7 @@ func TestKeyFromAPipe(t *testing.T) {
 	h.start("--kms-key-file", pipe)
 	require.NoError(t, <-written)
 	h.put(encrypt.NewSSE())
-	require.Contains(t, h.settled(), "the root key file:")
+	require.Contains(t, h.settled(), "the KMS root key file:")
 }
 
 // backup returns a function that destroys the masters' log and the keys file, and restores them.

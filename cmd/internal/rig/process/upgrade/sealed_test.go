@@ -85,7 +85,7 @@ func TestOutsideRootKey(t *testing.T) {
 			h.run("upgrade")
 			write()
 			h.start(today, "--kms-key-file="+newKey, "--kms-old-key-file="+oldKey)
-			h.await("the change of the root key", func() bool {
+			h.await("the change of the KMS root key", func() bool {
 				_, err := h.try("kms", "status")
 				return err == nil
 			})
