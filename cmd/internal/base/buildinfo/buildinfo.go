@@ -18,19 +18,20 @@ type Build struct {
 	Platform string `json:"platform"`
 }
 
-// deploy/package sets these with the linker. Other builds use what the go command records.
+// Release is the number of the release that this source leads to. Raise it in the first commit after a release.
+// deploy/package reads this line.
+const Release = "0.4.0"
+
+// deploy/package sets these with the linker. Other builds have the number of the release, and the commit that the go command records.
 var version, commit string
 
 // Get describes the running binary.
 func Get() Build {
-	b := Build{Version: "unreleased", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := Build{Version: "v" + Release, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if version != "" {
 		b.Version = version
 		b.Commit, b.Modified = strings.CutSuffix(commit, "+dirty")
 	} else if info, ok := debug.ReadBuildInfo(); ok {
-		if v := info.Main.Version; v != "" && v != "(devel)" {
-			b.Version = v
-		}
 		for _, s := range info.Settings {
 			switch {
 			case s.Key == "vcs.revision":
@@ -43,7 +44,7 @@ func Get() Build {
 	return b
 }
 
-// Line returns the module version, the commit and the toolchain of this build.
+// Line returns the version, the commit and the toolchain of this build.
 func Line() string {
 	b := Get()
 	source := cmp.Or(b.Commit, "unknown commit")

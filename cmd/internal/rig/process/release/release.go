@@ -11,16 +11,16 @@ import (
 
 // A Release is a commit whose stored data and interfaces every later commit supports.
 type Release struct {
-	Commit string
+	Number, Commit string
 	// Level is the feature level of a cluster that the release creates.
 	Level uint32
 }
 
 // All lists the releases, oldest first.
 var All = []Release{
-	{Commit: "4ac685bf", Level: 0},
-	{Commit: "e37a88b6", Level: 14},
-	{Commit: "4dee19fd", Level: 21},
+	{Number: "0.1", Commit: "4ac685bf", Level: 0},
+	{Number: "0.2", Commit: "e37a88b6", Level: 14},
+	{Number: "0.3", Commit: "4dee19fd", Level: 21},
 }
 
 // Newest returns the last release.
