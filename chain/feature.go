@@ -1,7 +1,7 @@
 package chain
 
 // The feature levels. A level allows what a release without it would misread, ignore or stop at, so nothing may be sent or written
-// above the level in the Map. Levels are stored, and never change their meaning. A new one goes at the end, and into docs/upgrading.md.
+// above the level in the Map. Levels are stored, and never change their meaning. A new one goes at the end, and into docs/reference/releases.md.
 //
 // The masters raise the level by themselves up to FeatureServed when they need it, and to FeatureNodes when a single process gets
 // a network. Only `catena upgrade` raises it further.

@@ -140,7 +140,7 @@ func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameR
 	r.note("An upload with the ACL public-read fails here unless the bucket's policy makes the object public. MinIO ignores that ACL.")
 	if !export.IsEmpty() {
 		r.note("MinIO's keys work here, except temporary ones. They need s3:ListAllMyBuckets to list buckets, s3:PutObjectTagging to upload with tags, " +
-			"and s3:ListBucket to get 404 for a missing object: see docs/mc.md#differences-in-rights.")
+			"and s3:ListBucket to get 404 for a missing object: see docs/reference/mc.md#differences-in-rights.")
 	}
 	r.noteProxies("A policy of a user or key", export.PolicyText())
 }

@@ -121,7 +121,7 @@ func (l *loader) expand(s setting, g given, text string) (string, error) {
 	}
 	if s.name == "secret-key" && isPlaceholder(text) && text == l.storedKeys().Secret {
 		l.warn(g.where + " is not expanded, because this very text is the stored secret key. If it is a placeholder, others can guess it: " +
-			"see docs/upgrading.md#settings")
+			"see docs/reference/releases.md#settings")
 		return text, nil
 	}
 	if s.name == "secret-key" && input.IsForeignPlaceholder(text) {
