@@ -34,10 +34,10 @@ contents:
   - {src: tree/man/*, dst: /usr/share/man/man1/}
   - {dst: /etc/catena, type: dir}
   - {dst: /usr/share/catena, type: dir}
-  - {dst: /usr/share/doc/catena, type: dir}
+  - {dst: /usr/share/licenses/catena, type: dir, packager: rpm}
   - {src: tree/monitoring, dst: /usr/share/catena/monitoring, type: tree}
   - {src: tree/systemd/roles, dst: /usr/share/catena/roles, type: tree}
-  - {src: tree/docs, dst: /usr/share/doc/catena/docs, type: tree}
+  - {src: doc, dst: /usr/share/doc/catena, type: tree}
   - {src: tree/LICENSE, dst: /usr/share/doc/catena/copyright, packager: deb}
-  - {src: tree/LICENSE, dst: /usr/share/doc/catena/LICENSE, type: license, packager: rpm}
+  - {src: tree/LICENSE, dst: /usr/share/licenses/catena/LICENSE, type: license, packager: rpm}
   - {src: tree/THIRD-PARTY-LICENSES, dst: /usr/share/doc/catena/THIRD-PARTY-LICENSES}

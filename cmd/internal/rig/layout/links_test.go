@@ -1,10 +1,13 @@
 package layout
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -26,7 +29,23 @@ var (
 )
 
 func TestLinksAndNamedPagesExist(t *testing.T) {
-	for _, problem := range brokenLinks(t, os.DirFS(root)) {
+	tree := os.DirFS(root)
+	for _, problem := range checkFiles(t, tree, brokenLinks, missingPages) {
+		t.Error(problem)
+	}
+}
+
+// deploy/package ships what this script copies, and deploy/packaging/check compares the real packages with it.
+func TestLinksWorkInThePackages(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("needs bash")
+	}
+	dir := filepath.Join(t.TempDir(), "doc")
+	out, err := exec.CommandContext(t.Context(), root+"/deploy/packaging/manual", dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.FileExists(t, filepath.Join(dir, "docs/README.md"))
+	require.NoFileExists(t, filepath.Join(dir, "cmd/catena/main.go"), "a link to a large folder puts all of it into the packages")
+	for _, problem := range checkFiles(t, os.DirFS(dir), brokenLinks) {
 		t.Error(problem)
 	}
 }
@@ -47,11 +66,14 @@ func TestBrokenLinksAreFound(t *testing.T) {
 		"docs/a.md links to docs/a.md, which does not exist",
 		"docs/a.md links to c.md, which does not exist",
 		"run names docs/b.md, which does not exist",
-	}, brokenLinks(t, tree))
+	}, checkFiles(t, tree, brokenLinks, missingPages))
 }
 
-// brokenLinks checks the relative links in Markdown files, and the pages that all other files name.
-func brokenLinks(t *testing.T, tree fs.FS) (problems []string) {
+// fileCheck returns the problems of one file of a tree.
+type fileCheck func(tree fs.FS, file string, text []byte) (problems []string)
+
+// checkFiles runs the checks on each file of a tree.
+func checkFiles(t *testing.T, tree fs.FS, checks ...fileCheck) (problems []string) {
 	require.NoError(t, fs.WalkDir(tree, ".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -68,28 +90,47 @@ func brokenLinks(t *testing.T, tree fs.FS) (problems []string) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, file)
-		switch {
-		case path.Ext(file) == ".md":
-			prose := codeSpan.ReplaceAll(fence.ReplaceAll(text, nil), []byte("code"))
-			for _, m := range link.FindAllSubmatch(prose, -1) {
-				target, base := string(m[1]), path.Dir(file)+"/"
-				if target[0] == '#' {
-					base = file
-				}
-				if !strings.Contains(target, ":") && !exists(tree, base+target) {
-					problems = append(problems, fmt.Sprintf("%s links to %s, which does not exist", file, target))
-				}
-			}
-		case !strings.ContainsRune(string(text), 0): // not a binary
-			for _, name := range pageName.FindAllString(string(text), -1) {
-				// A name that begins with a slash ends a URL or a computed path.
-				if name[0] != '/' && !existsInOrAbove(tree, path.Dir(file), name) {
-					problems = append(problems, fmt.Sprintf("%s names %s, which does not exist", file, name))
-				}
-			}
+		if err != nil {
+			return err
 		}
-		return err
+		for _, check := range checks {
+			problems = append(problems, check(tree, file, text)...)
+		}
+		return nil
 	}))
+	return problems
+}
+
+// brokenLinks checks the relative links of a Markdown file.
+func brokenLinks(tree fs.FS, file string, text []byte) (problems []string) {
+	if path.Ext(file) != ".md" {
+		return nil
+	}
+	prose := codeSpan.ReplaceAll(fence.ReplaceAll(text, nil), []byte("code"))
+	for _, m := range link.FindAllSubmatch(prose, -1) {
+		target, base := string(m[1]), path.Dir(file)+"/"
+		if target[0] == '#' {
+			base = file
+		}
+		if !strings.Contains(target, ":") && !exists(tree, base+target) {
+			problems = append(problems, fmt.Sprintf("%s links to %s, which does not exist", file, target))
+		}
+	}
+	return problems
+}
+
+// missingPages checks the pages that any other text file names.
+func missingPages(tree fs.FS, file string, text []byte) (problems []string) {
+	isBinary := bytes.ContainsRune(text, 0)
+	if path.Ext(file) == ".md" || isBinary {
+		return nil
+	}
+	for _, name := range pageName.FindAllString(string(text), -1) {
+		// A name that begins with a slash ends a URL or a computed path.
+		if name[0] != '/' && !existsInOrAbove(tree, path.Dir(file), name) {
+			problems = append(problems, fmt.Sprintf("%s names %s, which does not exist", file, name))
+		}
+	}
 	return problems
 }
 
