@@ -8,14 +8,14 @@ import (
 	"strconv"
 
 	"catena/chain"
-	inventory "catena/cmd/internal/rig/replicas"
+	"catena/cmd/internal/node/census"
 	"catena/objectd/store"
 )
 
-// WithCensus adds inventory.SnapshotPath to the admin API, for torture tests. It needs no credentials.
+// WithCensus adds census.Path to the admin API, for torture tests. It needs no credentials.
 func WithCensus(api http.Handler, o *Operator) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != inventory.SnapshotPath {
+		if r.URL.Path != census.Path {
 			api.ServeHTTP(w, r)
 			return
 		}
@@ -25,7 +25,7 @@ func WithCensus(api http.Handler, o *Operator) http.Handler {
 			return
 		}
 		known, _ := strconv.ParseUint(r.URL.Query().Get("known"), 10, 64) // 0 asks for any map
-		body, err := srv.encodeSnapshot(r.URL.Query()["skip"], known)
+		body, err := srv.encodeCensus(r.URL.Query()["skip"], known)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -34,14 +34,16 @@ func WithCensus(api http.Handler, o *Operator) http.Handler {
 	})
 }
 
-// encodeSnapshot lists the chunks of all stores but those in skip. It adds the map if that is newer than the known version.
-func (srv *Server) encodeSnapshot(skip []string, known uint64) ([]byte, error) {
-	var s inventory.Snapshot
+// encodeCensus lists the chunks of all stores but those in skip. It adds the map if that is newer than the known version.
+func (srv *Server) encodeCensus(skip []string, known uint64) ([]byte, error) {
+	s := census.Report{Stores: map[chain.StoreID]census.Replicas{}}
 	err := srv.Node.UseStores(func(id chain.StoreID, st *store.Store) error {
 		if slices.Contains(skip, id.String()) {
 			return nil
 		}
-		return s.AddStore(id, st)
+		found, err := census.List(st)
+		s.Stores[id] = found
+		return err
 	})
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package layout
 import (
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"slices"
 	"strings"
@@ -19,23 +18,21 @@ const rigs = "cmd/internal/rig/"
 
 var tiers = []string{"protocol", "inprocess", "process"}
 
-// TestTheProductImportsNoRig asks the go command, because a server with the build tag census may import one.
+// TestTheProductImportsNoRig follows the imports of all source files, whatever their build tags.
 func TestTheProductImportsNoRig(t *testing.T) {
-	for _, system := range []string{"linux", "darwin"} {
-		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}}{{range .Imports}} {{.}}{{end}}", "catena/cmd/catena")
-		cmd.Env, cmd.Stderr = append(os.Environ(), "GOOS="+system), t.Output()
-		out, err := cmd.Output()
-		require.NoError(t, err)
-		require.Contains(t, string(out), "\ncatena/objectd ")
-		for line := range strings.Lines(string(out)) {
-			names := strings.Fields(line)
-			for _, imp := range names[1:] {
-				if strings.HasPrefix(imp, "catena/"+rigs) || strings.HasPrefix(imp, "catena/chain/chaintest") {
-					t.Errorf("%s is part of the binary for %s, and imports the rig %s", names[0], system, imp)
-				}
+	all := imports(t)
+	product := []string{"cmd/catena"}
+	for i := 0; i < len(product); i++ {
+		for _, imp := range all[product[i]] {
+			pkg, isOurs := strings.CutPrefix(imp, "catena/")
+			if strings.HasPrefix(pkg, rigs) || strings.HasPrefix(pkg, "chain/chaintest") {
+				t.Errorf("%s is part of the binary, and imports the rig %s", product[i], pkg)
+			} else if isOurs && !slices.Contains(product, pkg) {
+				product = append(product, pkg)
 			}
 		}
 	}
+	require.Contains(t, product, "objectd/store")
 }
 
 func TestATierIsImportedByNoOtherRig(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/node/census"
 )
 
 // Range has the least and the greatest value of an Amount.
@@ -36,7 +37,7 @@ func Between(before, after *Snapshot) Bounds {
 	return b
 }
 
-func (r *Range) addReplica(before, after chunkSizes) {
+func (r *Range) addReplica(before, after census.Sizes) {
 	for _, size := range after {
 		r.Max.add(size)
 	}

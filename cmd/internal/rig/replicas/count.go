@@ -1,6 +1,9 @@
 package replicas
 
-import "catena/chain"
+import (
+	"catena/chain"
+	"catena/cmd/internal/node/census"
+)
 
 // Amount is a number of chunks and their size.
 type Amount struct{ Chunks, Bytes int64 }
@@ -58,7 +61,7 @@ func (c copies) isUncopied(id chain.ChunkID) bool {
 	return n > 0 && n+countCopies(id, c.joining) < c.factor
 }
 
-func countCopies(id chain.ChunkID, replicas []chunkSizes) (n int) {
+func countCopies(id chain.ChunkID, replicas []census.Sizes) (n int) {
 	for _, chunks := range replicas {
 		if _, ok := chunks[id]; ok {
 			n++

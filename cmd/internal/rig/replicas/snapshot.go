@@ -1,12 +1,12 @@
 package replicas
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/node/census"
 	"catena/objectd/store"
 )
 
@@ -15,13 +15,10 @@ type Snapshot struct {
 	// Map names the members and joiners of each chain.
 	Map *chain.Map
 	// chunks omits the replicas without chunks.
-	chunks map[address]chunkSizes
+	chunks map[address]census.Sizes
 	// stores has the stores that were listed.
 	stores map[chain.StoreID]bool
 }
-
-// chunkSizes has the size of each chunk of a replica.
-type chunkSizes map[chain.ChunkID]uint32
 
 // Snapshot lists the chunks of the open stores. It does not read their contents.
 func (s *Stores) Snapshot() (*Snapshot, error) {
@@ -34,58 +31,55 @@ func (s *Stores) Snapshot() (*Snapshot, error) {
 	return out, nil
 }
 
-// AddStore lists the chunks of an open store, which may be in use. It reads the store's index, not the counters behind the status.
+// AddStore lists the chunks of an open store, which may be in use.
 func (s *Snapshot) AddStore(id chain.StoreID, st *store.Store) error {
-	s.markListed(id)
-	for key := range st.Contents() {
-		// A replica is gone if it has just been dropped, or belongs to a tablet.
-		if err := s.addReplica(address{id, key}, st); err != nil && !errors.Is(err, store.ErrGone) {
-			return err
-		}
+	found, err := census.List(st)
+	if err != nil {
+		return fmt.Errorf("replicas: store %s: %w", id, err)
+	}
+	s.add(id, found)
+	return nil
+}
+
+// Merge adds the stores of an encoded census.Report. Its map, if it has one, replaces s.Map.
+func (s *Snapshot) Merge(body []byte) error {
+	report, err := census.Decode(body)
+	if err != nil {
+		return err
+	}
+	if report.Map != nil {
+		s.Map = report.Map
+	}
+	for id, found := range report.Stores {
+		s.add(id, found)
 	}
 	return nil
 }
 
-func (s *Snapshot) markListed(id chain.StoreID) {
+func (s *Snapshot) add(id chain.StoreID, found census.Replicas) {
 	if s.stores == nil {
-		s.stores, s.chunks = map[chain.StoreID]bool{}, map[address]chunkSizes{}
+		s.stores, s.chunks = map[chain.StoreID]bool{}, map[address]census.Sizes{}
 	}
 	s.stores[id] = true
-}
-
-func (s *Snapshot) addReplica(at address, st *store.Store) error {
-	sizes := chunkSizes{}
-	for after, more := (chain.ChunkID{}), true; more; {
-		chunks, next, err := st.List(at.key, after, 128)
-		if err != nil {
-			return fmt.Errorf("replicas: list %s on store %s: %w", at.key, at.store, err)
-		}
-		for _, chunk := range chunks {
-			after = chunk.Header.ID
-			sizes[after] = chunk.Header.Size
-		}
-		more = next && len(chunks) > 0
+	for key, sizes := range found {
+		s.chunks[address{id, key}] = sizes
 	}
-	if len(sizes) > 0 {
-		s.chunks[at] = sizes
-	}
-	return nil
 }
 
 // RemoveStores removes the stores with the given ids.
 func (s *Snapshot) RemoveStores(stores []string) {
 	maps.DeleteFunc(s.stores, func(id chain.StoreID, _ bool) bool { return slices.Contains(stores, id.String()) })
-	maps.DeleteFunc(s.chunks, func(at address, _ chunkSizes) bool { return !s.stores[at.store] })
+	maps.DeleteFunc(s.chunks, func(at address, _ census.Sizes) bool { return !s.stores[at.store] })
 }
 
 // copies has the chunks of the members and joiners of a chain, without those on lost stores.
 type copies struct {
 	factor           int
-	serving, joining []chunkSizes
+	serving, joining []census.Sizes
 }
 
 func (s *Snapshot) copiesOf(id chain.ChainID) copies {
-	of := func(replicas []chain.ReplicaID) (all []chunkSizes) {
+	of := func(replicas []chain.ReplicaID) (all []census.Sizes) {
 		for _, r := range replicas {
 			if s.stores[r.Store] {
 				all = append(all, s.chunks[address{r.Store, store.Key{Chain: id, Incarnation: r.Incarnation}}])

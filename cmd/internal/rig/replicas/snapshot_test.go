@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/node/census"
 	"catena/objectd/store"
 )
 
@@ -18,12 +19,11 @@ func snapshotOf(stores held) *Snapshot {
 	cfg := chain.Config{Factor: 3, Serving: []chain.ReplicaID{replica(1), replica(2), replica(3)}, Syncing: []chain.ReplicaID{replica(4)}}
 	s := &Snapshot{Map: &chain.Map{Chains: map[chain.ChainID]chain.Config{7: cfg}}}
 	for n, letters := range stores {
-		s.markListed(chain.StoreID{n})
-		chunks := chunkSizes{}
+		chunks := census.Sizes{}
 		for _, letter := range letters {
 			chunks[chain.ChunkID{Blob: chain.BlobID{15: byte(letter)}, Ordinal: 2}] = 10
 		}
-		s.chunks[address{chain.StoreID{n}, store.Key{Chain: 7, Incarnation: 1}}] = chunks
+		s.add(chain.StoreID{n}, census.Replicas{{Chain: 7, Incarnation: 1}: chunks})
 	}
 	return s
 }
@@ -60,11 +60,17 @@ func TestSnapshotsOfNodesAreMerged(t *testing.T) {
 	first.Map, second.Map = &chain.Map{Version: 5}, nil
 	var got Snapshot
 	for _, s := range []*Snapshot{first, second} {
-		body, err := s.Encode()
+		report := census.Report{Map: s.Map, Stores: map[chain.StoreID]census.Replicas{{9}: {}}}
+		for at, sizes := range s.chunks {
+			report.Stores[at.store] = census.Replicas{at.key: sizes}
+		}
+		body, err := report.Encode()
 		require.NoError(t, err)
 		require.NoError(t, got.Merge(body))
 	}
 	require.EqualValues(t, 5, got.Map.Version)
+	require.True(t, got.stores[chain.StoreID{9}], "an empty store is not a lost one")
+	got.RemoveStores([]string{chain.StoreID{9}.String()})
 	require.NoError(t, got.CheckEqual(snapshotOf(held{1: "ab", 2: "ac"})))
 	require.Error(t, got.CheckEqual(snapshotOf(held{1: "ab", 2: "ab"})))
 	require.Error(t, got.CheckEqual(snapshotOf(held{1: "ab", 2: "ac", 3: ""})))

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"catena/chain"
+	"catena/cmd/internal/node/census"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -41,7 +42,7 @@ func (n *Node) addToSnapshot(ctx context.Context, s *replicas.Snapshot, lost []s
 	if s.Map != nil {
 		query.Set("known", strconv.FormatUint(s.Map.Version, 10))
 	}
-	code, body, err := p.AdminGet(ctx, replicas.SnapshotPath+"?"+query.Encode())
+	code, body, err := p.AdminGet(ctx, census.Path+"?"+query.Encode())
 	if err != nil {
 		return err
 	}
