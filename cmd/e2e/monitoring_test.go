@@ -31,18 +31,18 @@ func monitoringFile(t *testing.T, name string) string {
 }
 
 func TestEveryAlertHasATestAndAdvice(t *testing.T) {
-	rules, runbook := monitoringFile(t, "alerts.yml"), monitoringFile(t, "../../docs/runbook.md")
+	rules, advice := monitoringFile(t, "alerts.yml"), monitoringFile(t, "../../docs/reference/alerts.md")
 	tests := monitoringFile(t, "alerts_test.yml") + monitoringFile(t, "alerts_days_test.yml")
 	sections := map[string]string{}
-	for section := range strings.SplitSeq(runbook, "\n### ") {
+	for section := range strings.SplitSeq(advice, "\n## ") {
 		title, text, _ := strings.Cut(section, "\n")
 		sections[strings.ReplaceAll(strings.ToLower(title), " ", "-")] = text
 	}
-	alerts := regexp.MustCompile(`(?s)- alert: (\w+).*?runbook_url: \S+#(\S+)`).FindAllStringSubmatch(rules, -1)
+	alerts := regexp.MustCompile(`(?s)- alert: (\w+).*?runbook_url: docs/reference/alerts\.md#(\S+)`).FindAllStringSubmatch(rules, -1)
 	require.Len(t, alerts, strings.Count(rules, "- alert:"))
-	require.Len(t, alerts, strings.Count(runbook, "\n| `Catena"))
+	require.Len(t, alerts, strings.Count(advice, "\n| `Catena"))
 	for _, m := range alerts {
-		assert.True(t, strings.Contains(sections[m[2]], "`"+m[1]+"`"), "the runbook's section %s lacks %s", m[2], m[1])
+		assert.True(t, strings.Contains(sections[m[2]], "`"+m[1]+"`"), "the section %s lacks %s", m[2], m[1])
 		assert.True(t, strings.Contains(tests, `alertname="`+m[1]+`"`), "no test makes %s fire", m[1])
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"catena/chain/longtest"
 )
 
-// TestRunbook runs the commands in docs/runbook.md. The script checks their effects and the objects.
+// TestRunbook runs the manual's procedures. The script checks their effects and the objects.
 func TestRunbook(t *testing.T) {
 	longtest.Skip(t)
 	for _, name := range []string{"bash", "curl", "jq", "openssl"} {

@@ -9,7 +9,7 @@
 #   docker compose down          # with --volumes, it also deletes the data
 #
 # The console is at http://127.0.0.1:9001.
-# All containers run on one machine, so they fail together. For real hosts, see docs/runbook.md.
+# All containers run on one machine, so they fail together. For real hosts, see docs/cluster.md.
 x-container: &container
   build:
     context: ../..

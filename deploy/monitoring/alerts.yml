@@ -9,14 +9,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Prometheus cannot scrape {{ or $labels.instance "any node" }}.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaRequestsFail
         expr: sum without (operation, status, code) (rate(catena_s3_requests_total{code=~"ServiceUnavailable|InternalError"}[3m])) > 0
         for: 4m
         labels: {severity: critical}
         annotations:
           summary: 'Requests to {{ $labels.instance }} keep failing.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       # A series begins with its first event, which increase() does not see.
       - alert: CatenaDownloadsAborted
         expr: |-
@@ -26,40 +26,40 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Downloads from {{ $labels.instance }} broke off.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaChainsUnwritable
         expr: max by (job, namespace) (catena_master_chains_unwritable) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} chains accept no writes.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaDisksHang
         expr: catena_node_disks_awaited > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'Most disks of {{ $labels.instance }} hang.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaSplitStalled
         expr: max by (job, namespace) (catena_master_tablets_splitting) > 0 and max by (job, namespace) (changes(catena_master_tablets[2m])) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'A split has stalled.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaIdentitiesStale
         expr: catena_s3_identities_age_seconds > 30
         labels: {severity: critical}
         annotations:
           summary: 'Gateway {{ $labels.instance }} cannot refresh users.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
       - alert: CatenaOverloaded
         expr: rate(catena_s3_overload_total[5m]) > 1
         labels: {severity: warning}
         annotations:
           summary: 'Gateway {{ $labels.instance }} turns clients away.'
-          runbook_url: docs/runbook.md#requests-fail
+          runbook_url: docs/reference/alerts.md#requests-fail
   - name: "Catena: copies or masters are missing"
     rules:
       - alert: CatenaDiskFailed
@@ -67,60 +67,60 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} has failed.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaSingleCopy
         expr: max by (job, namespace) (catena_master_factor) == 1
         labels: {severity: info}
         annotations:
           summary: 'Each object has only one copy.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaBacklogMissed
         expr: increase(catena_store_backlog_misses_total[1h]) > 0
         labels: {severity: info}
         annotations:
           summary: 'A whole tablet is copied from store {{ $labels.store }} on {{ $labels.instance }}.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaBelowFactor
         expr: max by (job, namespace) (catena_master_chains_below_factor) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} chains lack a replica.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaVotersMissing
         expr: max by (job, namespace) (catena_master_voters_missing) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: 'The masters lack {{ $value }} votes.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaVotersShareDisk
         expr: max by (job, namespace) (catena_master_voters_sharing_disk) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Most voters are on one disk.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaGroupsDegraded
         expr: max by (job, namespace) (catena_master_groups_degraded) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} coding groups lack a position.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaGroupsUnreadable
         expr: max by (job, namespace) (catena_master_groups_unreadable) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} coding groups cannot be read.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alert: CatenaGroupsCrowded
         expr: max by (job, namespace) (catena_master_groups_crowded) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} coding groups depend on one disk, host, rack or zone.'
-          runbook_url: docs/runbook.md#copies-or-masters-are-missing
+          runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
   - name: "Catena: a disk is slow or damaged"
     rules:
       - alert: CatenaDiskSlow
@@ -128,64 +128,64 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Writes wait for store {{ $labels.store }} on {{ $labels.instance }}.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaDiskDamagesData
         expr: catena_store_failing > 0
         labels: {severity: critical}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} damages new data.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaDamagedReads
         expr: increase(catena_store_damaged_reads_total[1d]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} returned damaged data.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaDamageNotRepaired
         expr: catena_store_damaged_chunks > 0
         for: 15m
         labels: {severity: critical}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} has {{ $value }} damaged chunks.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaDataMissing
         expr: increase(catena_s3_missing_data_reads_total[1d]) > 0
         labels: {severity: critical}
         annotations:
           summary: 'Gateway {{ $labels.instance }} found objects without data.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaScrubProblems
         expr: catena_store_scrub_problems > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: 'The scrub of store {{ $labels.store }} on {{ $labels.instance }} cannot repair or verify something.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaScrubLate
         expr: time() - (catena_store_scrub_verified_timestamp_seconds > 0) > 29 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'The scrub of store {{ $labels.store }} on {{ $labels.instance }} is late.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaFirstScrubLate
         expr: catena_store_scrub_verified_timestamp_seconds == 0
         for: 16d
         labels: {severity: warning}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} was never scrubbed.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaMalformedRows
         expr: catena_node_malformed_rows > 0
         labels: {severity: critical}
         annotations:
           summary: 'Node {{ $labels.instance }} cannot decode {{ $value }} rows.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaIdentitiesDamaged
         expr: catena_s3_identities_damaged > 0
         labels: {severity: critical}
         annotations:
           summary: 'Gateway {{ $labels.instance }} has {{ $value }} damaged identity records.'
-          runbook_url: docs/runbook.md#a-disk-is-slow-or-damaged
+          runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
   - name: "Catena: space runs out"
     rules:
       - alert: CatenaDiskNearlyFull
@@ -194,19 +194,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaChainsFull
         expr: max by (job, namespace) (catena_master_chains_full) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} chains refuse new objects.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaMasterDiskFull
         expr: catena_node_master_disk_full > 0
         labels: {severity: critical}
         annotations:
           summary: 'The disk of master {{ $labels.instance }} is full.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaQuotaExceeded
         expr: |-
           increase(catena_s3_requests_total{code="QuotaExceeded"}[10m]) > 0
@@ -215,26 +215,26 @@ groups:
         labels: {severity: info}
         annotations:
           summary: 'Writes to {{ $labels.instance }} exceed a quota.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaExpiryLate
         expr: catena_store_expiry_backlog_age_seconds > 86400
         labels: {severity: warning}
         annotations:
           summary: 'Expiry on {{ $labels.instance }} is more than a day late.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaExpiryFails
         expr: increase(catena_store_expiry_failures_total[30m]) > 0
         for: 2h
         labels: {severity: warning}
         annotations:
           summary: 'Lifecycle rules keep failing on {{ $labels.instance }}.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
       - alert: CatenaTabletsNearLimit
         expr: max by (job, namespace) (catena_master_tablets / catena_master_tablets_limit) > 0.9
         labels: {severity: warning}
         annotations:
           summary: 'Tablets will soon stop splitting.'
-          runbook_url: docs/runbook.md#space-runs-out
+          runbook_url: docs/reference/alerts.md#space-runs-out
   - name: "Catena: the process needs attention"
     rules:
       - alert: CatenaTLSCertificateExpires
@@ -242,39 +242,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The S3 certificate of {{ $labels.instance }} expires within a week.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaAuditLogFails
         expr: catena_s3_audit_failing > 0 or increase(catena_s3_audit_lost_entries_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'The audit log of {{ $labels.instance }} fails or has a gap.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaEncryptionKeyUnavailable
         expr: catena_node_kms_unavailable > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} cannot use an encryption key.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaProvisioningIncomplete
         expr: catena_s3_provision_incomplete > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Gateway {{ $labels.instance }} has not applied all declared buckets and users.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaFileDescriptorsLow
         expr: increase(catena_node_file_descriptor_waits_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.instance }} waits for file descriptors.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaLogLinesDropped
         expr: increase(catena_node_log_lines_dropped_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.instance }} drops log lines.'
-          runbook_url: docs/runbook.md#the-process-needs-attention
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
   - name: "Catena: in a cluster"
     rules:
       - alert: CatenaNoLeader
@@ -283,21 +283,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The masters have no leader.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaNodesAbsent
         expr: max by (job, namespace) (catena_master_nodes_absent) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} nodes are down or cut off.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaChainsShareHost
         expr: max by (job, namespace) (catena_master_chains_sharing_host) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} chains stop if one host does.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       # Only the nodes of a cluster have that certificate, so a single server stays quiet.
       - alert: CatenaTooFewHosts
         expr: |-
@@ -307,30 +307,30 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The cluster has fewer hosts than copies.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaMovesStopped
         expr: max by (job, namespace) (catena_master_moves_stopped) == 1
         for: 1d
         labels: {severity: warning}
         annotations:
           summary: 'Drains and rebalancing have been stopped for a day.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaPeerUnreachable
         expr: sum without (lane) (rate(catena_node_transport_failures_total{reason="dial"}[3m])) > 0
         for: 4m
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.instance }} cannot reach another.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaLinkSlow
         expr: rate(catena_node_transport_dropped_total{reason="queue_full"}[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'A link of {{ $labels.instance }} is too slow.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster
       - alert: CatenaNodeCertificateExpires
         expr: catena_node_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.instance }} has not renewed its certificate.'
-          runbook_url: docs/runbook.md#in-a-cluster
+          runbook_url: docs/reference/alerts.md#in-a-cluster

@@ -175,11 +175,11 @@ tests:
           - exp_labels: {severity: critical, instance: "h1:9001", store: 01ab0000}
             exp_annotations:
               summary: Store 01ab0000 on h1:9001 has failed.
-              runbook_url: docs/runbook.md#copies-or-masters-are-missing
+              runbook_url: docs/reference/alerts.md#copies-or-masters-are-missing
       - alertname: CatenaDown
         eval_time: 2m
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: Prometheus cannot scrape any node.
-              runbook_url: docs/runbook.md#requests-fail
+              runbook_url: docs/reference/alerts.md#requests-fail
