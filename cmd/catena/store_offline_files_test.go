@@ -28,5 +28,5 @@ func TestStoreCheckVerifiesTheFilesBesideTheStore(t *testing.T) {
 	code, out, stderr = command(t, nil, "store", "check", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "4 findings")
-	require.Contains(t, stderr, "docs/recovery.md#files-beside-the-store")
+	require.Contains(t, stderr, "docs/reference/recovery.md#files-beside-the-store")
 }

@@ -8,7 +8,7 @@ import (
 	"catena/chain/tablet"
 )
 
-// Kind classifies a Finding. docs/recovery.md#check-consistency explains each to operators.
+// Kind classifies a Finding. docs/reference/recovery.md#check-consistency explains each to operators.
 type Kind string
 
 // The kinds of findings.

@@ -54,7 +54,7 @@ func (f *fsckFlags) run(c *cobra.Command, _ []string) error {
 	switch {
 	case len(r.Counts) > 0:
 		return errors.New("fsck found inconsistencies: run `catena scrub --wait` and check again (stores may have repaired damaged copies already); " +
-			"data that only awaits removal needs nothing; docs/recovery.md explains the findings that stay")
+			"data that only awaits removal needs nothing; docs/reference/recovery.md explains the findings that stay")
 	case len(r.Unchecked) > 0:
 		return errors.New("fsck could not check everything: all stores must be up and run this release; see `catena status`")
 	}

@@ -59,7 +59,7 @@ func checkAdvice(r store.Report) error {
 	for _, f := range r.Findings {
 		if f.Part == partBesideStore {
 			beside = errors.New(`a start repairs files outside the store if other directories or masters have them, but needs --rebuild-identity ` +
-				"if the identity and its spare are both damaged; see docs/recovery.md#files-beside-the-store")
+				"if the identity and its spare are both damaged; see docs/reference/recovery.md#files-beside-the-store")
 		} else {
 			inside = errors.New("the store is damaged; if other stores have its data, start the server and run `catena scrub --wait`; " +
 				"otherwise upload objects with a damaged chunk or payload again, and see `catena store rebuild --help` for other damage")
