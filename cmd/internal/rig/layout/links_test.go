@@ -50,6 +50,19 @@ func TestLinksWorkInThePackages(t *testing.T) {
 	}
 }
 
+func TestTheIndexListsEveryPage(t *testing.T) {
+	docs := os.DirFS(root + "/docs")
+	index, err := fs.ReadFile(docs, "README.md")
+	require.NoError(t, err)
+	unlisted := func(_ fs.FS, file string, _ []byte) []string {
+		if path.Ext(file) != ".md" || file == "README.md" || bytes.Contains(index, []byte("]("+file+")")) {
+			return nil
+		}
+		return []string{file}
+	}
+	require.Empty(t, checkFiles(t, docs, unlisted), "add these pages to docs/README.md")
+}
+
 func TestBrokenLinksAreFound(t *testing.T) {
 	tree := fstest.MapFS{
 		"docs/a.md": {Data: []byte("# A disk's `size`\n## Twice\n## Twice\n```sh\n# Comment\n[x](fenced)\n```\n" +
