@@ -147,7 +147,7 @@ func TestStatusCommand(t *testing.T) {
 // An older client prints the fields of a newer server.
 func TestStatusJSONKeepsUnknownFields(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		require.Equal(t, adminapi.PathStatus, r.URL.Path)
+		require.Equal(t, adminapi.OpStatus.Path, r.URL.Path)
 		_, _ = w.Write([]byte(`{"factor":3,"new_field":[1.50,"<"]}` + "\n"))
 	}))
 	defer srv.Close()

@@ -61,7 +61,7 @@ func TestAnAdminPathRevealsNoFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "private"), []byte(content), 0o600))
 	client := srv.AdminClient()
 	for _, path := range []string{dir, dir + "/private", "/.." + dir + "/private", "../.." + dir + "/private", dir + "/private\x00"} {
-		_, err := client.AddStore(t.Context(), adminapi.AddStoreRequest{Dir: path})
+		_, err := adminapi.OpAddStore.Call(t.Context(), client, adminapi.AddStoreRequest{Dir: path})
 		require.ErrorContains(t, err, dir[:min(len(dir), 50)])
 		require.NotContains(t, err.Error(), content)
 	}

@@ -46,7 +46,7 @@ func (s tenants) side(access, secret string) s3Side {
 
 // addAccount returns the id and the root of a new account.
 func (s tenants) addAccount(name string) (string, s3Side) {
-	out, err := s.srv.AdminClient().Accounts(s.t.Context(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: name})
+	out, err := adminapi.OpAccounts.Call(s.t.Context(), s.srv.AdminClient(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: name})
 	require.NoError(s.t, err)
 	a := out.Accounts[0]
 	return a.ID, s.side(a.AccessKey, a.SecretKey)

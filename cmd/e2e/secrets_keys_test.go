@@ -46,7 +46,7 @@ func (n *clusterNode) storedKeys() keys.Keys {
 func (n *clusterNode) awaitKeys() {
 	n.t.Helper()
 	require.NoError(n.t, n.Poll(n.t.Context(), "the same keys on all nodes", time.Minute, func(ctx context.Context) error {
-		state, err := n.AdminClient().Keys(ctx)
+		state, err := adminapi.OpKeys.Call(ctx, n.AdminClient(), nil)
 		for _, node := range state.Nodes {
 			if !state.Resealed || node.Generation != state.Generation || node.Error != "" {
 				text, _ := json.Marshal(state)
@@ -163,13 +163,13 @@ func TestKeysAreReplacedDespiteKills(t *testing.T) {
 	new(goneObjects{t: t}).writeSome(a)
 	user := a.console().pair("user add ann --policy readwrite --bucket bucket")
 	began := time.Now()
-	_, err := a.AdminClient().ReplaceKeys(t.Context(), adminapi.ReplaceKeysRequest{ClusterSecret: true})
+	_, err := adminapi.OpReplaceKeys.Call(t.Context(), a.AdminClient(), adminapi.ReplaceKeysRequest{ClusterSecret: true})
 	require.NoError(t, err)
 	usual := time.Since(began)
 	for round := range 6 {
 		victims, client, done := nodes[:1+round%2*3], a.AdminClient(), make(chan error)
 		go func() {
-			_, err := client.ReplaceKeys(t.Context(), adminapi.ReplaceKeysRequest{ClusterSecret: true})
+			_, err := adminapi.OpReplaceKeys.Call(t.Context(), client, adminapi.ReplaceKeysRequest{ClusterSecret: true})
 			done <- err
 		}()
 		time.Sleep(rand.N(usual * 3 / 2))

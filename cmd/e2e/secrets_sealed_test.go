@@ -190,7 +190,7 @@ func TestKeysSurviveTheRestoreOfAnOlderBackup(t *testing.T) {
 	}, time.Minute, time.Second/10)
 	usePair(pair, d.start())
 	require.NoError(t, d.Poll(t.Context(), "the newer keys", time.Minute, func(ctx context.Context) error {
-		_, err := d.AdminClient().Keys(ctx)
+		_, err := adminapi.OpKeys.Call(ctx, d.AdminClient(), nil)
 		return err
 	}))
 	d.await(func(st adminapi.Status) bool { return st.Restore == nil })

@@ -184,8 +184,10 @@ func TestSecretsSurviveKillsAndAbsence(t *testing.T) {
 	a, b, c, join, objects := startTrustCluster(t)
 	for _, delay := range []time.Duration{0, 400 * time.Millisecond, 800 * time.Millisecond} {
 		st := a.await(isTrustSettled)
-		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), adminapi.TrustRequest{Action: state.ReplaceNodeKey, Node: st.Node}))
-		require.NoError(t, a.AdminClient().ChangeTrust(t.Context(), adminapi.TrustRequest{Action: state.RevokeCA}))
+		_, err := adminapi.OpTrust.Call(t.Context(), a.AdminClient(), adminapi.TrustRequest{Action: state.ReplaceNodeKey, Node: st.Node})
+		require.NoError(t, err)
+		_, err = adminapi.OpTrust.Call(t.Context(), a.AdminClient(), adminapi.TrustRequest{Action: state.RevokeCA})
+		require.NoError(t, err)
 		time.Sleep(delay)
 		a.Kill()
 		b.Kill()

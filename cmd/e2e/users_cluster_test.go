@@ -134,7 +134,7 @@ func (c console) useSession(p printedPair) credentials.Value {
 	t, ctx := c.t, c.t.Context()
 	account := regexp.MustCompile(`\d{12}`).FindString(c.run("account show root"))
 	trust := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"arn:aws:iam::` + account + `:user/ann"}}}`
-	_, err := c.srv.AdminClient().IAM(ctx,
+	_, err := adminapi.OpIAM.Call(ctx, c.srv.AdminClient(),
 		adminapi.IAMRequest{Action: "CreateRole", Params: map[string]string{"RoleName": "reader", "AssumeRolePolicyDocument": trust}})
 	require.NoError(t, err)
 	c.run("policy attach readonly --bucket bucket --role reader")

@@ -46,7 +46,7 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 	return f.Retry(ctx, limit, func(ctx context.Context, cl adminapi.Client) error {
 		previous := healthyAt
 		healthyAt = 0
-		st, err := cl.Status(ctx)
+		st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 		if err := cmp.Or(err, status.CheckAwaited(st, ignoreDamage)); err != nil {
 			return err
 		}

@@ -54,7 +54,10 @@ func (f *AdminFlags) Await(ctx context.Context, out *Output, g Goal) (adminapi.S
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	w := Waiter{Goal: g, Progress: NewProgress(f.Env), Status: func(ctx context.Context) (st adminapi.Status, err error) {
-		err = f.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
+		err = f.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+			st, err = adminapi.OpStatus.Call(ctx, cl, nil)
+			return err
+		})
 		return st, err
 	}}
 	if err := w.Run(ctx); err != nil {

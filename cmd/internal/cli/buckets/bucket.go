@@ -131,7 +131,7 @@ func (f *rewindFlags) run(ctx context.Context) error {
 
 func (f *rewindFlags) send(ctx context.Context, in adminapi.RewindRequest) (out adminapi.Rewind, err error) {
 	err = f.flags.CallThroughFailover(ctx, f.progress, func(ctx context.Context, cl adminapi.Client) (err error) {
-		out, err = cl.Rewind(ctx, in)
+		out, err = adminapi.OpRewind.Call(ctx, cl, in)
 		return err
 	})
 	return out, err

@@ -70,7 +70,7 @@ func (f *duFlags) fetch(ctx context.Context, names []string) ([]adminapi.BucketU
 	for after := ""; ; {
 		n := min(len(names), adminapi.MaxUsageBuckets)
 		err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
-			page, err := cl.Usage(ctx, adminapi.UsageRequest{Buckets: names[:n], After: after})
+			page, err := adminapi.OpUsage.Call(ctx, cl, adminapi.UsageRequest{Buckets: names[:n], After: after})
 			all, after = append(all, page.Buckets...), page.Next
 			return err
 		})

@@ -71,7 +71,7 @@ func (f *objectFlags) fetch(ctx context.Context) (all adminapi.Object, err error
 	for in := f.request; ; in.Offset = all.Next {
 		var page adminapi.Object
 		err = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-			page, err = cl.Object(ctx, in)
+			page, err = adminapi.OpObject.Call(ctx, cl, in)
 			return err
 		})
 		if err == nil && in.Offset > 0 && page.Revision != all.Revision {
@@ -88,7 +88,7 @@ func (f *objectFlags) fetch(ctx context.Context) (all adminapi.Object, err error
 func (f *objectFlags) directories(ctx context.Context) map[string]string {
 	dirs := map[string]string{}
 	_ = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error { // the ids identify the stores without them
-		st, err := cl.Status(ctx)
+		st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 		for _, s := range st.Stores {
 			dirs[s.ID] = s.Path
 		}

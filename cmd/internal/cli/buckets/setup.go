@@ -102,7 +102,7 @@ func listCommand(env cli.Env) *cobra.Command {
 		all := adminapi.BucketList{Buckets: []adminapi.ListedBucket{}}
 		for {
 			err := flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-				page, err := cl.ListBuckets(ctx, adminapi.ListBucketsRequest{After: all.Next})
+				page, err := adminapi.OpListBuckets.Call(ctx, cl, adminapi.ListBucketsRequest{After: all.Next})
 				all.Buckets, all.Next = append(all.Buckets, page.Buckets...), page.Next
 				return err
 			})

@@ -82,7 +82,7 @@ func (f *abortFlags) abort(ctx context.Context, in adminapi.AbortUploadsRequest,
 	for {
 		var page adminapi.AbortedUploads
 		err := f.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
-			page, err = cl.AbortUploads(ctx, in)
+			page, err = adminapi.OpAbortUploads.Call(ctx, cl, in)
 			return err
 		})
 		if err != nil {

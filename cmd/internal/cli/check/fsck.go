@@ -67,7 +67,7 @@ func (f *fsckFlags) follow(ctx context.Context) (r adminapi.Fsck, err error) {
 	defer p.Clear()
 	for {
 		err = f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-			r, err = cl.Fsck(ctx, adminapi.FsckRequest{Job: r.Job, Quick: f.quick, FullSpeed: f.fullSpeed})
+			r, err = adminapi.OpFsck.Call(ctx, cl, adminapi.FsckRequest{Job: r.Job, Quick: f.quick, FullSpeed: f.fullSpeed})
 			return err
 		})
 		if err != nil || r.Done {

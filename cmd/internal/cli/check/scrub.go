@@ -52,7 +52,10 @@ func (f *scrubFlags) run(c *cobra.Command, _ []string) error {
 	}
 	in := adminapi.ScrubRequest{ID: rand.Text(), Stop: f.stop}
 	var res adminapi.ScrubResponse
-	err := f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) { res, err = cl.Scrub(ctx, in); return err })
+	err := f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
+		res, err = adminapi.OpScrub.Call(ctx, cl, in)
+		return err
+	})
 	switch {
 	case err != nil:
 		return err
@@ -66,7 +69,10 @@ func (f *scrubFlags) run(c *cobra.Command, _ []string) error {
 
 func (f *scrubFlags) awaitLatest(ctx context.Context) error {
 	var st adminapi.Status
-	err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
+	err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+		st, err = adminapi.OpStatus.Call(ctx, cl, nil)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -101,12 +107,12 @@ func (f *scrubFlags) await(ctx context.Context, in adminapi.ScrubRequest) error 
 // pollScrub returns the state of a request. It repeats the request for stores that have missed it.
 func pollScrub(ctx context.Context, f *cli.AdminFlags, in adminapi.ScrubRequest) (r scrubReport, err error) {
 	err = f.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
-		st, err := cl.Status(ctx)
+		st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 		if err != nil {
 			return err
 		}
 		if r = scrubReportOf(st, in.ID); r.needsRequest {
-			_, err = cl.Scrub(ctx, in)
+			_, err = adminapi.OpScrub.Call(ctx, cl, in)
 		}
 		return err
 	})

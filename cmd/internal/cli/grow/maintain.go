@@ -45,7 +45,7 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 			if in.Host, err = resolveHost(ctx, cl, args[0]); err != nil {
 				return err
 			}
-			m, err := cl.Maintain(ctx, in)
+			m, err := adminapi.OpMaintain.Call(ctx, cl, in)
 			if err != nil {
 				return err
 			}
@@ -60,7 +60,7 @@ func nodeMaintainCommand(env cli.Env) *cobra.Command {
 
 // resolveHost returns the host with a name, which may have several nodes, or else that of the node with this id.
 func resolveHost(ctx context.Context, cl adminapi.Client, name string) (string, error) {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil || slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Host == name }) {
 		return name, err
 	}

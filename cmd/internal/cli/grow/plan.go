@@ -78,14 +78,14 @@ func (f *planFlags) addChangeFlags(c *cobra.Command) {
 func (f *planFlags) run(ctx context.Context, prepare func(context.Context, adminapi.Client, adminapi.Status) (planChange, error)) error {
 	var v planView
 	err := f.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		if v.status, err = cl.Status(ctx); err != nil {
+		if v.status, err = adminapi.OpStatus.Call(ctx, cl, nil); err != nil {
 			return err
 		}
 		if v.change, err = prepare(ctx, cl, v.status); err != nil {
 			return err
 		}
 		v.change.request.DryRun = f.dryRun
-		v.plan, err = cl.Plan(ctx, v.change.request)
+		v.plan, err = adminapi.OpPlan.Call(ctx, cl, v.change.request)
 		return err
 	})
 	if err != nil {
@@ -256,7 +256,7 @@ func planRevertCommand(env cli.Env) *cobra.Command {
 	cli.AddHostRiskFlag(c, &request.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return f.run(c.Context(), func(ctx context.Context, cl adminapi.Client, _ adminapi.Status) (planChange, error) {
-			now, err := cl.Plan(ctx, adminapi.PlanRequest{})
+			now, err := adminapi.OpPlan.Call(ctx, cl, adminapi.PlanRequest{})
 			title := "reverting the last change; the masters will " + now.Reverts
 			if now.Paused {
 				title += ", and resume all moves"

@@ -125,7 +125,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 	var before adminapi.Status
 	var added adminapi.AddStoreResponse
 	err := o.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		if before, err = cl.Status(ctx); err != nil {
+		if before, err = adminapi.OpStatus.Call(ctx, cl, nil); err != nil {
 			return err
 		}
 		host, err := resolve(before)
@@ -138,7 +138,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 		if err := o.in.Validate(); err != nil {
 			return cli.Usage(err)
 		}
-		added, err = cl.AddStore(ctx, o.in)
+		added, err = adminapi.OpAddStore.Call(ctx, cl, o.in)
 		return err
 	})
 	if err != nil {

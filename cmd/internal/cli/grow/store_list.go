@@ -62,7 +62,7 @@ func listCommand(env cli.Env, c *cobra.Command, list func(adminapi.Status) (v an
 	c.Long, c.Args = c.Long+cli.AdminHelp, cli.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-			st, err := cl.Status(ctx)
+			st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 			if err != nil {
 				return err
 			}

@@ -39,7 +39,7 @@ func AccountCommand(env cli.Env) *cobra.Command {
 func (x *iamCall) accounts(ctx context.Context, in adminapi.AccountsRequest) ([]adminapi.Account, error) {
 	var out adminapi.AccountsResponse
 	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		if out, err = cl.Accounts(ctx, in); err == nil && len(out.Accounts) == 0 {
+		if out, err = adminapi.OpAccounts.Call(ctx, cl, in); err == nil && len(out.Accounts) == 0 {
 			err = errors.New("the response has no account")
 		}
 		return err

@@ -67,7 +67,7 @@ func accessCommand(env cli.Env, c *cobra.Command, run iamFunc) *cobra.Command {
 func (x *iamCall) send(ctx context.Context, action string, params map[string]string) (string, error) {
 	var out adminapi.IAMResponse
 	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		out, err = cl.IAM(ctx, adminapi.IAMRequest{Account: x.account, Action: action, Params: params})
+		out, err = adminapi.OpIAM.Call(ctx, cl, adminapi.IAMRequest{Account: x.account, Action: action, Params: params})
 		return err
 	})
 	return out.XML, err

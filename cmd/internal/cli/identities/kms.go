@@ -50,7 +50,7 @@ func namedKeyCommand(env cli.Env, action, short, long string) *cobra.Command {
 
 func (x *iamCall) callKMS(ctx context.Context, in adminapi.KMSRequest) (out adminapi.KMSResponse, err error) {
 	err = x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		out, err = cl.KMS(ctx, in)
+		out, err = adminapi.OpKMS.Call(ctx, cl, in)
 		return err
 	})
 	return out, err

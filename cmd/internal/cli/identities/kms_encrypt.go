@@ -56,7 +56,7 @@ func (x *iamCall) followEncryption(ctx context.Context, in adminapi.EncryptReque
 	defer progress.Clear()
 	for ; err == nil; err = awaitNextPoll(ctx) {
 		err := x.flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
-			job, err = cl.Encrypt(ctx, in)
+			job, err = adminapi.OpEncrypt.Call(ctx, cl, in)
 			return err
 		})
 		if err != nil || !wait || job.Started.IsZero() || !job.Finished.IsZero() {

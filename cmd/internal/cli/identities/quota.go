@@ -59,7 +59,7 @@ func quotaChangeCommand(env cli.Env, action string, c *cobra.Command) *cobra.Com
 func (x *iamCall) runQuotas(ctx context.Context, in adminapi.QuotasRequest) error {
 	var out adminapi.QuotasResponse
 	err := x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		out, err = cl.Quotas(ctx, in)
+		out, err = adminapi.OpQuotas.Call(ctx, cl, in)
 		return err
 	})
 	if err != nil {

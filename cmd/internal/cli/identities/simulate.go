@@ -53,7 +53,7 @@ func (f *simulateFlags) run(ctx context.Context, x *iamCall, args []string) (err
 		return err
 	}
 	err = x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-		s.Decision, err = cl.Simulate(ctx, s.SimulateRequest)
+		s.Decision, err = adminapi.OpSimulate.Call(ctx, cl, s.SimulateRequest)
 		return err
 	})
 	if err != nil {

@@ -15,7 +15,7 @@ func (d *destination) count(ctx context.Context, buckets []string) map[string]*p
 	for names := range slices.Chunk(buckets, adminapi.MaxUsageBuckets) {
 		var page adminapi.UsageResponse
 		err := d.flags.Call(ctx, func(ctx context.Context, c adminapi.Client) (err error) {
-			page, err = c.Usage(ctx, adminapi.UsageRequest{Buckets: names})
+			page, err = adminapi.OpUsage.Call(ctx, c, adminapi.UsageRequest{Buckets: names})
 			return err
 		})
 		if err != nil {

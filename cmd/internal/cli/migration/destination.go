@@ -45,7 +45,7 @@ func (d *destination) connect(ctx context.Context) error {
 	var cl adminapi.Client
 	err := d.flags.CallThroughFailover(ctx, cli.NewProgress(d.flags.Env), func(ctx context.Context, c adminapi.Client) (err error) {
 		cl = c
-		d.status, err = c.Status(ctx)
+		d.status, err = adminapi.OpStatus.Call(ctx, c, nil)
 		return err
 	})
 	switch {

@@ -29,7 +29,7 @@ func CodingCommand(env cli.Env) *cobra.Command {
 }
 
 func showCoding(ctx context.Context, out *cli.Output, cl adminapi.Client) error {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	switch {
 	case err != nil:
 		return err
@@ -95,7 +95,7 @@ func codingBucketCommand(env cli.Env) *cobra.Command {
 }
 
 func setBucketCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.BucketCodingRequest) error {
-	res, err := cl.BucketCoding(ctx, in)
+	res, err := adminapi.OpBucketCoding.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func optionalCode(args []string) (chain.Code, error) {
 }
 
 func setCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.CodingRequest) error {
-	res, err := cl.Coding(ctx, in)
+	res, err := adminapi.OpCoding.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func markAll(ctx context.Context, flags *cli.AdminFlags, in adminapi.ConvertRequ
 	for isFirst := true; ; isFirst = false {
 		var step adminapi.Conversion
 		err := flags.CallThroughFailover(ctx, progress, func(ctx context.Context, cl adminapi.Client) (err error) {
-			step, err = cl.Convert(ctx, in)
+			step, err = adminapi.OpConvert.Call(ctx, cl, in)
 			return err
 		})
 		if err != nil {

@@ -48,7 +48,7 @@ type factorFlags struct {
 func (f *factorFlags) run(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return f.flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-			st, err := cl.Status(ctx)
+			st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 			if err != nil {
 				return err
 			}
@@ -72,12 +72,12 @@ func (f *factorFlags) run(c *cobra.Command, args []string) error {
 // change prints the effects of the new factor, then sets it. The server refuses the change if
 // the factor is no longer the one that the effects were computed for.
 func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) error {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return err
 	}
 	in := adminapi.FactorRequest{From: st.Factor, To: to, DryRun: true, AcceptDataLoss: f.accept}
-	preview, err := cl.Factor(ctx, in)
+	preview, err := adminapi.OpFactor.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) er
 		return err
 	}
 	in.DryRun = false
-	done, err := cl.Factor(ctx, in)
+	done, err := adminapi.OpFactor.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func forceRequest(id, reason string, accept bool) (adminapi.ForceRequest, error)
 // force sends the request with the chain's current epoch. If the chain changes meanwhile, the
 // server refuses it.
 func force(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi.ForceRequest, replica string) error {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func force(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi
 		return err
 	}
 	in.Epoch = c.Epoch
-	res, err := cl.Force(ctx, in)
+	res, err := adminapi.OpForce.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,10 @@ func force(ctx context.Context, out *cli.Output, cl adminapi.Client, in adminapi
 // forceAll forces each chain that is down from its newest replica on a store. It continues after a refusal.
 func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in adminapi.ForceRequest, name string) error {
 	var st adminapi.Status
-	err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { st, err = cl.Status(ctx); return err })
+	err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+		st, err = adminapi.OpStatus.Call(ctx, cl, nil)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -133,7 +136,10 @@ func forceAll(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in ad
 	var failures []string
 	for _, in := range requests {
 		var res adminapi.ForceResponse
-		err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) { res, err = cl.Force(ctx, in); return err })
+		err := flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+			res, err = adminapi.OpForce.Call(ctx, cl, in)
+			return err
+		})
 		if err != nil {
 			failures = append(failures, fmt.Sprintf("chain %d: %v", in.Chain, err))
 			continue

@@ -45,7 +45,7 @@ func findStore(ctx context.Context, cl adminapi.Client, name string) (string, er
 	if name == "" {
 		return "", nil
 	}
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return "", err
 	}
@@ -77,7 +77,7 @@ func quarantineListCommand(env cli.Env) *cobra.Command {
 				if in.Store, err = findStore(ctx, cl, in.Store); err != nil {
 					return err
 				}
-				q, err := cl.Quarantine(ctx, in)
+				q, err := adminapi.OpQuarantine.Call(ctx, cl, in)
 				if err != nil {
 					return err
 				}
@@ -100,7 +100,7 @@ func quarantineListCommand(env cli.Env) *cobra.Command {
 
 // printLeftovers prints the copies that are not in quarantine either, but take space as well.
 func printLeftovers(ctx context.Context, w io.Writer, cl adminapi.Client) error {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func quarantineDropCommand(env cli.Env) *cobra.Command {
 func dropCopies(ctx context.Context, cl adminapi.Client, in adminapi.DropRequest) (adminapi.DropResponse, error) {
 	copies, bytes := 0, int64(0)
 	for {
-		out, err := cl.Drop(ctx, in)
+		out, err := adminapi.OpDrop.Call(ctx, cl, in)
 		if err != nil {
 			return out, err
 		}

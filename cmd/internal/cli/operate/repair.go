@@ -27,7 +27,7 @@ func RepairCommand(env cli.Env) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-			switch st, err := cl.Status(ctx); {
+			switch st, err := adminapi.OpStatus.Call(ctx, cl, nil); {
 			case err != nil:
 				return err
 			case st.Repair.Share > 0:
@@ -66,7 +66,7 @@ func repairSetCommand(env cli.Env) *cobra.Command {
 			return cli.Usage(err)
 		}
 		return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-			s, err := cl.SetRepair(ctx, in)
+			s, err := adminapi.OpRepair.Call(ctx, cl, in)
 			if err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func StatusCommand(env cli.Env) *cobra.Command {
 				if asJSON {
 					return printStatusJSON(ctx, env.Stdout, cl)
 				}
-				st, err := cl.Status(ctx)
+				st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 				if err != nil {
 					return err
 				}
@@ -56,7 +56,7 @@ func StatusCommand(env cli.Env) *cobra.Command {
 // printStatusJSON prints the server's response. It does not decode it into adminapi.Status, which
 // would drop the fields of a newer server.
 func printStatusJSON(ctx context.Context, w io.Writer, cl adminapi.Client) error {
-	raw, err := cl.StatusJSON(ctx)
+	raw, err := adminapi.OpStatusJSON.Call(ctx, cl, nil)
 	if err != nil {
 		return err
 	}

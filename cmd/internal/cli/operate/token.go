@@ -41,7 +41,7 @@ func tokenCreateCommand(env cli.Env) *cobra.Command {
 				return cli.Usage(fmt.Errorf("token: %w", err))
 			}
 			return flags.Retry(c.Context(), wait, func(ctx context.Context, cl adminapi.Client) error {
-				res, err := cl.Token(ctx, in)
+				res, err := adminapi.OpToken.Call(ctx, cl, in)
 				switch {
 				case err != nil:
 					return err

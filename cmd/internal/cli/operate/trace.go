@@ -60,7 +60,7 @@ func (t *tracer) run(ctx context.Context) error {
 	for ticks := time.Tick(adminapi.PollEvery); ; {
 		var got adminapi.Trace
 		err := t.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
-			got, err = cl.Trace(ctx, t.poll)
+			got, err = adminapi.OpTrace.Call(ctx, cl, t.poll)
 			return err
 		})
 		switch {

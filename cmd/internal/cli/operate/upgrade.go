@@ -32,7 +32,7 @@ func upgrade(ctx context.Context, out *cli.Output, cl adminapi.Client, without [
 	if err != nil {
 		return err
 	}
-	res, err := cl.Upgrade(ctx, in)
+	res, err := adminapi.OpUpgrade.Call(ctx, cl, in)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func upgradeRequest(ctx context.Context, cl adminapi.Client, without []string) (
 	if len(without) == 0 {
 		return in, nil
 	}
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return in, err
 	}

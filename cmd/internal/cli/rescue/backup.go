@@ -68,7 +68,7 @@ func BackupCommand(env cli.Env) *cobra.Command {
 // fetchBackup gets a backup from the server and decrypts it.
 func fetchBackup(ctx context.Context, flags *cli.AdminFlags) (b *backup.Backup, err error) {
 	err = flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) error {
-		res, err := cl.Backup(ctx)
+		res, err := adminapi.OpBackup.Call(ctx, cl, nil)
 		if err != nil {
 			return err
 		}

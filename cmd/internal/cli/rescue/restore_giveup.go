@@ -33,14 +33,14 @@ func giveUpCommand(env cli.Env) *cobra.Command {
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			return flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) error {
-				st, err := cl.Status(ctx)
+				st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 				if err != nil {
 					return err
 				}
 				if in.Stores, err = resolveAwaited(st.Restore, args); err != nil {
 					return err
 				}
-				out, err := cl.GiveUp(ctx, in)
+				out, err := adminapi.OpGiveUp.Call(ctx, cl, in)
 				if err != nil {
 					return err
 				}

@@ -77,12 +77,12 @@ func chosenPair(c *cobra.Command) (keys.Pair, error) {
 
 // replacePair also succeeds if the pair is in force although the response was lost, in this run or an earlier one.
 func replacePair(ctx context.Context, cl adminapi.Client, pair keys.Pair) (adminapi.Keys, error) {
-	state, err := cl.ReplaceKeys(ctx, adminapi.ReplaceKeysRequest{AccessKey: pair.Access, SecretKey: pair.Secret})
+	state, err := adminapi.OpReplaceKeys.Call(ctx, cl, adminapi.ReplaceKeysRequest{AccessKey: pair.Access, SecretKey: pair.Secret})
 	if _, isRefused := errors.AsType[*adminapi.Refusal](err); err == nil || isRefused {
 		return state, err
 	}
 	cl.Access, cl.Secret = pair.Access, pair.Secret
-	if state, err := cl.Keys(ctx); err == nil {
+	if state, err := adminapi.OpKeys.Call(ctx, cl, nil); err == nil {
 		return state, nil
 	}
 	return state, fmt.Errorf("%w\nAn interrupted replacement may still take effect. While a server runs, `catena keys DIR` prints those in force", err)
@@ -99,7 +99,7 @@ func clusterSecretCommand(env cli.Env) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var state adminapi.Keys
 		err := flags.Call(c.Context(), func(ctx context.Context, cl adminapi.Client) (err error) {
-			state, err = cl.ReplaceKeys(ctx, adminapi.ReplaceKeysRequest{ClusterSecret: true})
+			state, err = adminapi.OpReplaceKeys.Call(ctx, cl, adminapi.ReplaceKeysRequest{ClusterSecret: true})
 			return err
 		})
 		if err != nil {
@@ -107,7 +107,7 @@ func clusterSecretCommand(env cli.Env) *cobra.Command {
 		}
 		if !state.Resealed && *wait > 0 {
 			err = flags.Retry(c.Context(), *wait, func(ctx context.Context, cl adminapi.Client) error {
-				latest, err := cl.Keys(ctx)
+				latest, err := adminapi.OpKeys.Call(ctx, cl, nil)
 				if err != nil {
 					return err
 				}
@@ -126,7 +126,7 @@ func clusterSecretCommand(env cli.Env) *cobra.Command {
 const notResealed = "some records may still be sealed with an earlier cluster secret; a running gateway seals them again by itself"
 
 func keysSection(ctx context.Context, cl adminapi.Client) (any, string, error) {
-	state, err := cl.Keys(ctx)
+	state, err := adminapi.OpKeys.Call(ctx, cl, nil)
 	when := func(t time.Time) string {
 		if t.IsZero() {
 			return "never replaced"

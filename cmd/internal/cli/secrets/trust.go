@@ -101,7 +101,8 @@ func (t trustChange) command(env cli.Env) *cobra.Command {
 					return err
 				}
 			}
-			return cl.ChangeTrust(ctx, in)
+			_, err = adminapi.OpTrust.Call(ctx, cl, in)
+			return err
 		})
 		if err != nil {
 			return err
@@ -121,7 +122,7 @@ func (t trustChange) command(env cli.Env) *cobra.Command {
 
 // resolve returns the id of a node.
 func (t trustChange) resolve(ctx context.Context, cl adminapi.Client, name string) (string, error) {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	if err != nil {
 		return "", err
 	}
@@ -137,7 +138,7 @@ const confirmWait = time.Minute
 
 // confirmed returns an error until the nodes that run have carried out a change.
 func confirmed(ctx context.Context, cl adminapi.Client, in adminapi.TrustRequest) (*adminapi.Trust, error) {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	switch {
 	case err != nil:
 		return nil, err
@@ -164,7 +165,7 @@ func (t trustChange) unfinished(cause error) error {
 
 // fetchTrust implements section.fetch.
 func fetchTrust(ctx context.Context, cl adminapi.Client) (any, string, error) {
-	st, err := cl.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, cl, nil)
 	t := st.Trust
 	if err != nil || t == nil {
 		return nil, "", err

@@ -81,7 +81,7 @@ func (p whyPage) explain(r *web.Request, api *adminapi.API) (*answer, error) {
 		a.Decision = adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
 	} else if in.Principal, err = principalOf(r, p.Who); err == nil {
 		a.Principal = in.Principal
-		a.Decision, err = api.Direct(r.Caller()).Simulate(r.Context(), in)
+		a.Decision, err = adminapi.OpSimulate.Call(r.Context(), api.Direct(r.Caller()), in)
 	}
 	if err != nil {
 		return nil, err

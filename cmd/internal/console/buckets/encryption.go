@@ -52,7 +52,7 @@ func encryptExisting(b bucket) error {
 			Lost: []string{"The ability to read these objects without the KMS root key"},
 		})
 	}
-	if _, err := api.Encrypt(b.Context(), in); err != nil {
+	if _, err := adminapi.OpEncrypt.Call(b.Context(), api, in); err != nil {
 		return err
 	}
 	return b.done(message)

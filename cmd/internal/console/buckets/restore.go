@@ -63,7 +63,7 @@ func preview(b bucket, in adminapi.RewindRequest) (*adminapi.Rewind, error) {
 	}
 	var sum adminapi.Rewind
 	for start := time.Now(); !sum.Done && time.Since(start) < previewTime; in.At, in.After = sum.At.Format(time.RFC3339Nano), sum.After {
-		page, err := api.Rewind(b.Context(), in)
+		page, err := adminapi.OpRewind.Call(b.Context(), api, in)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func restore(b bucket) error {
 	}
 	in := rewindRequest(b)
 	in.Job = b.FormValue("job")
-	out, err := api.Rewind(b.Context(), in)
+	out, err := adminapi.OpRewind.Call(b.Context(), api, in)
 	if err != nil && in.Job != "" {
 		return web.Errorf(http.StatusServiceUnavailable, "The work has stopped. If it is unfinished, start it again below to continue. %s", web.Message(err))
 	} else if err != nil {

@@ -50,13 +50,13 @@ func (b bucket) space() *space {
 			s.Limit += "B"
 		}
 	}
-	s.Class.Value, s.Class.Err = api.BucketCoding(b.Context(), adminapi.BucketCodingRequest{Bucket: b.Name, DryRun: true})
-	s.Encrypting.Value, s.Encrypting.Err = api.Encrypt(b.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: b.Name})
+	s.Class.Value, s.Class.Err = adminapi.OpBucketCoding.Call(b.Context(), api, adminapi.BucketCodingRequest{Bucket: b.Name, DryRun: true})
+	s.Encrypting.Value, s.Encrypting.Err = adminapi.OpEncrypt.Call(b.Context(), api, adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: b.Name})
 	return s
 }
 
 func (b bucket) quota(api adminapi.Client) (s setting[adminapi.Quota]) {
-	all, err := api.Quotas(b.Context(), adminapi.QuotasRequest{Action: adminapi.ListQuotas})
+	all, err := adminapi.OpQuotas.Call(b.Context(), api, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
 	// A former owner of the name may still have a quota. That one has an error instead of a figure.
 	for _, q := range slices.DeleteFunc(all.Quotas, func(q adminapi.Quota) bool { return q.Bucket != b.Name }) {
 		if s.Value.Used == nil {
@@ -82,7 +82,7 @@ func setQuota(b bucket) error {
 	} else if old := b.quota(api); old.Err == nil && !old.IsSet {
 		return b.done(message)
 	}
-	if _, err := api.Quotas(b.Context(), in); err != nil {
+	if _, err := adminapi.OpQuotas.Call(b.Context(), api, in); err != nil {
 		return err
 	}
 	return b.done(message)
@@ -93,7 +93,7 @@ func setClass(b bucket) error {
 	if err != nil {
 		return err
 	}
-	out, err := api.BucketCoding(b.Context(), adminapi.BucketCodingRequest{Bucket: b.Name, Default: b.FormValue("class")})
+	out, err := adminapi.OpBucketCoding.Call(b.Context(), api, adminapi.BucketCodingRequest{Bucket: b.Name, Default: b.FormValue("class")})
 	if err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (r request) render(page string, data fields) error {
 func (p Pages) withStatus(handle handler) func(*web.Request) error {
 	return func(r *web.Request) error {
 		client := p.API.Direct(r.Caller())
-		st, err := client.Status(r.Context())
+		st, err := adminapi.OpStatus.Call(r.Context(), client, nil)
 		if err != nil {
 			return err
 		}

@@ -87,7 +87,7 @@ func renderCopies(r request, verify bool) (err error) {
 	if in.Bucket == "" && in.Key == "" {
 		return r.render("copies", data)
 	}
-	object, err := r.admin.Object(r.Context(), in)
+	object, err := adminapi.OpObject.Call(r.Context(), r.admin, in)
 	if err != nil && verify {
 		return err
 	}

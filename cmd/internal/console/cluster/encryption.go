@@ -9,11 +9,11 @@ import (
 )
 
 func showEncryption(r request) error {
-	root, err := r.admin.KMS(r.Context(), adminapi.KMSRequest{Action: adminapi.KMSStatus})
+	root, err := adminapi.OpKMS.Call(r.Context(), r.admin, adminapi.KMSRequest{Action: adminapi.KMSStatus})
 	if err != nil {
 		return err
 	}
-	named, err := r.admin.KMS(r.Context(), adminapi.KMSRequest{Action: adminapi.KMSList})
+	named, err := adminapi.OpKMS.Call(r.Context(), r.admin, adminapi.KMSRequest{Action: adminapi.KMSList})
 	return r.render("encryption", fields{"Root": root.Status, "Keys": named.Keys, "KeysErr": err})
 }
 
@@ -38,7 +38,7 @@ func changeKey(r request) error {
 			Action: "Disable key", Back: "encryption",
 		})
 	}
-	if _, err := r.admin.KMS(r.Context(), in); err != nil {
+	if _, err := adminapi.OpKMS.Call(r.Context(), r.admin, in); err != nil {
 		return err
 	}
 	return r.Done("encryption", notice)

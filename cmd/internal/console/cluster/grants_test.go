@@ -14,6 +14,7 @@ import (
 
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 )
 
@@ -53,7 +54,7 @@ func TestEveryRouteNeedsItsGrant(t *testing.T) {
 
 func TestBadInputNamesItsCause(t *testing.T) {
 	s := consoletest.Start(t)
-	st, err := s.Admin.Status(t.Context())
+	st, err := adminapi.OpStatus.Call(t.Context(), s.Admin, nil)
 	require.NoError(t, err)
 	b, store := s.SignIn(t, consoletest.Root), st.Stores[0].ID
 	for want, got := range map[string]consoletest.Page{

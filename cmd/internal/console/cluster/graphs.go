@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // period is a choice of the time axis.
@@ -30,7 +31,7 @@ func (p Pages) showGraphs(r *web.Request) error {
 	// The rate of an interval that has only just begun would jump.
 	span := activity.Last(chosen.length, chosen.step, now.Add(-5*time.Second))
 	series, covered := p.History(r.Context(), span)
-	if st, err := p.API.Direct(r.Caller()).Status(r.Context()); err == nil { // otherwise the space is a few minutes old
+	if st, err := adminapi.OpStatus.Call(r.Context(), p.API.Direct(r.Caller()), nil); err == nil { // otherwise the space is a few minutes old
 		series.Samples[span.Count-1].Merge(&sample{Used: st.Space.Used, Free: st.Space.Free})
 	}
 	return r.Render("graphs", fields{

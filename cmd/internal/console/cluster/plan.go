@@ -76,7 +76,7 @@ func showPlan(r request) error {
 		return err
 	}
 	p.Request.DryRun = true
-	plan, err := r.admin.Plan(r.Context(), p.Request)
+	plan, err := adminapi.OpPlan.Call(r.Context(), r.admin, p.Request)
 	f := status.Forecast{Status: r.status, Request: p.Request, Plan: plan}
 	return r.render("plan", fields{
 		"Proposal": p, "Forecast": f, "Refusal": err, "Shifts": shiftsOf(r.status, plan), "Store": r.FormValue("store"),
@@ -89,7 +89,7 @@ func applyPlan(r request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.admin.Plan(r.Context(), p.Request); err != nil {
+	if _, err := adminapi.OpPlan.Call(r.Context(), r.admin, p.Request); err != nil {
 		return err
 	}
 	if p.Request.Action == adminapi.ActionRemove { // its page may be gone

@@ -7,6 +7,7 @@ import (
 
 	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 )
 
@@ -30,7 +31,7 @@ func (p Pages) pollTrace(r *web.Request) error {
 	if err := authorize(r, access.TraceRequests); err != nil {
 		return err
 	}
-	got, err := p.API.Direct(r.Caller()).Trace(r.Context(), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
+	got, err := adminapi.OpTrace.Call(r.Context(), p.API.Direct(r.Caller()), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
 	if err != nil {
 		return err
 	}

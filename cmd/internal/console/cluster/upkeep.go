@@ -32,7 +32,7 @@ func replace(r request) error {
 	if in.Replaces, err = chain.ParseID128(d.ID); err != nil {
 		return err
 	}
-	added, err := r.admin.AddStore(r.Context(), in)
+	added, err := adminapi.OpAddStore.Call(r.Context(), r.admin, in)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func replace(r request) error {
 }
 
 func showMaintain(r request) error {
-	m, err := r.admin.Maintain(r.Context(), adminapi.MaintenanceRequest{Host: r.FormValue("host"), Seconds: 1, DryRun: true})
+	m, err := adminapi.OpMaintain.Call(r.Context(), r.admin, adminapi.MaintenanceRequest{Host: r.FormValue("host"), Seconds: 1, DryRun: true})
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func maintain(r request) error {
 		}
 		in.Seconds, done = uint32(hours)*3600, "The host is in maintenance. Send its S3 clients elsewhere before you stop it."
 	}
-	switch m, err := r.admin.Maintain(r.Context(), in); {
+	switch m, err := adminapi.OpMaintain.Call(r.Context(), r.admin, in); {
 	case err != nil:
 		return err
 	case !m.Changed && !in.End:
@@ -102,7 +102,7 @@ func showScrub(r request) error {
 
 func scrub(r request) error {
 	in := adminapi.ScrubRequest{ID: rand.Text(), Stop: r.FormValue("action") == "stop"}
-	switch out, err := r.admin.Scrub(r.Context(), in); {
+	switch out, err := adminapi.OpScrub.Call(r.Context(), r.admin, in); {
 	case err != nil:
 		return err
 	case len(out.Errors) > 0:

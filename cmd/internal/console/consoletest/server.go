@@ -59,7 +59,7 @@ func Start(t testing.TB, changes ...func(*config.Config)) *Server {
 	s := &Server{Config: c, URL: "http://" + c.ConsoleAddress + "/", S3: s3}
 	s.Admin = adminapi.Client{Addr: c.Admin, Access: Root.Access, Secret: Root.Secret, Now: time.Now}
 	s.IAM.Send = func(ctx context.Context, action string, params map[string]string) (string, error) {
-		out, err := s.Admin.IAM(ctx, adminapi.IAMRequest{Action: action, Params: params})
+		out, err := adminapi.OpIAM.Call(ctx, s.Admin, adminapi.IAMRequest{Action: action, Params: params})
 		return out.XML, err
 	}
 	return s

@@ -15,7 +15,7 @@ import (
 func TestEncryptedObjects(t *testing.T) {
 	s, ctx := consoletest.Start(t), t.Context()
 	require.NoError(t, s.S3.MakeBucket(ctx, "vault", minio.MakeBucketOptions{ObjectLocking: true}))
-	_, err := s.Admin.KMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSCreate, Name: "payroll"})
+	_, err := adminapi.OpKMS.Call(ctx, s.Admin, adminapi.KMSRequest{Action: adminapi.KMSCreate, Name: "payroll"})
 	require.NoError(t, err)
 	named, err := encrypt.NewSSEKMS("payroll", nil)
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestEncryptedObjects(t *testing.T) {
 		require.Equal(t, before.Metadata, after.Metadata, "a copy keeps its encryption")
 	}
 
-	_, err = s.Admin.KMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSDisable, Name: "payroll"})
+	_, err = adminapi.OpKMS.Call(ctx, s.Admin, adminapi.KMSRequest{Action: adminapi.KMSDisable, Name: "payroll"})
 	require.NoError(t, err)
 	require.Contains(t, b.Get("object?bucket=vault&key=SSE-KMS").Body, "catena kms enable")
 	require.Contains(t, b.Get("object?bucket=vault&key=SSE-C").Body, "Only a client with its key")

@@ -93,7 +93,7 @@ func TestOneCookieServesAllGatewaysOfOneCluster(t *testing.T) {
 		c.Listen = addr
 	}
 	first := start(t, listen)
-	token, err := first.Admin.Token(t.Context(), adminapi.TokenRequest{Seconds: 600, Roles: []string{"master", "objectd", "s3api"}})
+	token, err := adminapi.OpToken.Call(t.Context(), first.Admin, adminapi.TokenRequest{Seconds: 600, Roles: []string{"master", "objectd", "s3api"}})
 	require.NoError(t, err)
 	second := consoletest.Start(t, listen, func(c *config.Config) {
 		c.Host, c.Join, c.JoinToken = "second", []string{first.Config.Listen}, token.Token

@@ -14,7 +14,7 @@ func TestReplacedKeysEndASignIn(t *testing.T) {
 	for _, in := range []adminapi.ReplaceKeysRequest{{ClusterSecret: true}, {AccessKey: root.Access, SecretKey: "another-secret"}} {
 		b := s.SignIn(t, root)
 		require.NotContains(t, b.Get("buckets").URL, "sign-in")
-		_, err := s.Admin.ReplaceKeys(t.Context(), in)
+		_, err := adminapi.OpReplaceKeys.Call(t.Context(), s.Admin, in)
 		require.NoError(t, err)
 		require.Contains(t, b.Get("buckets").URL, "sign-in")
 	}

@@ -8,12 +8,14 @@ import (
 	"catena/s3api/policy"
 )
 
-// Paths of the requests about accounts, users and policies.
-const (
-	PathAccounts = "/v1/accounts"
-	PathIAM      = "/v1/iam"
-	PathSimulate = "/v1/simulate"
-)
+// OpAccounts adds, removes or lists accounts.
+var OpAccounts = declare[AccountsRequest, AccountsResponse](Route{Path: "/v1/accounts", Replay: ReplayIAM, NeedsChains: true})
+
+// OpIAM calls Amazon's IAM API as the root of an account. The body has room for the longest document that IAM takes.
+var OpIAM = declare[IAMRequest, IAMResponse](Route{Path: "/v1/iam", Parallel: 4, Replay: ReplayIAM, NeedsChains: true, MaxBody: 1 << 20})
+
+// OpSimulate returns the decision that a request to S3 would get.
+var OpSimulate = declare[SimulateRequest, Decision](Route{Path: "/v1/simulate", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
 
 // Access is the part of Cluster that concerns accounts, users and policies. Requests name an account by its name or its
 // id. The default is the first account.
@@ -125,24 +127,6 @@ type Decision struct {
 	Sid       string `json:"sid,omitempty"`
 	// BucketMissing is set if the request names a bucket that does not exist.
 	BucketMissing bool `json:"bucket_missing,omitempty"`
-}
-
-// Accounts adds, removes or lists accounts.
-func (c Client) Accounts(ctx context.Context, in AccountsRequest) (out AccountsResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathAccounts, in, &out)
-	return out, err
-}
-
-// IAM calls the IAM API as the root of an account.
-func (c Client) IAM(ctx context.Context, in IAMRequest) (out IAMResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathIAM, in, &out)
-	return out, err
-}
-
-// Simulate returns the decision that a request to S3 would get.
-func (c Client) Simulate(ctx context.Context, in SimulateRequest) (out Decision, err error) {
-	err = c.call(ctx, http.MethodPost, PathSimulate, in, &out)
-	return out, err
 }
 
 func (a *API) accounts(ctx context.Context, _ string, body []byte) (any, error) {

@@ -20,11 +20,8 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Limits of the API.
-const (
-	maxBody   = 64 << 10
-	maxReason = 500
-)
+// maxReason limits the reason for a forced start, in bytes.
+const maxReason = 500
 
 // Cluster is what the API shows and controls. Its methods may be called from any
 // goroutine. They return a *Refusal, ErrUnavailable, ErrRemoved, or an unexpected error.
@@ -80,10 +77,8 @@ type APIConfig struct {
 type API struct {
 	cfg   APIConfig
 	sigs  signatures
-	seen  seenChanges
+	seen  map[Replay]*seenChanges
 	paths []endpoint
-	// These are separate, so that the many requests of long jobs and scripts cannot use up the room for other changes.
-	seenJobs, seenIAM, seenObjects, seenTraces seenChanges
 	// process is the value of processHeader.
 	process    string
 	rejections rejectionLog
@@ -98,10 +93,7 @@ func NewAPI(cfg APIConfig) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &API{
-		cfg: cfg, sigs: sigs, seen: newSeenChanges(maxSeen), seenJobs: newSeenChanges(maxSeen),
-		seenIAM: newSeenChanges(maxSeenBulk), seenObjects: newSeenChanges(maxSeenBulk), seenTraces: newSeenChanges(maxSeenBulk),
-	}
+	a := &API{cfg: cfg, sigs: sigs, seen: newSeen()}
 	a.paths, a.process = a.endpoints(), rand.Text()
 	return a, nil
 }
@@ -153,7 +145,7 @@ func (a *API) authenticate(r *http.Request) (access string, body []byte, err err
 		return "", nil, fail(http.StatusUnauthorized, "unauthorized", "%v", err)
 	}
 	protectConn(r, true)
-	body, err = readBody(r, res.Payload.SHA256)
+	body, err = readBody(r, a.routeOf(r.URL.Path).MaxBody, res.Payload.SHA256)
 	if err != nil {
 		return "", nil, err
 	}
@@ -186,8 +178,7 @@ func (a *API) dispatch(ctx context.Context, by Caller, method, path string, body
 }
 
 // readBody reads a body with the given SHA-256.
-func readBody(r *http.Request, sum [sha256.Size]byte) ([]byte, error) {
-	limit := bodyLimit(r.URL.Path)
+func readBody(r *http.Request, limit int, sum [sha256.Size]byte) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(limit)+1))
 	switch {
 	case err != nil:
@@ -233,7 +224,7 @@ func decodeStrict(body []byte, v any) error {
 
 func (a *API) status(ctx context.Context, _ string, body []byte) (any, error) {
 	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", PathStatus)
+		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", OpStatus.Path)
 	}
 	return a.cfg.Cluster.Status(ctx)
 }

@@ -110,35 +110,35 @@ func TestEveryRequestNeedsASignature(t *testing.T) {
 	body := `{"from":3,"to":2}`
 	good := operatorKey()
 	other := func(change func(*sigv4.Signer)) sigv4.Signer { s := good; change(&s); return s }
-	presigned := good.Presign(sigv4.Unsigned{Method: "POST", Target: PathFactor, Host: "example.com", Fields: head.Fields{}}, time.Minute)
-	tampered := signed(good, "POST", PathFactor, sum(body), body)
+	presigned := good.Presign(sigv4.Unsigned{Method: "POST", Target: OpFactor.Path, Host: "example.com", Fields: head.Fields{}}, time.Minute)
+	tampered := signed(good, "POST", OpFactor.Path, sum(body), body)
 	tampered.Body = io.NopCloser(strings.NewReader(`{"from":3,"to":1,"accept_data_loss":true}`))
-	moved := signed(good, "POST", PathForce, sum(body), body)
-	moved.URL.Path, moved.RequestURI = PathFactor, PathFactor
-	elsewhere := signed(good, "POST", PathFactor, sum(body), body)
+	moved := signed(good, "POST", OpForce.Path, sum(body), body)
+	moved.URL.Path, moved.RequestURI = OpFactor.Path, OpFactor.Path
+	elsewhere := signed(good, "POST", OpFactor.Path, sum(body), body)
 	elsewhere.Host = "evil.example:80"
 	for name, r := range map[string]*http.Request{
-		"no signature":      httptest.NewRequest("POST", PathFactor, strings.NewReader(body)),
-		"no signature, GET": httptest.NewRequest("GET", PathStatus, nil),
+		"no signature":      httptest.NewRequest("POST", OpFactor.Path, strings.NewReader(body)),
+		"no signature, GET": httptest.NewRequest("GET", OpStatus.Path, nil),
 		"no signature, 404": httptest.NewRequest("GET", "/v1/nothing", nil),
-		"made for S3":       signed(other(func(s *sigv4.Signer) { s.Service = "s3" }), "POST", PathFactor, sum(body), body),
-		"unknown key":       signed(other(func(s *sigv4.Signer) { s.AccessKey = "STRANGER" }), "POST", PathFactor, sum(body), body),
-		"wrong secret":      signed(other(func(s *sigv4.Signer) { s.SecretKey = "hush-hush-78" }), "POST", PathFactor, sum(body), body),
-		"old":               signed(other(func(s *sigv4.Signer) { s.Time = noon.Add(-16 * time.Minute) }), "POST", PathFactor, sum(body), body),
-		"from the future":   signed(other(func(s *sigv4.Signer) { s.Time = noon.Add(24 * time.Hour) }), "POST", PathFactor, sum(body), body),
-		"body not signed":   signed(good, "POST", PathFactor, "UNSIGNED-PAYLOAD", body),
-		"body streamed":     signed(good, "POST", PathFactor, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", body),
+		"made for S3":       signed(other(func(s *sigv4.Signer) { s.Service = "s3" }), "POST", OpFactor.Path, sum(body), body),
+		"unknown key":       signed(other(func(s *sigv4.Signer) { s.AccessKey = "STRANGER" }), "POST", OpFactor.Path, sum(body), body),
+		"wrong secret":      signed(other(func(s *sigv4.Signer) { s.SecretKey = "hush-hush-78" }), "POST", OpFactor.Path, sum(body), body),
+		"old":               signed(other(func(s *sigv4.Signer) { s.Time = noon.Add(-16 * time.Minute) }), "POST", OpFactor.Path, sum(body), body),
+		"from the future":   signed(other(func(s *sigv4.Signer) { s.Time = noon.Add(24 * time.Hour) }), "POST", OpFactor.Path, sum(body), body),
+		"body not signed":   signed(good, "POST", OpFactor.Path, "UNSIGNED-PAYLOAD", body),
+		"body streamed":     signed(good, "POST", OpFactor.Path, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", body),
 		"another body":      tampered,
 		"another path":      moved,
 		"another host":      elsewhere,
 		"in the URL":        httptest.NewRequest("POST", presigned, strings.NewReader(body)),
-		"a query beside it": signed(good, "POST", PathFactor+"?a=b", sum(body), body),
+		"a query beside it": signed(good, "POST", OpFactor.Path+"?a=b", sum(body), body),
 		"basic": func() *http.Request {
-			r := httptest.NewRequest("GET", PathStatus, nil)
+			r := httptest.NewRequest("GET", OpStatus.Path, nil)
 			r.SetBasicAuth("OPERATOR", "hush-hush-77")
 			return r
 		}(),
-		"signature version2": httptest.NewRequest("GET", PathStatus+"?AWSAccessKeyId=OPERATOR&Expires=9999999999&Signature=x", nil),
+		"signature version2": httptest.NewRequest("GET", OpStatus.Path+"?AWSAccessKeyId=OPERATOR&Expires=9999999999&Signature=x", nil),
 	} {
 		code, p, text := ask(h, r)
 		require.Equal(t, http.StatusUnauthorized, code, name)
@@ -147,18 +147,18 @@ func TestEveryRequestNeedsASignature(t *testing.T) {
 		require.NotContains(t, text, "hush", name)
 		require.Equal(t, 3, c.factor, name)
 	}
-	code, _, text := ask(h, signed(good, "POST", PathFactor, sum(body), body))
+	code, _, text := ask(h, signed(good, "POST", OpFactor.Path, sum(body), body))
 	require.Equal(t, 200, code, text)
 	require.Equal(t, 2, c.factor)
 	late := other(func(s *sigv4.Signer) { s.Time = noon.Add(time.Second) })
-	code, p, _ := ask(h, signed(late, "POST", PathFactor, sum(body), body))
+	code, p, _ := ask(h, signed(late, "POST", OpFactor.Path, sum(body), body))
 	require.Equal(t, 409, code, "signed again, it is refused because the factor has changed")
 	require.Contains(t, p.Message, "the factor is now 2, not 3")
 }
 
 // The API read 64 KiB of each body before it looked at the signature.
 func TestNoBodyIsReadWithoutASignature(t *testing.T) {
-	r := signed(operatorKey(), "POST", PathFactor, sum(""), "")
+	r := signed(operatorKey(), "POST", OpFactor.Path, sum(""), "")
 	r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "OPERATOR", "STRANGER", 1))
 	r.Body = io.NopCloser(iotest.ErrReader(errors.New("read")))
 	code, _, text := ask(newTestAPI(t, &fakeCluster{factor: 3}, io.Discard), r)
@@ -174,7 +174,7 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 	a, err := NewAPI(APIConfig{Cluster: c, Credentials: oneKey{}, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	body := `{"from":3,"to":2}`
-	code, _, text := ask(a, signed(operatorKey(), "PUT", PathFactor, sum(body), body))
+	code, _, text := ask(a, signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body))
 	require.Equal(t, 200, code, text)
 	c.factor = 3
 	for _, spell := range []func(string) string{
@@ -186,7 +186,7 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 			return s[:i] + strings.ToUpper(s[i:])
 		},
 	} {
-		r := signed(operatorKey(), "PUT", PathFactor, sum(body), body)
+		r := signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body)
 		if spell == nil {
 			r.Header.Set(nonceHeader, "1")
 			code, _, _ := ask(a, r)
@@ -199,17 +199,17 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 		require.Contains(t, p.Message, "was already made")
 		require.Equal(t, 3, c.factor)
 	}
-	code, _, _ = ask(a, signed(operatorKey(), "GET", PathStatus, sum(""), ""))
+	code, _, _ = ask(a, signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
 	require.Equal(t, 200, code)
-	code, _, _ = ask(a, signed(operatorKey(), "GET", PathStatus, sum(""), ""))
+	code, _, _ = ask(a, signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
 	require.Equal(t, 200, code, "a read may be repeated")
 	now = noon.Add(time.Hour)
-	require.NoError(t, a.seen.add([32]byte{}, now))
-	require.Len(t, a.seen.at, 1, "expired changes are forgotten")
+	require.NoError(t, a.seen[ReplayChanges].add([32]byte{}, now))
+	require.Len(t, a.seen[ReplayChanges].at, 1, "expired changes are forgotten")
 }
 
 func TestNoPathsBelowV1WithoutAnAPI(t *testing.T) {
-	code, _ := get(Handler(config(nil), false), "GET", PathStatus)
+	code, _ := get(Handler(config(nil), false), "GET", OpStatus.Path)
 	require.Equal(t, 404, code)
 }
 
@@ -221,27 +221,27 @@ func TestBadRequests(t *testing.T) {
 		want               string
 	}{
 		{"GET", "/v1/nothing", "", 404, "unknown path"},
-		{"GET", PathFactor, "", 405, "does not support GET"},
-		{"DELETE", PathStatus, "", 405, "does not support DELETE"},
-		{"GET", PathStatus, "{}", 400, "accepts no body"},
-		{"POST", PathFactor, "", 400, "invalid JSON body: EOF"},
-		{"POST", PathFactor, `{"from":3,"to":2,"force":true}`, 400, `unknown field "force"`},
-		{"POST", PathFactor, `{"from":3,"to":2}{}`, 400, "data after"},
-		{"POST", PathFactor, `{"from":3,"to":"2"}`, 400, "cannot unmarshal string"},
-		{"POST", PathFactor, `{"from":3,"to":2.5}`, 400, "cannot unmarshal"},
-		{"POST", PathFactor, `{"to":2}`, 400, "from and to are required"},
-		{"POST", PathFactor, `{"from":3,"to":-1}`, 400, "from and to are required"},
-		{"POST", PathFactor, `{"from":3,"to":4}`, 409, "too few stores"},
-		{"POST", PathFactor, `{"from":2,"to":1}`, 409, "the factor is now 3, not 2"},
-		{"POST", PathFactor, `{"from":3,"to":1}`, 409, "--i-accept-data-loss"},
-		{"POST", PathFactor, strings.Repeat(" ", maxBody+1), 413, "more than 65536 bytes"},
-		{"PUT", PathForce, "{}", 405, "does not support PUT"},
-		{"POST", PathForce, "{}", 400, "chain, epoch and replica are required"},
-		{"POST", PathForce, `{"chain":1,"epoch":{"n":4},"replica":"x"}`, 400, "replica must be STORE/INCARNATION"},
-		{"POST", PathForce, `{"chain":1,"epoch":{"n":4},` + replica + `,"reason":"gone"}`, 409, "--i-accept-data-loss"},
-		{"POST", PathForce, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true}`, 400, "the reason is missing"},
-		{"POST", PathForce, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"a\nb"}`, 400, "unprintable"},
-		{"POST", PathForce, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"` + strings.Repeat("x", 501) + `"}`, 400, "at most 500"},
+		{"GET", OpFactor.Path, "", 405, "does not support GET"},
+		{"DELETE", OpStatus.Path, "", 405, "does not support DELETE"},
+		{"GET", OpStatus.Path, "{}", 400, "accepts no body"},
+		{"POST", OpFactor.Path, "", 400, "invalid JSON body: EOF"},
+		{"POST", OpFactor.Path, `{"from":3,"to":2,"force":true}`, 400, `unknown field "force"`},
+		{"POST", OpFactor.Path, `{"from":3,"to":2}{}`, 400, "data after"},
+		{"POST", OpFactor.Path, `{"from":3,"to":"2"}`, 400, "cannot unmarshal string"},
+		{"POST", OpFactor.Path, `{"from":3,"to":2.5}`, 400, "cannot unmarshal"},
+		{"POST", OpFactor.Path, `{"to":2}`, 400, "from and to are required"},
+		{"POST", OpFactor.Path, `{"from":3,"to":-1}`, 400, "from and to are required"},
+		{"POST", OpFactor.Path, `{"from":3,"to":4}`, 409, "too few stores"},
+		{"POST", OpFactor.Path, `{"from":2,"to":1}`, 409, "the factor is now 3, not 2"},
+		{"POST", OpFactor.Path, `{"from":3,"to":1}`, 409, "--i-accept-data-loss"},
+		{"POST", OpFactor.Path, strings.Repeat(" ", DefaultMaxBody+1), 413, "more than 65536 bytes"},
+		{"PUT", OpForce.Path, "{}", 405, "does not support PUT"},
+		{"POST", OpForce.Path, "{}", 400, "chain, epoch and replica are required"},
+		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},"replica":"x"}`, 400, "replica must be STORE/INCARNATION"},
+		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"reason":"gone"}`, 409, "--i-accept-data-loss"},
+		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true}`, 400, "the reason is missing"},
+		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"a\nb"}`, 400, "unprintable"},
+		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"` + strings.Repeat("x", 501) + `"}`, 400, "at most 500"},
 	} {
 		c := &fakeCluster{factor: 3}
 		code, p, text := ask(newTestAPI(t, c, io.Discard), signed(operatorKey(), tt.method, tt.path, sum(tt.body), tt.body))
@@ -257,7 +257,7 @@ func TestDryRunShowsTheRefusal(t *testing.T) {
 	for body, want := range map[string]bool{
 		`{"from":3,"to":1,"dry_run":true}`: true, `{"from":3,"to":1,"dry_run":true,"accept_data_loss":true}`: false, `{"from":3,"to":2,"dry_run":true}`: false,
 	} {
-		code, _, text := ask(newTestAPI(t, &fakeCluster{factor: 3}, io.Discard), signed(operatorKey(), "POST", PathFactor, sum(body), body))
+		code, _, text := ask(newTestAPI(t, &fakeCluster{factor: 3}, io.Discard), signed(operatorKey(), "POST", OpFactor.Path, sum(body), body))
 		require.Equal(t, 200, code, text)
 		require.Equal(t, want, strings.Contains(text, "the change needs a confirmation"), body)
 	}
@@ -269,7 +269,7 @@ func TestForcedStartIsLoggedAndRecorded(t *testing.T) {
 	c := &fakeCluster{factor: 3}
 	a := newTestAPI(t, c, &log)
 	body := `{"chain":7,"epoch":{"n":4},"replica":"0102030405060708090a0b0c0d0e0f10/2","reason":"both disks burnt","accept_data_loss":true}`
-	code, _, text := ask(a, signed(operatorKey(), "POST", PathForce, sum(body), body))
+	code, _, text := ask(a, signed(operatorKey(), "POST", OpForce.Path, sum(body), body))
 	require.Equal(t, 200, code, text)
 	require.Len(t, c.forced, 1)
 	require.Equal(t, "both disks burnt (by OPERATOR, 2026-11-25T12:00:00Z)", c.forced[0].Reason)
@@ -279,7 +279,7 @@ func TestForcedStartIsLoggedAndRecorded(t *testing.T) {
 	c.err = &Refusal{"somebody is alive"}
 	later := operatorKey()
 	later.Time = noon.Add(time.Second)
-	code, p, _ := ask(a, signed(later, "POST", PathForce, sum(body), body))
+	code, p, _ := ask(a, signed(later, "POST", OpForce.Path, sum(body), body))
 	require.Equal(t, 409, code)
 	require.Equal(t, Problem{"refused", "somebody is alive"}, p)
 	require.Contains(t, log.String(), "forced start failed")
@@ -287,7 +287,7 @@ func TestForcedStartIsLoggedAndRecorded(t *testing.T) {
 
 func TestHTTPStatusOfClusterErrors(t *testing.T) {
 	for err, want := range map[error]int{ErrUnavailable: 503, context.DeadlineExceeded: 503, errors.New("odd"): 500, &Refusal{"no"}: 409} {
-		code, _, _ := ask(newTestAPI(t, &fakeCluster{err: err}, io.Discard), signed(operatorKey(), "GET", PathStatus, sum(""), ""))
+		code, _, _ := ask(newTestAPI(t, &fakeCluster{err: err}, io.Discard), signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
 		require.Equal(t, want, code, err)
 	}
 }
@@ -298,28 +298,28 @@ func TestClient(t *testing.T) {
 	srv := httptest.NewServer(newTestAPI(t, c, io.Discard))
 	defer srv.Close()
 	client := Client{Addr: strings.TrimPrefix(srv.URL, "http://"), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
-	st, err := client.Status(t.Context())
+	st, err := OpStatus.Call(t.Context(), client, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, st.Factor)
-	look, err := client.Factor(t.Context(), FactorRequest{From: 3, To: 2, DryRun: true})
+	look, err := OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 2, DryRun: true})
 	require.NoError(t, err)
 	require.False(t, look.Changed)
 	require.Equal(t, 3, c.factor, "a dry run changes nothing")
 	require.Contains(t, strings.Join(look.Effects, " "), "45 chains lose members, one at a time, until they have 2")
 	require.Contains(t, strings.Join(look.Effects, " "), "With fewer than three disks, the loss of one can stop the cluster")
 	require.Contains(t, strings.Join(look.Effects, " "), "after --quarantine-grace (by default a day), or at once if the store is full")
-	look, err = client.Factor(t.Context(), FactorRequest{From: 3, To: 2})
+	look, err = OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 2})
 	require.NoError(t, err)
 	require.True(t, look.Changed)
 	require.Equal(t, 2, c.factor)
 	var no *Refusal
-	_, err = client.Factor(t.Context(), FactorRequest{From: 2, To: 7})
+	_, err = OpFactor.Call(t.Context(), client, FactorRequest{From: 2, To: 7})
 	require.ErrorAs(t, err, &no)
 	c.err = ErrUnavailable
-	_, err = client.Status(t.Context())
+	_, err = OpStatus.Call(t.Context(), client, nil)
 	require.ErrorIs(t, err, ErrUnavailable)
 	client.Secret = "hush-hush-78"
-	_, err = client.Status(t.Context())
+	_, err = OpStatus.Call(t.Context(), client, nil)
 	require.ErrorContains(t, err, "does not accept the keys: SignatureDoesNotMatch")
 	require.NotContains(t, err.Error(), "hush")
 }
@@ -333,7 +333,7 @@ func TestClientAtTheS3Listener(t *testing.T) {
 	}))
 	defer srv.Close()
 	client := Client{Addr: strings.TrimPrefix(srv.URL, "http://"), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
-	_, err := client.Status(t.Context())
+	_, err := OpStatus.Call(t.Context(), client, nil)
 	require.ErrorContains(t, err, "this is the S3 listener")
 }
 

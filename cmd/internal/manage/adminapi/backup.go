@@ -9,11 +9,11 @@ import (
 
 // This file has the part of the API that concerns backups of the masters.
 
-// Paths of the API.
-const (
-	PathBackup = "/v1/backup"
-	PathGiveUp = "/v1/restore/give-up"
-)
+// OpBackup returns a backup of the masters.
+var OpBackup = declare[NoBody, BackupResponse](Route{Path: "/v1/backup"})
+
+// OpGiveUp makes a restore of the masters stop waiting for some stores.
+var OpGiveUp = declare[GiveUpRequest, GiveUpResponse](Route{Path: "/v1/restore/give-up"})
 
 // Backups is the part of Cluster that concerns backups of the masters.
 type Backups interface {
@@ -58,21 +58,9 @@ type GiveUpResponse struct {
 	Stores []chain.StoreID `json:"stores"`
 }
 
-// Backup returns a backup of the masters.
-func (c Client) Backup(ctx context.Context) (out BackupResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathBackup, nil, &out)
-	return out, err
-}
-
-// GiveUp makes a restore stop waiting for some stores.
-func (c Client) GiveUp(ctx context.Context, in GiveUpRequest) (out GiveUpResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathGiveUp, in, &out)
-	return out, err
-}
-
 func (a *API) backup(ctx context.Context, access string, body []byte) (any, error) {
 	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", PathBackup)
+		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", OpBackup.Path)
 	}
 	file, err := a.cfg.Cluster.Backup(ctx)
 	if err != nil {

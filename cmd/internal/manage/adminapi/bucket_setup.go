@@ -9,11 +9,11 @@ import (
 	"catena/cmd/internal/manage/bucketspec"
 )
 
-// Paths of the requests about the settings of buckets.
-const (
-	PathApplyBucket = "/v1/buckets/apply"
-	PathListBuckets = "/v1/buckets/list"
-)
+// OpApplyBucket creates a bucket, and changes the settings that differ.
+var OpApplyBucket = declare[ApplyBucketRequest, bucketspec.Result](Route{Path: "/v1/buckets/apply", Parallel: 4, Replay: ReplayIAM})
+
+// OpListBuckets returns a page of the buckets of all accounts.
+var OpListBuckets = declare[ListBucketsRequest, BucketList](Route{Path: "/v1/buckets/list", Parallel: 4, Replay: ReplayAllowed})
 
 // BucketSetup is the part of Cluster that concerns the settings of buckets.
 type BucketSetup interface {
@@ -54,18 +54,6 @@ type ListedBucket struct {
 	Public    anonymous.Level `json:"public"`
 	// Encryption is empty in the answer of an earlier release.
 	Encryption bucketspec.Encryption `json:"encryption"`
-}
-
-// ApplyBucket creates or changes a bucket.
-func (c Client) ApplyBucket(ctx context.Context, in ApplyBucketRequest) (out bucketspec.Result, err error) {
-	err = c.call(ctx, http.MethodPost, PathApplyBucket, in, &out)
-	return out, err
-}
-
-// ListBuckets returns a page of buckets.
-func (c Client) ListBuckets(ctx context.Context, in ListBucketsRequest) (out BucketList, err error) {
-	err = c.call(ctx, http.MethodPost, PathListBuckets, in, &out)
-	return out, err
 }
 
 func (a *API) applyBucket(ctx context.Context, _ string, body []byte) (any, error) {

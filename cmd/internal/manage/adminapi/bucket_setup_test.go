@@ -26,10 +26,10 @@ func TestApplyBucketRequests(t *testing.T) {
 		"rule 1":              {Name: "site", Lifecycle: []bucketspec.LifecycleRule{{ExpireDays: -1}}},
 		"cors:":               {Name: "site", CORS: []bucketspec.CORSRule{{}}},
 	} {
-		_, err := c.ApplyBucket(t.Context(), ApplyBucketRequest{Spec: spec})
+		_, err := OpApplyBucket.Call(t.Context(), c, ApplyBucketRequest{Spec: spec})
 		require.ErrorContains(t, err, want)
 	}
-	out, err := c.ApplyBucket(t.Context(), ApplyBucketRequest{Spec: bucketspec.Spec{Name: "site", CORS: []bucketspec.CORSRule{}}})
+	out, err := OpApplyBucket.Call(t.Context(), c, ApplyBucketRequest{Spec: bucketspec.Spec{Name: "site", CORS: []bucketspec.CORSRule{}}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"lifecycle false, cors true"}, out.Changes, "an empty list removes rules, but an absent one must not")
 }

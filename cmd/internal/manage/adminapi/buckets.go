@@ -8,11 +8,11 @@ import (
 	"catena/s3api/route"
 )
 
-// Paths of the requests about buckets.
-const (
-	PathUsage  = "/v1/buckets/usage"
-	PathRewind = "/v1/buckets/rewind"
-)
+// OpUsage counts the objects and bytes of buckets.
+var OpUsage = declare[UsageRequest, UsageResponse](Route{Path: "/v1/buckets/usage", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+
+// OpRewind begins, advances or previews a restore or a clone of a bucket.
+var OpRewind = declare[RewindRequest, Rewind](Route{Path: "/v1/buckets/rewind", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
 
 // MaxUsageBuckets is the maximum number of buckets in a UsageRequest and in its response.
 const MaxUsageBuckets = 100
@@ -106,18 +106,6 @@ type Rewind struct {
 type FailedKey struct {
 	Key    string `json:"key"`
 	Reason string `json:"reason"`
-}
-
-// Usage returns what buckets contain.
-func (c Client) Usage(ctx context.Context, in UsageRequest) (out UsageResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathUsage, in, &out)
-	return out, err
-}
-
-// Rewind begins, advances or previews a restore or a clone.
-func (c Client) Rewind(ctx context.Context, in RewindRequest) (out Rewind, err error) {
-	err = c.call(ctx, http.MethodPost, PathRewind, in, &out)
-	return out, err
 }
 
 // CheckBucketNames returns an error for the first name that no bucket can have.

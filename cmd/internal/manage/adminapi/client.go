@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +19,7 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Client sends signed requests to a server's API.
+// Client sends signed requests to a server's API. Operation.Call takes it.
 type Client struct {
 	// Addr is the server's listen address. It may be a wildcard address.
 	Addr string
@@ -28,8 +27,8 @@ type Client struct {
 	TLS            *tls.Config
 	Access, Secret string
 	Now            func() time.Time
-	// direct replaces the network in a client from API.Direct.
-	direct func(ctx context.Context, method, path string, body []byte) ([]byte, error)
+	// Direct replaces the network in a client of its own process.
+	Direct func(ctx context.Context, r *Route, body []byte) ([]byte, error)
 }
 
 // PollEvery is how often a client that waits asks for the status.
@@ -38,68 +37,32 @@ const PollEvery = 500 * time.Millisecond
 // maxResponse bounds how much of a response is read.
 const maxResponse = 64 << 20
 
-// Status returns the status of the cluster.
-func (c Client) Status(ctx context.Context) (out Status, err error) {
-	err = c.call(ctx, http.MethodGet, PathStatus, nil, &out)
-	return out, err
-}
-
-// StatusJSON returns the status as the server sent it, including fields that this release does
-// not know.
-func (c Client) StatusJSON(ctx context.Context) (out json.RawMessage, err error) {
-	err = c.call(ctx, http.MethodGet, PathStatus, nil, &out)
-	return out, err
-}
-
-// Factor previews or changes the factor.
-func (c Client) Factor(ctx context.Context, in FactorRequest) (out FactorChange, err error) {
-	err = c.call(ctx, http.MethodPost, PathFactor, in, &out)
-	return out, err
-}
-
-// Force starts a chain from a replica that may lack acknowledged writes.
-func (c Client) Force(ctx context.Context, in ForceRequest) (out ForceResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathForce, in, &out)
-	return out, err
-}
-
-// call sends a request. It returns a *Refusal if the server refuses it.
-func (c Client) call(ctx context.Context, method, path string, in, out any) error {
-	var body []byte
-	if in != nil {
-		var err error
-		if body, err = json.Marshal(in); err != nil {
-			return err
-		}
-	}
-	if c.direct != nil {
-		response, err := c.direct(ctx, method, path, body)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(response, out)
+// exchange sends the body of a request, and returns that of a successful response.
+func (c Client) exchange(ctx context.Context, r *Route, body []byte) ([]byte, error) {
+	if c.Direct != nil {
+		return c.Direct(ctx, r, body)
 	}
 	scheme := "http"
 	if c.TLS != nil {
 		scheme = "https"
 	}
-	req, err := http.NewRequestWithContext(ctx, method, scheme+"://"+dialable(c.Addr)+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, r.Methods[0], scheme+"://"+dialable(c.Addr)+r.Path, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	res, err := c.sendSigned(req, body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer res.Body.Close()
 	response, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if res.StatusCode == http.StatusOK {
-		return json.Unmarshal(response, out)
+	if res.StatusCode != http.StatusOK {
+		return nil, responseError(r, res.StatusCode, response)
 	}
-	return responseError(path, res.StatusCode, response)
+	return response, nil
 }
 
 // sendSigned signs and sends a request. If the server asks for it, the request is signed again for that process. This happens
@@ -119,7 +82,7 @@ func (c Client) sendSigned(req *http.Request, body []byte) (*http.Response, erro
 	}
 }
 
-func responseError(path string, status int, response []byte) error {
+func responseError(r *Route, status int, response []byte) error {
 	switch {
 	case bytes.Contains(response, []byte("<Error>")): // S3 errors are XML
 		return errors.New("this is the S3 listener: give the address of the admin listener (--admin)")
@@ -138,8 +101,7 @@ func responseError(path string, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		needChains := []string{PathUsage, PathBucketCoding, PathConvert, PathRewind, PathAbortUploads, PathAccounts, PathQuotas, PathIAM, PathRehearse, PathSimulate}
-		if slices.Contains(needChains, path) { // the others need the masters
+		if r.NeedsChains {
 			return Temporary(errors.New(p.Message))
 		}
 		if p.Message == ErrUnavailable.Error() {

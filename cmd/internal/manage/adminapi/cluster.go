@@ -12,11 +12,11 @@ import (
 
 // This file has the part of the API that concerns several nodes.
 
-// Paths of the API.
-const (
-	PathToken   = "/v1/token"
-	PathUpgrade = "/v1/upgrade"
-)
+// OpToken creates a join token.
+var OpToken = declare[TokenRequest, TokenResponse](Route{Path: "/v1/token"})
+
+// OpUpgrade raises the feature level to the newest one.
+var OpUpgrade = declare[UpgradeRequest, UpgradeResponse](Route{Path: "/v1/upgrade"})
 
 // MaxTokenTTL is the longest lifetime of a join token.
 const MaxTokenTTL = 30 * 24 * time.Hour
@@ -85,26 +85,12 @@ type UpgradeRequest struct {
 	Without []string `json:"without"`
 }
 
+func (r UpgradeRequest) isEmpty() bool { return len(r.Without) == 0 }
+
 // UpgradeResponse is the response to POST /v1/upgrade. Both levels are equal if the cluster had the newest.
 type UpgradeResponse struct {
 	From uint32 `json:"from"`
 	To   uint32 `json:"to"`
-}
-
-// Token creates a join token.
-func (c Client) Token(ctx context.Context, in TokenRequest) (out TokenResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathToken, in, &out)
-	return out, err
-}
-
-// Upgrade raises the feature level.
-func (c Client) Upgrade(ctx context.Context, in UpgradeRequest) (out UpgradeResponse, err error) {
-	var body any // an older server accepts none
-	if len(in.Without) > 0 {
-		body = in
-	}
-	err = c.call(ctx, http.MethodPost, PathUpgrade, body, &out)
-	return out, err
 }
 
 // Parse returns the lifetime and the roles of the token, or an error if the request is invalid.

@@ -11,12 +11,11 @@ import (
 
 // This file has the part of the API that concerns erasure coding.
 
-// Paths of the API.
-const (
-	PathCoding       = "/v1/coding"
-	PathBucketCoding = "/v1/buckets/coding"
-	PathConvert      = "/v1/buckets/convert"
-)
+// OpCoding previews or enables a code.
+var OpCoding = declare[CodingRequest, CodingChange](Route{Path: "/v1/coding"})
+
+// OpBucketCoding returns or changes the erasure coding of a bucket.
+var OpBucketCoding = declare[BucketCodingRequest, BucketCoding](Route{Path: "/v1/buckets/coding", NeedsChains: true})
 
 // Coder is the part of Cluster that concerns erasure coding.
 type Coder interface {
@@ -109,12 +108,6 @@ type CodingChange struct {
 	Changed bool `json:"changed"`
 }
 
-// Coding previews or enables a code.
-func (c Client) Coding(ctx context.Context, in CodingRequest) (out CodingChange, err error) {
-	err = c.call(ctx, http.MethodPost, PathCoding, in, &out)
-	return out, err
-}
-
 func (a *API) coding(ctx context.Context, access string, body []byte) (any, error) {
 	var in CodingRequest
 	if err := decodeStrict(body, &in); err != nil {
@@ -166,12 +159,6 @@ type BucketCoding struct {
 	Effects []string      `json:"effects"`
 	Changed bool          `json:"changed"`
 	Objects *CodedObjects `json:"objects,omitempty"`
-}
-
-// BucketCoding returns or changes the settings of a bucket.
-func (c Client) BucketCoding(ctx context.Context, in BucketCodingRequest) (out BucketCoding, err error) {
-	err = c.call(ctx, http.MethodPost, PathBucketCoding, in, &out)
-	return out, err
 }
 
 func (a *API) bucketCoding(ctx context.Context, access string, body []byte) (any, error) {

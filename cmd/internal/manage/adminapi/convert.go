@@ -9,6 +9,9 @@ import (
 
 // This file has the part of the API that changes the storage class of existing versions.
 
+// OpConvert marks the next versions of a bucket for another storage class.
+var OpConvert = declare[ConvertRequest, Conversion](Route{Path: "/v1/buckets/convert", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+
 // The storage classes of S3.
 const (
 	ClassReplicated = tablet.ClassReplicated
@@ -51,12 +54,6 @@ type Conversion struct {
 	// After and AfterVersion identify the last version that was visited. They are empty if none is left.
 	After        string `json:"after,omitempty"`
 	AfterVersion string `json:"after_version,omitempty"`
-}
-
-// Convert marks the next versions of a bucket for conversion.
-func (c Client) Convert(ctx context.Context, in ConvertRequest) (out Conversion, err error) {
-	err = c.call(ctx, http.MethodPost, PathConvert, in, &out)
-	return out, err
 }
 
 func (a *API) convert(ctx context.Context, access string, body []byte) (any, error) {

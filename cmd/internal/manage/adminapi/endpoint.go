@@ -20,65 +20,76 @@ const (
 
 // endpoint handles the requests for one path.
 type endpoint struct {
-	path    string
-	methods []string
-	handle  func(ctx context.Context, access string, body []byte) (any, error)
+	*Route
+	handle func(ctx context.Context, access string, body []byte) (any, error)
 	// busy limits the handlers that run. Each path has its own limit, so that status does not wait for others.
 	busy chan struct{}
 }
 
 // endpoints returns all paths of the API.
 func (a *API) endpoints() []endpoint {
-	one := func() chan struct{} { return make(chan struct{}, 1) }
-	return []endpoint{
-		{PathStatus, []string{"GET"}, a.status, make(chan struct{}, 4)},
-		{PathFactor, []string{"POST", "PUT"}, a.factor, one()},
-		{PathCoding, []string{"POST"}, a.coding, one()},
-		{PathBucketCoding, []string{"POST"}, a.bucketCoding, one()},
-		{PathConvert, []string{"POST"}, a.convert, make(chan struct{}, 4)},
-		{PathPlan, []string{"POST"}, a.plan, one()},
-		{PathRepair, []string{"POST"}, a.repair, one()},
-		{PathMaintain, []string{"POST"}, a.maintain, one()},
-		{PathForce, []string{"POST"}, a.force, one()},
-		{PathQuarantine, []string{"POST"}, a.quarantine, one()},
-		{PathDrop, []string{"POST"}, a.drop, one()},
-		{PathScrub, []string{"POST"}, a.scrub, one()},
-		{PathToken, []string{"POST"}, a.token, one()},
-		{PathTrust, []string{"POST"}, a.trust, one()},
-		{PathUpgrade, []string{"POST"}, a.upgrade, one()},
-		{PathAddStore, []string{"POST"}, a.addStore, one()},
-		{PathBackup, []string{"POST"}, a.backup, one()},
-		{PathKeys, []string{"GET"}, a.keys, make(chan struct{}, 4)},
-		{PathReplaceKeys, []string{"POST"}, a.replaceKeys, one()},
-		{PathGiveUp, []string{"POST"}, a.giveUp, one()},
-		{PathUsage, []string{"POST"}, a.usage, make(chan struct{}, 4)},
-		{PathApplyBucket, []string{"POST"}, a.applyBucket, make(chan struct{}, 4)},
-		{PathListBuckets, []string{"POST"}, a.listBuckets, make(chan struct{}, 4)},
-		{PathObject, []string{"POST"}, a.object, make(chan struct{}, 4)},
-		{PathRewind, []string{"POST"}, a.rewind, make(chan struct{}, 4)},
-		{PathAbortUploads, []string{"POST"}, a.abortUploads, make(chan struct{}, 4)},
-		{PathFsck, []string{"POST"}, a.fsck, make(chan struct{}, 4)},
-		{PathAccounts, []string{"POST"}, a.accounts, one()},
-		{PathQuotas, []string{"POST"}, a.quotas, make(chan struct{}, 4)},
-		{PathIAM, []string{"POST"}, a.iam, make(chan struct{}, 4)},
-		{PathRehearse, []string{"POST"}, a.rehearse, one()},
-		{PathKMS, []string{"POST"}, a.kms, make(chan struct{}, 4)},
-		{PathEncrypt, []string{"POST"}, a.encrypt, make(chan struct{}, 4)},
-		{PathTrace, []string{"POST"}, a.trace, make(chan struct{}, 16)},
-		{PathSimulate, []string{"POST"}, a.simulate, make(chan struct{}, 4)},
+	all := []endpoint{
+		{Route: OpStatus.Route, handle: a.status},
+		{Route: OpFactor.Route, handle: a.factor},
+		{Route: OpCoding.Route, handle: a.coding},
+		{Route: OpBucketCoding.Route, handle: a.bucketCoding},
+		{Route: OpConvert.Route, handle: a.convert},
+		{Route: OpPlan.Route, handle: a.plan},
+		{Route: OpRepair.Route, handle: a.repair},
+		{Route: OpMaintain.Route, handle: a.maintain},
+		{Route: OpForce.Route, handle: a.force},
+		{Route: OpQuarantine.Route, handle: a.quarantine},
+		{Route: OpDrop.Route, handle: a.drop},
+		{Route: OpScrub.Route, handle: a.scrub},
+		{Route: OpToken.Route, handle: a.token},
+		{Route: OpTrust.Route, handle: a.trust},
+		{Route: OpUpgrade.Route, handle: a.upgrade},
+		{Route: OpAddStore.Route, handle: a.addStore},
+		{Route: OpBackup.Route, handle: a.backup},
+		{Route: OpKeys.Route, handle: a.keys},
+		{Route: OpReplaceKeys.Route, handle: a.replaceKeys},
+		{Route: OpGiveUp.Route, handle: a.giveUp},
+		{Route: OpUsage.Route, handle: a.usage},
+		{Route: OpApplyBucket.Route, handle: a.applyBucket},
+		{Route: OpListBuckets.Route, handle: a.listBuckets},
+		{Route: OpObject.Route, handle: a.object},
+		{Route: OpRewind.Route, handle: a.rewind},
+		{Route: OpAbortUploads.Route, handle: a.abortUploads},
+		{Route: OpFsck.Route, handle: a.fsck},
+		{Route: OpAccounts.Route, handle: a.accounts},
+		{Route: OpQuotas.Route, handle: a.quotas},
+		{Route: OpIAM.Route, handle: a.iam},
+		{Route: OpRehearse.Route, handle: a.rehearse},
+		{Route: OpKMS.Route, handle: a.kms},
+		{Route: OpEncrypt.Route, handle: a.encrypt},
+		{Route: OpTrace.Route, handle: a.trace},
+		{Route: OpSimulate.Route, handle: a.simulate},
 	}
+	for i := range all {
+		all[i].busy = make(chan struct{}, all[i].Parallel)
+	}
+	return all
+}
+
+// routeOf returns the route of a path. An unknown path has the default limits.
+func (a *API) routeOf(path string) *Route {
+	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.Path == path })
+	if i < 0 {
+		return &Route{MaxBody: DefaultMaxBody}
+	}
+	return a.paths[i].Route
 }
 
 func (a *API) find(method, path string) (*endpoint, error) {
-	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.path == path })
+	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.Path == path })
 	if i < 0 {
 		var known []string
 		for _, e := range a.paths {
-			known = append(known, e.path)
+			known = append(known, e.Path)
 		}
 		return nil, fail(http.StatusNotFound, "not_found", "unknown path %.100q; the API has %s", path, strings.Join(known, ", "))
 	}
-	if !slices.Contains(a.paths[i].methods, method) {
+	if !slices.Contains(a.paths[i].Methods, method) {
 		return nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "%s does not support %.20s", path, method)
 	}
 	return &a.paths[i], nil
@@ -100,13 +111,13 @@ func (e *endpoint) run(ctx context.Context, access string, body []byte) (any, er
 	case e.busy <- struct{}{}:
 	case <-work.Done():
 		return nil, fail(http.StatusServiceUnavailable, "busy", "earlier requests for %s have not ended: try again later. "+
-			"They may wait for a disk that hangs, which `catena status` shows", e.path)
+			"They may wait for a disk that hangs, which `catena status` shows", e.Path)
 	}
 	done := make(chan result, 1)
 	go func() {
 		defer func() {
 			if p := recover(); p != nil {
-				done <- result{err: fmt.Errorf("%s panicked: %v\n%s", e.path, p, debug.Stack())}
+				done <- result{err: fmt.Errorf("%s panicked: %v\n%s", e.Path, p, debug.Stack())}
 			}
 			<-e.busy
 		}()

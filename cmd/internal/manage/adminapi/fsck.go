@@ -2,13 +2,12 @@ package adminapi
 
 import (
 	"context"
-	"net/http"
 
 	"catena/chain"
 )
 
-// PathFsck is the path of the request that begins or follows a consistency check.
-const PathFsck = "/v1/fsck"
+// OpFsck begins or follows a consistency check.
+var OpFsck = declare[FsckRequest, Fsck](Route{Path: "/v1/fsck", Parallel: 4, Replay: ReplayJobs})
 
 // FsckRequest is the body of POST /v1/fsck.
 type FsckRequest struct {
@@ -44,12 +43,6 @@ type FsckFinding struct {
 	Bucket string `json:"bucket,omitempty"`
 	Key    string `json:"key,omitempty"`
 	Detail string `json:"detail"`
-}
-
-// Fsck begins or follows a consistency check.
-func (c Client) Fsck(ctx context.Context, in FsckRequest) (out Fsck, err error) {
-	err = c.call(ctx, http.MethodPost, PathFsck, in, &out)
-	return out, err
 }
 
 func (a *API) fsck(ctx context.Context, _ string, body []byte) (any, error) {

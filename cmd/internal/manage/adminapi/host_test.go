@@ -18,7 +18,7 @@ func TestDNSRebinding(t *testing.T) {
 		Handler(cfg, loopback).ServeHTTP(w, r)
 		return w
 	}
-	for _, path := range []string{"/metrics", "/healthz", "/debug/pprof/", PathStatus} {
+	for _, path := range []string{"/metrics", "/healthz", "/debug/pprof/", OpStatus.Path} {
 		for _, host := range []string{"evil.example", "evil.example:9001", "127.0.0.1.evil.example", "localhost.evil.example:9001", "192.0.2.1:9001", "[2001:db8::1]:9001", "0.0.0.0:9001"} {
 			w := request(true, host, path)
 			require.Equal(t, http.StatusMisdirectedRequest, w.Code, host+path)

@@ -10,11 +10,11 @@ import (
 
 // This file has the part of the API that concerns the root's keys and the cluster secret.
 
-// Paths of the API.
-const (
-	PathKeys        = "/v1/keys"
-	PathReplaceKeys = "/v1/keys/replace"
-)
+// OpKeys returns the state of the admin credentials and the cluster secret on all nodes.
+var OpKeys = declare[NoBody, Keys](Route{Path: "/v1/keys", Methods: []string{"GET"}, Parallel: 4})
+
+// OpReplaceKeys replaces the admin credentials or the cluster secret.
+var OpReplaceKeys = declare[ReplaceKeysRequest, Keys](Route{Path: "/v1/keys/replace"})
 
 // Keyring is the part of Cluster that concerns the root's keys and the cluster secret.
 type Keyring interface {
@@ -59,21 +59,9 @@ type ReplaceKeysRequest struct {
 	ClusterSecret bool   `json:"cluster_secret,omitempty"`
 }
 
-// Keys returns the state of the keys on all nodes.
-func (c Client) Keys(ctx context.Context) (out Keys, err error) {
-	err = c.call(ctx, http.MethodGet, PathKeys, nil, &out)
-	return out, err
-}
-
-// ReplaceKeys replaces the root's keys or the cluster secret.
-func (c Client) ReplaceKeys(ctx context.Context, in ReplaceKeysRequest) (out Keys, err error) {
-	err = c.call(ctx, http.MethodPost, PathReplaceKeys, in, &out)
-	return out, err
-}
-
 func (a *API) keys(ctx context.Context, _ string, body []byte) (any, error) {
 	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", PathKeys)
+		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", OpKeys.Path)
 	}
 	return a.cfg.Cluster.Keys(ctx)
 }

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Paths of the requests about encryption.
-const (
-	PathKMS     = "/v1/kms"
-	PathEncrypt = "/v1/buckets/encrypt"
-)
+// OpKMS manages named keys and the KMS root key.
+var OpKMS = declare[KMSRequest, KMSResponse](Route{Path: "/v1/kms", Parallel: 4, Replay: ReplayIAM})
+
+// OpEncrypt starts, shows or stops the background encryption of a bucket.
+var OpEncrypt = declare[EncryptRequest, EncryptJob](Route{Path: "/v1/buckets/encrypt", Parallel: 4, Replay: ReplayIAM})
 
 // Values of KMSRequest.Action.
 const (
@@ -120,18 +120,6 @@ type EncryptWait struct {
 	Detail string `json:"detail"`
 	// Until is about when it ends, or zero if that is unknown.
 	Until time.Time `json:"until,omitzero"`
-}
-
-// KMS manages named keys and the root key.
-func (c Client) KMS(ctx context.Context, in KMSRequest) (out KMSResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathKMS, in, &out)
-	return out, err
-}
-
-// Encrypt starts, shows or stops the background encryption of a bucket.
-func (c Client) Encrypt(ctx context.Context, in EncryptRequest) (out EncryptJob, err error) {
-	err = c.call(ctx, http.MethodPost, PathEncrypt, in, &out)
-	return out, err
 }
 
 // Validate returns an error if the request is malformed.

@@ -20,10 +20,10 @@ func TestALocalListenerMayHaveAnyName(t *testing.T) {
 	require.Error(t, srv.Certificate().VerifyHostname("localhost"))
 	trusted := &tls.Config{RootCAs: x509.NewCertPool()}
 	c := Client{Addr: strings.Replace(srv.Listener.Addr().String(), "127.0.0.1", "localhost", 1), Now: time.Now, TLS: trusted}
-	_, err := c.Status(t.Context())
+	_, err := OpStatus.Call(t.Context(), c, nil)
 	require.ErrorContains(t, err, "unknown authority")
 	trusted.RootCAs.AddCert(srv.Certificate())
-	_, err = c.Status(t.Context())
+	_, err = OpStatus.Call(t.Context(), c, nil)
 	require.NoError(t, err)
 	require.Same(t, trusted, ignoreNameIfLocal(trusted, "admin.example.com"))
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// PathMaintain is a path of the API.
-const PathMaintain = "/v1/maintain"
+// OpMaintain checks whether a host can stop, and begins or ends its maintenance.
+var OpMaintain = declare[MaintenanceRequest, Maintenance](Route{Path: "/v1/maintain"})
 
 // MaintenanceRequest is the body of POST /v1/maintain. It has either Seconds or End.
 type MaintenanceRequest struct {
@@ -29,12 +29,6 @@ type Maintenance struct {
 	// Changed reports whether the request took effect. Until is zero unless the host is in maintenance afterwards.
 	Changed bool      `json:"changed"`
 	Until   time.Time `json:"until,omitzero"`
-}
-
-// Maintain checks whether a host can stop, and begins or ends its maintenance.
-func (c Client) Maintain(ctx context.Context, in MaintenanceRequest) (out Maintenance, err error) {
-	err = c.call(ctx, http.MethodPost, PathMaintain, in, &out)
-	return out, err
 }
 
 func (a *API) maintain(ctx context.Context, access string, body []byte) (any, error) {

@@ -8,8 +8,8 @@ import (
 	"catena/chain"
 )
 
-// PathObject is the path of the request for the copies of an object.
-const PathObject = "/v1/buckets/object"
+// OpObject returns a page of the pieces of an object, with their copies.
+var OpObject = declare[ObjectRequest, Object](Route{Path: "/v1/buckets/object", Parallel: 4, Replay: ReplayObjects})
 
 // MaxDamagedObjects limits Status.DamagedObjects.
 const MaxDamagedObjects = 100
@@ -92,12 +92,6 @@ type PieceCopy struct {
 	State    string    `json:"state"`
 	Verified time.Time `json:"verified,omitzero"`
 	Error    string    `json:"error,omitempty"`
-}
-
-// Object returns a page of the pieces of an object.
-func (c Client) Object(ctx context.Context, in ObjectRequest) (out Object, err error) {
-	err = c.call(ctx, http.MethodPost, PathObject, in, &out)
-	return out, err
 }
 
 // Validate returns an error if the request is malformed.

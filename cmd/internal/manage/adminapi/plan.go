@@ -12,8 +12,8 @@ import (
 
 // This file has the part of the API that shows and changes where replicas move.
 
-// PathPlan is the API path that shows and changes the plan.
-const PathPlan = "/v1/plan"
+// OpPlan shows or changes where replicas move.
+var OpPlan = declare[PlanRequest, Plan](Route{Path: "/v1/plan"})
 
 // Planner is the part of Cluster that concerns the placement of replicas.
 type Planner interface {
@@ -101,12 +101,6 @@ type PlannedStore struct {
 	BytesAfter    int64  `json:"bytes_after"`
 	ReplicasNow   int    `json:"replicas_now"`
 	ReplicasAfter int    `json:"replicas_after"`
-}
-
-// Plan shows or changes the plan.
-func (c Client) Plan(ctx context.Context, in PlanRequest) (out Plan, err error) {
-	err = c.call(ctx, http.MethodPost, PathPlan, in, &out)
-	return out, err
 }
 
 func (a *API) plan(ctx context.Context, access string, body []byte) (any, error) {

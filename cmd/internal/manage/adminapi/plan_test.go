@@ -36,11 +36,11 @@ func TestPlanRequests(t *testing.T) {
 		{PlanRequest{Action: ActionAdd, Add: make([]ProposedStore, 101), DryRun: true}, "1 to 100 stores"},
 		{PlanRequest{Action: ActionAdd, Add: []ProposedStore{{Host: "h"}}, DryRun: true}, "needs capacity_bytes"},
 	} {
-		_, err := c.Plan(t.Context(), tt.in)
+		_, err := OpPlan.Call(t.Context(), c, tt.in)
 		require.ErrorContains(t, err, tt.want, "%+v", tt.in)
 	}
 	for _, in := range []PlanRequest{{}, {Action: ActionRemove, Node: id, DryRun: true}, {Action: ActionStop}} {
-		plan, err := c.Plan(t.Context(), in)
+		plan, err := OpPlan.Call(t.Context(), c, in)
 		require.NoError(t, err)
 		require.Equal(t, in.Action == ActionStop, plan.Paused)
 	}

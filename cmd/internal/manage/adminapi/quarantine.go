@@ -11,11 +11,11 @@ import (
 	"catena/chain"
 )
 
-// Paths of the quarantine. Both take a POST, because a signed request has no query.
-const (
-	PathQuarantine = "/v1/quarantine/list"
-	PathDrop       = "/v1/quarantine/drop"
-)
+// OpQuarantine lists copies in quarantine.
+var OpQuarantine = declare[QuarantineRequest, Quarantine](Route{Path: "/v1/quarantine/list"})
+
+// OpDrop deletes copies in quarantine.
+var OpDrop = declare[DropRequest, DropResponse](Route{Path: "/v1/quarantine/drop"})
 
 // MaxListed is the maximum number of copies in one response.
 const MaxListed = 10_000
@@ -173,16 +173,4 @@ func (a *API) drop(ctx context.Context, access string, body []byte) (any, error)
 	}
 	out.Copies, out.Bytes, out.Left = max(before.Copies-after.Copies, 0), max(before.Bytes-after.Bytes, 0), after.Copies
 	return out, nil
-}
-
-// Quarantine lists copies in quarantine.
-func (c Client) Quarantine(ctx context.Context, in QuarantineRequest) (out Quarantine, err error) {
-	err = c.call(ctx, http.MethodPost, PathQuarantine, in, &out)
-	return out, err
-}
-
-// Drop deletes copies in quarantine.
-func (c Client) Drop(ctx context.Context, in DropRequest) (out DropResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathDrop, in, &out)
-	return out, err
 }

@@ -45,19 +45,19 @@ func TestQuarantineIsListedAndDropped(t *testing.T) {
 		want       string
 		dropped    bool
 	}{
-		{PathQuarantine, `{}`, 200, `"copies":3,"bytes":300,"chains_not_full":[8]`, false},
-		{PathQuarantine, `{"chain":7,"max":1}`, 200, `"copies":2`, false},
-		{PathQuarantine, `{"max":10001}`, 400, "max must be between 0 and 10000", false},
-		{PathQuarantine, `{"store":"d1"}`, 400, "store must be 32 hex digits", false},
-		{PathQuarantine, `{"chunk":"12"}`, 400, "chunk must be BLOB:ORDINAL", false},
-		{PathQuarantine, `{` + chunk + `}`, 200, `"copies":3`, false},
-		{PathDrop, `{}`, 400, "want either all", false},
-		{PathDrop, `{"all":true,"chain":7}`, 400, "want either all", false},
-		{PathDrop, `{"all":true,"dry_run":true}`, 200, `{"copies":3,"bytes":300,"left":0,"chains_not_full":[8]}`, false},
-		{PathDrop, `{"all":true}`, 409, "chain 8 lacks a member", false},
-		{PathDrop, `{"chain":9}`, 200, `"copies":0`, false},
-		{PathDrop, `{"chain":7}`, 200, `"copies":2,"bytes":200,"left":0`, true},
-		{PathDrop, `{"all":true,"accept_data_loss":true}`, 200, `"copies":3`, true},
+		{OpQuarantine.Path, `{}`, 200, `"copies":3,"bytes":300,"chains_not_full":[8]`, false},
+		{OpQuarantine.Path, `{"chain":7,"max":1}`, 200, `"copies":2`, false},
+		{OpQuarantine.Path, `{"max":10001}`, 400, "max must be between 0 and 10000", false},
+		{OpQuarantine.Path, `{"store":"d1"}`, 400, "store must be 32 hex digits", false},
+		{OpQuarantine.Path, `{"chunk":"12"}`, 400, "chunk must be BLOB:ORDINAL", false},
+		{OpQuarantine.Path, `{` + chunk + `}`, 200, `"copies":3`, false},
+		{OpDrop.Path, `{}`, 400, "want either all", false},
+		{OpDrop.Path, `{"all":true,"chain":7}`, 400, "want either all", false},
+		{OpDrop.Path, `{"all":true,"dry_run":true}`, 200, `{"copies":3,"bytes":300,"left":0,"chains_not_full":[8]}`, false},
+		{OpDrop.Path, `{"all":true}`, 409, "chain 8 lacks a member", false},
+		{OpDrop.Path, `{"chain":9}`, 200, `"copies":0`, false},
+		{OpDrop.Path, `{"chain":7}`, 200, `"copies":2,"bytes":200,"left":0`, true},
+		{OpDrop.Path, `{"all":true,"accept_data_loss":true}`, 200, `"copies":3`, true},
 	} {
 		var log bytes.Buffer
 		c := &fakeCluster{}
@@ -67,7 +67,7 @@ func TestQuarantineIsListedAndDropped(t *testing.T) {
 		require.Equal(t, tt.dropped, c.dropped, tt.body)
 		require.Equal(t, tt.dropped, strings.Contains(log.String(), "access_key=OPERATOR"), "who dropped them is logged")
 	}
-	code, _, _ := ask(newTestAPI(t, &fakeCluster{err: ErrUnavailable}, io.Discard), signed(operatorKey(), "POST", PathDrop, sum(`{"all":true}`), `{"all":true}`))
+	code, _, _ := ask(newTestAPI(t, &fakeCluster{err: ErrUnavailable}, io.Discard), signed(operatorKey(), "POST", OpDrop.Path, sum(`{"all":true}`), `{"all":true}`))
 	require.Equal(t, 503, code)
 }
 
@@ -90,7 +90,7 @@ func TestStatusDoesNotWaitForDropsThatHang(t *testing.T) {
 		a := newTestAPI(t, c, io.Discard)
 		drop := func(i int) (int, string) {
 			body := strings.Repeat(" ", i) + `{"chain":7}` // a repeated change is refused
-			code, p, _ := ask(a, signed(operatorKey(), "POST", PathDrop, sum(body), body))
+			code, p, _ := ask(a, signed(operatorKey(), "POST", OpDrop.Path, sum(body), body))
 			return code, p.Message
 		}
 		begin, messages := time.Now(), make(chan string, 5)
@@ -102,7 +102,7 @@ func TestStatusDoesNotWaitForDropsThatHang(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		code, _, text := ask(a, signed(operatorKey(), "GET", PathStatus, sum(""), ""))
+		code, _, text := ask(a, signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
 		require.Equal(t, 200, code, text)
 		require.Zero(t, time.Since(begin))
 

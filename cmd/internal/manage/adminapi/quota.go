@@ -7,8 +7,8 @@ import (
 	"catena/s3api/quota"
 )
 
-// PathQuotas is the path of the requests about quotas.
-const PathQuotas = "/v1/quotas"
+// OpQuotas sets, removes or lists the quotas of accounts and buckets.
+var OpQuotas = declare[QuotasRequest, QuotasResponse](Route{Path: "/v1/quotas", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
 
 // Values of QuotasRequest.Action.
 const (
@@ -60,12 +60,6 @@ func (r QuotasRequest) Validate() error {
 		return CheckBucketNames(r.Bucket)
 	}
 	return nil
-}
-
-// Quotas sets, removes or lists quotas.
-func (c Client) Quotas(ctx context.Context, in QuotasRequest) (out QuotasResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathQuotas, in, &out)
-	return out, err
 }
 
 func (a *API) quotas(ctx context.Context, _ string, body []byte) (any, error) {

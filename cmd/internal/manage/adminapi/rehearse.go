@@ -4,29 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
 )
 
-// PathRehearse is the path of a RehearseRequest.
-const PathRehearse = "/v1/rehearse"
-
-const (
-	// maxIAMBody has room for the longest document that IAM takes, so that only IAM's limits apply.
-	maxIAMBody = 1 << 20
-	// maxRehearsalBody has room for several thousand users with their policies and keys.
-	maxRehearsalBody = 16 << 20
-)
-
-// bodyLimit returns the size of the largest body for a path.
-func bodyLimit(path string) int {
-	switch path {
-	case PathIAM:
-		return maxIAMBody
-	case PathRehearse:
-		return maxRehearsalBody
-	}
-	return maxBody
-}
+// OpRehearse returns the changes that IAM would refuse. The body has room for several thousand users with their policies and keys.
+var OpRehearse = declare[RehearseRequest, RehearseResponse](Route{
+	Path: "/v1/rehearse", Parallel: 4, Replay: ReplayIAM, NeedsChains: true, MaxBody: 16 << 20,
+})
 
 // unknownPathError is the response of an earlier release to a newer request.
 type unknownPathError string
@@ -61,27 +44,26 @@ type RefusedChange struct {
 	Message string `json:"message"`
 }
 
-// Rehearse returns the changes that IAM would refuse. It checks as many as fit into a request, and none at a server of an earlier release.
-func (c Client) Rehearse(ctx context.Context, in RehearseRequest) (out RehearseResponse, err error) {
+// Rehearse calls OpRehearse. It checks as many changes as fit into a request, and none at a server of an earlier release.
+func Rehearse(ctx context.Context, c Client, in RehearseRequest) (out RehearseResponse, err error) {
 	// An earlier release may close the connection during a large body, so an empty request goes first.
-	err = c.call(ctx, http.MethodPost, PathRehearse, RehearseRequest{Account: in.Account}, &out)
+	out, err = OpRehearse.Call(ctx, c, RehearseRequest{Account: in.Account})
 	if _, isOld := errors.AsType[unknownPathError](err); isOld {
 		return out, nil
 	}
 	if err != nil {
 		return out, err
 	}
-	size := maxBody // for the other fields
+	size := DefaultMaxBody // for the other fields
 	for i, change := range in.Changes {
 		encoded, _ := json.Marshal(change) // cannot fail
 		size += len(encoded) + len(",")
-		if size > maxRehearsalBody {
+		if size > OpRehearse.MaxBody {
 			in.Changes = in.Changes[:i]
 			break
 		}
 	}
-	err = c.call(ctx, http.MethodPost, PathRehearse, in, &out)
-	return out, err
+	return OpRehearse.Call(ctx, c, in)
 }
 
 func (a *API) rehearse(ctx context.Context, _ string, body []byte) (any, error) {

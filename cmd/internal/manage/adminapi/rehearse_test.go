@@ -11,24 +11,24 @@ import (
 )
 
 func TestRehearsalAtAnEarlierReleaseChecksNothing(t *testing.T) {
-	c := Client{direct: func(_ context.Context, _, path string, body []byte) ([]byte, error) {
-		require.Less(t, len(body), maxBody)
-		return nil, responseError(path, http.StatusNotFound, []byte(`{"code": "not_found"}`))
+	c := Client{Direct: func(_ context.Context, r *Route, body []byte) ([]byte, error) {
+		require.Less(t, len(body), DefaultMaxBody)
+		return nil, responseError(r, http.StatusNotFound, []byte(`{"code": "not_found"}`))
 	}}
-	out, err := c.Rehearse(t.Context(), RehearseRequest{Changes: make([]IAMChange, maxBody)})
+	out, err := Rehearse(t.Context(), c, RehearseRequest{Changes: make([]IAMChange, DefaultMaxBody)})
 	require.NoError(t, err)
 	require.Zero(t, out.Checked)
 }
 
 func TestRehearsalSendsWhatFits(t *testing.T) {
-	c := Client{direct: func(_ context.Context, _, path string, body []byte) ([]byte, error) {
-		require.LessOrEqual(t, len(body), bodyLimit(path))
+	c := Client{Direct: func(_ context.Context, r *Route, body []byte) ([]byte, error) {
+		require.LessOrEqual(t, len(body), r.MaxBody)
 		var in RehearseRequest
 		require.NoError(t, decodeStrict(body, &in))
 		return json.Marshal(RehearseResponse{Checked: len(in.Changes)})
 	}}
-	half := IAMChange{Action: strings.Repeat("x", maxRehearsalBody/2)}
-	out, err := c.Rehearse(t.Context(), RehearseRequest{Changes: []IAMChange{{}, half, half, {}}})
+	half := IAMChange{Action: strings.Repeat("x", OpRehearse.MaxBody/2)}
+	out, err := Rehearse(t.Context(), c, RehearseRequest{Changes: []IAMChange{{}, half, half, {}}})
 	require.NoError(t, err)
 	require.Equal(t, 2, out.Checked)
 }

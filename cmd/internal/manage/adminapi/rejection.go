@@ -25,7 +25,7 @@ func (a *API) reportRejection(r *http.Request, p *problem) {
 	}
 	rejection := Rejection{Claim: sigv4.ClaimOf(fieldsOf(r), nil), Addr: r.RemoteAddr, Status: p.status, Code: p.Code}
 	if e, err := a.find(r.Method, r.URL.Path); err == nil {
-		rejection.Path = e.path
+		rejection.Path = e.Path
 	}
 	a.rejections.add(a.cfg.Log, rejection, a.cfg.Now())
 	if a.cfg.OnRejection != nil {

@@ -7,8 +7,8 @@ import (
 	"catena/master/state"
 )
 
-// PathRepair is a path of the API.
-const PathRepair = "/v1/repair"
+// OpRepair changes the settings of repair.
+var OpRepair = declare[RepairRequest, RepairSettings](Route{Path: "/v1/repair"})
 
 // Repairer is the part of Cluster that controls when and how fast lost copies are replaced.
 type Repairer interface {
@@ -58,19 +58,13 @@ func (r RepairRequest) Command() *state.SetRepair {
 	return c
 }
 
-// SetRepair changes the settings of repair.
-func (c Client) SetRepair(ctx context.Context, in RepairRequest) (out RepairSettings, err error) {
-	err = c.call(ctx, http.MethodPost, PathRepair, in, &out)
-	return out, err
-}
-
 func (a *API) repair(ctx context.Context, access string, body []byte) (any, error) {
 	var in RepairRequest
 	if err := decodeStrict(body, &in); err != nil {
 		return nil, err
 	}
 	if in == (RepairRequest{}) {
-		return nil, fail(http.StatusBadRequest, "bad_request", "the request names no setting; %s shows them", PathStatus)
+		return nil, fail(http.StatusBadRequest, "bad_request", "the request names no setting; %s shows them", OpStatus.Path)
 	}
 	if err := in.Command().Validate(); err != nil {
 		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)

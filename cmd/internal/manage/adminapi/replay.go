@@ -39,8 +39,13 @@ type seenChanges struct {
 	swept time.Time
 }
 
-func newSeenChanges(limit int) seenChanges {
-	return seenChanges{at: map[[32]byte]time.Time{}, limit: limit}
+// newSeen returns the room of each class of requests that must not be repeated.
+func newSeen() map[Replay]*seenChanges {
+	room := func(limit int) *seenChanges { return &seenChanges{at: map[[32]byte]time.Time{}, limit: limit} }
+	return map[Replay]*seenChanges{
+		ReplayChanges: room(maxSeen), ReplayJobs: room(maxSeen),
+		ReplayIAM: room(maxSeenBulk), ReplayObjects: room(maxSeenBulk), ReplayTraces: room(maxSeenBulk),
+	}
 }
 
 // errReplay is returned for a change that was already received.
@@ -84,19 +89,10 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 	return nil
 }
 
-// seenFor returns where a request is remembered, or nil if it changes nothing.
+// seenFor returns where a request is remembered, or nil if it may be repeated.
 func (a *API) seenFor(r *http.Request) *seenChanges {
-	switch path := r.URL.Path; {
-	case r.Method == http.MethodGet, path == PathUsage, path == PathListBuckets, path == PathSimulate:
+	if r.Method == http.MethodGet {
 		return nil
-	case path == PathRewind, path == PathAbortUploads, path == PathConvert, path == PathFsck: // a check changes nothing, but it loads all disks
-		return &a.seenJobs
-	case path == PathIAM, path == PathRehearse, path == PathAccounts, path == PathQuotas, path == PathApplyBucket, path == PathKMS, path == PathEncrypt:
-		return &a.seenIAM
-	case path == PathObject:
-		return &a.seenObjects
-	case path == PathTrace: // a replay would take requests from the watcher
-		return &a.seenTraces
 	}
-	return &a.seen
+	return a.seen[a.routeOf(r.URL.Path).Replay]
 }

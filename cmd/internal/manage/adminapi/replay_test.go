@@ -21,9 +21,9 @@ func TestAnotherSpellingIsStillAReplay(t *testing.T) {
 		"escaped path":  func(r *http.Request) { r.RequestURI = "/v1/%66actor" },
 	} {
 		a := newTestAPI(t, &fakeCluster{factor: 3}, io.Discard)
-		code, _, _ := ask(a, signed(operatorKey(), "PUT", PathFactor, sum(body), body))
+		code, _, _ := ask(a, signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body))
 		require.Equal(t, 200, code)
-		r := signed(operatorKey(), "PUT", PathFactor, sum(body), body)
+		r := signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body)
 		change(r)
 		_, p, _ := ask(a, r)
 		require.Equal(t, errReplay.Error(), p.Message, name)
@@ -41,7 +41,7 @@ func recordChange(t *testing.T, nodes ...http.Handler) (recorded [][]byte) {
 		nodes[len(recorded)%len(nodes)].ServeHTTP(w, r)
 	}))
 	client := Client{Addr: proxy.Listener.Addr().String(), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
-	_, err := client.Factor(t.Context(), FactorRequest{From: 3, To: 3})
+	_, err := OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 3})
 	proxy.Close()
 	require.NoError(t, err)
 	return recorded
@@ -74,9 +74,9 @@ func TestObjectChecksDoNotBlockChanges(t *testing.T) {
 		return a.seenFor(httptest.NewRequest("POST", path, nil)).add([32]byte{byte(i), byte(i >> 8)}, time.Time{})
 	}
 	for i := range maxSeen {
-		require.NoError(t, add(PathObject, i))
+		require.NoError(t, add(OpObject.Path, i))
 	}
-	for _, path := range []string{PathFactor, PathFsck, PathObject} {
+	for _, path := range []string{OpFactor.Path, OpFsck.Path, OpObject.Path} {
 		require.NoError(t, add(path, maxSeen), path)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// PathScrub starts a scrub.
-const PathScrub = "/v1/scrub"
+// OpScrub starts or stops a pass of the scrub on every store.
+var OpScrub = declare[ScrubRequest, ScrubResponse](Route{Path: "/v1/scrub"})
 
 // Scrubber is the part of Cluster that verifies the stores.
 type Scrubber interface {
@@ -60,10 +60,4 @@ func (a *API) scrub(ctx context.Context, access string, body []byte) (any, error
 	}
 	a.cfg.Log.Info("scrub requested", "id", in.ID, "stop", in.Stop, "access_key", access)
 	return a.cfg.Cluster.Scrub(ctx, in)
-}
-
-// Scrub starts a pass on every store.
-func (c Client) Scrub(ctx context.Context, in ScrubRequest) (out ScrubResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathScrub, in, &out)
-	return out, err
 }

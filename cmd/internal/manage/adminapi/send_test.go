@@ -37,7 +37,7 @@ func TestClientsTryAgainIfTheirConnectionIsClosed(t *testing.T) {
 		"": func(addr string) error { return Check(t.Context(), addr) },
 		`{"from":3,"to":2,"dry_run":false,"accept_data_loss":false}`: func(addr string) error {
 			c := Client{Addr: addr, Access: "a", Secret: "hush-hush-77", Now: time.Now}
-			_, err := c.Factor(t.Context(), FactorRequest{From: 3, To: 2})
+			_, err := OpFactor.Call(t.Context(), c, FactorRequest{From: 3, To: 2})
 			return err
 		},
 	} {

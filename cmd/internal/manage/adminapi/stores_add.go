@@ -10,8 +10,8 @@ import (
 	"catena/chain"
 )
 
-// PathAddStore is the path of the API that adds a directory to a running node.
-const PathAddStore = "/v1/stores/add"
+// OpAddStore creates a store in an empty directory of a running node.
+var OpAddStore = declare[AddStoreRequest, AddStoreResponse](Route{Path: "/v1/stores/add"})
 
 // maxPath limits the length of a directory's path, in bytes.
 const maxPath = 1024
@@ -61,12 +61,6 @@ func (r AddStoreRequest) Validate() error {
 		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, chain.ClassHDD)
 	}
 	return nil
-}
-
-// AddStore creates a store in an empty directory of a running node.
-func (c Client) AddStore(ctx context.Context, in AddStoreRequest) (out AddStoreResponse, err error) {
-	err = c.call(ctx, http.MethodPost, PathAddStore, in, &out)
-	return out, err
 }
 
 func (a *API) addStore(ctx context.Context, access string, body []byte) (any, error) {

@@ -10,8 +10,8 @@ import (
 	"catena/cmd/internal/base/phrase"
 )
 
-// PathTrace takes an activity.Poll, and returns a Trace.
-const PathTrace = "/v1/trace"
+// OpTrace returns the requests to S3 since the last equal poll.
+var OpTrace = declare[activity.Poll, Trace](Route{Path: "/v1/trace", Parallel: 16, Replay: ReplayTraces})
 
 // Tracer is the part of Cluster that shows requests as they end.
 type Tracer interface {
@@ -43,12 +43,6 @@ func (c Coverage) Describe() string {
 		return "the only gateway"
 	}
 	return fmt.Sprintf("all %d gateways", c.Gateways)
-}
-
-// Trace returns the requests since the last equal poll.
-func (c Client) Trace(ctx context.Context, in activity.Poll) (out Trace, err error) {
-	err = c.call(ctx, http.MethodPost, PathTrace, in, &out)
-	return out, err
 }
 
 func (a *API) trace(ctx context.Context, access string, body []byte) (any, error) {

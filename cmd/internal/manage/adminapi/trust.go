@@ -8,8 +8,8 @@ import (
 	"catena/master/state"
 )
 
-// PathTrust is a path of the API.
-const PathTrust = "/v1/trust"
+// OpTrust begins to replace a secret between the nodes.
+var OpTrust = declare[TrustRequest, struct{}](Route{Path: "/v1/trust"})
 
 // Trust describes the secrets between the nodes.
 type Trust struct {
@@ -28,11 +28,6 @@ type TrustRequest struct {
 	Action state.TrustKind `json:"action"`
 	// Node is the id of a node, for the actions that concern one.
 	Node string `json:"node,omitempty"`
-}
-
-// ChangeTrust begins to replace a secret between the nodes. Status.Trust has the progress.
-func (c Client) ChangeTrust(ctx context.Context, in TrustRequest) error {
-	return c.call(ctx, http.MethodPost, PathTrust, in, &struct{}{})
 }
 
 func (a *API) trust(ctx context.Context, access string, body []byte) (any, error) {

@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// PathAbortUploads is the path of the request that aborts idle multipart uploads.
-const PathAbortUploads = "/v1/buckets/abort-uploads"
+// OpAbortUploads aborts a page of idle multipart uploads.
+var OpAbortUploads = declare[AbortUploadsRequest, AbortedUploads](Route{
+	Path: "/v1/buckets/abort-uploads", Parallel: 4, Replay: ReplayJobs, NeedsChains: true,
+})
 
 // maxIdleSeconds is a century, which a time.Duration can hold.
 const maxIdleSeconds = int64(100 * 365 * 24 * time.Hour / time.Second)
@@ -62,12 +64,6 @@ type AbortedUpload struct {
 	Key         string `json:"key"`
 	Bytes       int64  `json:"bytes"`
 	IdleSeconds int64  `json:"idle_seconds"`
-}
-
-// AbortUploads aborts a page of idle uploads.
-func (c Client) AbortUploads(ctx context.Context, in AbortUploadsRequest) (out AbortedUploads, err error) {
-	err = c.call(ctx, http.MethodPost, PathAbortUploads, in, &out)
-	return out, err
 }
 
 // Validate returns an error if the request is malformed. The cluster checks After.

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,12 +11,17 @@ import (
 	"catena/chain"
 )
 
-// Paths of the API.
-const (
-	PathStatus = "/v1/status"
-	PathFactor = "/v1/factor"
-	PathForce  = "/v1/force"
-)
+// OpStatus returns the state of the masters, stores and chains.
+var OpStatus = declare[NoBody, Status](Route{Path: "/v1/status", Methods: []string{"GET"}, Parallel: 4})
+
+// OpStatusJSON is OpStatus with the response as the server sent it, including fields that this release does not know.
+var OpStatusJSON = Operation[NoBody, json.RawMessage](OpStatus)
+
+// OpFactor previews or changes the number of copies.
+var OpFactor = declare[FactorRequest, FactorChange](Route{Path: "/v1/factor", Methods: []string{"POST", "PUT"}})
+
+// OpForce starts a chain from a replica that may lack acknowledged writes.
+var OpForce = declare[ForceRequest, ForceResponse](Route{Path: "/v1/force"})
 
 // Status is the response to GET /v1/status.
 type Status struct {

@@ -73,7 +73,7 @@ func (x *Rehearsal) Run(ctx context.Context) (refused []Refused, unchecked int, 
 	}
 	var out adminapi.RehearseResponse
 	err = x.run(ctx, func(ctx context.Context, c adminapi.Client) (err error) {
-		out, err = c.Rehearse(ctx, adminapi.RehearseRequest{Account: x.account, Changes: x.changes})
+		out, err = adminapi.Rehearse(ctx, c, adminapi.RehearseRequest{Account: x.account, Changes: x.changes})
 		return err
 	})
 	if err != nil {

@@ -33,7 +33,7 @@ func Connect(run func(context.Context, func(context.Context, adminapi.Client) er
 
 func (r Remote) send(ctx context.Context, action string, p params) (xml string, err error) {
 	err = r.run(ctx, func(ctx context.Context, c adminapi.Client) error {
-		out, err := c.IAM(ctx, adminapi.IAMRequest{Account: r.account, Action: action, Params: p})
+		out, err := adminapi.OpIAM.Call(ctx, c, adminapi.IAMRequest{Account: r.account, Action: action, Params: p})
 		xml = out.XML
 		return err
 	})
@@ -42,7 +42,7 @@ func (r Remote) send(ctx context.Context, action string, p params) (xml string, 
 
 func (r Remote) onAccount(ctx context.Context, in adminapi.AccountsRequest) (account adminapi.Account, err error) {
 	err = r.run(ctx, func(ctx context.Context, c adminapi.Client) error {
-		out, err := c.Accounts(ctx, in)
+		out, err := adminapi.OpAccounts.Call(ctx, c, in)
 		if len(out.Accounts) > 0 {
 			account = out.Accounts[0]
 		}

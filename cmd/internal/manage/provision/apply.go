@@ -127,7 +127,7 @@ func refuse(format string, args ...any) error {
 // Bucket applies one spec. exists, unless it is nil, says whether the bucket must exist or must be new.
 func (a Applier) Bucket(ctx context.Context, b bucketspec.Spec, exists *bool) error {
 	return a.Call(ctx, func(ctx context.Context, c adminapi.Client) error {
-		out, err := c.ApplyBucket(ctx, adminapi.ApplyBucketRequest{Spec: b, Account: a.Account, Exists: exists, DryRun: a.DryRun})
+		out, err := adminapi.OpApplyBucket.Call(ctx, c, adminapi.ApplyBucketRequest{Spec: b, Account: a.Account, Exists: exists, DryRun: a.DryRun})
 		for _, action := range out.Changes {
 			a.Changed(Change{"bucket", b.Name, action})
 		}

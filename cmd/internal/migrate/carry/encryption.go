@@ -49,7 +49,7 @@ func (c *Carrier) ensureKey(ctx context.Context, account, id string) (string, er
 		return name, nil
 	}
 	err = c.cfg.Admin(ctx, func(ctx context.Context, client adminapi.Client) error {
-		_, err := client.KMS(ctx, adminapi.KMSRequest{Action: adminapi.KMSEnsure, Account: account, Name: name})
+		_, err := adminapi.OpKMS.Call(ctx, client, adminapi.KMSRequest{Action: adminapi.KMSEnsure, Account: account, Name: name})
 		return err
 	})
 	if err == nil {

@@ -61,7 +61,7 @@ func (r *bucketRun) dropCoding(ctx context.Context) error {
 		return nil
 	}
 	return r.cfg.Admin(ctx, func(ctx context.Context, c adminapi.Client) error {
-		if status, err := c.Status(ctx); err != nil || status.Coding != nil {
+		if status, err := adminapi.OpStatus.Call(ctx, c, nil); err != nil || status.Coding != nil {
 			return err
 		}
 		for i, rule := range doc.Children {

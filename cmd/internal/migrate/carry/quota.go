@@ -45,7 +45,7 @@ func (r *bucketRun) carryQuota(ctx context.Context) error {
 }
 
 func (r *bucketRun) setQuota(ctx context.Context, c adminapi.Client, limit int64) error {
-	all, err := c.Quotas(ctx, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
+	all, err := adminapi.OpQuotas.Call(ctx, c, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (r *bucketRun) setQuota(ctx context.Context, c adminapi.Client, limit int64
 		if limit == 0 {
 			in.Action = adminapi.RemoveQuota
 		}
-		if _, err := c.Quotas(ctx, in); err != nil {
+		if _, err := adminapi.OpQuotas.Call(ctx, c, in); err != nil {
 			return err
 		}
 	}

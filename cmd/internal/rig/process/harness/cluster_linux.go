@@ -160,7 +160,7 @@ func (c *Cluster) Grow(ctx context.Context) error {
 func (c *Cluster) setFactor(ctx context.Context) error {
 	st, n, err := c.status(ctx)
 	if err == nil && st.Factor != factor {
-		_, err = n.Admin().Factor(ctx, adminapi.FactorRequest{From: st.Factor, To: factor})
+		_, err = adminapi.OpFactor.Call(ctx, n.Admin(), adminapi.FactorRequest{From: st.Factor, To: factor})
 	}
 	return err
 }

@@ -68,7 +68,7 @@ func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, err
 func (n *Node) status(ctx context.Context) (adminapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return n.Admin().Status(ctx)
+	return adminapi.OpStatus.Call(ctx, n.Admin(), nil)
 }
 
 // Leader returns the node of the leading master.

@@ -112,7 +112,7 @@ func (h *host) refuses(command, reason string) {
 }
 
 func (h *host) kms(action, name string) (adminapi.KMSResponse, error) {
-	return h.opts.AdminClient().KMS(h.t.Context(), adminapi.KMSRequest{Action: action, Name: name})
+	return adminapi.OpKMS.Call(h.t.Context(), h.opts.AdminClient(), adminapi.KMSRequest{Action: action, Name: name})
 }
 
 func (h *host) await(what string, check func() error) {

@@ -42,7 +42,7 @@ func TestNamedKeys(t *testing.T) {
 
 	mine, err := h.kms(adminapi.KMSEnsure, "app")
 	require.NoError(t, err)
-	added, err := h.opts.AdminClient().Accounts(t.Context(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: "acme"})
+	added, err := adminapi.OpAccounts.Call(t.Context(), h.opts.AdminClient(), adminapi.AccountsRequest{Action: adminapi.AddAccount, Account: "acme"})
 	require.NoError(t, err)
 	acme := h.client(added.Accounts[0].AccessKey, added.Accounts[0].SecretKey)
 	require.NoError(t, acme.MakeBucket(t.Context(), "acme", minio.MakeBucketOptions{}))
@@ -196,7 +196,7 @@ func TestAHostMissesANewRootKeyAndANewSecret(t *testing.T) {
 	first.kill()
 	hosts[1].kill()
 	late.launch()
-	late.await("the keys", func() error { _, err := late.opts.AdminClient().Keys(t.Context()); return err })
+	late.await("the keys", func() error { _, err := adminapi.OpKeys.Call(t.Context(), late.opts.AdminClient(), nil); return err })
 	for _, h := range hosts[:2] {
 		h.launch("--kms-key-file", file)
 	}

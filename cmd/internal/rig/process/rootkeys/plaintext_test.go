@@ -91,7 +91,7 @@ func filesWithMarker(t *testing.T, hosts ...*host) (found []string) {
 func (h *host) awaitWait(reasons ...string) {
 	h.t.Helper()
 	h.await(strings.Join(reasons, " or "), func() error {
-		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
+		job, err := adminapi.OpEncrypt.Call(h.t.Context(), h.opts.AdminClient(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
 		require.Zero(h.t, job.Finished)
 		if slices.ContainsFunc(job.Waits, func(w adminapi.EncryptWait) bool { return slices.Contains(reasons, w.Reason) }) {
 			return nil
@@ -104,7 +104,7 @@ func (h *host) awaitWait(reasons ...string) {
 func (h *host) requireErased(hosts ...*host) {
 	h.t.Helper()
 	h.await("the end", func() error {
-		job, err := h.opts.AdminClient().Encrypt(h.t.Context(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
+		job, err := adminapi.OpEncrypt.Call(h.t.Context(), h.opts.AdminClient(), adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: bucket})
 		if job.Finished.IsZero() {
 			return errors.Join(fmt.Errorf("the job is %+v", job), err)
 		}

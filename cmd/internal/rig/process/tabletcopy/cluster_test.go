@@ -68,9 +68,9 @@ func (c *cluster) poll(what string, check func(context.Context) error) {
 
 func (c *cluster) checkGrown(ctx context.Context) error {
 	client := c.servers[0].AdminClient()
-	st, err := client.Status(ctx)
+	st, err := adminapi.OpStatus.Call(ctx, client, nil)
 	if err == nil && st.Factor != 3 {
-		_, err = client.Factor(ctx, adminapi.FactorRequest{From: st.Factor, To: 3})
+		_, err = adminapi.OpFactor.Call(ctx, client, adminapi.FactorRequest{From: st.Factor, To: 3})
 	}
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func (s codedSet) update(ctx context.Context, client adminapi.Client, objects []
 		if s[o] {
 			continue
 		}
-		page, err := client.Object(ctx, adminapi.ObjectRequest{Bucket: o.Bucket, Key: o.Key})
+		page, err := adminapi.OpObject.Call(ctx, client, adminapi.ObjectRequest{Bucket: o.Bucket, Key: o.Key})
 		if err != nil {
 			return nil, fmt.Errorf("torture: locate %s/%s: %w", o.Bucket, o.Key, err)
 		}

@@ -78,7 +78,7 @@ func (c *change) returnLate(ctx context.Context) (goal, error) {
 		return func() error { _, err := c.gateway.Run(ctx, args...); return err }
 	}
 	isCopying := func(ctx context.Context) (bool, error) {
-		plan, err := c.gateway.Admin().Plan(ctx, adminapi.PlanRequest{})
+		plan, err := adminapi.OpPlan.Call(ctx, c.gateway.Admin(), adminapi.PlanRequest{})
 		return slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool { return m.Running }), err
 	}
 	stayDown := func() error {

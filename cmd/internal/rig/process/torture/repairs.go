@@ -74,7 +74,7 @@ func (r *run) endRepair(ctx context.Context) error {
 // awaitCopy waits for the planned copies to begin, and counts the kinds that run.
 func (r *run) awaitCopy(ctx context.Context) {
 	for began := time.Now(); time.Since(began) < preferFor; time.Sleep(20 * time.Millisecond) {
-		plan, err := r.srv.AdminClient().Plan(ctx, adminapi.PlanRequest{})
+		plan, err := adminapi.OpPlan.Call(ctx, r.srv.AdminClient(), adminapi.PlanRequest{})
 		if err != nil || len(plan.Moves) == 0 {
 			return
 		}

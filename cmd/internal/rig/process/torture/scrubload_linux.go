@@ -32,7 +32,7 @@ func (l *scrubLoad) run(ctx context.Context, client adminapi.Client) error {
 	isIdle := func(s adminapi.Store) bool { return s.Scrub != nil && !s.Scrub.Requested }
 	isRunning := false
 	for ctx.Err() == nil {
-		st, err := client.Status(ctx)
+		st, err := adminapi.OpStatus.Call(ctx, client, nil)
 		if damage := checkUndamaged(st.Stores); damage != nil {
 			return damage
 		}
@@ -50,7 +50,7 @@ func (l *scrubLoad) run(ctx context.Context, client adminapi.Client) error {
 // request starts a scrub, and reports whether all stores have accepted it.
 func (l *scrubLoad) request(ctx context.Context, client adminapi.Client) bool {
 	l.requested++
-	resp, err := client.Scrub(ctx, adminapi.ScrubRequest{ID: fmt.Sprint("torture", l.requested)})
+	resp, err := adminapi.OpScrub.Call(ctx, client, adminapi.ScrubRequest{ID: fmt.Sprint("torture", l.requested)})
 	return err == nil && len(resp.Errors) == 0
 }
 

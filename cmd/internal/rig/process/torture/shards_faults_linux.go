@@ -188,7 +188,7 @@ func restart(ctx context.Context, n *harness.Node) error {
 func (l *shardLoss) awaitOutage(ctx context.Context, d hostDisk) error {
 	truth := shardTruth{append(slices.Clone(l.truth.gone), d.Store.String()), l.truth.missing + 1, l.truth.codedBytes}
 	return l.cluster.Poll(ctx, "the status shows the outage", probePatience, func(ctx context.Context) error {
-		st, err := l.gateway.Admin().Status(ctx)
+		st, err := adminapi.OpStatus.Call(ctx, l.gateway.Admin(), nil)
 		switch {
 		case err != nil || st.Leader == "":
 			return err

@@ -72,7 +72,7 @@ var errNoLeader = errors.New("the status has no leader, or no code")
 // observe returns a status that agrees with the truth.
 func (l *shardLoss) observe(ctx context.Context) (st adminapi.Status, err error) {
 	err = l.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
-		if st, err = l.gateway.Admin().Status(ctx); err == nil && (st.Leader == "" || st.Coding == nil) {
+		if st, err = adminapi.OpStatus.Call(ctx, l.gateway.Admin(), nil); err == nil && (st.Leader == "" || st.Coding == nil) {
 			return errNoLeader
 		}
 		return err

@@ -56,7 +56,7 @@ func (r *run) splitsBegun(ctx context.Context) float64 {
 }
 
 func (r *run) isMovingTablet(ctx context.Context) bool {
-	plan, err := r.srv.AdminClient().Plan(ctx, adminapi.PlanRequest{})
+	plan, err := adminapi.OpPlan.Call(ctx, r.srv.AdminClient(), adminapi.PlanRequest{})
 	return err == nil && slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool {
 		return m.Running && m.From != "" && m.Kind == chain.KindIndex.String()
 	})

@@ -71,7 +71,7 @@ func (r *run) leader(ctx context.Context) (int, error) {
 }
 
 func (r *run) status(ctx context.Context) (adminapi.Status, error) {
-	return r.srv.AdminClient().Status(ctx)
+	return adminapi.OpStatus.Call(ctx, r.srv.AdminClient(), nil)
 }
 
 // command runs an operator's command against the server. It returns an error unless the exit code is 0.

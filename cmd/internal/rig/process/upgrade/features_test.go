@@ -186,7 +186,7 @@ func (h *host) admin() adminapi.Client {
 // assumeRole adds a role with a managed policy, and returns the temporary keys that a user gets for it.
 func (w *writer) assumeRole(role, managed string, user *credentials.Value) *credentials.Value {
 	iam := func(action string, params map[string]string) string {
-		out, err := w.admin().IAM(w.t.Context(), adminapi.IAMRequest{Account: "root", Action: action, Params: params})
+		out, err := adminapi.OpIAM.Call(w.t.Context(), w.admin(), adminapi.IAMRequest{Account: "root", Action: action, Params: params})
 		require.NoError(w.t, err, action)
 		return response{text: out.XML}.element("Arn")
 	}
@@ -263,7 +263,7 @@ func (w *writer) snapshotMasters() {
 	w.await("a snapshot of the masters", func() bool {
 		for range 40 {
 			for _, action := range []string{adminapi.ActionStop, adminapi.ActionResume} {
-				_, err := w.admin().Plan(w.t.Context(), adminapi.PlanRequest{Action: action})
+				_, err := adminapi.OpPlan.Call(w.t.Context(), w.admin(), adminapi.PlanRequest{Action: action})
 				require.NoError(w.t, err)
 			}
 		}
