@@ -2,12 +2,16 @@ package provision
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 
+	"catena/cmd/internal/base/input/yamlfile"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/manage/reconcile"
 )
 
 // Applier applies files to one account.
@@ -31,97 +35,57 @@ type Change struct {
 }
 
 // ErrStopped means that the cluster has not answered for some entries.
-var ErrStopped = errors.New("stopped before the end of the file")
-
-// run is one pass over a file.
-type run struct {
-	Applier
-	iam iamclient.Remote
-	// onStep is optional, and gets the kind and name of each entry before its calls.
-	onStep func(entry string)
-	// planned has the policies that were missing, and failed those that could not be applied.
-	planned, failed []string
-	errs            []error
-	isStopped       bool
-}
+var ErrStopped = reconcile.ErrStopped
 
 // Apply applies a file. If the cluster refuses an entry, it continues with the others. Any other error ends it, with ErrStopped.
 func (a Applier) Apply(ctx context.Context, f File) error {
-	r := &run{Applier: a, iam: iamclient.Connect(a.Call, a.Account)}
 	for _, w := range f.warnings {
 		a.Warn(w)
 	}
+	pass := reconcile.NewAddition(a.config())
 	for _, b := range f.buckets {
-		r.step("bucket", b.Name, func(changeFunc) error { return a.Bucket(ctx, b, nil) })
+		pass.Try("bucket", b.Name, func() error { return a.Bucket(ctx, b, nil) })
 	}
-	r.identities(ctx, f)
-	return r.result()
+	pass.Add(ctx, f.identities)
+	return pass.Err()
 }
 
-func (r *run) identities(ctx context.Context, f File) {
-	for _, p := range f.policies {
-		if !r.step("policy", p.name, func(change changeFunc) error { return r.policy(ctx, p, change) }) {
-			r.failed = append(r.failed, p.name)
-		}
-	}
-	for _, u := range f.users {
-		// Without all policies, a key could lack a Deny.
-		if !r.step("user", u.name, func(change changeFunc) error { return r.user(ctx, u, change) }) {
-			continue
-		}
-		for _, k := range u.keys {
-			r.step("key", k.ID, func(change changeFunc) error { return r.key(ctx, u.name, k, change) })
-		}
-	}
-}
-
-func (r *run) result() error {
-	if r.isStopped {
-		r.errs = append(r.errs, ErrStopped)
-	}
-	return errors.Join(r.errs...)
-}
-
-// changeFunc calls write, unless this is a dry run, and reports the change.
-type changeFunc func(action string, write func() error) error
-
-// raceAttempts is how often a step runs at most. It needs a second attempt if another applier has made its write.
-const raceAttempts = 4
-
-// step applies one entry, and reports whether that succeeded.
-func (r *run) step(kind, name string, apply func(changeFunc) error) bool {
-	if r.isStopped {
-		return false
-	}
-	if r.onStep != nil {
-		r.onStep(kind + " " + name)
-	}
-	change := func(action string, write func() error) error {
-		if !r.DryRun {
-			if err := write(); err != nil {
-				return err
+// Check returns an error if IAM would refuse a write of Apply, as it does above its limits. It changes nothing.
+func (a Applier) Check(ctx context.Context, f File) error {
+	refused, err := reconcile.RehearseAddition(ctx, a.config(), f.identities, func(writes *iamclient.Rehearsal) {
+		for _, b := range f.buckets {
+			if b.Quota != 0 {
+				writes.Label = "bucket " + b.Name
+				writes.SetQuota(b.Name, b.Quota)
 			}
 		}
-		r.Changed(Change{kind, name, action})
-		return nil
+	})
+	if len(refused) == 0 {
+		return err
 	}
-	err := apply(change)
-	for try := 1; try < raceAttempts && iamclient.HasCode(err, "EntityAlreadyExists", "NoSuchEntity", "LimitExceeded", "ConcurrentModification"); try++ {
-		err = apply(change)
+	var errs []error
+	for _, r := range refused[:min(len(refused), yamlfile.MaxErrors)] {
+		errs = append(errs, fmt.Errorf("%s: %s", r.Label, r.Reason))
 	}
-	if refusal, ok := errors.AsType[*adminapi.Refusal](err); ok {
-		err = refusal
-	} else {
-		r.isStopped = err != nil
-	}
-	if err != nil {
-		r.errs = append(r.errs, fmt.Errorf("%s %s: %w", kind, name, err))
-	}
-	return err == nil
+	summary := fmt.Errorf("nothing was changed, because the server would refuse %d of the entries", len(refused))
+	return errors.Join(append(errs, summary)...)
 }
 
-func refuse(format string, args ...any) error {
-	return &adminapi.Refusal{Reason: fmt.Sprintf(format, args...)}
+func (a Applier) config() reconcile.Config {
+	return reconcile.Config{IAM: iamclient.Connect(a.Call, a.Account), DryRun: a.DryRun, SameDocument: equalJSON, Changed: a.report, Warn: a.Warn}
+}
+
+func (a Applier) report(s reconcile.Step) {
+	action := s.Action()
+	if s.Owner != "" {
+		action += " for user " + s.Owner
+	}
+	a.Changed(Change{s.Kind, s.Name, action})
+}
+
+func equalJSON(a, b string) bool {
+	var x, y any
+	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
 }
 
 // Bucket applies one spec. exists, unless it is nil, says whether the bucket must exist or must be new.

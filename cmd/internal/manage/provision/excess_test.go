@@ -62,6 +62,6 @@ func TestLargestFilesAreRead(t *testing.T) {
 		n := min((yamlfile.MaxSize-len(c.head+c.tail))/(len(c.item)+1), 100_000)
 		f, err := decode("f", c.head+inputtest.Numbered(c.item, n)+c.tail, nil)
 		require.NoError(t, err, name)
-		require.GreaterOrEqual(t, len(f.buckets)+len(f.users)+len(f.policies), n, name)
+		require.GreaterOrEqual(t, len(f.buckets)+len(f.identities.Users)+len(f.identities.Policies), n, name)
 	}
 }

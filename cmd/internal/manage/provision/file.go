@@ -12,27 +12,16 @@ import (
 	"catena/cmd/internal/base/input/yamlfile"
 	"catena/cmd/internal/manage/anonymous"
 	"catena/cmd/internal/manage/bucketspec"
-	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/manage/reconcile"
 	"catena/s3api/policy"
 )
 
 // File is what a file declares. It has secret keys.
 type File struct {
-	buckets  []bucketspec.Spec
-	policies []managedPolicy
-	users    []user
+	buckets    []bucketspec.Spec
+	identities reconcile.State
 	// warnings are about likely mistakes.
 	warnings []string
-}
-
-type managedPolicy struct{ name, document string }
-
-type user struct {
-	name string
-	// presets has the buckets for each of presetNames.
-	presets  [len(presetNames)][]string
-	policies []string
-	keys     []iamclient.KeySpec
 }
 
 var presetNames = [...]string{"readonly", "readwrite", "writeonly"}
@@ -51,7 +40,9 @@ func decode(path, text string, env input.Env) (f File, err error) {
 	if root := d.parse(text); root.value == nil {
 		d.warnings = append(d.warnings, path+" is empty")
 	} else if len(d.errs) == 0 {
-		d.read(root, fields{"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.policies, d.policy), "users": list(d, &f.users, d.user)})
+		d.read(root, fields{
+			"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.identities.Policies, d.policy), "users": list(d, &f.identities.Users, d.user),
+		})
 	}
 	f.warnings = d.warnings
 	return f, errors.Join(d.errs...)
@@ -127,31 +118,33 @@ func (d *decoder) corsRule(n node) (r bucketspec.CORSRule) {
 	return r
 }
 
-func (d *decoder) policy(n node) (p managedPolicy) {
-	all := fields{"name": scalar(d, &p.name, parsePolicyName), "document": d.document(&p.document)}
+func (d *decoder) policy(n node) (p reconcile.Policy) {
+	all := fields{"name": scalar(d, &p.Name, parsePolicyName), "document": d.document(&p.Document)}
 	d.allowFile(all, "document", func(text string) string { return text })
 	if !d.read(n, all, "name") {
 		return p
 	}
-	if p.document == "" {
+	if p.Document == "" {
 		d.failf(n, "a policy needs document or document-file")
 	}
-	d.declare(n, "policy", strings.ToLower(p.name))
+	d.declare(n, "policy", strings.ToLower(p.Name))
 	return p
 }
 
-func (d *decoder) user(n node) (u user) {
-	all := fields{"name": scalar(d, &u.name, parseUserName), "policies": d.words(&u.policies, parsePolicyReference), "keys": list(d, &u.keys, d.key)}
+func (d *decoder) user(n node) (u reconcile.Identity) {
+	u.Presets = make([]reconcile.Preset, len(presetNames))
+	all := fields{"name": scalar(d, &u.Name, parseUserName), "policies": d.words(&u.Policies, parsePolicyReference), "keys": list(d, &u.Keys, d.key)}
 	for i, name := range presetNames {
-		all[name] = d.words(&u.presets[i], parsePresetBucket)
+		u.Presets[i].Name = name
+		all[name] = d.words(&u.Presets[i].Buckets, parsePresetBucket)
 	}
 	if d.read(n, all, "name") {
-		d.declare(n, "user", strings.ToLower(u.name))
+		d.declare(n, "user", strings.ToLower(u.Name))
 	}
 	return u
 }
 
-func (d *decoder) key(n node) (k iamclient.KeySpec) {
+func (d *decoder) key(n node) (k reconcile.Key) {
 	all := fields{
 		"access-key": scalar(d, &k.ID, parseAccessKey),
 		"secret-key": scalar(d, &k.Secret, parseSecretKey),

@@ -14,6 +14,7 @@ import (
 	"catena/cmd/internal/manage/anonymous"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/manage/reconcile"
 )
 
 const sample = `---
@@ -56,9 +57,10 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 		{Name: "new"},
 	}, f.buckets)
 	require.JSONEq(t, `{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "s3:GetObject",
-		"Resource": "arn:aws:s3:::site/${aws:username}/*", "Condition": {"Null": {"aws:TokenIssueTime": "true"}}}}`, f.policies[0].document)
+		"Resource": "arn:aws:s3:::site/${aws:username}/*", "Condition": {"Null": {"aws:TokenIssueTime": "true"}}}}`, f.identities.Policies[0].Document)
 	key := iamclient.KeySpec{ID: "0123", Secret: "a${BUCKET}#1", Expires: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
-	require.Equal(t, []user{{name: "ann", presets: [3][]string{1: {"site"}}, keys: []iamclient.KeySpec{key}}}, f.users)
+	presets := []reconcile.Preset{{Name: "readonly"}, {Name: "readwrite", Buckets: []string{"site"}}, {Name: "writeonly"}}
+	require.Equal(t, []reconcile.Identity{{Name: "ann", Presets: presets, Keys: []reconcile.Key{{KeySpec: key}}}}, f.identities.Users)
 }
 
 func TestEmptyFilesDeclareNothing(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/accounts"
-	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
@@ -165,8 +164,11 @@ func (r *serverRun) listUnmoved(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		missing, err := identities.MissingUsers(ctx, iamclient.Connect(r.cfg.Admin, ""), slices.Sorted(maps.Keys(all)))
-		for _, name := range missing {
+		here, err := iamclient.Connect(r.cfg.Admin, "").List(ctx, iamclient.User)
+		for _, e := range here {
+			delete(all, e.Name)
+		}
+		for _, name := range slices.Sorted(maps.Keys(all)) {
 			r.leave("user", name, "the source does not hand out its keys; create it here, or "+remedy)
 		}
 		return err

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"catena/cmd/internal/migrate/carry/removal"
+	"catena/cmd/internal/manage/reconcile/removal"
 	"catena/cmd/internal/migrate/source"
 )
 

@@ -11,8 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/manage/reconcile"
 	"catena/cmd/internal/migrate/carry/identities"
 	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/minio/dialect"
 	"catena/cmd/internal/minio/sealed"
 )
 
@@ -87,11 +90,6 @@ func (r *serverRun) read(ctx context.Context, route, name string, use func(body 
 
 func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 	theirs, ours := r.cfg.Source.Keys(), r.cfg.Target.Keys()
-	cfg := identities.Config{
-		Admin: r.cfg.Admin, Source: r.cfg.Source.URL.Host, Finished: finished, Now: time.Now(), DryRun: r.mode != Apply,
-		Roots: []string{theirs.Access, ours.Access}, Refusals: r.iamRefusals, CheckRemovals: r.checkRemovals, Announce: r.announce,
-		Rehearses: r.mode == Plan, Note: func(text string) { r.note("%s", text) },
-	}
 	var export *identities.Export
 	err := r.read(ctx, "export-iam", "users, groups, policies and service accounts", func(body []byte) (err error) {
 		export, err = identities.ParseExport(body)
@@ -110,24 +108,45 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 	if err != nil {
 		return err
 	}
-	cfg.HasPlugin = slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa")
+	srv := identities.Server{HasPlugin: slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa")}
 	r.advise(export, theirs.Access, theirs == ours)
-	if slices.Contains(features, "root_access") {
-		cfg.Roots = nil
+	if !slices.Contains(features, "root_access") {
+		srv.Roots = []string{theirs.Access, ours.Access}
 	}
 	r.Checked = append(r.Checked, "the users, keys and policies in the source's own export")
-	changes, leftovers, err := identities.Import(ctx, cfg, export)
-	r.Changes, r.Leftovers = changes, append(r.Leftovers, leftovers...)
+	follower := reconcile.Follower{
+		Source: r.cfg.Source.URL.Host, InUseUntil: finished, HasKey: export.HasServiceAccount,
+		CheckRemovals: r.checkRemovals, Rehearses: r.mode == Plan, Refusals: r.iamRefusals, Skipped: r.leave,
+	}
+	err = follower.Follow(ctx, reconcile.Config{
+		IAM: iamclient.Connect(r.cfg.Admin, ""), DryRun: r.mode != Apply, SameDocument: dialect.SameStatements,
+		Changed: func(s reconcile.Step) { r.report(s, finished) }, Warn: func(text string) { r.note("%s", text) },
+	}, export.State(srv))
 	if _, ok := errors.AsType[*RemovalError](err); ok {
 		return err
 	}
 	if err != nil {
 		return fmt.Errorf("import the identities: %w", err)
 	}
-	if len(changes) == 0 && r.mode == Apply {
+	export.ListExternal(srv, r.leave)
+	if len(r.Changes) == 0 && r.mode == Apply {
 		r.applied = &appliedExport{*export, r.Result}
 	}
 	return nil
+}
+
+// report records a step, and announces one that the operator may not expect.
+func (r *serverRun) report(s reconcile.Step, finished time.Time) {
+	r.Changes = append(r.Changes, s.String())
+	subject := strings.Join(append([]string{s.Kind + " " + s.Name}, s.Keys...), ", and its key ")
+	switch {
+	case s.Op == reconcile.Remove:
+		r.announce("removed " + subject)
+	case s.Revokes:
+		r.announce("disabled " + subject)
+	case s.Op == reconcile.Create && !finished.IsZero(): // the operator may have removed it here, which the export cannot tell
+		r.announce("created " + subject)
+	}
 }
 
 func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameRoot bool) {

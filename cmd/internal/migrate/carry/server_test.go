@@ -176,6 +176,17 @@ func TestADryRunForeseesRefusals(t *testing.T) {
 	require.Equal(t, applied.Leftovers, planned.Leftovers)
 }
 
+func TestOnlyTheKeysAboveTheLimitStayBehind(t *testing.T) {
+	longtest.Skip(t)
+	f := newMinIO(t)
+	f.user("zoe", "all")
+	for i := range 200 {
+		f.key(fmt.Sprintf("key%03d", i), "zoe", nil)
+	}
+	f.converge(f.identities, "key key199")
+	f.requireRights("zoe=ab key198=ab key199=")
+}
+
 // A Deny moves between a user's policy and its group. The import fails at each request in turn.
 func TestAnInterruptedImportNeverAllowsMore(t *testing.T) {
 	f := newMinIO(t)

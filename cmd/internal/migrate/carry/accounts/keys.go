@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"catena/cmd/internal/migrate/carry/removal"
+	"catena/cmd/internal/manage/reconcile/removal"
 	"catena/s3api/iam"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/migrate/carry/removal"
+	"catena/cmd/internal/manage/reconcile/removal"
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api/iam"

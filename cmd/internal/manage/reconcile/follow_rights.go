@@ -1,0 +1,208 @@
+package reconcile
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/manage/iamclient"
+)
+
+// A rehearsal finds these limits of IAM too late: the plan must know them, so that no identity gets only some of its rights.
+const (
+	maxPolicies  = 20
+	maxGroups    = 10
+	maxKeyPolicy = 16 << 10
+	maxPolicy    = 64 << 10
+)
+
+var (
+	validName = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)
+	validUser = regexp.MustCompile(`^[\w+.@-]{3,64}$`)
+)
+
+func (f *follower) plan(ctx context.Context, want State) error {
+	obsolete, err := f.planPolicies(ctx, want.Policies)
+	if err != nil {
+		return err
+	}
+	if err := f.planGroups(ctx, want.Groups); err != nil {
+		return err
+	}
+	for _, e := range obsolete { // after the groups that have them
+		if f.standingByPath(e) == followed {
+			f.lose(cleaning, "policy", e).revoke(Remove, func(ctx context.Context) error { return f.removePolicy(ctx, e.ARN) })
+		}
+	}
+	if err := f.planUsers(ctx, want.Users); err != nil {
+		return err
+	}
+	for _, k := range want.Orphans {
+		f.newTask(writing, "key", k.ID).refuse("%s", k.Problem)
+	}
+	root := present{task: &task{name: iamclient.Root}, standing: followed}
+	root.stored.Keys, err = f.IAM.Keys(ctx, iamclient.Root)
+	if err != nil {
+		return err
+	}
+	return f.planKeys(ctx, root, want.RootKeys)
+}
+
+// listing has the entries of one kind that exist here.
+type listing struct {
+	all   []iamclient.Entry
+	valid *regexp.Regexp
+	// unwanted has those that were not taken yet. spelling has each name in use by its lower case.
+	unwanted map[string]iamclient.Entry
+	spelling map[string]string
+}
+
+func newListing(all []iamclient.Entry, valid *regexp.Regexp) listing {
+	l := listing{all: all, valid: valid, unwanted: map[string]iamclient.Entry{}, spelling: map[string]string{}}
+	for _, e := range all {
+		l.unwanted[e.Name], l.spelling[strings.ToLower(e.Name)] = e, e.Name
+	}
+	return l
+}
+
+// take returns the entry of a task, if there is one. It refuses an invalid name, and one that differs only in case from an earlier one.
+func (l listing) take(t *task) iamclient.Entry {
+	switch other := l.spelling[strings.ToLower(t.name)]; {
+	case !l.valid.MatchString(t.name):
+		t.refuse("its name must match %s", l.valid)
+	case other != "" && other != t.name:
+		t.refuse("its name differs only in case from %q", other)
+	default:
+		l.spelling[strings.ToLower(t.name)] = t.name
+	}
+	e := l.unwanted[t.name]
+	delete(l.unwanted, t.name)
+	return e
+}
+
+// rest returns the entries that were not taken.
+func (l listing) rest() []iamclient.Entry {
+	return slices.DeleteFunc(l.all, func(e iamclient.Entry) bool { return l.unwanted[e.Name].ARN == "" })
+}
+
+func (f *follower) standingByPath(e iamclient.Entry) standing {
+	if e.ARN == "" {
+		return absent
+	}
+	return f.standingOf(strings.HasSuffix(e.ARN, f.path()+e.Name), e.Created)
+}
+
+// planPolicies returns the policies here that are not wanted.
+func (f *follower) planPolicies(ctx context.Context, wanted []Policy) ([]iamclient.Entry, error) {
+	all, err := f.IAM.Policies(ctx)
+	if err != nil {
+		return nil, err
+	}
+	here := newListing(slices.DeleteFunc(all, isBuiltIn), validName)
+	for _, want := range wanted {
+		standing := f.standingByPath(here.unwanted[want.Name])
+		if want.IsOptional && standing != followed {
+			continue
+		}
+		t := f.newTask(writing, "policy", want.Name)
+		stored := here.take(t)
+		t.refuse("%s", want.Problem)
+		if len(want.Document) > maxPolicy {
+			t.refuse("its translation has more than %d bytes", maxPolicy)
+		}
+		if err := f.planPolicy(ctx, t, want, stored.ARN); err != nil {
+			return nil, err
+		}
+		t.protect(standing)
+		f.keep("policy", standing)
+	}
+	return here.rest(), nil
+}
+
+// planIdentity plans the rights of a user or group. It omits a policy that cannot move but denies nothing.
+func (f *follower) planIdentity(e present, want Identity) {
+	e.refuse("%s", want.Problem)
+	var policies []managedPolicy
+	for _, name := range want.Policies {
+		if m := f.policies[name]; m.problem == "" || !m.onlyAllows {
+			e.needs, policies = append(e.needs, m.task), append(policies, m)
+		}
+	}
+	for _, group := range want.Groups {
+		e.needs = append(e.needs, f.groups[group])
+	}
+	if len(want.Groups) > maxGroups {
+		e.refuse("it is in more than %d groups", maxGroups)
+	}
+	if len(policies) > maxPolicies {
+		e.refuse("it has more than %d policies", maxPolicies)
+	}
+	e.checkNeeds()
+	f.planRights(e, want, policies)
+	f.keep(e.kind, e.standing)
+}
+
+func (f *follower) setDisabled(id iamclient.Identity, disabled bool) write {
+	return func(ctx context.Context) error { return f.IAM.SetDisabled(ctx, id, disabled) }
+}
+
+func (f *follower) planGroups(ctx context.Context, wanted []Identity) error {
+	all, err := f.IAM.List(ctx, iamclient.Group)
+	if err != nil {
+		return err
+	}
+	here := newListing(all, validName)
+	for _, want := range wanted {
+		g := present{task: f.newTask(writing, "group", want.Name), id: iamclient.Identity{Kind: iamclient.Group, Name: want.Name}}
+		g.standing = f.standingByPath(here.take(g.task))
+		if g.standing != absent {
+			if g.stored, err = f.IAM.Show(ctx, g.id); err != nil {
+				return err
+			}
+		}
+		if len(g.stored.Inline) > 0 {
+			g.refuse("it exists here with the inline policy %s, which its members would get", g.stored.Inline[0].Name)
+		}
+		f.planIdentity(g, want)
+		switch {
+		case want.Disabled == g.stored.Disabled:
+		case want.Disabled && g.standing != absent:
+			g.revoke(Disable, f.setDisabled(g.id, true))
+		default:
+			g.add(Step{Op: SetStatus}, f.setDisabled(g.id, want.Disabled))
+		}
+		g.protect(g.standing)
+		f.groups[want.Name] = g.task
+	}
+	for _, e := range here.rest() {
+		if f.standingByPath(e) == followed {
+			f.lose(cleaning, "group", e).revoke(Remove, func(ctx context.Context) error { return f.removeGroup(ctx, e.Name) })
+		}
+	}
+	return nil
+}
+
+// stillUsed keeps a Deny from being taken from an identity that the Follower does not change.
+const stillUsed = "the source has removed it, but here it still applies to %s"
+
+func (f *follower) removeGroup(ctx context.Context, name string) error {
+	id := iamclient.Identity{Kind: iamclient.Group, Name: name}
+	switch stored, err := f.IAM.Show(ctx, id); {
+	case err != nil:
+		return err
+	case len(stored.Members) > 0:
+		return refusal(stillUsed, stored.Members[0])
+	}
+	return f.IAM.Remove(ctx, id)
+}
+
+func (f *follower) removePolicy(ctx context.Context, arn string) error {
+	switch stored, err := f.IAM.ShowPolicy(ctx, arn); {
+	case err != nil:
+		return err
+	case len(stored.AttachedTo) > 0:
+		return refusal(stillUsed, stored.AttachedTo[0])
+	}
+	return f.IAM.RemovePolicy(ctx, arn)
+}
