@@ -10,13 +10,7 @@ import (
 	"catena/s3api/s3xml"
 )
 
-func (a *API) getBucketACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	if err != nil {
-		return nil, backendError(req, err)
-	}
-	return a.encodeACL(b.Owner, b.Grants()), nil
-}
+func (a *API) showACL(b *access.Bucket) *edge.Response { return a.encodeACL(b.Owner, b.Grants()) }
 
 func (a *API) putBucketACL(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	acl, err := a.authorizeACL(ctx, req)
@@ -109,15 +103,11 @@ func (a *API) ownerElement(req *edge.Request, stored string) s3xml.Owner {
 	return a.accountElement(id)
 }
 
-func (a *API) getOwnership(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	switch {
-	case err != nil:
-		return nil, backendError(req, err)
-	case b.Ownership == access.NoOwnershipControls:
-		return nil, s3err.New(s3err.OwnershipControlsNotFoundError).With("BucketName", req.Bucket)
+func (a *API) showOwnership(b *access.Bucket) *edge.Response {
+	if b.Ownership == access.NoOwnershipControls {
+		return nil
 	}
-	return a.encode(s3xml.OwnershipControls(b.Ownership)), nil
+	return a.encode(s3xml.OwnershipControls(b.Ownership))
 }
 
 func (a *API) putOwnership(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -128,13 +118,6 @@ func (a *API) putOwnership(ctx context.Context, req *edge.Request) (*edge.Respon
 	return a.editAccess(ctx, req, 200, func(s *access.Settings) error {
 		s.Ownership = access.Ownership(doc)
 		return s.CheckOwnership(permitOf(req).Bucket().Owner)
-	})
-}
-
-func (a *API) deleteOwnership(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
-		s.Ownership = access.NoOwnershipControls
-		return nil
 	})
 }
 

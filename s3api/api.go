@@ -5,11 +5,13 @@ import (
 	"sync"
 
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge"
 	"catena/s3api/iam/query"
 	"catena/s3api/objects"
 	"catena/s3api/quota"
 	"catena/s3api/route"
+	"catena/s3api/s3xml"
 )
 
 // API implements the S3 operations. Attach connects it to a server.
@@ -35,6 +37,8 @@ type API struct {
 	endpoints endpointList
 	rules     ruleCache
 	cors      corsCache
+	// caches has the function that drops a bucket from the cache of a setting.
+	caches map[*bucketsetting.Setting]func(bucket string)
 }
 
 // New returns an API.
@@ -48,11 +52,14 @@ func New(cfg Config) (*API, error) {
 		turns: newDocumentTurns(edge.Processors())}
 	a.rules.backend, a.rules.now, a.rules.turn = cfg.Backend, cfg.Clock, a.turns.Turn
 	a.cors = newCORSCache(cfg, a.turns.Turn)
+	a.caches = map[*bucketsetting.Setting]func(string){bucketsetting.Lifecycle: a.rules.forget, bucketsetting.CORS: a.cors.Forget}
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }
 	a.documents.New = func() any { return new([]byte) }
 	a.ops = a.operations()
-	for op, h := range a.notSet() {
-		a.ops[op] = h
+	for _, op := range route.Operations() {
+		if a.ops[op] == nil {
+			a.ops[op] = a.tableHandler(op)
+		}
 	}
 	var err error
 	a.authorizer, err = access.New(access.Config{
@@ -71,6 +78,7 @@ func New(cfg Config) (*API, error) {
 	return a, err
 }
 
+// operations returns the handlers that do not follow from the table of settings.
 func (a *API) operations() map[route.Operation]edge.Handler {
 	return map[route.Operation]edge.Handler{
 		route.ListBuckets:             a.listBuckets,
@@ -79,6 +87,7 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.DeleteBucket:            a.deleteBucket,
 		route.GetBucketLocation:       a.getBucketLocation,
 		route.PutObject:               a.putObject,
+		route.PostObject:              a.postObject,
 		route.GetObject:               a.getObject,
 		route.HeadObject:              a.headObject,
 		route.DeleteObject:            a.deleteObject,
@@ -100,7 +109,6 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.PutBucketVersioning:        a.putVersioning,
 		route.GetBucketTagging:           a.getBucketTagging,
 		route.PutBucketTagging:           a.putBucketTagging,
-		route.DeleteBucketTagging:        a.deleteBucketTagging,
 		route.GetObjectTagging:           a.getObjectTagging,
 		route.PutObjectTagging:           a.putObjectTagging,
 		route.DeleteObjectTagging:        a.deleteObjectTagging,
@@ -115,29 +123,24 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.UntagResource:              a.untagResource,
 
 		route.QueryAPI:                      a.callQuery,
-		route.GetBucketAcl:                  a.getBucketACL,
+		route.GetBucketAcl:                  a.getAccess(a.showACL),
 		route.PutBucketAcl:                  a.putBucketACL,
 		route.GetObjectAcl:                  a.getObjectACL,
 		route.PutObjectAcl:                  a.putObjectACL,
-		route.GetBucketPolicy:               a.getBucketPolicy,
+		route.GetBucketPolicy:               a.getAccess(showPolicy),
 		route.PutBucketPolicy:               a.putBucketPolicy,
-		route.DeleteBucketPolicy:            a.deleteBucketPolicy,
-		route.GetBucketPolicyStatus:         a.getPolicyStatus,
-		route.GetBucketOwnershipControls:    a.getOwnership,
+		route.DeleteBucketPolicy:            a.deleteAccess(func(s *access.Settings) { s.Policy = "" }),
+		route.GetBucketPolicyStatus:         a.getAccess(a.showPolicyStatus),
+		route.GetBucketOwnershipControls:    a.getAccess(a.showOwnership),
 		route.PutBucketOwnershipControls:    a.putOwnership,
-		route.DeleteBucketOwnershipControls: a.deleteOwnership,
-		route.GetPublicAccessBlock:          a.getPublicAccessBlock,
+		route.DeleteBucketOwnershipControls: a.deleteAccess(func(s *access.Settings) { s.Ownership = access.NoOwnershipControls }),
+		route.GetPublicAccessBlock:          a.getAccess(a.showPublicAccessBlock),
 		route.PutPublicAccessBlock:          a.putPublicAccessBlock,
-		route.DeletePublicAccessBlock:       a.deletePublicAccessBlock,
+		route.DeletePublicAccessBlock:       a.deleteAccess(func(s *access.Settings) { s.Block = nil }),
 
-		route.GetBucketEncryption:    a.getBucketEncryption,
+		route.GetBucketEncryption:    a.getAccess(a.showEncryption),
 		route.PutBucketEncryption:    a.putBucketEncryption,
-		route.DeleteBucketEncryption: a.deleteBucketEncryption,
-
-		route.GetBucketCors:    a.getCORS,
-		route.PutBucketCors:    a.putCORS,
-		route.DeleteBucketCors: a.deleteCORS,
-		route.PostObject:       a.postObject,
+		route.DeleteBucketEncryption: a.deleteAccess(func(s *access.Settings) { s.Encryption = s3xml.BucketEncryption{} }),
 
 		route.GetBucketLifecycleConfiguration: a.getLifecycle,
 		route.PutBucketLifecycleConfiguration: a.putLifecycle,

@@ -9,7 +9,6 @@ import (
 	"catena/s3api/cors"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
-	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 	"catena/s3api/settings"
 	"catena/s3api/stage"
@@ -38,41 +37,6 @@ func (c corsCache) Get(ctx context.Context, bucket string) (cors.Rules, error) {
 		return nil, nil
 	}
 	return rules, err
-}
-
-func (a *API) putCORS(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	rules, err := decodeBody(ctx, a, req, s3xml.DecodeCORS)
-	if err != nil {
-		return nil, err
-	}
-	value := s3xml.CORS(rules).AppendXML(nil)
-	if len(value) > s3xml.MaxCORS { // escaping has made it too long for parseCORS
-		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "A CORS configuration can have at most 64 KiB, with all special characters escaped.")
-	}
-	return a.setCORS(ctx, req, value, 200)
-}
-
-func (a *API) deleteCORS(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.setCORS(ctx, req, nil, 204)
-}
-
-func (a *API) setCORS(ctx context.Context, req *edge.Request, value []byte, status int) (*edge.Response, error) {
-	defer a.cors.Forget(req.Bucket)
-	if err := a.backend.PutSetting(ctx, objects.PutSetting{Bucket: req.Bucket, Name: cors.SettingName, Value: value}); err != nil {
-		return nil, backendError(req, err)
-	}
-	return edge.NoContent(status), nil
-}
-
-func (a *API) getCORS(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	s, err := a.backend.Setting(ctx, req.Bucket, cors.SettingName)
-	if err != nil {
-		return nil, backendError(req, err)
-	}
-	if len(s.Value) == 0 {
-		return nil, s3err.New(s3err.NoSuchCORSConfiguration).With("BucketName", req.Bucket)
-	}
-	return edge.XML(200, s.Value), nil
 }
 
 // postObject stores the file of a form. Package edge has made the request look like a PutObject, so only the response differs.

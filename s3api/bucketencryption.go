@@ -11,23 +11,18 @@ import (
 	"catena/s3api/internal/sse"
 	"catena/s3api/kms"
 	"catena/s3api/objects"
-	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
 
-func (a *API) getBucketEncryption(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	if err != nil {
-		return nil, backendError(req, err)
-	}
+func (a *API) showEncryption(b *access.Bucket) *edge.Response {
 	rule := b.Encryption
 	if a.cfg.EncryptAll {
 		rule.Algorithm = cmp.Or(rule.Algorithm, sse.AES256)
 	}
 	if rule == (s3xml.BucketEncryption{}) {
-		return nil, s3err.New(s3err.ServerSideEncryptionConfigurationNotFoundError).With("BucketName", req.Bucket)
+		return nil
 	}
-	return a.encode(rule), nil
+	return a.encode(rule)
 }
 
 func (a *API) putBucketEncryption(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -60,11 +55,4 @@ func (a *API) checkDefaultKey(ctx context.Context, owner, id string) error {
 		return &objects.Error{Kind: objects.KindKeyDisabled, Op: "check key", Detail: err.Error()}
 	}
 	return nil
-}
-
-func (a *API) deleteBucketEncryption(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
-		s.Encryption = s3xml.BucketEncryption{}
-		return nil
-	})
 }

@@ -19,15 +19,11 @@ import (
 // maxBucketPolicy is the maximum size of a bucket's policy, as at Amazon. With white space it may have maxPolicyText.
 const maxBucketPolicy, maxPolicyText = 20 << 10, 128 << 10
 
-func (a *API) getBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	switch {
-	case err != nil:
-		return nil, backendError(req, err)
-	case b.Policy == "":
-		return nil, s3err.New(s3err.NoSuchBucketPolicy).With("BucketName", req.Bucket)
+func showPolicy(b *access.Bucket) *edge.Response {
+	if b.Policy == "" {
+		return nil
 	}
-	return (&edge.Response{Body: []byte(b.Policy)}).Set("Content-Type", "application/json"), nil
+	return (&edge.Response{Body: []byte(b.Policy)}).Set("Content-Type", "application/json")
 }
 
 func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -88,30 +84,15 @@ func fitPolicy(text string) string {
 	return text
 }
 
-func (a *API) deleteBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
-		s.Policy = ""
+func (a *API) showPolicyStatus(b *access.Bucket) *edge.Response {
+	return a.encode(s3xml.PolicyStatus{IsPublic: b.IsPublic()})
+}
+
+func (a *API) showPublicAccessBlock(b *access.Bucket) *edge.Response {
+	if b.Block == nil {
 		return nil
-	})
-}
-
-func (a *API) getPolicyStatus(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	if err != nil {
-		return nil, backendError(req, err)
 	}
-	return a.encode(s3xml.PolicyStatus{IsPublic: b.IsPublic()}), nil
-}
-
-func (a *API) getPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	b, err := a.authorizer.LoadBucket(ctx, req.Bucket)
-	switch {
-	case err != nil:
-		return nil, backendError(req, err)
-	case b.Block == nil:
-		return nil, s3err.New(s3err.NoSuchPublicAccessBlockConfiguration).With("BucketName", req.Bucket)
-	}
-	return a.encode(b.Block), nil
+	return a.encode(b.Block)
 }
 
 func (a *API) putPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -123,19 +104,4 @@ func (a *API) putPublicAccessBlock(ctx context.Context, req *edge.Request) (*edg
 		s.Block = block
 		return nil
 	})
-}
-
-func (a *API) deletePublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.editAccess(ctx, req, 204, func(s *access.Settings) error {
-		s.Block = nil
-		return nil
-	})
-}
-
-// editAccess changes the access settings of the request's bucket, and returns a response without a body.
-func (a *API) editAccess(ctx context.Context, req *edge.Request, status int, edit func(*access.Settings) error) (*edge.Response, error) {
-	if err := a.authorizer.Edit(ctx, req.Bucket, edit); err != nil {
-		return nil, backendError(req, err)
-	}
-	return edge.NoContent(status), nil
 }

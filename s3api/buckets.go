@@ -189,9 +189,10 @@ func (a *API) deleteBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err := a.backend.DeleteBucket(ctx, req.Bucket); err != nil {
 		return nil, backendError(req, err)
 	}
-	a.rules.forget(req.Bucket)
 	a.authorizer.Forget(req.Bucket)
-	a.cors.Forget(req.Bucket)
+	for _, forget := range a.caches {
+		forget(req.Bucket)
+	}
 	return edge.NoContent(204), nil
 }
 

@@ -7,20 +7,18 @@ import (
 	"slices"
 
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
 
-// tagsSetting is the name of the setting with a bucket's tags. Its value is encoded like x-amz-tagging.
-const tagsSetting = "tags"
-
 var errStoredTags = errors.New("s3api: invalid encoding of a bucket's tags")
 
-// bucketTags returns the tags of a bucket and the rev of their setting.
+// bucketTags returns the tags of a bucket and the rev of their setting. Its value is encoded like x-amz-tagging.
 func (a *API) bucketTags(ctx context.Context, bucket string) ([]s3xml.Tag, uint64, error) {
-	s, err := a.backend.Setting(ctx, bucket, tagsSetting)
+	s, err := a.backend.Setting(ctx, bucket, bucketsetting.Tags.Stored)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -38,7 +36,7 @@ func putTagsRequest(bucket string, sent []s3xml.Tag) (objects.PutSetting, error)
 	for _, t := range tags {
 		values.Set(t.Key, t.Value)
 	}
-	return objects.PutSetting{Bucket: bucket, Name: tagsSetting, Value: []byte(values.Encode())}, err
+	return objects.PutSetting{Bucket: bucket, Name: bucketsetting.Tags.Stored, Value: []byte(values.Encode())}, err
 }
 
 // editBucketTags removes the tags with the given keys, and adds or replaces others. It preserves concurrent changes.
@@ -69,7 +67,7 @@ func (a *API) getBucketTagging(ctx context.Context, req *edge.Request) (*edge.Re
 		return nil, backendError(req, err)
 	}
 	if len(tags) == 0 {
-		return nil, s3err.New(s3err.NoSuchTagSet).With("BucketName", req.Bucket)
+		return notSet(req)
 	}
 	return a.encode(s3xml.Tagging(tags)), nil
 }
@@ -84,10 +82,6 @@ func (a *API) putBucketTagging(ctx context.Context, req *edge.Request) (*edge.Re
 		return nil, err
 	}
 	return noContent(req, a.backend.PutSetting(ctx, change))
-}
-
-func (a *API) deleteBucketTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return noContent(req, a.backend.PutSetting(ctx, objects.PutSetting{Bucket: req.Bucket, Name: tagsSetting}))
 }
 
 func (a *API) listTagsForResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"catena/s3api/bucketsetting"
 	"catena/s3api/iam"
 	"catena/s3api/route"
 )
@@ -82,20 +83,15 @@ func TestCompatibilityListsEveryOperation(t *testing.T) {
 func TestStatusOfEachOperationMatchesItsHandler(t *testing.T) {
 	a, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}})
 	require.NoError(t, err)
-	implemented, notSet := a.operations(), a.notSet()
+	own := a.operations()
 	for _, op := range route.Operations() {
-		have := route.Unimplemented
-		switch {
-		case implemented[op] != nil && notSet[op] != nil:
-			t.Errorf("%s has two handlers: remove it from API.notSet or from API.operations", op)
-			continue
-		case implemented[op] != nil, op == route.OptionsPreflight: // package edge answers that
-			have = route.Implemented
-		case notSet[op] != nil:
-			have = route.NotSet
+		s, _ := bucketsetting.Of(op)
+		isImplemented := own[op] != nil || s != nil && s.Stored != "" || op == route.OptionsPreflight // package edge answers that
+		assert.Equal(t, isImplemented, op.Support() == route.Implemented,
+			"%s: change Operation.Support in s3api/route/operation.go, or API.operations, or the table of settings", op)
+		if op.Support() == route.NotSet {
+			assert.True(t, s != nil && (s.NotSet != "" || s.Default != nil), "the table of settings has no answer for %s", op)
 		}
-		assert.Equal(t, statusWords[have], statusWords[op.Support()],
-			"move %s to the group for %q in s3api/route/operation.go, or change API.operations and API.notSet", op, statusWords[have])
 	}
 }
 

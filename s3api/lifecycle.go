@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
 
 	"catena/chain/lifecycle"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 	"catena/s3api/route"
@@ -27,17 +29,20 @@ func (a *API) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
-	value := lifecycle.Encode(config)
-	if len(value) > objects.MaxSetting {
+	put, err := bucketsetting.EncodeLifecycle(config)
+	switch {
+	case errors.Is(err, bucketsetting.ErrLargeLifecycle):
 		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "The rules take more than "+itoa(objects.MaxSetting)+" bytes when they are stored.")
+	case err != nil: // the decoder has checked all but the IDs
+		return nil, s3err.NewMessage(s3err.InvalidArgument, "Invalid "+err.Error()+".")
 	}
-	if err := a.setLifecycle(ctx, req, value, config.Rules); err != nil {
+	if err := a.setLifecycle(ctx, req, put, config.Rules); err != nil {
 		return nil, err
 	}
 	return (&edge.Response{}).Set(transitionMinimumHeader, config.TransitionMinimum), nil
 }
 
-// parseLifecycle decodes and validates the configuration in a request. Rules without an ID get a random one.
+// parseLifecycle decodes the configuration in a request. Rules without an ID get a random one.
 func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle.Config, error) {
 	minimum := cmp.Or(req.Header.Get(transitionMinimumHeader), defaultTransitionMinimum)
 	if minimum != defaultTransitionMinimum && minimum != "varies_by_storage_class" {
@@ -53,28 +58,24 @@ func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle
 			r.ID = rand.Text()
 		}
 	}
-	if err := config.Validate(); err != nil { // the decoder has checked all but the IDs
-		return nil, s3err.NewMessage(s3err.InvalidArgument, "Invalid "+err.Error()+".")
-	}
 	return config, nil
 }
 
 func (a *API) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	if err := a.setLifecycle(ctx, req, nil, nil); err != nil {
+	if err := a.setLifecycle(ctx, req, objects.PutSetting{Name: lifecycle.SettingName}, nil); err != nil {
 		return nil, err
 	}
 	return edge.NoContent(204), nil
 }
 
-// setLifecycle stores value, which encodes rules, and updates the cache.
-func (a *API) setLifecycle(ctx context.Context, req *edge.Request, value []byte, rules []lifecycle.Rule) error {
-	put := objects.PutSetting{Bucket: req.Bucket, Name: lifecycle.SettingName, Value: value,
-		NeedsCode: lifecycle.HasTransitions(rules), NeedsFeature: lifecycle.Feature(rules)}
+// setLifecycle makes a write that stores rules, and puts them into the cache.
+func (a *API) setLifecycle(ctx context.Context, req *edge.Request, put objects.PutSetting, rules []lifecycle.Rule) error {
+	put.Bucket = req.Bucket
 	if err := a.backend.PutSetting(ctx, put); err != nil {
 		a.rules.forget(req.Bucket) // the outcome may be unknown
 		return backendError(req, err)
 	}
-	a.rules.set(req.Bucket, rules, len(value))
+	a.rules.set(req.Bucket, rules, len(put.Value))
 	return nil
 }
 
@@ -87,7 +88,7 @@ func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, backendError(req, err)
 	}
 	if len(s.Value) == 0 {
-		return nil, s3err.New(s3err.NoSuchLifecycleConfiguration).With("BucketName", req.Bucket)
+		return notSet(req)
 	}
 	config, err := lifecycle.Decode(s.Value)
 	if err != nil {

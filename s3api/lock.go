@@ -98,7 +98,7 @@ func (a *API) getBucketLock(ctx context.Context, req *edge.Request) (*edge.Respo
 		return nil, backendError(req, err)
 	}
 	if !b.Lock.Enabled {
-		return nil, s3err.New(s3err.ObjectLockConfigurationNotFoundError).With("BucketName", req.Bucket)
+		return notSet(req)
 	}
 	return a.encode(s3xml.ObjectLockConfiguration{Mode: b.Lock.Mode.String(), Days: b.Lock.Days, Years: b.Lock.Years}), nil
 }

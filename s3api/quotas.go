@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge"
 	"catena/s3api/quota"
 	"catena/s3api/route"
@@ -28,8 +29,11 @@ func (a *API) beginClaim(req *edge.Request) *quota.Claim {
 	case route.PutObject, route.PostObject, route.CopyObject, route.CreateMultipartUpload, route.UploadPart, route.UploadPartCopy,
 		route.DeleteObject, route.DeleteObjects,
 		route.PutObjectTagging, route.DeleteObjectTagging, route.PutObjectAcl, route.PutObjectRetention, route.PutObjectLegalHold,
-		route.PutBucketTagging, route.TagResource, route.UntagResource,
-		route.PutBucketLifecycleConfiguration, route.PutBucketCors: // not a policy, which may be a revocation
+		route.TagResource, route.UntagResource:
+		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
+	}
+	// The access settings do not count, because a change of them may be a revocation.
+	if s, method := bucketsetting.Of(req.Op); method == "PUT" && s.Stored != "" {
 		return a.quotas.Begin(permitOf(req).Bucket().Owner, req.Bucket)
 	}
 	return nil

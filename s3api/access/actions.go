@@ -3,6 +3,7 @@ package access
 import (
 	"strings"
 
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge"
 	"catena/s3api/route"
 )
@@ -39,7 +40,7 @@ var (
 )
 
 // actions maps each operation to its action. An operation without one is refused. It is read-only.
-var actions = map[route.Operation]action{
+var actions = withSettings(map[route.Operation]action{
 	route.ListBuckets:          {name: "s3:ListAllMyBuckets"},
 	route.CreateBucket:         {name: "s3:CreateBucket"},
 	route.DeleteBucket:         {name: "s3:DeleteBucket"},
@@ -74,45 +75,22 @@ var actions = map[route.Operation]action{
 	route.GetObjectLegalHold:  {name: "s3:GetObjectLegalHold"},
 	route.PutObjectLegalHold:  {name: "s3:PutObjectLegalHold"},
 
-	route.GetBucketAcl:                  {name: "s3:GetBucketAcl", permission: readACL},
-	route.PutBucketAcl:                  {name: "s3:PutBucketAcl", permission: writeACL},
-	route.GetBucketPolicy:               {name: "s3:GetBucketPolicy", onPolicy: true},
-	route.PutBucketPolicy:               {name: "s3:PutBucketPolicy", onPolicy: true},
-	route.DeleteBucketPolicy:            {name: "s3:DeleteBucketPolicy", onPolicy: true},
-	route.GetBucketPolicyStatus:         {name: "s3:GetBucketPolicyStatus"},
-	route.GetBucketOwnershipControls:    {name: "s3:GetBucketOwnershipControls"},
-	route.PutBucketOwnershipControls:    {name: "s3:PutBucketOwnershipControls"},
-	route.DeleteBucketOwnershipControls: {name: "s3:PutBucketOwnershipControls"},
-	route.GetPublicAccessBlock:          {name: "s3:GetBucketPublicAccessBlock"},
-	route.PutPublicAccessBlock:          {name: "s3:PutBucketPublicAccessBlock"},
-	route.DeletePublicAccessBlock:       {name: "s3:PutBucketPublicAccessBlock"},
+	route.GetBucketLocation:     {name: "s3:GetBucketLocation"},
+	route.GetBucketPolicyStatus: {name: "s3:GetBucketPolicyStatus"},
+	route.ListTagsForResource:   {name: "s3:ListTagsForResource"},
+	route.TagResource:           {name: "s3:TagResource"},
+	route.UntagResource:         {name: "s3:UntagResource"},
+})
 
-	route.GetBucketLocation:                  {name: "s3:GetBucketLocation"},
-	route.GetBucketVersioning:                {name: "s3:GetBucketVersioning"},
-	route.PutBucketVersioning:                {name: "s3:PutBucketVersioning"},
-	route.GetBucketTagging:                   {name: "s3:GetBucketTagging"},
-	route.PutBucketTagging:                   {name: "s3:PutBucketTagging"},
-	route.DeleteBucketTagging:                {name: "s3:PutBucketTagging"},
-	route.ListTagsForResource:                {name: "s3:ListTagsForResource"},
-	route.TagResource:                        {name: "s3:TagResource"},
-	route.UntagResource:                      {name: "s3:UntagResource"},
-	route.GetObjectLockConfiguration:         {name: "s3:GetBucketObjectLockConfiguration"},
-	route.PutObjectLockConfiguration:         {name: "s3:PutBucketObjectLockConfiguration"},
-	route.GetBucketLifecycleConfiguration:    {name: "s3:GetLifecycleConfiguration"},
-	route.PutBucketLifecycleConfiguration:    {name: "s3:PutLifecycleConfiguration"},
-	route.DeleteBucketLifecycle:              {name: "s3:PutLifecycleConfiguration"},
-	route.GetBucketCors:                      {name: "s3:GetBucketCORS"},
-	route.PutBucketCors:                      {name: "s3:PutBucketCORS"},
-	route.DeleteBucketCors:                   {name: "s3:PutBucketCORS"},
-	route.GetBucketEncryption:                {name: "s3:GetEncryptionConfiguration"},
-	route.PutBucketEncryption:                {name: "s3:PutEncryptionConfiguration"},
-	route.DeleteBucketEncryption:             {name: "s3:PutEncryptionConfiguration"},
-	route.GetBucketReplication:               {name: "s3:GetReplicationConfiguration"},
-	route.GetBucketWebsite:                   {name: "s3:GetBucketWebsite"},
-	route.GetBucketLogging:                   {name: "s3:GetBucketLogging"},
-	route.GetBucketNotificationConfiguration: {name: "s3:GetBucketNotification"},
-	route.GetBucketAccelerateConfiguration:   {name: "s3:GetAccelerateConfiguration"},
-	route.GetBucketRequestPayment:            {name: "s3:GetBucketRequestPayment"},
+// withSettings adds the operations on the settings of buckets.
+func withSettings(all map[route.Operation]action) map[route.Operation]action {
+	permissions := map[route.Operation]string{route.GetBucketAcl: readACL, route.PutBucketAcl: writeACL}
+	for _, op := range route.Operations() {
+		if s, method := bucketsetting.Of(op); s != nil {
+			all[op] = action{name: s.Action(method), permission: permissions[op], onPolicy: s == bucketsetting.Policy}
+		}
+	}
+	return all
 }
 
 // forVersion returns the variant of a that applies to a specific version. It returns a unchanged if version is empty.

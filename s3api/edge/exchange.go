@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"catena/s3api/body"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/edge/head"
 	"catena/s3api/quota"
 	"catena/s3api/route"
@@ -329,13 +330,12 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 func takesBody(op route.Operation) bool {
 	switch op {
 	case route.PutObject, route.UploadPart, route.CompleteMultipartUpload, route.DeleteObjects, route.CreateBucket,
-		route.PostObject, route.PutBucketCors, route.PutBucketEncryption, route.Extension,
-		route.PutBucketAcl, route.PutObjectAcl, route.PutBucketPolicy, route.PutBucketOwnershipControls, route.PutPublicAccessBlock,
-		route.PutBucketVersioning, route.PutBucketTagging, route.PutObjectTagging, route.TagResource,
-		route.PutObjectLockConfiguration, route.PutObjectRetention, route.PutObjectLegalHold, route.PutBucketLifecycleConfiguration:
+		route.PostObject, route.Extension, route.TagResource,
+		route.PutObjectAcl, route.PutObjectTagging, route.PutObjectRetention, route.PutObjectLegalHold:
 		return true
 	}
-	return false
+	_, method := bucketsetting.Of(op)
+	return method == "PUT"
 }
 
 // checkPayloadKind refuses streaming bodies that are not objects, and unsigned bodies if they are

@@ -17,7 +17,7 @@ const (
 	Implemented
 )
 
-// The operations. The method Support depends on their order.
+// The operations. Their numbers never change, and the method Support depends on their order.
 const (
 	None Operation = iota
 	// QueryAPI is any call of the IAM and STS APIs. Its parameters name the action.
@@ -85,7 +85,7 @@ const (
 	DeleteBucketLifecycle
 	GetBucketEncryption
 
-	// The NotSet operations.
+	// The NotSet operations, unless Support names them.
 	GetBucketReplication
 	GetBucketWebsite
 	GetBucketLogging
@@ -93,11 +93,10 @@ const (
 	GetBucketAccelerateConfiguration
 	GetBucketRequestPayment
 
-	// These are implemented, but must keep their numbers.
 	PutBucketEncryption
 	DeleteBucketEncryption
 
-	// The Unimplemented operations.
+	// The Unimplemented operations, unless Support names them.
 	PutBucketReplication
 	DeleteBucketReplication
 	PutBucketWebsite
@@ -157,8 +156,11 @@ func Operations() []Operation {
 // Support returns how this store supports the operation.
 func (op Operation) Support() Support {
 	const firstNotSet, firstUnimplemented = GetBucketReplication, PutBucketReplication
+	switch op {
+	case Extension, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
+		return Implemented
+	}
 	switch {
-	case op == PutBucketEncryption, op == DeleteBucketEncryption, op == Extension:
 	case op == None || op >= firstUnimplemented:
 		return Unimplemented
 	case op >= firstNotSet:

@@ -73,6 +73,9 @@ var subresources = map[string]subresource{
 // Subresources returns the names of the query parameters that select an operation, sorted.
 func Subresources() []string { return slices.Sorted(maps.Keys(subresources)) }
 
+// OnBucket returns the operation that a method has on a subresource of a bucket, or None.
+func OnBucket(subresource, method string) Operation { return subresources[subresource].bucket[method] }
+
 // selectOperation sets r.Op or returns an error.
 func (r *Request) selectOperation(in Input) error {
 	if r.Method == "OPTIONS" {

@@ -1,0 +1,98 @@
+package bucketsetting
+
+import (
+	"catena/chain/lifecycle"
+	"catena/s3api/cors"
+	"catena/s3api/s3err"
+	"catena/s3api/s3xml"
+)
+
+// All has every setting, each after those that it needs. It and its rows are read-only.
+var All = []*Setting{
+	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL,
+	notifications, replication, website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
+}
+
+// The settings that Catena has.
+var (
+	Versioning = &Setting{
+		Name: "versioning", Query: "versioning", Root: "Versioning",
+		GetAction: "s3:GetBucketVersioning", PutAction: "s3:PutBucketVersioning",
+	}
+	ObjectLock = &Setting{
+		Name: "object lock", Query: "object-lock", Root: "ObjectLock", NotSet: s3err.ObjectLockConfigurationNotFoundError,
+		GetAction: "s3:GetBucketObjectLockConfiguration", PutAction: "s3:PutBucketObjectLockConfiguration",
+		Recode: recode(s3xml.DecodeObjectLockConfiguration),
+	}
+	Encryption = &Setting{
+		Name: "default encryption", Query: "encryption", Root: "Encryption", NotSet: s3err.ServerSideEncryptionConfigurationNotFoundError,
+		GetAction: "s3:GetEncryptionConfiguration", PutAction: "s3:PutEncryptionConfiguration",
+	}
+	Lifecycle = &Setting{
+		Name: "lifecycle rules", Query: "lifecycle", Root: "Lifecycle", NotSet: s3err.NoSuchLifecycleConfiguration,
+		GetAction: "s3:GetLifecycleConfiguration", PutAction: "s3:PutLifecycleConfiguration",
+		Stored: lifecycle.SettingName, Needs: []*Setting{Versioning, ObjectLock},
+	}
+	CORS = &Setting{
+		Name: "CORS rules", Query: "cors", Root: "CORS", NotSet: s3err.NoSuchCORSConfiguration,
+		GetAction: "s3:GetBucketCORS", PutAction: "s3:PutBucketCORS",
+		Stored: cors.SettingName, Recode: recodeCORS,
+	}
+	Tags = &Setting{
+		Name: "tags", Query: "tagging", Root: "Tagging", NotSet: s3err.NoSuchTagSet,
+		GetAction: "s3:GetBucketTagging", PutAction: "s3:PutBucketTagging",
+		Stored: "tags",
+	}
+	AccessBlock = &Setting{
+		Name: "public access block", Query: "publicAccessBlock", Root: "PublicAccessBlock", NotSet: s3err.NoSuchPublicAccessBlockConfiguration,
+		GetAction: "s3:GetBucketPublicAccessBlock", PutAction: "s3:PutBucketPublicAccessBlock",
+		Recode: recode(s3xml.DecodePublicAccessBlock),
+	}
+	Ownership = &Setting{
+		Name: "object ownership", Query: "ownershipControls", Root: "Ownership", NotSet: s3err.OwnershipControlsNotFoundError,
+		GetAction: "s3:GetBucketOwnershipControls", PutAction: "s3:PutBucketOwnershipControls",
+		Recode: recode(s3xml.DecodeOwnershipControls),
+	}
+	Policy = &Setting{
+		Name: "policy", Query: "policy", NotSet: s3err.NoSuchBucketPolicy,
+		GetAction: "s3:GetBucketPolicy", PutAction: "s3:PutBucketPolicy", deleteAction: "s3:DeleteBucketPolicy",
+		Needs: []*Setting{AccessBlock},
+	}
+	ACL = &Setting{
+		Name: "ACL", Query: "acl", Root: "AccessControlPolicy",
+		GetAction: "s3:GetBucketAcl", PutAction: "s3:PutBucketAcl",
+		Needs: []*Setting{AccessBlock, Policy},
+	}
+)
+
+// The settings that Catena lacks. A migration lists those that its source uses.
+var (
+	notifications = &Setting{
+		Name: "notifications", Query: "notification", Root: "Notification", Default: s3xml.AppendEmpty(nil, "NotificationConfiguration"),
+		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification",
+	}
+	replication = &Setting{
+		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
+		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration",
+	}
+	website = &Setting{
+		Name: "website", Query: "website", Root: "Website", NotSet: s3err.NoSuchWebsiteConfiguration,
+		GetAction: "s3:GetBucketWebsite", PutAction: "s3:PutBucketWebsite", deleteAction: "s3:DeleteBucketWebsite",
+	}
+	logging = &Setting{
+		Name: "access logging", Query: "logging", Root: "Logging", Default: s3xml.AppendEmpty(nil, "BucketLoggingStatus"),
+		GetAction: "s3:GetBucketLogging",
+	}
+	acceleration = &Setting{
+		Name: "transfer acceleration", Query: "accelerate", Root: "Accelerate", Default: s3xml.AppendEmpty(nil, "AccelerateConfiguration"),
+		GetAction: "s3:GetAccelerateConfiguration",
+	}
+	requesterPays = &Setting{
+		Name: "requester pays", Query: "requestPayment", Root: "RequestPayment", Default: s3xml.AppendRequestPayment(nil),
+		GetAction: "s3:GetBucketRequestPayment",
+	}
+	inventory = &Setting{Name: "inventory", Query: "inventory", Root: "Inventory"}
+	analytics = &Setting{Name: "analytics", Query: "analytics", Root: "Analytics"}
+	metrics   = &Setting{Name: "request metrics", Query: "metrics", Root: "Metrics"}
+	tiering   = &Setting{Name: "intelligent tiering", Query: "intelligent-tiering", Root: "Tiering"}
+)
