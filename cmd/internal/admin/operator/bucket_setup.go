@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"catena/cmd/internal/admin/bucketedit"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/access"
@@ -43,8 +44,8 @@ func (o *Operator) ApplyBucket(ctx context.Context, by adminapi.Caller, in admin
 	return out, err
 }
 
-func (a accessAdmin) bucketEditor(account iam.Account, in adminapi.ApplyBucketRequest) bucketspec.Editor {
-	return bucketspec.Editor{
+func (a accessAdmin) bucketEditor(account iam.Account, in adminapi.ApplyBucketRequest) bucketedit.Editor {
+	return bucketedit.Editor{
 		Backend: a.srv.Backend, Authorizer: a.Authorizer, Owner: account.Canonical, Ownership: access.Ownership(a.srv.Config.ObjectOwnership),
 		Keys: a.srv.Keyring, Exists: in.Exists, DryRun: in.DryRun,
 		Quota: func(ctx context.Context, bucket string) (int64, error) {
@@ -84,13 +85,13 @@ func (o *Operator) ListBuckets(ctx context.Context, in adminapi.ListBucketsReque
 		} else if err != nil {
 			return out, accessError(err)
 		}
-		encryption := bucketspec.EncryptionOf(stored)
+		encryption := bucketedit.EncryptionOf(stored)
 		if encryption == bucketspec.Unencrypted && a.srv.Config.EncryptAll {
 			encryption = bucketspec.SSES3
 		}
 		out.Buckets = append(out.Buckets, adminapi.ListedBucket{
 			Name: b.Name, Account: a.AccountName(b.Owner), Created: b.Created.UTC(),
-			Versioned: b.Versioning == objects.VersioningEnabled, Public: bucketspec.PublicLevel(b.Name, stored.Settings), Encryption: encryption,
+			Versioned: b.Versioning == objects.VersioningEnabled, Public: bucketedit.PublicLevel(b.Name, stored.Settings), Encryption: encryption,
 		})
 	}
 	return out, nil

@@ -21,6 +21,17 @@ type area struct {
 	usage UsageFunc
 }
 
+// card is a setting with a form on a page of its own. The template PAGE-card reads the setting, and shows it with the others.
+type card struct {
+	Page               string
+	form, save, remove func(bucket) error
+}
+
+var cards = []card{
+	{Page: "lifecycle", form: lifecycleForm, save: saveLifecycle, remove: deleteLifecycle},
+	{Page: "cors", form: corsForm, save: saveCORS, remove: deleteCORS},
+}
+
 // Area returns the pages about buckets.
 func Area(api *adminapi.API, usage UsageFunc) web.Area {
 	a := area{api, usage}
@@ -30,17 +41,20 @@ func Area(api *adminapi.API, usage UsageFunc) web.Area {
 		{Pattern: "POST /bucket-create", Handle: create, Form: a.list},
 		{Pattern: "POST /bucket-open", Handle: open, Form: a.list},
 		{Pattern: "GET /bucket", Handle: settings},
-		{Pattern: "GET /lifecycle", Handle: a.inBucket(lifecycleForm)},
-		{Pattern: "POST /lifecycle", Handle: a.inBucket(saveLifecycle), Form: a.inBucket(lifecycleForm)},
-		{Pattern: "GET /cors", Handle: a.inBucket(corsForm)},
-		{Pattern: "POST /cors", Handle: a.inBucket(saveCORS), Form: a.inBucket(corsForm)},
 		{Pattern: "GET /restore", Handle: a.inBucket(restoreForm)},
 		{Pattern: "POST /restore", Handle: a.inBucket(audited(restore)), Form: a.inBucket(restoreForm)},
+	}
+	for _, c := range cards {
+		form := a.inBucket(c.form)
+		routes = append(routes,
+			web.Route{Pattern: "GET /" + c.Page, Handle: form},
+			web.Route{Pattern: "POST /" + c.Page, Handle: a.inBucket(c.save), Form: form},
+			web.Route{Pattern: "POST /" + c.Page + "-delete", Handle: a.inBucket(c.remove), Form: settings})
 	}
 	for page, change := range map[string]func(bucket) error{
 		"bucket-public": setPublic, "bucket-block": setBlock, "bucket-versioning": setVersioning, "bucket-lock": setLock,
 		"bucket-quota": audited(setQuota), "bucket-class": audited(setClass), "bucket-encryption": setEncryption, "bucket-encrypt": audited(encryptExisting),
-		"bucket-delete": remove, "lifecycle-delete": deleteLifecycle, "cors-delete": deleteCORS,
+		"bucket-delete": remove,
 	} {
 		routes = append(routes, web.Route{Pattern: "POST /" + page, Handle: a.inBucket(change), Form: settings})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/route"
 )
 
@@ -74,12 +75,9 @@ func (b bucket) call(method, subresource string, header http.Header, body []byte
 }
 
 // write stores a setting, or deletes it if the document is empty.
-func (b bucket) write(subresource string, header http.Header, document []byte) error {
-	method := http.MethodPut
-	if len(document) == 0 {
-		method = http.MethodDelete
-	}
-	_, _, err := b.call(method, subresource, header, document)
+func (b bucket) write(s *bucketsetting.Setting, header http.Header, document []byte) error {
+	method, body := s.Request(document)
+	_, _, err := b.call(method, s.Query, header, body)
 	return err
 }
 
@@ -89,25 +87,33 @@ type setting[T any] struct {
 	IsSet  bool
 	Err    error
 	header http.Header
+	bucket bucket
+	row    *bucketsetting.Setting
 }
 
-// unsetCodes are the errors with which S3 reports that a bucket lacks a setting.
-var unsetCodes = []string{
-	"NoSuchBucketPolicy", "NoSuchCORSConfiguration", "NoSuchLifecycleConfiguration", "NoSuchPublicAccessBlockConfiguration",
-	"ObjectLockConfigurationNotFoundError", "OwnershipControlsNotFoundError", "ServerSideEncryptionConfigurationNotFoundError",
+// MayChange reports whether the setting was read, and the user's policies allow storing it.
+func (s setting[T]) MayChange() bool {
+	return s.Err == nil && s.bucket.Allows(s.row.PutAction, s.bucket.Name)
 }
+
+// The console reads these subresources like settings, although nothing can store them.
+var (
+	location     = &bucketsetting.Setting{Query: "location", GetAction: "s3:GetBucketLocation"}
+	policyStatus = &bucketsetting.Setting{Query: "policyStatus", GetAction: "s3:GetBucketPolicyStatus"}
+)
 
 // read returns a setting. It asks first whether the action is allowed, so that looking at a page causes no denials in the audit log.
-func read[T any](b bucket, action, subresource string, decode func(io.Reader) (T, error)) (s setting[T]) {
-	if s.Err = b.Require("s3:"+action, b.Name); s.Err != nil {
+func read[T any](b bucket, row *bucketsetting.Setting, decode func(io.Reader) (T, error)) setting[T] {
+	s := setting[T]{bucket: b, row: row, Err: b.Require(row.GetAction, b.Name)}
+	if s.Err != nil {
 		return s
 	}
 	var body []byte
-	switch body, s.header, s.Err = b.call(http.MethodGet, subresource, nil, nil); {
+	switch body, s.header, s.Err = b.call(http.MethodGet, row.Query, nil, nil); {
 	case s.Err == nil:
 		s.Value, s.Err = decode(bytes.NewReader(body))
 		s.IsSet = s.Err == nil
-	case slices.Contains(unsetCodes, web.Code(s.Err)):
+	case row.NotSet != "" && web.Code(s.Err) == string(row.NotSet):
 		s.Err = nil
 	}
 	return s

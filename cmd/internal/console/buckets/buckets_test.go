@@ -17,6 +17,7 @@ import (
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/consoletest"
 	"catena/cmd/internal/node/config"
+	"catena/s3api/bucketsetting"
 )
 
 func start(t *testing.T, names ...string) (*consoletest.Server, *consoletest.Browser) {
@@ -48,6 +49,16 @@ func counted(b *consoletest.Browser, page string) string {
 var anyForm = []string{
 	"confirmed", "", "name", "other", "level", "read", "block", "acls", "status", "Enabled", "limit", "1GiB", "class", "replicated",
 	"days", "1", "origins", "*", "method", "GET", "at", "0s",
+}
+
+func TestEveryStoredSettingHasACard(t *testing.T) {
+	_, root := start(t, "data")
+	page := root.Get("bucket?bucket=data")
+	for _, s := range bucketsetting.All {
+		if s.Stored != "" && s != bucketsetting.Tags { // the console shows no tags of buckets
+			require.Equal(t, http.StatusOK, root.Get(link(t, page, s.Query+"?")).Status, s.Name)
+		}
+	}
 }
 
 func TestEachActionNeedsItsPermission(t *testing.T) {

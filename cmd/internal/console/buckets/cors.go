@@ -7,18 +7,20 @@ import (
 	"strings"
 
 	"catena/cmd/internal/console/web"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/cors"
 	"catena/s3api/s3xml"
 )
 
-func (b bucket) cors() setting[cors.Rules] { return read(b, "GetBucketCORS", "cors", s3xml.DecodeCORS) }
+// CORS reads the CORS rules.
+func (b bucket) CORS() setting[cors.Rules] { return read(b, bucketsetting.CORS, s3xml.DecodeCORS) }
 
 func (b bucket) writeCORS(rules cors.Rules, message string) error {
 	var document []byte
 	if len(rules) > 0 {
 		document = s3xml.CORS(rules).AppendXML(nil)
 	}
-	if err := b.write("cors", nil, document); err != nil {
+	if err := b.write(bucketsetting.CORS, nil, document); err != nil {
 		return err
 	}
 	return b.done(message)
@@ -34,7 +36,7 @@ type corsPage struct {
 func (p corsPage) Allows(method string) bool { return slices.Contains(p.Rule.Methods, method) }
 
 func corsForm(b bucket) error {
-	rules := b.cors()
+	rules := b.CORS()
 	if rules.Err != nil {
 		return rules.Err
 	}
@@ -51,7 +53,7 @@ func corsForm(b bucket) error {
 }
 
 func saveCORS(b bucket) error {
-	old := b.cors()
+	old := b.CORS()
 	rules, rule, err := editRule(b, old.Value)
 	if err := cmp.Or(old.Err, err); err != nil {
 		return err
@@ -77,7 +79,7 @@ func saveCORS(b bucket) error {
 }
 
 func deleteCORS(b bucket) error {
-	old := b.cors()
+	old := b.CORS()
 	i, err := findRule(b, old.Value)
 	if err != nil {
 		return cmp.Or(old.Err, err)

@@ -5,11 +5,12 @@ import (
 
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
 func (b bucket) encryption() setting[s3xml.BucketEncryption] {
-	return read(b, "GetEncryptionConfiguration", "encryption", s3xml.DecodeBucketEncryption)
+	return read(b, bucketsetting.Encryption, s3xml.DecodeBucketEncryption)
 }
 
 // setEncryption keeps the parts of the setting that the form has no field for.
@@ -28,7 +29,7 @@ func setEncryption(b bucket) error {
 	if config != (s3xml.BucketEncryption{}) {
 		document = config.AppendXML(nil)
 	}
-	if err := b.write("encryption", nil, document); err != nil {
+	if err := b.write(bucketsetting.Encryption, nil, document); err != nil {
 		return err
 	}
 	if config.Algorithm == "" && b.encryption().Value.Algorithm != "" {

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain/lifecycle"
 	"catena/cmd/internal/console/web"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
@@ -29,8 +30,9 @@ func encodeLifecycle(rules []lifecycle.Rule) []byte {
 	return (&s3xml.Lifecycle{Rules: rules}).AppendXML(nil)
 }
 
-func (b bucket) lifecycle() setting[[]lifecycle.Rule] {
-	return read(b, "GetLifecycleConfiguration", "lifecycle", decodeLifecycle)
+// Lifecycle reads the lifecycle rules.
+func (b bucket) Lifecycle() setting[[]lifecycle.Rule] {
+	return read(b, bucketsetting.Lifecycle, decodeLifecycle)
 }
 
 func (b bucket) writeLifecycle(old setting[[]lifecycle.Rule], rules []lifecycle.Rule, message string) error {
@@ -38,7 +40,7 @@ func (b bucket) writeLifecycle(old setting[[]lifecycle.Rule], rules []lifecycle.
 	if old.IsSet && len(rules) > 0 {
 		header.Set(minimumHeader, old.header.Get(minimumHeader))
 	}
-	if err := b.write("lifecycle", header, encodeLifecycle(rules)); err != nil {
+	if err := b.write(bucketsetting.Lifecycle, header, encodeLifecycle(rules)); err != nil {
 		return err
 	}
 	return b.done(message)
@@ -62,7 +64,7 @@ type lifecyclePage struct {
 }
 
 func lifecycleForm(b bucket) error {
-	rules := b.lifecycle()
+	rules := b.Lifecycle()
 	if rules.Err != nil {
 		return rules.Err
 	}
@@ -116,7 +118,7 @@ func fillRule(b bucket, r *lifecycle.Rule) (err error) {
 }
 
 func saveLifecycle(b bucket) error {
-	old := b.lifecycle()
+	old := b.Lifecycle()
 	if old.Err != nil {
 		return old.Err
 	}
@@ -148,7 +150,7 @@ func saveLifecycle(b bucket) error {
 }
 
 func deleteLifecycle(b bucket) error {
-	old := b.lifecycle()
+	old := b.Lifecycle()
 	i, err := findRule(b, old.Value)
 	if err != nil {
 		return cmp.Or(old.Err, err)

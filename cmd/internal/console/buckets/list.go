@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/policy"
 	"catena/s3api/s3xml"
 )
@@ -114,7 +115,7 @@ func (b bucket) mayUse(folder string) bool {
 
 // isMissing reports whether the user can tell that the bucket does not exist.
 func (b bucket) isMissing() bool {
-	return web.Code(read(b, "GetBucketLocation", "location", decodeXML[string]).Err) == "NoSuchBucket"
+	return web.Code(read(b, location, decodeXML[string]).Err) == "NoSuchBucket"
 }
 
 // sizes returns the usage of those buckets that the user may list in full. Uploads need the right to list those.
@@ -177,7 +178,7 @@ func create(r *web.Request) error {
 		return err
 	}
 	if history == "versioned" {
-		if err := b.write("versioning", nil, (&s3xml.VersioningConfiguration{Status: enabled}).AppendXML(nil)); err != nil {
+		if err := b.write(bucketsetting.Versioning, nil, (&s3xml.VersioningConfiguration{Status: enabled}).AppendXML(nil)); err != nil {
 			return web.Errorf(http.StatusConflict, "The bucket %s was created, but it does not keep versions. %s", b.Name, web.Message(err))
 		}
 	}

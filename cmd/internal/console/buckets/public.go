@@ -7,6 +7,7 @@ import (
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/anonymous"
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
@@ -42,15 +43,15 @@ type publicAccess struct {
 	URL     string
 }
 
-func (b bucket) policy() setting[[]byte] { return read(b, "GetBucketPolicy", "policy", io.ReadAll) }
+func (b bucket) policy() setting[[]byte] { return read(b, bucketsetting.Policy, io.ReadAll) }
 
 func (b bucket) block() setting[*s3xml.PublicAccessBlock] {
-	return read(b, "GetBucketPublicAccessBlock", "publicAccessBlock", s3xml.DecodePublicAccessBlock)
+	return read(b, bucketsetting.AccessBlock, s3xml.DecodePublicAccessBlock)
 }
 
 // isPublic reports whether the bucket has a public policy or ACL, unless a block overrides both.
 func (b bucket) isPublic() bool {
-	if !read(b, "GetBucketPolicyStatus", "policyStatus", decodeXML[s3xml.PolicyStatus]).Value.IsPublic {
+	if !read(b, policyStatus, decodeXML[s3xml.PolicyStatus]).Value.IsPublic {
 		return false
 	}
 	block := orZero(b.block().Value)
@@ -60,7 +61,7 @@ func (b bucket) isPublic() bool {
 func (b bucket) publicAccess() publicAccess {
 	p := publicAccess{Policy: b.policy(), Block: b.block(), Levels: levels, URL: b.S3URL() + "/" + b.Name + "/"}
 	p.Level, p.Blocks = describeLevel(anonymous.Of(string(p.Policy.Value), b.Name)), orZero(p.Block.Value)
-	ownership := read(b, "GetBucketOwnershipControls", "ownershipControls", s3xml.DecodeOwnershipControls)
+	ownership := read(b, bucketsetting.Ownership, s3xml.DecodeOwnershipControls)
 	p.HasACLs = ownership.Err == nil && access.Ownership(ownership.Value) != access.BucketOwnerEnforced && !p.Blocks.IgnorePublicACLs
 	return p
 }
@@ -84,7 +85,7 @@ func setPublic(b bucket) error {
 			Action: "Publish bucket", Back: b.settingsURL(),
 		})
 	}
-	if err := b.write("policy", nil, []byte(text)); err != nil {
+	if err := b.write(bucketsetting.Policy, nil, []byte(text)); err != nil {
 		return err
 	}
 	if anonymous.Of(text, b.Name) == anonymous.Custom {
@@ -102,7 +103,7 @@ func setBlock(b bucket) error {
 	if block != (s3xml.PublicAccessBlock{}) {
 		document = block.AppendXML(nil)
 	}
-	if err := b.write("publicAccessBlock", nil, document); err != nil {
+	if err := b.write(bucketsetting.AccessBlock, nil, document); err != nil {
 		return err
 	}
 	return b.done("Saved the public access block.")

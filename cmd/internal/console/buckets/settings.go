@@ -3,11 +3,10 @@ package buckets
 import (
 	"fmt"
 
-	"catena/chain/lifecycle"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/s3api/cors"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
@@ -19,25 +18,24 @@ type settingsPage struct {
 	Public     publicAccess
 	Versioning setting[s3xml.VersioningConfiguration]
 	Lock       setting[s3xml.ObjectLockConfiguration]
-	Lifecycle  setting[[]lifecycle.Rule]
-	CORS       setting[cors.Rules]
 	Encryption setting[s3xml.BucketEncryption]
+	Cards      []card
 	// Space is nil unless the user manages the cluster.
 	Space *space
 }
 
 func (a area) settings(b bucket) error {
-	p := settingsPage{bucket: b, Versioning: b.versioning()}
+	p := settingsPage{bucket: b, Versioning: b.versioning(), Cards: cards}
 	if err := p.Versioning.Err; err != nil && !web.IsDenied(err) {
 		return err
 	}
-	p.Public, p.Lock, p.Lifecycle, p.CORS = b.publicAccess(), b.lock(), b.lifecycle(), b.cors()
+	p.Public, p.Lock = b.publicAccess(), b.lock()
 	p.Size, p.Encryption, p.Space = a.sizes(b.Context(), b)[b.Name], b.encryption(), b.space()
 	return b.Render("bucket", p)
 }
 
 func (b bucket) versioning() setting[s3xml.VersioningConfiguration] {
-	return read(b, "GetBucketVersioning", "versioning", s3xml.DecodeVersioningConfiguration)
+	return read(b, bucketsetting.Versioning, s3xml.DecodeVersioningConfiguration)
 }
 
 func setVersioning(b bucket) error {
@@ -51,14 +49,14 @@ func setVersioning(b bucket) error {
 			})
 		}
 	}
-	if err := b.write("versioning", nil, config.AppendXML(nil)); err != nil {
+	if err := b.write(bucketsetting.Versioning, nil, config.AppendXML(nil)); err != nil {
 		return err
 	}
 	return b.done(message)
 }
 
 func (b bucket) lock() setting[s3xml.ObjectLockConfiguration] {
-	return read(b, "GetBucketObjectLockConfiguration", "object-lock", s3xml.DecodeObjectLockConfiguration)
+	return read(b, bucketsetting.ObjectLock, s3xml.DecodeObjectLockConfiguration)
 }
 
 func setLock(b bucket) error {
@@ -92,7 +90,7 @@ func setLock(b bucket) error {
 	if !b.Confirmed() {
 		return b.Confirm(ask)
 	}
-	if err := b.write("object-lock", nil, config.AppendXML(nil)); err != nil {
+	if err := b.write(bucketsetting.ObjectLock, nil, config.AppendXML(nil)); err != nil {
 		return err
 	}
 	return b.done("Saved the object lock.")

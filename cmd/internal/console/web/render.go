@@ -112,6 +112,12 @@ func (v *view) execute(name string, data any) template.HTML {
 	return template.HTML(b.String())
 }
 
+// include is like the action "template", which takes only a constant name.
+func (v *view) include(name string, data any) (template.HTML, error) {
+	html := v.execute(name, data)
+	return html, v.err
+}
+
 func (v *view) send(status int, body template.HTML) error {
 	if v.err != nil {
 		v.r.console.cfg.Log.Error("cannot render console page", "err", v.err)
@@ -126,6 +132,7 @@ func (v *view) send(status int, body template.HTML) error {
 // funcs returns the template functions that depend on the request.
 func (v *view) funcs() template.FuncMap {
 	return template.FuncMap{
+		"include":   v.include,
 		"user":      func() *User { return v.r.User },
 		"static":    func(name string) (string, error) { return v.r.console.assets().url(name) },
 		"formError": v.formError, "typed": v.typed, "chosen": v.chosen,

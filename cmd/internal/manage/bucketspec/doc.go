@@ -1,5 +1,4 @@
-// Package bucketspec describes the wanted settings of a bucket, and gives them to it.
+// Package bucketspec describes the wanted settings of a bucket, as the admin API carries them. It does no I/O.
 //
-// It writes only what differs, with compare-and-set. So several gateways can apply a spec at once, and a policy statement or
-// a rule that a client adds meanwhile is not lost.
+// The gateway's own functions validate and encode the documents of a spec (package bucketsetting). Package bucketedit stores them.
 package bucketspec

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"catena/chain/lifecycle"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/cors"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
@@ -45,8 +46,7 @@ func replaceOwn[R any](stored, own []R, id func(R) string) []R {
 	return slices.Insert(slices.DeleteFunc(stored, isOwn), at, own...)
 }
 
-// mergeLifecycle returns the write that puts rules into a stored setting.
-func mergeLifecycle(stored []byte, rules []LifecycleRule) (put objects.PutSetting, err error) {
+func (s Spec) mergeLifecycle(stored []byte) (put objects.PutSetting, err error) {
 	c := &lifecycle.Config{}
 	if len(stored) > 0 {
 		if c, err = lifecycle.Decode(stored); err != nil {
@@ -54,7 +54,7 @@ func mergeLifecycle(stored []byte, rules []LifecycleRule) (put objects.PutSettin
 		}
 	}
 	var own []lifecycle.Rule
-	for i, r := range rules {
+	for i, r := range s.Lifecycle {
 		own = append(own, lifecycle.Rule{
 			ID: fmt.Sprint(rulePrefix, i+1), Enabled: true, Filter: lifecycle.Filter{Prefix: &r.Prefix},
 			Days: r.ExpireDays, NoncurrentDays: r.NoncurrentDays, NewerNoncurrent: r.KeepVersions, AbortDays: r.AbortUploadDays,
@@ -63,33 +63,24 @@ func mergeLifecycle(stored []byte, rules []LifecycleRule) (put objects.PutSettin
 	if c.Rules = replaceOwn(c.Rules, own, func(r lifecycle.Rule) string { return r.ID }); len(c.Rules) == 0 {
 		return put, nil
 	}
-	if err := c.Validate(); err != nil {
-		return put, err
-	}
-	if put.Value = lifecycle.Encode(c); len(put.Value) > objects.MaxSetting {
-		return put, fmt.Errorf("the lifecycle rules take more than %d bytes", objects.MaxSetting)
-	}
-	put.NeedsFeature = lifecycle.Feature(c.Rules)
-	return put, nil
+	return bucketsetting.EncodeLifecycle(c)
 }
 
-// mergeCORS is like mergeLifecycle.
-func mergeCORS(stored []byte, rules []CORSRule) (put objects.PutSetting, err error) {
+func (s Spec) mergeCORS(stored []byte) (put objects.PutSetting, err error) {
 	var all, own cors.Rules
 	if len(stored) > 0 {
 		if all, err = s3xml.DecodeCORS(bytes.NewReader(stored)); err != nil {
 			return put, err
 		}
 	}
-	for i, r := range rules {
+	for i, r := range s.CORS {
 		own = append(own, cors.Rule{ID: fmt.Sprint(rulePrefix, i+1), Origins: r.Origins, Methods: r.Methods, Headers: r.Headers, Expose: r.Expose, MaxAge: r.MaxAge})
 	}
 	if all = replaceOwn(all, own, func(r cors.Rule) string { return r.ID }); len(all) == 0 {
 		return put, nil
 	}
-	put.Value = s3xml.CORS(all).AppendXML(nil)
-	// Gateways read the setting with this decoder, which has all the checks.
-	if _, err := s3xml.DecodeCORS(bytes.NewReader(put.Value)); err != nil {
+	put, err = bucketsetting.CORS.Encode(bytes.NewReader(s3xml.CORS(all).AppendXML(nil)))
+	if err != nil {
 		return put, errors.New("cors: " + s3err.From(err).Message)
 	}
 	return put, nil

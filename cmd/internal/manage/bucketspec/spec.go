@@ -6,6 +6,8 @@ import (
 
 	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/manage/anonymous"
+	"catena/s3api/bucketsetting"
+	"catena/s3api/objects"
 	"catena/s3api/quota"
 	"catena/s3api/route"
 )
@@ -24,6 +26,31 @@ type Spec struct {
 	CORS      []CORSRule      `json:"cors,omitzero"`
 }
 
+// Result is the outcome of applying a spec.
+type Result struct {
+	// Changes has a phrase for each write, such as "enable versioning".
+	Changes  []string `json:"changes,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Document is what a spec declares for a setting that is stored on its own.
+type Document struct {
+	Setting *bucketsetting.Setting
+	// Merge returns the write that puts the declaration into the stored value. A write without a value removes the setting.
+	Merge func(stored []byte) (objects.PutSetting, error)
+}
+
+// Documents returns the documents that the spec declares.
+func (s Spec) Documents() (all []Document) {
+	if s.Lifecycle != nil {
+		all = append(all, Document{bucketsetting.Lifecycle, s.mergeLifecycle})
+	}
+	if s.CORS != nil {
+		all = append(all, Document{bucketsetting.CORS, s.mergeCORS})
+	}
+	return all
+}
+
 // Validate returns an error if no bucket could have the settings.
 func (s Spec) Validate() error {
 	if route.ValidBucketName(s.Name) != nil {
@@ -38,11 +65,12 @@ func (s Spec) Validate() error {
 	if s.Quota < 0 || s.Quota > quota.Max {
 		return errors.New("a quota must be between 1 byte and 1 EiB")
 	}
-	if _, err := mergeLifecycle(nil, s.Lifecycle); err != nil {
-		return err
+	for _, d := range s.Documents() {
+		if _, err := d.Merge(nil); err != nil {
+			return err
+		}
 	}
-	_, err := mergeCORS(nil, s.CORS)
-	return err
+	return nil
 }
 
 // ParseQuota parses a size. It needs a unit, because a forgotten one would stop all writes.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"catena/s3api/bucketsetting"
 )
 
 // A preset becomes an inline policy with the preset's name. Its first statement lists the buckets.
@@ -17,11 +19,12 @@ const bucketPrefix = "arn:aws:s3:::"
 // presetActions returns what a preset allows, or nil if the name is not a preset. There are no wildcards, so that an action of a
 // later release is not allowed by accident. No preset deletes versions: in a versioned bucket, a stolen key cannot destroy data.
 func presetActions(name string) []string {
+	// The lists must not grow with the table of settings: presetBuckets recognizes a stored preset by its bytes.
 	// s3:ListAllMyBuckets takes effect only with AllBuckets.
 	read := []string{
-		"s3:ListAllMyBuckets", "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketVersioning", "s3:GetObject", "s3:GetObjectVersion",
+		"s3:ListAllMyBuckets", "s3:ListBucket", "s3:ListBucketVersions", bucketsetting.Versioning.GetAction, "s3:GetObject", "s3:GetObjectVersion",
 		"s3:GetObjectTagging", "s3:GetObjectVersionTagging",
-		"s3:GetObjectAcl", "s3:GetBucketAcl", "s3:GetBucketCORS", "s3:GetLifecycleConfiguration", // for s3cmd
+		"s3:GetObjectAcl", bucketsetting.ACL.GetAction, bucketsetting.CORS.GetAction, bucketsetting.Lifecycle.GetAction, // for s3cmd
 	}
 	write := []string{"s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"}
 	manage := []string{"s3:CreateBucket", "s3:ListBucketMultipartUploads", "s3:DeleteObject", "s3:PutObjectTagging", "s3:DeleteObjectTagging"}

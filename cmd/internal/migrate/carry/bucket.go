@@ -17,6 +17,7 @@ import (
 	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/minio/dialect"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
@@ -32,8 +33,8 @@ type value struct {
 	policy  string
 }
 
-// parse returns an error for every response that does not clearly state the setting or its absence.
-func (s *setting) parse(res response) (value, error) {
+// parseSetting returns an error for every response that does not clearly state the setting or its absence.
+func parseSetting(s *setting, res response) (value, error) {
 	doc := &element{}
 	isXML := res.isOK() && xml.Unmarshal(res.body, doc) == nil
 	switch {
@@ -43,13 +44,13 @@ func (s *setting) parse(res response) (value, error) {
 		return value{isUnsupported: true}, nil
 	case isXML && doc.name() == "ListBucketResult": // the store has ignored the query
 		return value{isUnsupported: true}, nil
-	case res.status == http.StatusNotFound && s.notSet != "" && strings.HasPrefix(res.Code, s.notSet), res.status == http.StatusNoContent:
+	case res.status == http.StatusNotFound && s.NotSet != "" && strings.HasPrefix(res.Code, string(s.NotSet)), res.status == http.StatusNoContent:
 		return value{}, nil
-	case res.status == http.StatusNotFound && len(res.body) == 0 && (s.query == "cors" || s == lifecycleRules):
+	case res.status == http.StatusNotFound && len(res.body) == 0 && (s == bucketsetting.CORS || s == bucketsetting.Lifecycle):
 		return value{}, nil // Garage's answer; a missing bucket or a wrong route also fails the other reads
-	case s.root == "" && res.isOK() && json.Valid(res.body):
+	case s.Root == "" && res.isOK() && json.Valid(res.body):
 		return value{policy: dialect.Sorted(string(res.body))}, nil
-	case s.root != "" && isXML && strings.Contains(doc.name(), s.root):
+	case s.Root != "" && isXML && strings.Contains(doc.name(), s.Root):
 		return value{doc: doc}, nil
 	case res.isRefusal():
 		return value{refusal: res.err()}, nil
@@ -76,12 +77,12 @@ func (e endpoint) readSettings(ctx context.Context, bucket string, all []*settin
 		v := &value{}
 		values[s] = v
 		group.Go(func() error {
-			res, err := e.do(ctx, settingRequest(bucket, s.query))
+			res, err := e.do(ctx, settingRequest(bucket, s.Query))
 			if err == nil {
-				*v, err = s.parse(res)
+				*v, err = parseSetting(s, res)
 			}
 			if err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
+				return fmt.Errorf("%s: %w", s.Name, err)
 			}
 			return nil
 		})
@@ -110,7 +111,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if err := r.checkOwner(ctx); err != nil {
 		return Result{}, err
 	}
-	if r.source, err = c.sourceAPI.readSettings(ctx, name, slices.Concat(carried, lacking)); err != nil {
+	if r.source, err = c.sourceAPI.readSettings(ctx, name, bucketsetting.All); err != nil {
 		return Result{}, fmt.Errorf("read the settings of %s at the source: %w", name, err)
 	}
 	if err := r.readTarget(ctx); err != nil {
@@ -122,24 +123,27 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	}
 	for _, s := range carried {
 		if err := r.carry(ctx, s); err != nil {
-			return r.Result, fmt.Errorf("set the %s of %s: %w", s.name, name, err)
+			return r.Result, fmt.Errorf("set the %s of %s: %w", s.Name, name, err)
 		}
 	}
-	for _, s := range lacking {
+	for _, s := range bucketsetting.All {
+		if s.IsSupported() {
+			continue
+		}
 		if v := r.source[s]; v.problem() != "" {
-			r.leave(s.name, v.problem())
+			r.leave(s.Name, v.problem())
 		} else if v.doc != nil && v.doc.hasEffect() {
-			r.leave(s.name, "Catena does not have this feature")
+			r.leave(s.Name, "Catena does not have this feature")
 		}
 	}
 	if err := r.carryQuota(ctx); err != nil {
 		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
 	}
 	r.checkPublicKMS()
-	if r.source[encryption].normalize(encryption) != nil {
+	if r.source[bucketsetting.Encryption].normalize(bucketsetting.Encryption) != nil {
 		r.Notes = append(r.Notes, c.EncryptionNotes()...)
 	}
-	r.noteProxies("The policy of bucket "+name, r.source[bucketPolicy].policy)
+	r.noteProxies("The policy of bucket "+name, r.source[bucketsetting.Policy].policy)
 	r.compareRegions(ctx)
 	return r.Result, nil
 }
@@ -171,7 +175,7 @@ func (r *bucketRun) readTarget(ctx context.Context) (err error) {
 
 // dropOwnGrants removes the grants with which Garage describes the rights of the key that asks.
 func (r *bucketRun) dropOwnGrants() {
-	if doc := r.source[acl].doc; doc != nil {
+	if doc := r.source[bucketsetting.ACL].doc; doc != nil {
 		doc.find("AccessControlList").remove(func(g *element) bool { return g.find("Grantee", "ID").Text == r.cfg.Source.Keys().Access })
 	}
 }
@@ -182,7 +186,7 @@ func (r *bucketRun) leave(name, reason string) {
 
 func (r *bucketRun) fail(s *setting, reason string) {
 	r.failed = append(r.failed, s)
-	r.leave(s.name, reason)
+	r.leave(s.Name, reason)
 }
 
 func (r *bucketRun) changed(name string, isSet bool) {
@@ -200,13 +204,13 @@ func (r *bucketRun) wanted(s *setting) (doc []byte) {
 	case v.policy != "":
 		doc, err = r.convertPolicy(v.policy)
 	case v.doc != nil:
-		doc, err = s.convert(v.doc, func(reason string) { r.leave(s.name, reason) })
-	case s == ownership && r.source[acl].normalize(acl) != nil:
+		doc, err = convert(s, v.doc, func(reason string) { r.leave(s.Name, reason) })
+	case s == bucketsetting.Ownership && r.source[bucketsetting.ACL].normalize(bucketsetting.ACL) != nil:
 		doc = s3xml.OwnershipControls("ObjectWriter").AppendXML(nil)
 	}
-	for _, other := range s.needs {
+	for _, other := range s.Needs {
 		if doc != nil && slices.Contains(r.failed, other) {
-			err = fmt.Errorf("it is not safe without the %s", other.name)
+			err = fmt.Errorf("it is not safe without the %s", other.Name)
 		}
 	}
 	if err != nil {
@@ -220,11 +224,11 @@ func (r *bucketRun) convertPolicy(text string) ([]byte, error) {
 	if r.movesAccounts() { // the identities that it names come along
 		return []byte(dialect.Sorted(r.mapping().Document(text))), nil
 	}
-	convert := dialect.AdoptForBucket
+	translate := dialect.AdoptForBucket
 	if r.from == minIO {
-		convert = dialect.TranslateForBucket
+		translate = dialect.TranslateForBucket
 	}
-	text, err := convert(text, r.bucket)
+	text, err := translate(text, r.bucket)
 	if text == "" {
 		return nil, err
 	}
@@ -234,7 +238,7 @@ func (r *bucketRun) convertPolicy(text string) ([]byte, error) {
 // normalize returns a valid value in the form of a converter's result.
 func (v *value) normalize(s *setting) (doc []byte) {
 	if v.doc != nil {
-		doc, _ = s.convert(v.doc, func(string) {})
+		doc, _ = convert(s, v.doc, func(string) {})
 	}
 	return append(doc, v.policy...)
 }
@@ -250,18 +254,18 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 		return nil
 	case r.here[s].isDenied:
 		// The setting does not count as failed, or each pass would remove the policy that the previous one has set.
-		r.leave(s.name, "it cannot be compared, because the bucket's policy denies this connection to Catena")
+		r.leave(s.Name, "it cannot be compared, because the bucket's policy denies this connection to Catena")
 		return nil
-	case bytes.Equal(want, has) && s == encryption:
+	case bytes.Equal(want, has) && s == bucketsetting.Encryption:
 		return r.storeDefault(ctx, want)
 	case bytes.Equal(want, has):
 		return nil
 	case want != nil:
-		refusal, err := r.write(ctx, s, want)
-		if refusal == nil {
+		err := r.write(ctx, s, want)
+		if !isRefusedSetting(err) {
 			return err
 		}
-		r.fail(s, "Catena refuses it: "+refusal.Error())
+		r.fail(s, "Catena refuses it: "+err.Error())
 	}
 	return r.clear(ctx, s, has)
 }
@@ -269,57 +273,67 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 // clear removes a setting that the source no longer has in this form.
 func (r *bucketRun) clear(ctx context.Context, s *setting, has []byte) error {
 	switch {
-	case has == nil, s == ownership, s == accessBlock && slices.Contains(r.failed, s):
-	case s == encryption:
+	case has == nil, s == bucketsetting.Ownership, s == bucketsetting.AccessBlock && slices.Contains(r.failed, s):
+	case s == bucketsetting.Encryption:
 		r.note("If the source has none, a bucket keeps the default encryption that it has here, such as that of --encrypt-all.")
-	case s != versioning && s != objectLock:
-		return errors.Join(r.write(ctx, s, nil))
+	case s != bucketsetting.Versioning && s != bucketsetting.ObjectLock:
+		return r.write(ctx, s, nil)
 	case !slices.Contains(r.failed, s):
 		r.fail(s, "the bucket has it only here, and it cannot be removed")
 	}
 	return nil
 }
 
+// refusedSetting is the error with which Catena has refused to store or remove a setting. Any other error ends the bucket's run.
+type refusedSetting struct{ cause error }
+
+func (e *refusedSetting) Error() string { return e.cause.Error() }
+func (e *refusedSetting) Unwrap() error { return e.cause }
+
+func isRefusedSetting(err error) bool {
+	_, ok := errors.AsType[*refusedSetting](err)
+	return ok
+}
+
 // write stores a document, or removes the setting if that is nil.
-func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
-	id := [...]string{r.bucket, s.query, string(doc)}
+func (r *bucketRun) write(ctx context.Context, s *setting, doc []byte) (err error) {
+	id := [...]string{r.bucket, s.Query, string(doc)}
 	if r.mode == Apply {
-		if refusal, err = r.send(ctx, s, doc); refusal != nil {
-			r.refusals.Store(id, refusal)
+		err = r.send(ctx, s, doc)
+		if isRefusedSetting(err) {
+			r.refusals.Store(id, err)
 		} else {
 			r.refusals.Delete(id)
 		}
 	} else if earlier, ok := r.refusals.Load(id); ok {
-		refusal = earlier.(error)
+		err = earlier.(error)
 	}
-	if refusal == nil && err == nil {
-		r.changed(s.name, doc != nil)
+	if err == nil {
+		r.changed(s.Name, doc != nil)
 	}
-	return refusal, err
+	return err
 }
 
-func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) (refusal, err error) {
-	req := settingRequest(r.bucket, s.query)
-	req.Method, req.Body = http.MethodPut, doc
-	switch {
-	case s == acl:
-		req.Body = withOwner(doc, r.here[acl])
-	case s == encryption:
-		if err := r.ensureDefaultKey(ctx, doc); isRefusal(err) {
-			return err, nil
-		} else if err != nil {
-			return nil, err
+func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) error {
+	switch s {
+	case bucketsetting.ACL:
+		doc = withOwner(doc, r.here[s])
+	case bucketsetting.Encryption:
+		err := r.ensureDefaultKey(ctx, doc)
+		if isRefusal(err) {
+			return &refusedSetting{err}
 		}
-	case doc == nil:
-		req.Method = http.MethodDelete
+		if err != nil {
+			return err
+		}
 	}
-	switch res, err := r.targetAPI.do(ctx, req); {
-	case err != nil:
-		return nil, err
-	case !res.isOK():
-		return res.err(), nil
+	req := settingRequest(r.bucket, s.Query)
+	req.Method, req.Body = s.Request(doc)
+	res, err := r.targetAPI.do(ctx, req)
+	if err == nil && !res.isOK() {
+		return &refusedSetting{res.err()}
 	}
-	return nil, nil
+	return err
 }
 
 // withOwner completes a result of convertACL with the owner of the current ACL.

@@ -210,7 +210,7 @@ func FuzzConvert(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, s := range carried {
-			v, _ := s.parse(response{status: 200, body: body})
+			v, _ := parseSetting(s, response{status: 200, body: body})
 			if first := v.normalize(s); first != nil && v.doc != nil {
 				v.doc = &element{}
 				require.NoError(t, xml.Unmarshal(first, v.doc))

@@ -3,13 +3,13 @@ package carry
 import (
 	"bytes"
 	"context"
-	"errors"
 	"regexp"
 	"slices"
 	"strings"
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/iam"
 	"catena/s3api/kms"
 	"catena/s3api/policy"
@@ -117,7 +117,7 @@ func (r *bucketRun) storeDefault(ctx context.Context, doc []byte) error {
 	if _, isStored := r.defaults.Load(r.bucket); isStored || r.mode != Apply || !bytes.Contains(doc, []byte(">AES256<")) {
 		return nil
 	}
-	if err := errors.Join(r.send(ctx, encryption, doc)); err != nil {
+	if err := r.send(ctx, bucketsetting.Encryption, doc); err != nil {
 		return err
 	}
 	r.defaults.Store(r.bucket, true)
@@ -126,11 +126,11 @@ func (r *bucketRun) storeDefault(ctx context.Context, doc []byte) error {
 
 // checkPublicKMS lists a public bucket of MinIO whose future objects Catena, like Amazon, serves only to signed requests.
 func (r *bucketRun) checkPublicKMS() {
-	doc := r.source[encryption].doc
+	doc := r.source[bucketsetting.Encryption].doc
 	if r.from != minIO || doc == nil || !slices.Contains(doc.values(), "aws:kms") {
 		return
 	}
-	text, _ := r.convertPolicy(r.source[bucketPolicy].policy) // an error is listed with the policy
+	text, _ := r.convertPolicy(r.source[bucketsetting.Policy].policy) // an error is listed with the policy
 	if p, err := policy.Parse(string(text), policy.BucketPolicy); err == nil && p.CanAllowAnonymous("s3:GetObject") {
 		r.leave("anonymous downloads", "new objects would get SSE-KMS, and need signed requests here; run `mc encrypt set sse-s3` for the source's bucket")
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
 
@@ -56,7 +57,7 @@ func isForeignAction(e *element) bool {
 
 // dropCoding removes the source's transitions if the cluster has no erasure code. It would refuse all rules with them.
 func (r *bucketRun) dropCoding(ctx context.Context) error {
-	doc := r.source[lifecycleRules].doc
+	doc := r.source[bucketsetting.Lifecycle].doc
 	if doc == nil || !slices.Contains(doc.values(), "STANDARD_IA") {
 		return nil
 	}
@@ -66,7 +67,7 @@ func (r *bucketRun) dropCoding(ctx context.Context) error {
 		}
 		for i, rule := range doc.Children {
 			if rule.remove(isCoding) != nil {
-				r.leave(lifecycleRules.name, fmt.Sprintf("rule %.255q loses its transition to STANDARD_IA, which needs `catena coding`", ruleID(rule, i)))
+				r.leave(bucketsetting.Lifecycle.Name, fmt.Sprintf("rule %.255q loses its transition to STANDARD_IA, which needs `catena coding`", ruleID(rule, i)))
 			}
 		}
 		return nil

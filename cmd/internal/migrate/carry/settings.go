@@ -3,91 +3,41 @@ package carry
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
+	"catena/s3api/bucketsetting"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
 
-// setting describes a subresource of a bucket.
-type setting struct {
-	name, query string
-	// root is a part of the name of the document's root element. It is empty for a policy.
-	root string
-	// notSet is the error code for a bucket without the setting.
-	notSet string
-	// convert is nil for a policy, and for a setting that Catena does not have.
-	convert converter
-	// needs has the settings without which this one could allow or delete more than at the source.
-	needs []*setting
-}
+type setting = bucketsetting.Setting
 
 // A converter returns the document to store here, in a form that can be compared, or nil if it sets nothing. It passes each omitted part
 // to omit. After an error, nothing is stored.
 type converter func(doc *element, omit func(reason string)) ([]byte, error)
 
-var (
-	versioning = &setting{name: "versioning", query: "versioning", root: "Versioning", convert: convertVersioning}
-	objectLock = &setting{
-		name: "object lock", query: "object-lock", root: "ObjectLock", notSet: "ObjectLockConfigurationNotFoundError",
-		convert: recode(s3xml.DecodeObjectLockConfiguration),
-	}
-	encryption = &setting{
-		name: "default encryption", query: "encryption", root: "Encryption", notSet: "ServerSideEncryptionConfigurationNotFoundError",
-		convert: convertEncryption,
-	}
-	lifecycleRules = &setting{
-		name: "lifecycle rules", query: "lifecycle", root: "Lifecycle", notSet: "NoSuchLifecycleConfiguration",
-		convert: convertLifecycle, needs: []*setting{versioning, objectLock},
-	}
-	accessBlock = &setting{
-		name: "public access block", query: "publicAccessBlock", root: "PublicAccessBlock", notSet: "NoSuchPublicAccessBlockConfiguration",
-		convert: recode(s3xml.DecodePublicAccessBlock),
-	}
-	ownership = &setting{
-		name: "object ownership", query: "ownershipControls", root: "Ownership", notSet: "OwnershipControlsNotFoundError",
-		convert: recode(s3xml.DecodeOwnershipControls),
-	}
-	bucketPolicy = &setting{name: "policy", query: "policy", notSet: "NoSuchBucketPolicy", needs: []*setting{accessBlock}}
-	acl          = &setting{name: "ACL", query: "acl", root: "AccessControlPolicy", convert: convertACL, needs: []*setting{accessBlock, bucketPolicy}}
-)
-
 // carried has the settings that Catena has, each after those that it needs.
-var carried = []*setting{
-	versioning, objectLock, encryption, lifecycleRules,
-	{name: "CORS rules", query: "cors", root: "CORS", notSet: "NoSuchCORSConfiguration", convert: recode(decodeCORS)},
-	{name: "tags", query: "tagging", root: "Tagging", notSet: "NoSuchTagSet", convert: convertTags},
-	accessBlock, ownership, bucketPolicy, acl,
+var carried = slices.DeleteFunc(slices.Clone(bucketsetting.All), func(s *setting) bool { return !s.IsSupported() })
+
+// converters has the settings of which a part can be carried without the rest.
+var converters = map[*setting]converter{
+	bucketsetting.Versioning: convertVersioning,
+	bucketsetting.Encryption: convertEncryption,
+	bucketsetting.Lifecycle:  convertLifecycle,
+	bucketsetting.Tags:       convertTags,
+	bucketsetting.ACL:        convertACL,
 }
 
-// lacking has the settings that Catena does not have.
-var lacking = []*setting{
-	{name: "notifications", query: "notification", root: "Notification"},
-	{name: "replication", query: "replication", root: "Replication", notSet: "ReplicationConfigurationNotFoundError"},
-	{name: "website", query: "website", root: "Website", notSet: "NoSuchWebsiteConfiguration"},
-	{name: "access logging", query: "logging", root: "Logging"},
-	{name: "transfer acceleration", query: "accelerate", root: "Accelerate"},
-	{name: "requester pays", query: "requestPayment", root: "RequestPayment"},
-	{name: "inventory", query: "inventory", root: "Inventory"},
-	{name: "analytics", query: "analytics", root: "Analytics"},
-	{name: "request metrics", query: "metrics", root: "Metrics"},
-	{name: "intelligent tiering", query: "intelligent-tiering", root: "Tiering"},
-}
-
-// recode returns a converter that takes a document whole or not at all.
-func recode[T interface{ AppendXML([]byte) []byte }](decode func(io.Reader) (T, error)) converter {
-	return func(doc *element, _ func(string)) ([]byte, error) {
-		if len(doc.values()) == 0 {
-			return nil, nil
-		}
-		x, err := decode(doc.encode())
-		if err != nil {
-			return nil, err
-		}
-		return x.AppendXML(nil), nil
+// convert is the converter of any setting in XML. A setting without its own is taken whole or not at all.
+func convert(s *setting, doc *element, omit func(string)) ([]byte, error) {
+	if own := converters[s]; own != nil {
+		return own(doc, omit)
 	}
+	if len(doc.values()) == 0 {
+		return nil, nil
+	}
+	return s.Recode(doc.encode())
 }
 
 // reasonOf returns the text of an error of a converter.
@@ -96,11 +46,6 @@ func reasonOf(err error) string {
 		return e.Message
 	}
 	return err.Error()
-}
-
-func decodeCORS(r io.Reader) (s3xml.CORS, error) {
-	rules, err := s3xml.DecodeCORS(r)
-	return s3xml.CORS(rules), err
 }
 
 // omitAll reports those of the removed elements that had an effect.

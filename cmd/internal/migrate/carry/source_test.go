@@ -114,7 +114,7 @@ func (f *fixture) answer(name string) string {
 	if answer, ok := f.answers[name]; ok {
 		return answer
 	}
-	switch i := slices.IndexFunc(carried, func(s *setting) bool { return s.query == name }); {
+	switch i := slices.IndexFunc(carried, func(s *setting) bool { return s.Query == name }); {
 	case name == "export-iam":
 		return string(archive(f.t, f.export))
 	case name == "config":
@@ -123,10 +123,10 @@ func (f *fixture) answer(name string) string {
 		return string(body)
 	case i < 0:
 		return failure(501, "NotImplemented")
-	case carried[i].notSet == "":
-		return "<" + carried[i].root + "/>"
+	case carried[i].NotSet == "":
+		return "<" + carried[i].Root + "/>"
 	default:
-		return failure(404, carried[i].notSet)
+		return failure(404, string(carried[i].NotSet))
 	}
 }
 

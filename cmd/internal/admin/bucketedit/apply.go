@@ -1,15 +1,14 @@
-package bucketspec
+package bucketedit
 
 import (
 	"bytes"
 	"context"
 	"time"
 
-	"catena/chain/lifecycle"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/anonymous"
+	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/access"
-	"catena/s3api/cors"
 	"catena/s3api/kms"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
@@ -31,31 +30,28 @@ type Editor struct {
 	DryRun bool
 }
 
-// Result is the outcome of Apply.
-type Result struct {
-	// Changes has a phrase for each write, such as "enable versioning".
-	Changes  []string `json:"changes,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
-}
-
 // maxAttempts limits how often a step runs while others change the bucket.
 const maxAttempts = 5
 
 // edit is one run of Apply.
 type edit struct {
 	Editor
-	Result
-	spec   Spec
+	bucketspec.Result
+	spec   bucketspec.Spec
 	bucket objects.Bucket
 	// isMissing is set in a dry run for a bucket that does not exist. It has no settings to read.
 	isMissing bool
 }
 
 // Apply creates the bucket of a valid spec, and changes the settings that differ. Errors are *s3err.Error, or come from the Backend.
-func (e Editor) Apply(ctx context.Context, s Spec) (Result, error) {
+func (e Editor) Apply(ctx context.Context, s bucketspec.Spec) (bucketspec.Result, error) {
 	x := &edit{Editor: e, spec: s}
 	// Versioning precedes rules that expire objects, and the quota precedes public uploads.
-	for _, step := range []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota, x.setLifecycle, x.setCORS, x.setPublic} {
+	steps := []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota}
+	for _, d := range s.Documents() {
+		steps = append(steps, func(ctx context.Context) error { return x.setDocument(ctx, d) })
+	}
+	for _, step := range append(steps, x.setPublic) {
 		err := step(ctx)
 		for try := 1; try < maxAttempts && objects.KindOf(err) == objects.KindConflict; try++ {
 			err = step(ctx)
@@ -130,33 +126,22 @@ func (x *edit) setQuota(ctx context.Context) error {
 	return x.change("set the quota to "+phrase.FormatSize(x.spec.Quota), func() error { return x.SetQuota(ctx, x.spec.Name, x.spec.Quota) })
 }
 
-func (x *edit) setLifecycle(ctx context.Context) error {
-	return setRules(ctx, x, lifecycle.SettingName, "set the lifecycle rules", x.spec.Lifecycle, mergeLifecycle)
-}
-
-func (x *edit) setCORS(ctx context.Context) error {
-	return setRules(ctx, x, cors.SettingName, "set the CORS rules", x.spec.CORS, mergeCORS)
-}
-
-func setRules[R any](ctx context.Context, x *edit, name, text string, rules []R, merge func([]byte, []R) (objects.PutSetting, error)) (err error) {
-	if rules == nil {
-		return nil
-	}
+func (x *edit) setDocument(ctx context.Context, d bucketspec.Document) (err error) {
 	var stored objects.Setting
 	if !x.isMissing {
-		if stored, err = x.Backend.Setting(ctx, x.spec.Name, name); err != nil {
+		if stored, err = x.Backend.Setting(ctx, x.spec.Name, d.Setting.Stored); err != nil {
 			return err
 		}
 	}
-	put, err := merge(stored.Value, rules)
+	put, err := d.Merge(stored.Value)
 	if err != nil {
 		return s3err.NewMessage(s3err.InvalidArgument, "Together with the bucket's other rules: "+err.Error())
 	}
 	if bytes.Equal(put.Value, stored.Value) {
 		return nil
 	}
-	put.Bucket, put.Name, put.Compare, put.IfRev = x.spec.Name, name, true, stored.Rev
-	return x.change(text, func() error { return x.Backend.PutSetting(ctx, put) })
+	put.Bucket, put.Name, put.Compare, put.IfRev = x.spec.Name, d.Setting.Stored, true, stored.Rev
+	return x.change("set the "+d.Setting.Name, func() error { return x.Backend.PutSetting(ctx, put) })
 }
 
 func (x *edit) loadAccess(ctx context.Context) (*access.Bucket, error) {

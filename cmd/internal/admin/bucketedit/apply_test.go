@@ -1,4 +1,4 @@
-package bucketspec
+package bucketedit
 
 import (
 	"bytes"
@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/manage/anonymous"
+	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/cors"
 	"catena/s3api/objects"
@@ -37,8 +39,8 @@ func TestConcurrentRuleOfAClientSurvives(t *testing.T) {
 	require.NoError(t, err)
 	theirs := cors.Rule{Origins: []string{"https://a.example"}, Methods: []string{"PUT"}}
 	e := Editor{Backend: &racedBackend{backend, s3xml.CORS{theirs}.AppendXML(nil)}}
-	for _, own := range [][]CORSRule{{{Origins: []string{"*"}, Methods: []string{"GET"}}}, {}} {
-		_, err := e.Apply(t.Context(), Spec{Name: "site", CORS: own})
+	for _, own := range [][]bucketspec.CORSRule{{{Origins: []string{"*"}, Methods: []string{"GET"}}}, {}} {
+		_, err := e.Apply(t.Context(), bucketspec.Spec{Name: "site", CORS: own})
 		require.NoError(t, err)
 		s, err := backend.Setting(t.Context(), "site", cors.SettingName)
 		require.NoError(t, err)
@@ -49,11 +51,36 @@ func TestConcurrentRuleOfAClientSurvives(t *testing.T) {
 	}
 }
 
+func TestASpecCanDeclareEveryStoredSetting(t *testing.T) {
+	backend, _ := clustertest.NewBackend(clustertest.Config{})
+	_, err := backend.CreateBucket(t.Context(), objects.Bucket{Name: "site"})
+	require.NoError(t, err)
+	spec := bucketspec.Spec{
+		Name:      "site",
+		Lifecycle: []bucketspec.LifecycleRule{{ExpireDays: 7}},
+		CORS:      []bucketspec.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}}},
+	}
+	first, err := Editor{Backend: backend}.Apply(t.Context(), spec)
+	require.NoError(t, err)
+	for _, s := range bucketsetting.All {
+		if s.Stored == "" || s == bucketsetting.Tags { // a spec has no tags
+			continue
+		}
+		require.Contains(t, first.Changes, "set the "+s.Name)
+		stored, err := backend.Setting(t.Context(), "site", s.Stored)
+		require.NoError(t, err)
+		require.NotEmpty(t, stored.Value, s.Name)
+	}
+	second, err := Editor{Backend: backend}.Apply(t.Context(), spec)
+	require.NoError(t, err)
+	require.Empty(t, second.Changes)
+}
+
 func TestPublicAccessBlockIsObeyed(t *testing.T) {
 	for _, block := range []s3xml.PublicAccessBlock{{BlockPublicPolicy: true}, {RestrictPublicBuckets: true}} {
 		s := access.Settings{Block: &block}
-		require.ErrorContains(t, (&edit{spec: Spec{Name: "site", Public: anonymous.Read}}).editPolicy(&s), "public access block")
-		require.NoError(t, (&edit{spec: Spec{Name: "site", Public: anonymous.None}}).editPolicy(&s))
+		require.ErrorContains(t, (&edit{spec: bucketspec.Spec{Name: "site", Public: anonymous.Read}}).editPolicy(&s), "public access block")
+		require.NoError(t, (&edit{spec: bucketspec.Spec{Name: "site", Public: anonymous.None}}).editPolicy(&s))
 	}
 }
 

@@ -1,0 +1,36 @@
+package bucketsetting
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/policy"
+	"catena/s3api/route"
+)
+
+func TestEveryRowIsKnownToTheRouterAndToPolicies(t *testing.T) {
+	for i, s := range All {
+		t.Run(s.Name, func(t *testing.T) {
+			require.NotEqual(t, route.None, s.Op("GET"))
+			require.Subset(t, All[:i], s.Needs, "a setting must follow those that it needs")
+			require.False(t, s.Stored != "" && !s.IsSupported(), "Operation.Support in package route lacks it")
+			for _, method := range []string{"GET", "PUT", "DELETE"} {
+				if s.Op(method).Support() == route.Unimplemented {
+					continue
+				}
+				row, rowMethod := Of(s.Op(method))
+				require.Same(t, s, row)
+				require.Equal(t, method, rowMethod)
+				require.True(t, policy.IsBucketAction(strings.ToLower(s.Action(method))), "the action of %s", method)
+			}
+		})
+	}
+}
+
+func TestASettingWithoutDeleteIsRemovedByItsDefault(t *testing.T) {
+	method, body := notifications.Request(nil)
+	require.Equal(t, route.PutBucketNotificationConfiguration, notifications.Op(method))
+	require.Contains(t, string(body), "<NotificationConfiguration")
+}
