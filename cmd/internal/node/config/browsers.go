@@ -1,11 +1,12 @@
 package config
 
 import (
-	"fmt"
 	"net"
 	"net/url"
 	"regexp"
 	"strings"
+
+	"catena/cmd/internal/base/input"
 )
 
 // MovedAdmin is the address of the admin listener if the console takes its default one. It is fixed, so that commands and
@@ -36,14 +37,14 @@ func (c Config) checkURLs() (errs []error) {
 		isValid := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil &&
 			!strings.ContainsAny(text, "?# ") && (mayHavePath || u.Path == "")
 		if text != "" && !isValid {
-			errs = append(errs, fmt.Errorf("%s: want a URL like %s", name, example)) // the text may have a password
+			errs = append(errs, input.Invalid(name, "want a URL like %s", example)) // the text may have a password
 		}
 	}
 	check("console-url", c.ConsoleURL, "https://example.com/console", true)
 	check("s3-url", c.S3URL, "https://s3.example.com, without a path", false)
 	for _, origin := range c.CORSOrigins {
 		if !originPattern.MatchString(origin) || strings.Count(origin, "*") > 1 {
-			errs = append(errs, fmt.Errorf("cors-origins: %q is not an origin like https://app.example.com, without a path and with at most one *", origin))
+			errs = append(errs, input.Invalid("cors-origins", "%q is not an origin like https://app.example.com, without a path and with at most one *", origin))
 		}
 	}
 	return errs

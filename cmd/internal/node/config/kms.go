@@ -1,8 +1,9 @@
 package config
 
 import (
-	"errors"
 	"time"
+
+	"catena/cmd/internal/base/input"
 )
 
 // RootKeySettings returns the names of the settings in Config.RootKey.
@@ -34,7 +35,7 @@ func (c Config) checkKMS() (errs []error) {
 		errs = append(errs, err)
 	}
 	if c.KMSCache < time.Second || c.KMSCache > 24*time.Hour {
-		errs = append(errs, errors.New("kms-cache: want between 1s and 24h"))
+		errs = append(errs, input.Invalid("kms-cache", "want between 1s and 24h"))
 	}
 	return errs
 }

@@ -173,13 +173,13 @@ func Load(in Input) (Loaded, error) {
 
 func (l *loader) warn(message string) { l.Warnings = append(l.Warnings, message) }
 
-// locate adds the place in a file to a problem, which begins with the name of its setting. It returns nil for a repetition.
+// locate adds the place in a file to the problem of a setting. It returns nil for a repetition.
 func (l *loader) locate(problem error) error {
-	name, _, _ := strings.Cut(strings.TrimPrefix(problem.Error(), "both "), " ")
-	if name = strings.TrimSuffix(name, ":"); slices.Contains(l.invalid, name) {
+	setting, _ := errors.AsType[input.SettingError](problem)
+	if slices.Contains(l.invalid, setting.Name) {
 		return nil
 	}
-	if place := l.places[name]; place != "" {
+	if place := l.places[setting.Name]; place != "" {
 		return fmt.Errorf("%s: %w", place, problem)
 	}
 	return problem
@@ -256,7 +256,7 @@ func (l *loader) readKeyFiles() (errs []error) {
 			continue
 		}
 		if *k.value != "" {
-			errs = append(errs, fmt.Errorf("both %s and %s-file are set: use one", k.name, k.name))
+			errs = append(errs, input.SettingError{Name: k.name, Err: fmt.Errorf("both %s and %s-file are set: use one", k.name, k.name)})
 			continue
 		}
 		b, err := l.in.ReadFile(k.file)
@@ -266,13 +266,13 @@ func (l *loader) readKeyFiles() (errs []error) {
 			err, l.JoinSecretFile = failed.Err, ""
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s-file: %w", k.name, err))
+			errs = append(errs, input.Invalid(k.name+"-file", "%w", err))
 			continue
 		}
 		*k.value, l.places[k.name] = strings.TrimSpace(input.Decode(b)), k.file
 		l.Sources[k.name] = "file " + k.file
 		if *k.value == "" {
-			errs = append(errs, fmt.Errorf("%s-file: %s is empty", k.name, k.file))
+			errs = append(errs, input.Invalid(k.name+"-file", "%s is empty", k.file))
 		}
 	}
 	return errs

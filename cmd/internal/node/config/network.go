@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -52,13 +51,13 @@ func (l *Loaded) splitToken() (errs []error) {
 	for i, item := range l.Join {
 		if at := strings.LastIndexByte(item, '@'); at >= 0 {
 			if at == 0 || l.JoinToken != "" && l.JoinToken != item[:at] {
-				errs = append(errs, errors.New("join: the token is empty, or there are different ones: give one"))
+				errs = append(errs, input.Invalid("join", "the token is empty, or there are different ones: give one"))
 			}
 			l.JoinToken, l.Sources["join-token"], item = item[:at], l.Sources["join"], item[at+1:]
 		}
 		item = tidyAddress(item)
 		if err := checkPeerAddress(item); err != nil {
-			errs = append(errs, fmt.Errorf("join: item %d is not TOKEN@HOST[:PORT] or HOST[:PORT]: %w", i+1, err))
+			errs = append(errs, input.Invalid("join", "item %d is not TOKEN@HOST[:PORT] or HOST[:PORT]: %w", i+1, err))
 			if strings.Trim(item, "0123456789") != "" { // a port is no secret
 				continue
 			}
@@ -97,11 +96,11 @@ func IsLoopback(addr string) bool {
 func (c Config) checkNetwork() (errs []error) {
 	if c.Advertise != "" {
 		if err := checkPeerAddress(c.Advertise); err != nil {
-			errs = append(errs, fmt.Errorf("advertise: address %q: %w", c.Advertise, err))
+			errs = append(errs, input.Invalid("advertise", "address %q: %w", c.Advertise, err))
 		}
 	}
 	if c.Masters != 3 && c.Masters != 5 {
-		errs = append(errs, fmt.Errorf("masters: %d is not 3 or 5", c.Masters))
+		errs = append(errs, input.Invalid("masters", "%d is not 3 or 5", c.Masters))
 	}
 	return slices.Concat(errs, c.checkInsecure(), c.checkPeers())
 }
@@ -114,17 +113,17 @@ func (c Config) checkPeers() (errs []error) {
 	for i, peer := range c.Peers {
 		addr := WithPort(peer, ClusterPort)
 		if err := checkPeerAddress(peer); err != nil {
-			errs = append(errs, fmt.Errorf("peers: item %d is not HOST[:PORT]: %w", i+1, err))
+			errs = append(errs, input.Invalid("peers", "item %d is not HOST[:PORT]: %w", i+1, err))
 		} else if seen[addr] {
-			errs = append(errs, fmt.Errorf("peers: %s is given twice", addr))
+			errs = append(errs, input.Invalid("peers", "%s is given twice", addr))
 		}
 		seen[addr] = true
 	}
 	if len(c.Peers) > 0 && (len(c.Join) > 0 || c.InsecureDev) {
-		errs = append(errs, errors.New("peers: cannot be combined with join or insecure-dev"))
+		errs = append(errs, input.Invalid("peers", "cannot be combined with join or insecure-dev"))
 	}
 	if n := len(c.JoinSecret); n > 0 && n < minJoinSecret {
-		errs = append(errs, fmt.Errorf("join-secret: has %d characters, but needs at least %d random ones: create it with `openssl rand -hex 32`", n, minJoinSecret))
+		errs = append(errs, input.Invalid("join-secret", "has %d characters, but needs at least %d random ones: create it with `openssl rand -hex 32`", n, minJoinSecret))
 	}
 	return errs
 }
@@ -135,11 +134,11 @@ func (c Config) checkInsecure() (errs []error) {
 	}
 	for _, addr := range append([]string{c.ListenAddress(), c.Advertise}, c.Join...) {
 		if addr != "" && !IsLoopback(addr) {
-			errs = append(errs, fmt.Errorf("insecure-dev: %s is not a loopback address", addr))
+			errs = append(errs, input.Invalid("insecure-dev", "%s is not a loopback address", addr))
 		}
 	}
 	if c.JoinToken != "" {
-		errs = append(errs, errors.New("insecure-dev and a join token are mutually exclusive"))
+		errs = append(errs, input.SettingError{Name: "insecure-dev", Err: errors.New("insecure-dev and a join token are mutually exclusive")})
 	}
 	return errs
 }

@@ -1,10 +1,9 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 
+	"catena/cmd/internal/base/input"
 	"catena/s3api/iam/webid"
 )
 
@@ -24,14 +23,14 @@ func (o ConsoleOIDC) check() []error {
 	case o.Issuer+o.ClientID+o.ClientSecret+o.ClientSecretFile+o.Name == "" && len(o.Scopes) == 0:
 		return nil
 	case o.Issuer == "":
-		return []error{errors.New("console-oidc-issuer: the other console-oidc settings need the URL of the provider")}
+		return []error{input.Invalid("console-oidc-issuer", "the other console-oidc settings need the URL of the provider")}
 	case o.ClientID == "":
-		return []error{errors.New("console-oidc-client-id: give the id under which the provider knows the console")}
+		return []error{input.Invalid("console-oidc-client-id", "give the id under which the provider knows the console")}
 	case strings.Contains(o.Issuer, "/.well-known/"):
-		return []error{errors.New(`console-oidc-issuer: give the value of "issuer" in the discovery document, not the document's URL`)}
+		return []error{input.Invalid("console-oidc-issuer", `give the value of "issuer" in the discovery document, not the document's URL`)}
 	}
 	if err := (webid.Issuer{URL: o.Issuer, Trusted: true}).Validate(); err != nil {
-		return []error{fmt.Errorf("console-oidc-issuer: %w", err)}
+		return []error{input.Invalid("console-oidc-issuer", "%w", err)}
 	}
 	return nil
 }

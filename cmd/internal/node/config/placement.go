@@ -1,12 +1,12 @@
 package config
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"unicode"
 
 	"catena/chain"
+	"catena/cmd/internal/base/input"
 )
 
 // This file defines the settings for the failure domains and classes of the stores.
@@ -34,12 +34,12 @@ func splitClass(item string) (dir, class string) {
 func (c Config) checkPlacement() (errs []error) {
 	for _, s := range [][2]string{{"zone", c.Zone}, {"rack", c.Rack}, {"host", c.Host}} {
 		if len(s[1]) > maxDomain || strings.ContainsFunc(s[1], func(r rune) bool { return !unicode.IsPrint(r) || r == ' ' }) {
-			errs = append(errs, fmt.Errorf("%s: %q is not a name of at most %d printable characters without spaces", s[0], s[1], maxDomain))
+			errs = append(errs, input.Invalid(s[0], "%q is not a name of at most %d printable characters without spaces", s[1], maxDomain))
 		}
 	}
 	for _, item := range c.Classes {
 		if dir, class := splitClass(item); dir == "" || class != chain.ClassSSD && class != chain.ClassHDD {
-			errs = append(errs, fmt.Errorf("class: %q is not DIR=ssd or DIR=hdd", item))
+			errs = append(errs, input.Invalid("class", "%q is not DIR=ssd or DIR=hdd", item))
 		}
 	}
 	return errs

@@ -1,8 +1,9 @@
 package config
 
 import (
-	"fmt"
 	"time"
+
+	"catena/cmd/internal/base/input"
 )
 
 // minUploadExpiry is twice the interval at which a gateway reports a slow part.
@@ -37,7 +38,7 @@ func (v *optionalDuration) Type() string { return "duration" }
 
 func (c Config) checkUploadExpiry() []error {
 	if d := c.UploadExpiry.Duration; d != 0 && d < minUploadExpiry {
-		return []error{fmt.Errorf("upload-expiry: %s is neither 0 nor at least %s", d, minUploadExpiry)}
+		return []error{input.Invalid("upload-expiry", "%s is neither 0 nor at least %s", d, minUploadExpiry)}
 	}
 	return nil
 }

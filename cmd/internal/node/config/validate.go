@@ -57,27 +57,27 @@ func (c Config) CheckServer() error {
 func (c Config) checkDirs() (errs []error) {
 	for i, d := range c.Dirs {
 		if strings.TrimSpace(d) == "" {
-			errs = append(errs, fmt.Errorf("dirs: directory %d of %d is empty; write . for the current directory", i+1, len(c.Dirs)))
+			errs = append(errs, input.Invalid("dirs", "directory %d of %d is empty; write . for the current directory", i+1, len(c.Dirs)))
 		}
 	}
 	if strings.TrimSpace(c.StateDir) == "" {
-		errs = append(errs, fmt.Errorf("%s: no directory", stateDirName))
+		errs = append(errs, input.Invalid(stateDirName, "no directory"))
 	}
 	return errs
 }
 
 func (c Config) checkAddresses() (errs []error) {
 	if len(c.S3) == 0 {
-		errs = append(errs, errors.New("s3: no address"))
+		errs = append(errs, input.Invalid("s3", "no address"))
 	}
 	seen := map[string]string{}
 	check := func(name, addr string) {
 		if err := checkAddress(addr); err != nil {
-			errs = append(errs, fmt.Errorf("%s: address %q: %w", name, addr, err))
+			errs = append(errs, input.Invalid(name, "address %q: %w", addr, err))
 			return
 		}
 		if other, ok := seen[addr]; ok && !strings.HasSuffix(addr, ":0") {
-			errs = append(errs, fmt.Errorf("%s: address %s is already used by %s", name, addr, other))
+			errs = append(errs, input.Invalid(name, "address %s is already used by %s", addr, other))
 		}
 		seen[addr] = name
 	}
@@ -109,7 +109,7 @@ func halfOfPair(first, second string, hasFirst bool) error {
 	if !hasFirst {
 		first, second = second, first
 	}
-	return fmt.Errorf("%s and %s belong together: give both or neither", first, second)
+	return input.SettingError{Name: first, Err: fmt.Errorf("%s and %s belong together: give both or neither", first, second)}
 }
 
 func (c Config) checkTLS() (errs []error) {
@@ -117,7 +117,7 @@ func (c Config) checkTLS() (errs []error) {
 		errs = append(errs, halfOfPair("tls-cert", "tls-key", c.TLSCert != ""))
 	}
 	if c.TLSSelfSigned && c.TLSCert != "" {
-		errs = append(errs, errors.New("tls-self-signed and tls-cert are mutually exclusive"))
+		errs = append(errs, input.SettingError{Name: "tls-self-signed", Err: errors.New("tls-self-signed and tls-cert are mutually exclusive")})
 	}
 	return errs
 }
@@ -128,20 +128,20 @@ func (c Config) checkKeys() (errs []error) {
 		errs = append(errs, halfOfPair("access-key", "secret-key", hasAccess))
 	}
 	if err := keys.ValidateAccess(c.AccessKey); c.AccessKey != "" && err != nil {
-		errs = append(errs, fmt.Errorf("access-key: %w", err))
+		errs = append(errs, input.Invalid("access-key", "%w", err))
 	}
 	if err := keys.ValidateSecret(c.SecretKey); c.SecretKey != "" && err != nil {
-		errs = append(errs, fmt.Errorf("secret-key: %w", err))
+		errs = append(errs, input.Invalid("secret-key", "%w", err))
 	}
 	return errs
 }
 
 func (c Config) checkIssuer() []error {
 	if c.OIDCIssuer == "" && c.OIDCKeysURL+c.OIDCTokenFile+c.OIDCCA != "" {
-		return []error{errors.New("oidc-issuer: oidc-token-file, oidc-ca and oidc-keys-url need the URL of their issuer")}
+		return []error{input.Invalid("oidc-issuer", "oidc-token-file, oidc-ca and oidc-keys-url need the URL of their issuer")}
 	}
 	if err := (webid.Access{Issuer: c.OIDCIssuer, KeysURL: c.OIDCKeysURL}).Validate(); err != nil {
-		return []error{fmt.Errorf("oidc-issuer: %w", err)}
+		return []error{input.Invalid("oidc-issuer", "%w", err)}
 	}
 	return nil
 }
@@ -153,17 +153,17 @@ func (c Config) checkNames() (errs []error) {
 		_, ipErr := netip.ParseAddr(d)
 		switch a, err := input.ParseAddress(d); {
 		case ipErr == nil || err != nil || a.Port != "" || strings.HasSuffix(d, "."):
-			errs = append(errs, fmt.Errorf("domain: %q is not a host name like s3.example.com, without a port", d))
+			errs = append(errs, input.Invalid("domain", "%q is not a host name like s3.example.com, without a port", d))
 		case slices.Contains(c.Domains[:i], d):
-			errs = append(errs, fmt.Errorf("domain: %q is given twice", d))
+			errs = append(errs, input.Invalid("domain", "%q is given twice", d))
 		}
 	}
 	if !regionName.MatchString(c.Region) {
-		errs = append(errs, fmt.Errorf("region: %q is not a region name (lower-case letters, digits and '-')", c.Region))
+		errs = append(errs, input.Invalid("region", "%q is not a region name (lower-case letters, digits and '-')", c.Region))
 	}
 	for _, s := range settings() {
 		if v, last := s.value(&c).String(), len(s.choices)-1; last > 0 && !slices.Contains(s.choices, v) {
-			errs = append(errs, fmt.Errorf("%s: %q is not %s or %s", s.name, v, strings.Join(s.choices[:last], ", "), s.choices[last]))
+			errs = append(errs, input.Invalid(s.name, "%q is not %s or %s", v, strings.Join(s.choices[:last], ", "), s.choices[last]))
 		}
 	}
 	return errs
@@ -175,11 +175,11 @@ func (c Config) checkBuckets() (errs []error) {
 		name, level, hasLevel := strings.Cut(item, ":")
 		switch _, err := anonymous.Parse(level); {
 		case route.ValidBucketName(name) != nil:
-			errs = append(errs, fmt.Errorf("buckets: %q is not a bucket name (3 to 63 lower-case letters, digits, '-' and '.')", name))
+			errs = append(errs, input.Invalid("buckets", "%q is not a bucket name (3 to 63 lower-case letters, digits, '-' and '.')", name))
 		case slices.Contains(names, name):
-			errs = append(errs, fmt.Errorf("buckets: %q is given twice", name))
+			errs = append(errs, input.Invalid("buckets", "%q is given twice", name))
 		case hasLevel && err != nil:
-			errs = append(errs, fmt.Errorf("buckets: %s: %w", name, err))
+			errs = append(errs, input.Invalid("buckets", "%s: %w", name, err))
 		}
 		names = append(names, name)
 	}
@@ -189,7 +189,7 @@ func (c Config) checkBuckets() (errs []error) {
 func (c Config) checkNumbers() (errs []error) {
 	within := func(name string, n, low, high int) {
 		if n < low || n > high {
-			errs = append(errs, fmt.Errorf("%s: %d is not between %d and %d", name, n, low, high))
+			errs = append(errs, input.Invalid(name, "%d is not between %d and %d", n, low, high))
 		}
 	}
 	within("tablets", c.Tablets, 1, 4096)
@@ -198,44 +198,44 @@ func (c Config) checkNumbers() (errs []error) {
 	within("max-connections", c.MaxConnections, 1, 1<<20)
 	within("max-requests", c.MaxRequests, 1, 1<<16)
 	if c.SplitSize > 0 && c.SplitSize < 16<<10 { // probably a forgotten unit, and splits cannot be undone
-		errs = append(errs, fmt.Errorf("split-size: %d bytes is below 16KiB", int64(c.SplitSize)))
+		errs = append(errs, input.Invalid("split-size", "%d bytes is below 16KiB", int64(c.SplitSize)))
 	}
 	if c.DrainDelay < 0 {
-		errs = append(errs, fmt.Errorf("drain-delay: %s is negative", c.DrainDelay))
+		errs = append(errs, input.Invalid("drain-delay", "%s is negative", c.DrainDelay))
 	}
 	if c.DrainTimeout <= 0 {
-		errs = append(errs, fmt.Errorf("drain-timeout: %s is not above 0", c.DrainTimeout))
+		errs = append(errs, input.Invalid("drain-timeout", "%s is not above 0", c.DrainTimeout))
 	}
 	if c.DebugLifecycleDay < time.Second || c.DebugLifecycleDay > 24*time.Hour {
-		errs = append(errs, fmt.Errorf("debug-lifecycle-day: %s is not between 1s and 24h", c.DebugLifecycleDay))
+		errs = append(errs, input.Invalid("debug-lifecycle-day", "%s is not between 1s and 24h", c.DebugLifecycleDay))
 	}
 	errs = append(errs, c.checkUploadExpiry()...)
 	if c.ReleaseGrace < time.Second {
-		errs = append(errs, fmt.Errorf("release-grace: %s is below 1s", c.ReleaseGrace))
+		errs = append(errs, input.Invalid("release-grace", "%s is below 1s", c.ReleaseGrace))
 	}
 	if c.ScrubInterval != 0 && c.ScrubInterval < time.Minute {
-		errs = append(errs, fmt.Errorf("scrub-interval: %s is neither 0 nor at least 1m", c.ScrubInterval))
+		errs = append(errs, input.Invalid("scrub-interval", "%s is neither 0 nor at least 1m", c.ScrubInterval))
 	}
 	if c.QuarantineGrace < time.Second {
-		errs = append(errs, fmt.Errorf("quarantine-grace: %s is below 1s", c.QuarantineGrace))
+		errs = append(errs, input.Invalid("quarantine-grace", "%s is below 1s", c.QuarantineGrace))
 	}
 	if c.AccessGrace < 5*time.Second {
-		errs = append(errs, fmt.Errorf("access-grace: %s is below 5s", c.AccessGrace))
+		errs = append(errs, input.Invalid("access-grace", "%s is below 5s", c.AccessGrace))
 	}
 	if c.BodyTimeout <= 0 {
-		errs = append(errs, fmt.Errorf("body-timeout: %s is not above 0", c.BodyTimeout))
+		errs = append(errs, input.Invalid("body-timeout", "%s is not above 0", c.BodyTimeout))
 	}
 	if c.BodyMemory < 32<<20 {
-		errs = append(errs, fmt.Errorf("body-memory: %s is below 32MiB", c.BodyMemory))
+		errs = append(errs, input.Invalid("body-memory", "%s is below 32MiB", c.BodyMemory))
 	}
 	if c.ConversionRate < 8<<20 { // a blob must be committed long before its first chunks count as orphans
-		errs = append(errs, fmt.Errorf("conversion-rate: %s is below 8MiB", c.ConversionRate))
+		errs = append(errs, input.Invalid("conversion-rate", "%s is below 8MiB", c.ConversionRate))
 	}
 	if c.ResponseMemory < 8<<20 {
-		errs = append(errs, fmt.Errorf("response-memory: %s is below 8MiB", c.ResponseMemory))
+		errs = append(errs, input.Invalid("response-memory", "%s is below 8MiB", c.ResponseMemory))
 	}
 	if c.IndexCache != 0 && c.IndexCache < 1<<20 {
-		errs = append(errs, fmt.Errorf("index-cache: %s is below 1MiB", c.IndexCache))
+		errs = append(errs, input.Invalid("index-cache", "%s is below 1MiB", c.IndexCache))
 	}
 	return errs
 }

@@ -3,11 +3,11 @@ package rootkey
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"catena/cmd/internal/base/input"
 	"catena/s3api/kms"
 )
 
@@ -27,15 +27,15 @@ type Settings struct {
 func (s Settings) Validate() error {
 	given := slices.DeleteFunc([]string{s.Key, s.KeyFile, s.Vault.Key}, func(v string) bool { return v == "" })
 	if len(given) > 1 {
-		return errors.New("kms-key-file: give only one of kms-key, kms-key-file and kms-vault-key; an earlier key belongs in kms-old-key-file or kms-vault-old-key")
+		return input.Invalid("kms-key-file", "give only one of kms-key, kms-key-file and kms-vault-key; an earlier key belongs in kms-old-key-file or kms-vault-old-key")
 	}
 	// A misspelled or empty variable must not write the secrets to the disks, because that cannot be undone.
 	if len(given) == 0 && (s.OldKeyFile != "" || s.Vault.OldKey != "") {
-		return errors.New("kms-key-file: the settings name a previous KMS root key, but no new one; to keep the KMS root key on the data disks again, set CATENA_KMS_KEY=" + localKey)
+		return input.Invalid("kms-key-file", "the settings name a previous KMS root key, but no new one; to keep the KMS root key on the data disks again, set CATENA_KMS_KEY="+localKey)
 	}
 	if s.Key != "" && s.Key != localKey {
 		if _, _, err := parseKey(s.Key); err != nil {
-			return fmt.Errorf("kms-key: %w", err)
+			return input.Invalid("kms-key", "%w", err)
 		}
 	}
 	return s.Vault.validate()

@@ -48,17 +48,17 @@ func (s VaultSettings) validate() error {
 	switch {
 	case s == VaultSettings{}:
 	case err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.ContainsAny(s.Address, "?#"):
-		return errors.New("kms-vault-address: the kms-vault settings need Vault's URL, such as https://vault.example.com:8200")
+		return input.Invalid("kms-vault-address", "the kms-vault settings need Vault's URL, such as https://vault.example.com:8200")
 	case s.Key == "" && s.OldKey == "":
-		return errors.New("kms-vault-key: give the name of a key in Vault's Transit engine")
+		return input.Invalid("kms-vault-key", "give the name of a key in Vault's Transit engine")
 	case !vaultName.MatchString(s.Key) || !vaultName.MatchString(s.OldKey):
-		return errors.New("kms-vault-key: give only the name of a key; the path of the engine belongs in kms-vault-mount")
+		return input.Invalid("kms-vault-key", "give only the name of a key; the path of the engine belongs in kms-vault-mount")
 	case !vaultPath.MatchString(s.Mount):
-		return errors.New("kms-vault-mount: want a path such as transit")
+		return input.Invalid("kms-vault-mount", "want a path such as transit")
 	case !vaultPath.MatchString(s.Namespace):
-		return errors.New("kms-vault-namespace: want a path such as admin/storage")
+		return input.Invalid("kms-vault-namespace", "want a path such as admin/storage")
 	case s.Token != "" && s.TokenFile != "":
-		return errors.New("kms-vault-token-file: give the token or its file, not both")
+		return input.Invalid("kms-vault-token-file", "give the token or its file, not both")
 	}
 	return nil
 }
