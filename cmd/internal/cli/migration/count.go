@@ -30,26 +30,17 @@ func (d *destination) count(ctx context.Context, buckets []string) map[string]*p
 	return counts
 }
 
-// countRecords sets Here in the records.
-func (d *destination) countRecords(ctx context.Context, records []migrate.Record) {
-	var names []string
-	for _, r := range records {
-		names = append(names, r.Bucket)
+// countHere sets Catena's own count in each item. slot returns the bucket of an item, and its field for the count.
+func countHere[T any](ctx context.Context, d *destination, items []T, slot func(*T) (string, **progress.Count)) {
+	names, fields := make([]string, len(items)), make([]**progress.Count, len(items))
+	for i := range items {
+		names[i], fields[i] = slot(&items[i])
 	}
 	counts := d.count(ctx, names)
-	for i, r := range records {
-		records[i].Here = counts[r.Bucket]
+	for i, name := range names {
+		*fields[i] = counts[name]
 	}
 }
 
-// countReports sets Here in the reports.
-func (d *destination) countReports(ctx context.Context, reports []migrate.BucketReport) {
-	var names []string
-	for _, r := range reports {
-		names = append(names, r.Name)
-	}
-	counts := d.count(ctx, names)
-	for i, r := range reports {
-		reports[i].Here = counts[r.Name]
-	}
-}
+func ofRecord(r *migrate.Record) (string, **progress.Count)       { return r.Bucket, &r.Here }
+func ofReport(r *migrate.BucketReport) (string, **progress.Count) { return r.Name, &r.Here }

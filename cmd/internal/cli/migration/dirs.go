@@ -23,7 +23,7 @@ func (s *session) addSourceDirs(c *cobra.Command) func(task) task {
 				return result{}, err
 			}
 			r, err := t(ctx, e)
-			s.countReports(ctx, r.Buckets)
+			countHere(ctx, s.destination, r.Buckets, ofReport)
 			return r, err
 		}
 	}

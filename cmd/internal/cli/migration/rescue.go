@@ -34,7 +34,7 @@ func (s *session) finishWithoutSource(ctx context.Context, buckets []string, isC
 	if err != nil {
 		return err
 	}
-	s.countRecords(ctx, records)
+	countHere(ctx, s.destination, records, ofRecord)
 	// The warning precedes the change, and also reaches a caller that asks for JSON.
 	fmt.Fprint(s.env.Stderr, describeCopies(records, time.Now()))
 	if !isConfirmed {

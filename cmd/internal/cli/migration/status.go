@@ -29,7 +29,7 @@ func statusCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		d.countRecords(c.Context(), records)
+		countHere(c.Context(), d, records, ofRecord)
 		var text strings.Builder
 		for i, r := range records {
 			records[i].Progress.Phase = r.Progress.PhaseAt(time.Now())
