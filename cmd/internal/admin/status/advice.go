@@ -7,7 +7,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
 	"catena/master"
 )
@@ -26,7 +25,9 @@ func replaceCommand(id string) string {
 }
 
 // swapAdvice returns instructions for replacing the disk of a working store.
-func swapAdvice(s *adminapi.Store) string {
+func swapAdvice(r *replacements, i int) string {
+	s := &r.stores[i]
+	r.emptied = append(r.emptied, i)
 	return fmt.Sprintf("%s, or stop the server, mount an empty disk at %s, and start: it is filled from the others", replaceCommand(s.ID), s.Path)
 }
 
@@ -58,6 +59,7 @@ func masterAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return damaged + "do not empty or replace its directory yet: " + why
 	}
+	r.emptied = append(r.emptied, i)
 	return damaged + fmt.Sprintf("%s, or stop the server, move everything in %s elsewhere, and start with the empty directory: "+
 		"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0", replaceCommand(s.ID.String()), path)
 }
@@ -91,7 +93,7 @@ func slowAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return check + "do not replace it yet: " + why
 	}
-	return check + "if it is failing, " + swapAdvice(s) + "; keep the old disk for a while"
+	return check + "if it is failing, " + swapAdvice(r, i) + "; keep the old disk for a while"
 }
 
 // replacedAdvice returns the advice about a store that was replaced, although some chains have no other

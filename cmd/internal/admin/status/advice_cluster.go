@@ -7,13 +7,13 @@ import (
 
 // This file has the advice of `catena status` that differs in a cluster of several nodes.
 
-// withHost prefixes the advice about a store with the host on which to follow it. needsJoin is set if its node cannot start
-// with an empty directory in its place.
+// withHost prefixes the advice about a store with the host on which to follow it. needsJoin is set if the advice offers
+// a start with an empty directory, which its node cannot do.
 func withHost(advice, host string, needsJoin bool) string {
 	if advice == "" {
 		return ""
 	}
-	if needsJoin && mentionsEmptyDir(advice) {
+	if needsJoin {
 		advice += "; prefer `catena store replace`, because this node has too few other working directories to restart without the damaged or failed one: " +
 			"such a start must join as a new node, with only empty directories and --join TOKEN@HOST"
 	}
@@ -26,10 +26,4 @@ func withHost(advice, host string, needsJoin bool) string {
 // mentionsServerOrPath reports whether advice refers to something that depends on the host.
 func mentionsServerOrPath(advice string) bool {
 	return strings.Contains(advice, "server") || strings.ContainsAny(advice, `/\`)
-}
-
-// mentionsEmptyDir reports whether advice is about starting with an empty directory. It depends on the wording of the
-// other advice functions, which must use one of these phrases.
-func mentionsEmptyDir(advice string) bool {
-	return strings.Contains(advice, "and start: it is filled") || strings.Contains(advice, "and start with the empty")
 }

@@ -35,7 +35,7 @@ func damageAdvice(r *replacements, i int, isListed bool) string {
 		if why := r.whyKeep(i); why != "" {
 			return advice + "; do not empty or replace its directory yet: " + why
 		}
-		return advice + ", or " + swapAdvice(&r.stores[i])
+		return advice + ", or " + swapAdvice(r, i)
 	}
 	if isListed {
 		return fmt.Sprintf("%d of its chunks are damaged: see the objects at the top, and do not empty or replace any directory", chunks)
@@ -67,7 +67,7 @@ func damagedReadsAdvice(r *replacements, i int) string {
 	if why := r.whyKeep(i); why != "" {
 		return advice + "do not replace this one yet: " + why
 	}
-	return advice + "to replace it, " + swapAdvice(s) + "; keep the old disk for a while: they may have damage too"
+	return advice + "to replace it, " + swapAdvice(r, i) + "; keep the old disk for a while: they may have damage too"
 }
 
 // isVerifiedSinceDamage reports whether a pass has ended since the store's last damaged read, and left no damage.

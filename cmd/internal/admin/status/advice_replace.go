@@ -20,6 +20,8 @@ type replacements struct {
 	recorded []chain.StoreID
 	// next is the index of the store that can be replaced, or -1 if there is none.
 	next int
+	// emptied has the indexes of the stores whose advice offers a start with an empty directory.
+	emptied []int
 }
 
 // planReplacements chooses the most urgent store of those that can be replaced now.

@@ -16,13 +16,13 @@ import (
 
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st adminapi.Status, now time.Time) {
-	printDataState(b, st, now)
+	printDataState(b, st, now, false)
 	if KnowsChains(st) {
 		printCopies(b, withoutPositions(st))
 	}
 }
 
-func printDataState(b *strings.Builder, st adminapi.Status, now time.Time) {
+func printDataState(b *strings.Builder, st adminapi.Status, now time.Time, addsToVerdict bool) {
 	printDamagedObjects(b, st.DamagedObjects)
 	printMalformedRows(b, st.MalformedRows)
 	if !KnowsChains(st) {
@@ -40,9 +40,9 @@ func printDataState(b *strings.Builder, st adminapi.Status, now time.Time) {
 	chains := withoutPositions(st)
 	if isCodingWorst(st) {
 		PrintCoding(b, st)
-		printReplicated(b, chains, now)
+		printReplicated(b, chains, now, addsToVerdict)
 	} else {
-		printReplicated(b, chains, now)
+		printReplicated(b, chains, now, addsToVerdict)
 		PrintCoding(b, st)
 	}
 	printStalledDisks(b, st.Stores)
@@ -55,8 +55,8 @@ func printDataState(b *strings.Builder, st adminapi.Status, now time.Time) {
 	}
 }
 
-// printReplicated prints the state of the tablets and the data chains.
-func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time) {
+// printReplicated prints the state of the tablets and the data chains. With addsToVerdict, it omits that all objects are complete.
+func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time, addsToVerdict bool) {
 	if st.Below > 0 || st.Uncounted > 0 || IsDegraded(st) {
 		text := belowText(st)
 		if st.Unwritable > 0 && !IsDegraded(st) { // belowText has a label only if it can name what is missing
@@ -66,8 +66,12 @@ func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time) {
 		printCauses(b, st, now)
 		return
 	}
+	hasDamage := len(st.DamagedObjects) > 0 || len(st.MalformedRows) > 0
+	if addsToVerdict && !hasDamage && st.Coding == nil {
+		return
+	}
 	which := "all"
-	if len(st.DamagedObjects) > 0 || len(st.MalformedRows) > 0 {
+	if hasDamage {
 		which = "all other"
 	}
 	if st.Coding != nil {

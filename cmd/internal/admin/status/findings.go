@@ -46,7 +46,7 @@ func KnowsCluster(st adminapi.Status) bool { return st.Restore == nil && nodeWit
 
 // Summary returns the paragraphs that add to the Verdict.
 func Summary(st adminapi.Status) []Finding {
-	all := section(func(b *strings.Builder, st adminapi.Status) {
+	return section(func(b *strings.Builder, st adminapi.Status) {
 		switch other := nodeWithLeader(st); {
 		case st.Restore != nil:
 			printRestore(b, st.Restore)
@@ -54,10 +54,9 @@ func Summary(st adminapi.Status) []Finding {
 			printCutOff(b, other)
 		default:
 			printFactor(b, st)
-			printDataState(b, st, time.Now())
+			printDataState(b, st, time.Now(), true)
 		}
 	}).findings(st, Notice)
-	return slices.DeleteFunc(all, func(f Finding) bool { return strings.HasPrefix(f.Title, "data: all objects have") })
 }
 
 // Work returns the paragraphs about repairs and moves.

@@ -78,6 +78,7 @@ func TestFindingsAreThoseOfThePrintedStatus(t *testing.T) {
 		require.Contains(t, found.String(), c.remedy)
 	}
 	require.Empty(t, Problems(fixture.OnHosts("h1", "h2", "h3")))
+	require.Empty(t, Summary(fixture.OnHosts("h1", "h2", "h3")), "the verdict says that all objects are complete")
 }
 
 func TestNoConditionHidesAWorseOne(t *testing.T) {
