@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
@@ -25,17 +26,6 @@ import (
 
 // fakeCluster is a cluster of three stores, two of which are permanently lost.
 type fakeCluster struct {
-	adminapi.Membership
-	adminapi.Coder
-	adminapi.Planner
-	adminapi.Repairer
-	adminapi.Disks
-	adminapi.Backups
-	adminapi.Keyring
-	adminapi.Buckets
-	adminapi.BucketSetup
-	adminapi.Access
-	adminapi.Tracer
 	st     adminapi.Status
 	forced []adminapi.ForceRequest
 	// dropped is set once the copies in quarantine were dropped.
@@ -83,11 +73,34 @@ func (f *fakeCluster) Force(_ context.Context, r adminapi.ForceRequest) error {
 	return nil
 }
 
+func bindStatus(status func(context.Context) (adminapi.Status, error)) adminapi.Handler {
+	return adminapi.Bind(adminapi.OpStatus, func(ctx context.Context, _ adminapi.NoBody) (adminapi.Status, error) { return status(ctx) })
+}
+
+// handlers applies the operator's rules to the fake. The status is the first.
+func (f *fakeCluster) handlers() []adminapi.Handler {
+	return []adminapi.Handler{
+		bindStatus(f.Status),
+		adminapi.Bind(adminapi.OpFactor, func(ctx context.Context, in adminapi.FactorRequest) (adminapi.FactorChange, error) {
+			return operator.ChangeFactor(ctx, f, in)
+		}),
+		adminapi.Bind(adminapi.OpForce, func(ctx context.Context, in adminapi.ForceRequest) (adminapi.ForceResponse, error) {
+			return operator.RecordForce(ctx, in, f.Force)
+		}),
+		adminapi.Bind(adminapi.OpQuarantine, func(ctx context.Context, in adminapi.QuarantineRequest) (adminapi.Quarantine, error) {
+			return operator.ListCopies(ctx, f, in)
+		}),
+		adminapi.Bind(adminapi.OpDrop, func(ctx context.Context, in adminapi.DropRequest) (adminapi.DropResponse, error) {
+			return operator.DropCopies(ctx, f, in)
+		}),
+	}
+}
+
 // listen serves a cluster's API and returns its address. If dir is set, it uses TLS with a
 // self-signed certificate in dir.
-func listen(t *testing.T, c adminapi.Cluster, k keys.Keys, dir string) string {
+func listen(t *testing.T, c interface{ handlers() []adminapi.Handler }, k keys.Keys, dir string) string {
 	t.Helper()
-	api, err := adminapi.NewAPI(adminapi.APIConfig{Cluster: c, Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
+	api, err := adminapi.NewAPI(adminapi.APIConfig{Handlers: c.handlers(), Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
 	require.NoError(t, err)
 	cfg := adminapi.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(), API: api,
@@ -189,6 +202,10 @@ func TestFactorCommand(t *testing.T) {
 type stallingCluster struct {
 	*fakeCluster
 	answered atomic.Bool
+}
+
+func (c *stallingCluster) handlers() []adminapi.Handler {
+	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status))
 }
 
 func (c *stallingCluster) Status(ctx context.Context) (adminapi.Status, error) {

@@ -24,12 +24,15 @@ import (
 
 // memoryCluster answers the requests about buckets from a backend in memory. Each step of a job does one key.
 type memoryCluster struct {
-	adminapi.Cluster
 	backend *cluster.Cluster
 	index   *clustertest.Memory
 	runner  *rewind.Runner
 	// lateUsages is the number of requests for usage whose time runs out. The request for a rewind with the number failAt fails.
 	lateUsages, rewinds, failAt atomic.Int64
+}
+
+func (m *memoryCluster) handlers() []adminapi.Handler {
+	return []adminapi.Handler{adminapi.Bind(adminapi.OpUsage, m.Usage), adminapi.Bind(adminapi.OpRewind, m.Rewind), adminapi.Bind(adminapi.OpAbortUploads, m.AbortUploads)}
 }
 
 func (m *memoryCluster) Usage(ctx context.Context, in adminapi.UsageRequest) (adminapi.UsageResponse, error) {

@@ -26,9 +26,12 @@ import (
 
 // convertingCluster marks one version of a backend in memory for each request. The request with the number failAt fails.
 type convertingCluster struct {
-	adminapi.Cluster
 	backend          *cluster.Cluster
 	requests, failAt atomic.Int64
+}
+
+func (c *convertingCluster) handlers() []adminapi.Handler {
+	return []adminapi.Handler{adminapi.Bind(adminapi.OpConvert, c.Convert)}
 }
 
 func (c *convertingCluster) Convert(ctx context.Context, in adminapi.ConvertRequest) (adminapi.Conversion, error) {

@@ -11,7 +11,11 @@ import (
 	"catena/cmd/internal/rig/fixture"
 )
 
-type partlyCheckedCluster struct{ adminapi.Cluster }
+type partlyCheckedCluster struct{}
+
+func (c partlyCheckedCluster) handlers() []adminapi.Handler {
+	return []adminapi.Handler{adminapi.Bind(adminapi.OpFsck, c.Fsck)}
+}
 
 func (partlyCheckedCluster) Fsck(_ context.Context, in adminapi.FsckRequest) (adminapi.Fsck, error) {
 	return adminapi.Fsck{Job: "j", Done: in.Job == "j", Unchecked: []string{"chain 3: \x1bno answer"}}, nil

@@ -28,6 +28,10 @@ type plannedCluster struct {
 	isRemoved bool
 }
 
+func (c *plannedCluster) handlers() []adminapi.Handler {
+	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status), adminapi.Bind(adminapi.OpPlan, c.Plan), adminapi.Bind(adminapi.OpUpgrade, c.Upgrade))
+}
+
 func (c *plannedCluster) Status(context.Context) (adminapi.Status, error) {
 	if c.isRemoved {
 		return adminapi.Status{}, adminapi.ErrRemoved
@@ -43,9 +47,9 @@ func (c *plannedCluster) Plan(_ context.Context, in adminapi.PlanRequest) (admin
 	return c.plan, nil
 }
 
-func (c *plannedCluster) Upgrade(_ context.Context, without []chain.NodeID) (adminapi.UpgradeResponse, error) {
-	c.without = without
-	return adminapi.UpgradeResponse{From: 8, To: 9}, nil
+func (c *plannedCluster) Upgrade(_ context.Context, in adminapi.UpgradeRequest) (_ adminapi.UpgradeResponse, err error) {
+	c.without, err = in.Nodes()
+	return adminapi.UpgradeResponse{From: 8, To: 9}, err
 }
 
 // listenPlanned serves TwoHosts with a plan that empties h1:/d2. The function runs a command that must succeed.

@@ -211,7 +211,7 @@ func newAdminAPI(cfg serverConfig) (http.Handler, error) {
 		return adminapi.WithoutKeys(), nil
 	}
 	return adminapi.NewAPI(adminapi.APIConfig{
-		Cluster: cfg.API, Credentials: rootCredential{cfg.Keys}, AwaitKeys: cfg.Keys.Settle, Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
+		Handlers: cfg.API.Handlers(), Credentials: rootCredential{cfg.Keys}, AwaitKeys: cfg.Keys.Settle, Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
 	})
 }
 

@@ -23,6 +23,12 @@ import (
 	"catena/s3api/sigv4"
 )
 
+func init() {
+	bind(adminapi.OpAccounts, (*Operator).Accounts)
+	bind(adminapi.OpIAM, (*Operator).IAM)
+	bind(adminapi.OpSimulate, (*Operator).Simulate)
+}
+
 // accessAdmin answers the admin API's requests about accounts, users and policies.
 type accessAdmin struct {
 	*Access
@@ -40,13 +46,13 @@ func (o *Operator) accessAdmin() (accessAdmin, error) {
 	return accessAdmin{srv.Access.Load(), srv}, nil
 }
 
-// Accounts implements adminapi.Cluster.
-func (o *Operator) Accounts(ctx context.Context, by adminapi.Caller, in adminapi.AccountsRequest) (out adminapi.AccountsResponse, err error) {
+// Accounts handles adminapi.OpAccounts.
+func (o *Operator) Accounts(ctx context.Context, in adminapi.AccountsRequest) (out adminapi.AccountsResponse, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(by, "AdminAccounts")
+	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminAccounts")
 	e.Verdict = audit.NewVerdict("account:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all accounts"})
 	if in.Action == adminapi.ListAccounts {
 		all, err := a.Directory.Accounts(ctx)
@@ -184,13 +190,13 @@ func (a accessAdmin) removeAccount(ctx context.Context, account iam.Account) err
 	return a.Directory.DeleteAccount(ctx, account.ID)
 }
 
-// IAM implements adminapi.Cluster.
-func (o *Operator) IAM(ctx context.Context, by adminapi.Caller, in adminapi.IAMRequest) (out adminapi.IAMResponse, err error) {
+// IAM handles adminapi.OpIAM.
+func (o *Operator) IAM(ctx context.Context, in adminapi.IAMRequest) (out adminapi.IAMResponse, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(by, "AdminIAM")
+	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminIAM")
 	account, err := a.findAccount(ctx, in.Account)
 	if err != nil {
 		return out, a.finish(e, err)
@@ -232,7 +238,7 @@ func (a accessAdmin) finish(e *audit.Entry, err error) error {
 	return accessError(err)
 }
 
-// Simulate implements adminapi.Cluster.
+// Simulate handles adminapi.OpSimulate.
 func (o *Operator) Simulate(ctx context.Context, in adminapi.SimulateRequest) (adminapi.Decision, error) {
 	a, err := o.accessAdmin()
 	if err != nil {

@@ -21,6 +21,8 @@ import (
 
 // This file collects the traces and histories of all gateways.
 
+func init() { bind(adminapi.OpTrace, (*Operator).Trace) }
+
 const (
 	// traceService takes an activity.Poll and returns an activity.Batch.
 	traceService = "activity.trace"
@@ -69,7 +71,7 @@ func (srv *Server) serveActivity() {
 		})
 }
 
-// Trace implements adminapi.Cluster.
+// Trace handles adminapi.OpTrace.
 func (o *Operator) Trace(ctx context.Context, in activity.Poll) (adminapi.Trace, error) {
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
@@ -77,6 +79,9 @@ func (o *Operator) Trace(ctx context.Context, in activity.Poll) (adminapi.Trace,
 	}
 	all := activity.Batch{Requests: []*activity.Request{}}
 	covered := askGateways(ctx, srv, traceService, in, srv.tracer.Poll, all.Merge)
+	if all.Began {
+		adminapi.CallOf(ctx).Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status)
+	}
 	return adminapi.Trace{Batch: all, Coverage: covered}, nil
 }
 

@@ -17,6 +17,8 @@ import (
 
 // This file routes a request for a new store to the node that has the directory.
 
+func init() { bind(adminapi.OpAddStore, (*Operator).AddStore) }
+
 const (
 	// addService takes an adminapi.AddStoreRequest and returns an AddReply.
 	addService = "store.add"
@@ -40,8 +42,9 @@ func (srv *Server) serveAdd() {
 		})
 }
 
-// AddStore implements adminapi.Cluster.
+// AddStore handles adminapi.OpAddStore.
 func (o *Operator) AddStore(ctx context.Context, in adminapi.AddStoreRequest) (adminapi.AddStoreResponse, error) {
+	adminapi.CallOf(ctx).Info("new store requested", "dir", in.Dir)
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
 		return adminapi.AddStoreResponse{}, adminapi.ErrUnavailable

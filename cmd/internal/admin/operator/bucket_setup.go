@@ -18,13 +18,18 @@ import (
 	"catena/s3api/s3err"
 )
 
-// ApplyBucket implements adminapi.Cluster.
-func (o *Operator) ApplyBucket(ctx context.Context, by adminapi.Caller, in adminapi.ApplyBucketRequest) (out bucketspec.Result, err error) {
+func init() {
+	bind(adminapi.OpApplyBucket, (*Operator).ApplyBucket)
+	bind(adminapi.OpListBuckets, (*Operator).ListBuckets)
+}
+
+// ApplyBucket handles adminapi.OpApplyBucket.
+func (o *Operator) ApplyBucket(ctx context.Context, in adminapi.ApplyBucketRequest) (out bucketspec.Result, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(by, "AdminBucket")
+	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminBucket")
 	account, err := a.findAccount(ctx, in.Account)
 	if err == nil {
 		out, err = a.bucketEditor(account, in).Apply(ctx, in.Spec)
@@ -67,7 +72,7 @@ func (a accessAdmin) bucketEditor(account iam.Account, in adminapi.ApplyBucketRe
 // bucketsPerPage limits the settings that one request reads.
 const bucketsPerPage = 100
 
-// ListBuckets implements adminapi.Cluster.
+// ListBuckets handles adminapi.OpListBuckets.
 func (o *Operator) ListBuckets(ctx context.Context, in adminapi.ListBucketsRequest) (out adminapi.BucketList, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {

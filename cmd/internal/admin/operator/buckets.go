@@ -16,6 +16,11 @@ import (
 	bucketusage "catena/s3api/usage"
 )
 
+func init() {
+	bind(adminapi.OpUsage, (*Operator).Usage)
+	bind(adminapi.OpRewind, (*Operator).Rewind)
+}
+
 const noGateway = "this node lacks the role s3api: give the admin address of a server or a gateway with --admin"
 
 // bucketGateway returns the server if it can answer requests about buckets.
@@ -32,7 +37,7 @@ func (o *Operator) bucketGateway() (*Server, error) {
 	return srv, nil
 }
 
-// Usage implements adminapi.Cluster.
+// Usage handles adminapi.OpUsage.
 func (o *Operator) Usage(ctx context.Context, in adminapi.UsageRequest) (adminapi.UsageResponse, error) {
 	srv, err := o.bucketGateway()
 	if err != nil {
@@ -84,12 +89,23 @@ func MeasureBuckets(ctx context.Context, s *cluster.Cluster, index expiry.Index,
 	return out, nil
 }
 
-// Rewind implements adminapi.Cluster.
+// Rewind handles adminapi.OpRewind.
 func (o *Operator) Rewind(ctx context.Context, in adminapi.RewindRequest) (adminapi.Rewind, error) {
 	if _, err := o.bucketGateway(); err != nil {
 		return adminapi.Rewind{}, err
 	}
-	return RewindBucket(ctx, o.rewinds.Load(), in)
+	out, err := RewindBucket(ctx, o.rewinds.Load(), in)
+	if err != nil || in.DryRun {
+		return out, err
+	}
+	call := adminapi.CallOf(ctx)
+	log := call.Log.With("bucket", in.Bucket, "into", in.Into, "at", out.At, "job", out.Job, "access_key", call.AccessKey)
+	if in.Job == "" {
+		log.Warn("rewinding bucket", "prefix", in.Prefix, "resumed", out.Resumed)
+	} else if out.Done {
+		log.Info("bucket rewound", "restored", out.Restored, "deleted", out.Deleted, "skipped", out.Skipped, "failed", out.Failed)
+	}
+	return out, nil
 }
 
 func RewindBucket(ctx context.Context, r *rewind.Runner, in adminapi.RewindRequest) (out adminapi.Rewind, err error) {

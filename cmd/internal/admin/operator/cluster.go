@@ -2,15 +2,17 @@ package operator
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/master"
-	"catena/master/state"
 )
+
+func init() {
+	bind(adminapi.OpToken, (*Operator).Token)
+	bind(adminapi.OpUpgrade, (*Operator).Upgrade)
+}
 
 // isRemoved reports whether the masters have removed this node from the cluster.
 func (srv *Server) isRemoved() bool {
@@ -18,8 +20,28 @@ func (srv *Server) isRemoved() bool {
 	return srv.Network != nil && m != nil && slices.Contains(m.RemovedNodes, srv.Network.Self.ID)
 }
 
-// NewToken implements adminapi.Cluster.
-func (o *Operator) NewToken(ttl time.Duration, roles chain.Roles) (string, error) {
+// Token handles adminapi.OpToken.
+func (o *Operator) Token(ctx context.Context, in adminapi.TokenRequest) (adminapi.TokenResponse, error) {
+	return issueToken(ctx, in, o.newToken)
+}
+
+// issueToken creates a token with newToken, and logs all but its secret.
+func issueToken(ctx context.Context, in adminapi.TokenRequest, newToken func(time.Duration, chain.Roles) (string, error)) (out adminapi.TokenResponse, err error) {
+	ttl, roles, err := in.Parse()
+	if err != nil {
+		return out, err
+	}
+	out.Token, err = newToken(ttl, roles)
+	if err != nil {
+		return out, err
+	}
+	call := adminapi.CallOf(ctx)
+	out.Expires = call.Time.Add(ttl).UTC().Truncate(time.Second)
+	call.Info("join token created", "roles", roles.String(), "expires", out.Expires)
+	return out, nil
+}
+
+func (o *Operator) newToken(ttl time.Duration, roles chain.Roles) (string, error) {
 	srv := o.server.Load()
 	switch {
 	case srv == nil:
@@ -34,17 +56,25 @@ func (o *Operator) NewToken(ttl time.Duration, roles chain.Roles) (string, error
 	return token, nil
 }
 
-// Upgrade implements adminapi.Cluster.
-func (o *Operator) Upgrade(ctx context.Context, without []chain.NodeID) (adminapi.UpgradeResponse, error) {
+// Upgrade handles adminapi.OpUpgrade.
+func (o *Operator) Upgrade(ctx context.Context, in adminapi.UpgradeRequest) (out adminapi.UpgradeResponse, err error) {
 	srv := o.server.Load()
 	if srv == nil {
-		return adminapi.UpgradeResponse{}, adminapi.ErrUnavailable
+		return out, adminapi.ErrUnavailable
 	}
-	from, to, err := srv.Operator.Upgrade(ctx, without)
-	if err == nil {
-		srv.awaitFeature(ctx, to)
+	without, err := in.Nodes()
+	if err != nil {
+		return out, err
 	}
-	return adminapi.UpgradeResponse{From: from, To: to}, operatorError(err)
+	out.From, out.To, err = srv.Operator.Upgrade(ctx, without)
+	if err != nil {
+		return out, operatorError(err)
+	}
+	srv.awaitFeature(ctx, out.To)
+	if out.From != out.To {
+		adminapi.CallOf(ctx).Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without)
+	}
+	return out, nil
 }
 
 // featureWait is the timeout of awaitFeature.
@@ -62,38 +92,4 @@ func (srv *Server) awaitFeature(ctx context.Context, level uint32) {
 		}
 	})()
 	<-ctx.Done()
-}
-
-// PreviewFactor implements adminapi.Cluster.
-func (o *Operator) PreviewFactor(ctx context.Context, to int) (adminapi.FactorChange, error) {
-	srv := o.server.Load()
-	if srv == nil {
-		return adminapi.FactorChange{}, adminapi.ErrUnavailable
-	}
-	// A factor that does not fit in a uint8 becomes the largest one, which the masters refuse.
-	c, err := srv.Operator.PreviewFactor(ctx, uint8(min(max(to, 0), math.MaxUint8)))
-	if err != nil {
-		return adminapi.FactorChange{}, operatorError(err)
-	}
-	return adminapi.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink, EndsGrowth: c.EndsGrowth}, nil
-}
-
-// SetFactor implements adminapi.Cluster.
-func (o *Operator) SetFactor(ctx context.Context, to int) error {
-	srv := o.server.Load()
-	if srv == nil || to < 1 || to > state.MaxFactor {
-		return adminapi.ErrUnavailable
-	}
-	return operatorError(srv.Operator.SetFactor(ctx, uint8(to)))
-}
-
-// Force implements adminapi.Cluster.
-func (o *Operator) Force(ctx context.Context, f adminapi.ForceRequest) error {
-	srv := o.server.Load()
-	if srv == nil {
-		return adminapi.ErrUnavailable
-	}
-	return operatorError(srv.Operator.Force(ctx, master.Force{
-		Chain: f.Chain, Expect: f.Epoch, Replica: chain.ReplicaID(f.Replica), WithoutNewer: f.WithoutNewer, Reason: f.Reason,
-	}))
 }

@@ -9,7 +9,9 @@ import (
 	"catena/master"
 )
 
-// SetCoding implements adminapi.Cluster.
+func init() { bind(adminapi.OpCoding, (*Operator).SetCoding) }
+
+// SetCoding handles adminapi.OpCoding.
 func (o *Operator) SetCoding(ctx context.Context, in adminapi.CodingRequest) (adminapi.CodingChange, error) {
 	srv := o.server.Load()
 	if srv == nil {
@@ -21,8 +23,12 @@ func (o *Operator) SetCoding(ctx context.Context, in adminapi.CodingRequest) (ad
 	if err != nil {
 		return adminapi.CodingChange{}, operatorError(err)
 	}
-	return adminapi.CodingChange{
+	out := adminapi.CodingChange{
 		Code: c.Code, IsDefault: c.To.IsDefault, NewGroups: c.NewGroups, TabletFactor: int(c.TabletFactor), Voters: c.Voters,
 		Effects: status.CodingEffects(c), Changed: !in.DryRun && !reflect.DeepEqual(c.From, c.To),
-	}, nil
+	}
+	if out.Changed {
+		adminapi.CallOf(ctx).Warn("erasure coding changed", "code", out.Code.String(), "default", out.IsDefault)
+	}
+	return out, nil
 }

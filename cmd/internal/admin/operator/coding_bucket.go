@@ -16,6 +16,8 @@ import (
 
 // This file has the settings of buckets for erasure coding, and the counts of their objects. Only a gateway can read them.
 
+func init() { bind(adminapi.OpBucketCoding, (*Operator).BucketCoding) }
+
 // codedCountTimeout is how long a response waits for the counts. It must also arrive while tablets are down.
 const codedCountTimeout = time.Second
 
@@ -36,7 +38,7 @@ func (o *Operator) addCodedObjects(ctx context.Context, st *adminapi.Status) {
 	}
 }
 
-// BucketCoding implements adminapi.Cluster. It reads the bucket first, so that a wrong name enables no code.
+// BucketCoding handles adminapi.OpBucketCoding. It reads the bucket first, so that a wrong name enables no code.
 func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingRequest) (adminapi.BucketCoding, error) {
 	srv, err := o.bucketGateway()
 	if err != nil {
@@ -67,6 +69,9 @@ func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingReq
 		}
 	}
 	out.Objects = srv.countBucket(ctx, in.Bucket)
+	if out.Changed {
+		adminapi.CallOf(ctx).Info("erasure coding of a bucket changed", "bucket", in.Bucket, "code", out.Code, "default", out.Default)
+	}
 	return out, nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"catena/s3api/objects"
 )
 
+func init() { bind(adminapi.OpConvert, (*Operator).Convert) }
+
 // A request marks pages of convertPage versions until convertStep has passed. One page must fit into the time limit of a request,
 // even on slow disks. Shorter steps would send more requests than the API's replay protection can remember.
 const (
@@ -17,13 +19,18 @@ const (
 	convertStep = 2 * time.Second
 )
 
-// Convert implements adminapi.Cluster.
+// Convert handles adminapi.OpConvert.
 func (o *Operator) Convert(ctx context.Context, in adminapi.ConvertRequest) (adminapi.Conversion, error) {
 	srv, err := o.bucketGateway()
 	if err != nil {
 		return adminapi.Conversion{}, err
 	}
-	return MarkVersions(ctx, srv.Backend, in, convertPage, convertStep)
+	out, err := MarkVersions(ctx, srv.Backend, in, convertPage, convertStep)
+	if out.Marked.Objects > 0 { // even if the request has failed afterwards
+		adminapi.CallOf(ctx).Info("versions marked for conversion", "bucket", in.Bucket, "prefix", in.Prefix, "class", in.To,
+			"versions", out.Marked.Objects, "bytes", out.Marked.Bytes)
+	}
+	return out, err
 }
 
 // MarkVersions marks pages until step has passed, and at least one. After an error, the result counts the versions that are known to be marked.

@@ -16,8 +16,10 @@ import (
 	"catena/s3api/route"
 )
 
-// Encrypt implements adminapi.Cluster.
-func (o *Operator) Encrypt(ctx context.Context, by adminapi.Caller, in adminapi.EncryptRequest) (adminapi.EncryptJob, error) {
+func init() { bind(adminapi.OpEncrypt, (*Operator).Encrypt) }
+
+// Encrypt handles adminapi.OpEncrypt.
+func (o *Operator) Encrypt(ctx context.Context, in adminapi.EncryptRequest) (adminapi.EncryptJob, error) {
 	a, err := o.accessAdmin()
 	if err != nil {
 		return adminapi.EncryptJob{}, err
@@ -32,7 +34,7 @@ func (o *Operator) Encrypt(ctx context.Context, by adminapi.Caller, in adminapi.
 	default:
 		err = conversion.StopEncryption(ctx, a.srv.Backend, in.Bucket)
 	}
-	e := a.newKMSEntry(by, in.Action+"-encryption")
+	e := a.newKMSEntry(adminapi.CallOf(ctx).Caller, in.Action+"-encryption")
 	e.Resource = route.ARN(in.Bucket, "")
 	return encryptJobOf(in.Bucket, job), a.finishKMS(e, err)
 }

@@ -13,6 +13,8 @@ import (
 	"catena/objectd/fsck"
 )
 
+func init() { bind(adminapi.OpFsck, (*Operator).Fsck) }
+
 const (
 	// fsckWait is how long a request waits for the end of its check.
 	fsckWait = 2 * time.Second
@@ -34,7 +36,7 @@ type fsckJob struct {
 	cancel context.CancelFunc
 }
 
-// Fsck implements adminapi.Cluster.
+// Fsck handles adminapi.OpFsck.
 func (o *Operator) Fsck(ctx context.Context, in adminapi.FsckRequest) (out adminapi.Fsck, err error) {
 	srv := o.server.Load()
 	switch {

@@ -6,8 +6,13 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// Keys implements adminapi.Cluster.
-func (o *Operator) Keys(ctx context.Context) (adminapi.Keys, error) {
+func init() {
+	bind(adminapi.OpKeys, (*Operator).Keys)
+	bind(adminapi.OpReplaceKeys, (*Operator).ReplaceKeys)
+}
+
+// Keys handles adminapi.OpKeys.
+func (o *Operator) Keys(ctx context.Context, _ adminapi.NoBody) (adminapi.Keys, error) {
 	srv := o.server.Load()
 	if srv == nil {
 		return adminapi.Keys{}, adminapi.ErrUnavailable
@@ -15,8 +20,9 @@ func (o *Operator) Keys(ctx context.Context) (adminapi.Keys, error) {
 	return srv.Keys.Keys(ctx)
 }
 
-// ReplaceKeys implements adminapi.Cluster.
+// ReplaceKeys handles adminapi.OpReplaceKeys.
 func (o *Operator) ReplaceKeys(ctx context.Context, in adminapi.ReplaceKeysRequest) (adminapi.Keys, error) {
+	adminapi.CallOf(ctx).Warn("replacing keys", "root_keys", !in.ClusterSecret, "cluster_secret", in.ClusterSecret)
 	srv := o.server.Load()
 	if srv == nil {
 		return adminapi.Keys{}, adminapi.ErrUnavailable

@@ -14,8 +14,10 @@ import (
 	"catena/s3api/s3err"
 )
 
-// KMS implements adminapi.Cluster.
-func (o *Operator) KMS(ctx context.Context, by adminapi.Caller, in adminapi.KMSRequest) (out adminapi.KMSResponse, err error) {
+func init() { bind(adminapi.OpKMS, (*Operator).KMS) }
+
+// KMS handles adminapi.OpKMS.
+func (o *Operator) KMS(ctx context.Context, in adminapi.KMSRequest) (out adminapi.KMSResponse, err error) {
 	out.Keys = []adminapi.KMSKey{}
 	if srv := o.server.Load(); srv != nil && in.Action == adminapi.KMSStatus { // a master can answer this too
 		out.Status = srv.rootKeyStatus(ctx)
@@ -26,7 +28,7 @@ func (o *Operator) KMS(ctx context.Context, by adminapi.Caller, in adminapi.KMSR
 	if err != nil {
 		return out, err
 	}
-	e := a.newKMSEntry(by, in.Action)
+	e := a.newKMSEntry(adminapi.CallOf(ctx).Caller, in.Action)
 	switch in.Action {
 	case adminapi.KMSList:
 		out.Keys, err = a.listKMSKeys(ctx, in.Account)
@@ -39,7 +41,11 @@ func (o *Operator) KMS(ctx context.Context, by adminapi.Caller, in adminapi.KMSR
 		key, err = a.changeKMSKey(ctx, in)
 		out.Keys, e.Resource = append(out.Keys, key), key.ARN
 	}
-	return out, a.finishKMS(e, err)
+	err = a.finishKMS(e, err)
+	if err == nil && in.Action != adminapi.KMSList && in.Action != adminapi.KMSStatus {
+		adminapi.CallOf(ctx).Info("encryption keys changed", "action", in.Action, "account", in.Account, "key", in.Name)
+	}
+	return out, err
 }
 
 func (a accessAdmin) newKMSEntry(by adminapi.Caller, action string) *audit.Entry {

@@ -17,6 +17,8 @@ import (
 	"catena/s3api/objects"
 )
 
+func init() { bind(adminapi.OpObject, (*Operator).Object) }
+
 // A page of an object ends after objectPagePieces pieces or objectPageTime.
 const (
 	objectPagePieces = 256
@@ -29,7 +31,7 @@ const (
 	versionSearchLimit = 1000
 )
 
-// Object implements adminapi.Cluster.
+// Object handles adminapi.OpObject.
 func (o *Operator) Object(ctx context.Context, in adminapi.ObjectRequest) (adminapi.Object, error) {
 	srv := o.server.Load()
 	switch {

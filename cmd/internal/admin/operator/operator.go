@@ -20,7 +20,7 @@ import (
 	"catena/s3api/rewind"
 )
 
-// Operator implements adminapi.Cluster with the masters and stores of all nodes. The admin
+// Operator handles the operations of the admin API with the masters and stores of all nodes. The admin
 // listener starts before them, so it returns adminapi.ErrUnavailable until they have started.
 type Operator struct {
 	server atomic.Pointer[Server]

@@ -14,7 +14,9 @@ import (
 
 // This file connects the plan of the admin API to the masters' forecast.
 
-// Plan implements adminapi.Cluster.
+func init() { bind(adminapi.OpPlan, (*Operator).Plan) }
+
+// Plan handles adminapi.OpPlan.
 func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.Plan, error) {
 	srv := o.server.Load()
 	if srv == nil {
@@ -28,6 +30,7 @@ func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.
 	if err != nil {
 		return adminapi.Plan{}, operatorError(err)
 	}
+	logPlanChange(ctx, in)
 	out := planOf(&f)
 	if len(f.Moves) == 0 {
 		return out, nil
@@ -38,6 +41,13 @@ func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.
 		out.Bytes, out.Seconds, out.Rate, out.Basis = e.Bytes, e.Seconds, e.Rate, string(e.Basis)
 	}
 	return out, nil
+}
+
+// logPlanChange logs a request that has succeeded, unless it has only asked.
+func logPlanChange(ctx context.Context, in adminapi.PlanRequest) {
+	if in.Action != "" && !in.DryRun {
+		adminapi.CallOf(ctx).Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node)
+	}
 }
 
 // ProposalOf converts a valid request.

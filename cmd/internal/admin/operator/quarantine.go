@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,63 @@ import (
 	"catena/objectd/store"
 )
 
+func init() {
+	bind(adminapi.OpQuarantine, func(o *Operator, ctx context.Context, in adminapi.QuarantineRequest) (adminapi.Quarantine, error) {
+		return ListCopies(ctx, o, in)
+	})
+	bind(adminapi.OpDrop, func(o *Operator, ctx context.Context, in adminapi.DropRequest) (adminapi.DropResponse, error) {
+		return DropCopies(ctx, o, in)
+	})
+}
+
+// Quarantined has copies in quarantine.
+type Quarantined interface {
+	// Quarantine counts the selected copies and lists the first max.
+	Quarantine(ctx context.Context, s adminapi.Selection, max int) (adminapi.Quarantine, error)
+	// DropQuarantined deletes the selected copies. It returns nil even if ctx ends first; Quarantine then still counts the rest.
+	// It keeps copies that objects need, and unless acceptLoss is set, those for which that is unknown. It then returns a refusal.
+	DropQuarantined(ctx context.Context, s adminapi.Selection, acceptLoss bool) error
+}
+
+// ListCopies handles adminapi.OpQuarantine.
+func ListCopies(ctx context.Context, q Quarantined, in adminapi.QuarantineRequest) (adminapi.Quarantine, error) {
+	s, err := in.Parse()
+	if err != nil {
+		return adminapi.Quarantine{}, err
+	}
+	return q.Quarantine(ctx, s, cmp.Or(in.Max, 100))
+}
+
+// DropCopies handles adminapi.OpDrop.
+func DropCopies(ctx context.Context, q Quarantined, in adminapi.DropRequest) (out adminapi.DropResponse, err error) {
+	s, err := in.Parse()
+	if err != nil {
+		return out, err
+	}
+	before, err := q.Quarantine(ctx, s, 0)
+	if err != nil {
+		return out, err
+	}
+	out = adminapi.DropResponse{Copies: before.Copies, Bytes: before.Bytes, BelowFactor: before.BelowFactor}
+	switch {
+	case in.DryRun || before.Copies == 0:
+		return out, nil
+	case len(before.BelowFactor) > 0 && !in.AcceptDataLoss:
+		return out, &adminapi.Refusal{Reason: fmt.Sprintf("chain %d lacks a member, so a copy in quarantine may be the last one of a chunk (chains that lack a member: %d). "+
+			"Wait until they have all members, or confirm with --i-accept-data-loss", before.BelowFactor[0], len(before.BelowFactor))}
+	}
+	adminapi.CallOf(ctx).Warn("dropping quarantined copies", "copies", before.Copies, "bytes", before.Bytes, "chains_not_full", len(before.BelowFactor))
+	if err := q.DropQuarantined(ctx, s, in.AcceptDataLoss); err != nil {
+		return out, err
+	}
+	after, err := q.Quarantine(ctx, s, 0)
+	if err != nil {
+		return out, err
+	}
+	out.Copies, out.Bytes, out.Left = max(before.Copies-after.Copies, 0), max(before.Bytes-after.Bytes, 0), after.Copies
+	return out, nil
+}
+
 var errNoStores = &adminapi.Refusal{Reason: "this node has no stores: ask the node that has the store"}
 
 // matches reports whether a selection includes a copy.
@@ -20,7 +78,7 @@ func matches(s adminapi.Selection, id chain.StoreID, q *store.QuarantinedChunk) 
 		(s.Chunk == chain.ChunkID{} || s.Chunk == q.Header.ID)
 }
 
-// Quarantine implements adminapi.Cluster.
+// Quarantine implements Quarantined.
 func (o *Operator) Quarantine(_ context.Context, s adminapi.Selection, max int) (adminapi.Quarantine, error) {
 	srv := o.server.Load()
 	if srv == nil {
@@ -60,7 +118,7 @@ func (o *Operator) Quarantine(_ context.Context, s adminapi.Selection, max int) 
 // dropBatch is how many copies DropQuarantined looks up and drops at a time.
 const dropBatch = 256
 
-// DropQuarantined implements adminapi.Cluster.
+// DropQuarantined implements Quarantined.
 func (o *Operator) DropQuarantined(ctx context.Context, s adminapi.Selection, acceptLoss bool) error {
 	srv := o.server.Load()
 	if srv == nil {

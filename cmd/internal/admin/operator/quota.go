@@ -20,6 +20,8 @@ import (
 	"catena/s3api/s3err"
 )
 
+func init() { bind(adminapi.OpQuotas, (*Operator).Quotas) }
+
 // A request measures measureConcurrency quotas at a time, for at most measureQuotasTimeout.
 const (
 	measureConcurrency   = 8
@@ -33,13 +35,13 @@ type accountQuota struct {
 	limit   int64
 }
 
-// Quotas implements adminapi.Cluster.
-func (o *Operator) Quotas(ctx context.Context, by adminapi.Caller, in adminapi.QuotasRequest) (out adminapi.QuotasResponse, err error) {
+// Quotas handles adminapi.OpQuotas.
+func (o *Operator) Quotas(ctx context.Context, in adminapi.QuotasRequest) (out adminapi.QuotasResponse, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(by, "AdminQuotas")
+	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminQuotas")
 	e.Verdict = audit.NewVerdict("quota:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all quotas"})
 	e.Resource = a.quotaResource(ctx, in)
 	var all []accountQuota

@@ -10,7 +10,9 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Rehearse implements adminapi.Cluster. It runs the code of the real changes, so it knows all their limits.
+func init() { bind(adminapi.OpRehearse, (*Operator).Rehearse) }
+
+// Rehearse handles adminapi.OpRehearse. It runs the code of the real changes, so it knows all their limits.
 func (o *Operator) Rehearse(ctx context.Context, in adminapi.RehearseRequest) (out adminapi.RehearseResponse, err error) {
 	a, err := o.accessAdmin()
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
+func init() { bind(adminapi.OpScrub, (*Operator).Scrub) }
+
 const (
 	// scrubService takes an adminapi.ScrubRequest and returns nothing.
 	scrubService = "scrub.start"
@@ -39,8 +41,9 @@ func (srv *Server) applyScrubRequest(in adminapi.ScrubRequest) {
 	}
 }
 
-// Scrub implements adminapi.Cluster.
+// Scrub handles adminapi.OpScrub.
 func (o *Operator) Scrub(ctx context.Context, in adminapi.ScrubRequest) (adminapi.ScrubResponse, error) {
+	adminapi.CallOf(ctx).Info("scrub requested", "id", in.ID, "stop", in.Stop)
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
 		return adminapi.ScrubResponse{}, adminapi.ErrUnavailable

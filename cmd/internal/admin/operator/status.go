@@ -12,7 +12,13 @@ import (
 	masterclient "catena/master/client"
 )
 
-// Status implements adminapi.Cluster.
+func init() {
+	bind(adminapi.OpStatus, func(o *Operator, ctx context.Context, _ adminapi.NoBody) (adminapi.Status, error) {
+		return o.Status(ctx)
+	})
+}
+
+// Status handles adminapi.OpStatus.
 func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	srv := o.server.Load()
 	if srv == nil {

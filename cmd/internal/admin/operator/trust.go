@@ -10,11 +10,25 @@ import (
 	"catena/master/state"
 )
 
+func init() { bind(adminapi.OpTrust, (*Operator).ChangeTrust) }
+
 // trustWait is how long a change of trust waits for the map.
 const trustWait = 3 * time.Second
 
-// ChangeTrust implements adminapi.Cluster.
-func (o *Operator) ChangeTrust(ctx context.Context, c state.ChangeTrust) error {
+// ChangeTrust handles adminapi.OpTrust.
+func (o *Operator) ChangeTrust(ctx context.Context, in adminapi.TrustRequest) (out struct{}, err error) {
+	c, err := in.Command()
+	if err != nil {
+		return out, err
+	}
+	if err := o.changeTrust(ctx, c); err != nil {
+		return out, err
+	}
+	adminapi.CallOf(ctx).Warn("secrets between nodes changed", "action", in.Action, "node", in.Node)
+	return out, nil
+}
+
+func (o *Operator) changeTrust(ctx context.Context, c state.ChangeTrust) error {
 	srv := o.server.Load()
 	switch {
 	case srv == nil:

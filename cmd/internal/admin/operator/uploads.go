@@ -17,6 +17,8 @@ import (
 
 // This file measures and aborts unfinished multipart uploads.
 
+func init() { bind(adminapi.OpAbortUploads, (*Operator).AbortUploads) }
+
 const (
 	// uploadsTimeout is how long a status counts uploads. It then reports what it has found.
 	uploadsTimeout = 500 * time.Millisecond
@@ -109,13 +111,17 @@ func bucketNames(ctx context.Context, index expiry.Index) (map[chain.BucketID]st
 	}
 }
 
-// AbortUploads implements adminapi.Cluster.
+// AbortUploads handles adminapi.OpAbortUploads.
 func (o *Operator) AbortUploads(ctx context.Context, in adminapi.AbortUploadsRequest) (adminapi.AbortedUploads, error) {
 	srv, err := o.bucketGateway()
 	if err != nil {
 		return adminapi.AbortedUploads{}, err
 	}
-	return AbortIdleUploads(ctx, srv.Client, in)
+	out, err := AbortIdleUploads(ctx, srv.Client, in)
+	if len(out.Aborted) > 0 && !in.DryRun {
+		adminapi.CallOf(ctx).Warn("aborted multipart uploads", "uploads", len(out.Aborted), "bucket", in.Bucket, "idle_seconds", *in.IdleSeconds)
+	}
+	return out, err
 }
 
 // AbortIdleUploads handles a page of a valid request. An error after some progress only ends the page, so that the caller

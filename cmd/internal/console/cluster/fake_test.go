@@ -24,12 +24,13 @@ import (
 
 // fakeCluster has states that a test cannot afford with real servers.
 type fakeCluster struct {
-	adminapi.Cluster
 	status adminapi.Status
 	object adminapi.Object
 }
 
-func (f *fakeCluster) Status(context.Context) (adminapi.Status, error) { return f.status, nil }
+func (f *fakeCluster) Status(context.Context, adminapi.NoBody) (adminapi.Status, error) {
+	return f.status, nil
+}
 
 func (f *fakeCluster) Object(context.Context, adminapi.ObjectRequest) (adminapi.Object, error) {
 	return f.object, nil
@@ -43,7 +44,8 @@ func (f *fakeCluster) open(t *testing.T, pages cluster.Pages) *consoletest.Brows
 	require.NoError(t, err)
 	gateway, err := edge.New(api.Attach(edge.Config{}))
 	require.NoError(t, err)
-	pages.API, err = adminapi.NewAPI(adminapi.APIConfig{Cluster: f, Credentials: directory, Now: time.Now, Log: slog.Default()})
+	handlers := []adminapi.Handler{adminapi.Bind(adminapi.OpStatus, f.Status), adminapi.Bind(adminapi.OpObject, f.Object)}
+	pages.API, err = adminapi.NewAPI(adminapi.APIConfig{Handlers: handlers, Credentials: directory, Now: time.Now, Log: slog.Default()})
 	require.NoError(t, err)
 	console, err := web.New(web.Config{Gateway: gateway, Directory: directory, Authorizer: api.Authorizer(), Log: slog.Default()}, pages.Area())
 	require.NoError(t, err)

@@ -108,7 +108,7 @@ func (s *Server) Start(fail func(error)) error {
 // listener's limit bound work and memory: HTTP/2 would allow hundreds of requests on each.
 func newHTTPServer(cfg Config, loopback bool) *http.Server {
 	srv := &http.Server{
-		Handler: Handler(cfg, loopback), TLSConfig: cfg.TLS, ConnContext: withConn, Protocols: new(http.Protocols),
+		Handler: newMux(cfg, loopback), TLSConfig: cfg.TLS, ConnContext: withConn, Protocols: new(http.Protocols),
 		// WriteTimeout includes the time in the handler, which is up to apiTimeout. The pprof
 		// handlers extend it by the time of the profile.
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 2 * apiTimeout, MaxHeaderBytes: 16 << 10,
@@ -137,9 +137,9 @@ func isLoopback(a net.Addr) bool {
 	return ok && t.IP.IsLoopback()
 }
 
-// Handler returns a handler for all paths of the server. loopback reports whether the listener has a
+// newMux returns a handler for all paths of the server. loopback reports whether the listener has a
 // loopback address: it then serves profiles, and only requests for this machine.
-func Handler(cfg Config, loopback bool) http.Handler {
+func newMux(cfg Config, loopback bool) http.Handler {
 	const maxRequest = 1 << 20
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, "ok") })

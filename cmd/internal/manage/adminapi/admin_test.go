@@ -41,7 +41,7 @@ func TestRoutes(t *testing.T) {
 	why := errors.New("no map yet")
 	var err atomic.Pointer[error]
 	err.Store(&why)
-	h := Handler(config(func(context.Context) error {
+	h := newMux(config(func(context.Context) error {
 		if e := err.Load(); e != nil {
 			return *e
 		}
@@ -81,7 +81,7 @@ func TestADisconnectDuringAScrapeIsNotLogged(t *testing.T) {
 			time.Sleep(time.Second)
 			return 1
 		}))
-		Handler(cfg, false).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
+		newMux(cfg, false).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		require.Empty(t, log.String())
@@ -93,7 +93,7 @@ func TestAFailedCollectionIsReportedToTheClient(t *testing.T) {
 	cfg := config(nil)
 	broken := prometheus.NewDesc("catena_broken", "x", nil, nil)
 	cfg.Metrics.MustRegister(brokenCollector{prometheus.NewInvalidMetric(broken, errors.New("disk d1 does not respond"))})
-	code, body := get(Handler(cfg, false), "GET", "/metrics")
+	code, body := get(newMux(cfg, false), "GET", "/metrics")
 	require.Equal(t, 500, code)
 	require.Contains(t, body, "disk d1 does not respond")
 }
@@ -104,15 +104,15 @@ func (c brokenCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.m.Desc()
 func (c brokenCollector) Collect(ch chan<- prometheus.Metric) { ch <- c.m }
 
 func TestProfilingOnlyOnLoopback(t *testing.T) {
-	code, _ := get(Handler(config(nil), true), "GET", "/debug/pprof/")
+	code, _ := get(newMux(config(nil), true), "GET", "/debug/pprof/")
 	require.Equal(t, 200, code)
-	code, _ = get(Handler(config(nil), false), "GET", "/debug/pprof/heap")
+	code, _ = get(newMux(config(nil), false), "GET", "/debug/pprof/heap")
 	require.Equal(t, 404, code)
 }
 
 func TestProfilesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := Handler(config(nil), true)
+		h := newMux(config(nil), true)
 		for _, seconds := range []string{"61", "-1", "1e9", "NaN"} {
 			code, _ := get(h, "GET", "/debug/pprof/heap?seconds="+seconds)
 			require.Equal(t, 400, code, seconds)
@@ -237,13 +237,6 @@ func TestAddressInUse(t *testing.T) {
 }
 
 func alwaysReady(context.Context) error { return nil }
-
-func TestDialable(t *testing.T) {
-	for in, want := range map[string]string{"0.0.0.0:9001": "127.0.0.1:9001", "[::]:9001": "localhost:9001", ":9001": "127.0.0.1:9001", "10.0.0.1:9001": "10.0.0.1:9001", "localhost:1": "localhost:1"} {
-		require.Equal(t, want, dialable(in))
-	}
-	require.True(t, strings.HasPrefix(dialable("junk"), "junk"))
-}
 
 // pprof read the duration from a form in the body, which the limit did not check.
 func TestAFormCannotExtendAProfile(t *testing.T) {

@@ -1,12 +1,12 @@
 package adminapi
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -18,46 +18,38 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/chain"
 	"catena/s3api/edge/head"
 	"catena/s3api/sigv4"
 )
 
-// fakeCluster has a factor of 3 and three stores.
+// fakeCluster has a factor, which only a request that names it can change.
 type fakeCluster struct {
-	Disks
-	Buckets
-	Coder
-	Planner
-	Repairer
-	Backups
-	Keyring
-	Access
-	Tracer
-	BucketSetup
 	factor int
-	forced []ForceRequest
 	err    error
-	// dropped is set once the copies in quarantine were dropped.
-	dropped bool
 }
 
-func (f *fakeCluster) Status(context.Context) (Status, error) {
-	return Status{Factor: f.factor, Cluster: "c"}, f.err
+func (f *fakeCluster) status(context.Context, NoBody) (Status, error) {
+	return Status{Factor: f.factor}, f.err
 }
 
-func (f *fakeCluster) PreviewFactor(_ context.Context, to int) (FactorChange, error) {
-	if to > 3 {
-		return FactorChange{}, &Refusal{"too few stores"}
+func (f *fakeCluster) setFactor(_ context.Context, in FactorRequest) (FactorChange, error) {
+	if in.From != f.factor {
+		return FactorChange{}, &Refusal{Reason: fmt.Sprintf("the factor is now %d, not %d", f.factor, in.From)}
 	}
-	return FactorChange{From: f.factor, To: to, MinAck: min(to, 2), Shrink: 45}, f.err
+	f.factor = in.To
+	return FactorChange{Changed: true}, f.err
 }
 
-func (f *fakeCluster) SetFactor(_ context.Context, to int) error { f.factor = to; return f.err }
+// accept returns a handler for which every valid request succeeds.
+func accept[In, Out any](op Operation[In, Out]) Handler {
+	return Bind(op, func(context.Context, In) (out Out, err error) { return out, nil })
+}
 
-func (f *fakeCluster) Force(_ context.Context, r ForceRequest) error {
-	f.forced = append(f.forced, r)
-	return f.err
+func (f *fakeCluster) handlers() []Handler {
+	return []Handler{
+		Bind(OpStatus, f.status), Bind(OpFactor, f.setFactor), accept(OpForce), accept(OpIAM), accept(OpObject), accept(OpFsck),
+		accept(OpQuarantine), accept(OpDrop), accept(OpScrub), accept(OpTrust), accept(OpToken), accept(OpUpgrade), accept(OpPlan),
+	}
 }
 
 type oneKey struct{}
@@ -68,9 +60,13 @@ func (oneKey) Lookup(key, token string) (sigv4.Credential, error) {
 
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-func newTestAPI(t *testing.T, c Cluster, log io.Writer) *API {
+func newTestAPI(t *testing.T, c *fakeCluster, log io.Writer) *API {
+	return serveHandlers(t, log, c.handlers()...)
+}
+
+func serveHandlers(t *testing.T, log io.Writer, handlers ...Handler) *API {
 	t.Helper()
-	a, err := NewAPI(APIConfig{Cluster: c, Credentials: oneKey{}, Now: func() time.Time { return noon }, Log: slog.New(slog.NewTextHandler(log, nil))})
+	a, err := NewAPI(APIConfig{Handlers: handlers, Credentials: oneKey{}, Now: func() time.Time { return noon }, Log: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)
 	return a
 }
@@ -106,7 +102,7 @@ func ask(h http.Handler, r *http.Request) (int, Problem, string) {
 // the header, for this service, and made with the cluster's keys.
 func TestEveryRequestNeedsASignature(t *testing.T) {
 	c := &fakeCluster{factor: 3}
-	h := Handler(func() Config { x := config(alwaysReady); x.API = newTestAPI(t, c, io.Discard); return x }(), false)
+	h := newMux(func() Config { x := config(alwaysReady); x.API = newTestAPI(t, c, io.Discard); return x }(), false)
 	body := `{"from":3,"to":2}`
 	good := operatorKey()
 	other := func(change func(*sigv4.Signer)) sigv4.Signer { s := good; change(&s); return s }
@@ -171,7 +167,7 @@ func TestNoBodyIsReadWithoutASignature(t *testing.T) {
 func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 	now := noon
 	c := &fakeCluster{factor: 3}
-	a, err := NewAPI(APIConfig{Cluster: c, Credentials: oneKey{}, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler)})
+	a, err := NewAPI(APIConfig{Handlers: c.handlers(), Credentials: oneKey{}, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	body := `{"from":3,"to":2}`
 	code, _, text := ask(a, signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body))
@@ -188,7 +184,7 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 	} {
 		r := signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body)
 		if spell == nil {
-			r.Header.Set(nonceHeader, "1")
+			r.Header.Set(NonceHeader, "1")
 			code, _, _ := ask(a, r)
 			require.Equal(t, 401, code)
 			continue
@@ -209,7 +205,7 @@ func TestRecordedChangeCannotBeRepeated(t *testing.T) {
 }
 
 func TestNoPathsBelowV1WithoutAnAPI(t *testing.T) {
-	code, _ := get(Handler(config(nil), false), "GET", OpStatus.Path)
+	code, _ := get(newMux(config(nil), false), "GET", OpStatus.Path)
 	require.Equal(t, 404, code)
 }
 
@@ -231,9 +227,6 @@ func TestBadRequests(t *testing.T) {
 		{"POST", OpFactor.Path, `{"from":3,"to":2.5}`, 400, "cannot unmarshal"},
 		{"POST", OpFactor.Path, `{"to":2}`, 400, "from and to are required"},
 		{"POST", OpFactor.Path, `{"from":3,"to":-1}`, 400, "from and to are required"},
-		{"POST", OpFactor.Path, `{"from":3,"to":4}`, 409, "too few stores"},
-		{"POST", OpFactor.Path, `{"from":2,"to":1}`, 409, "the factor is now 3, not 2"},
-		{"POST", OpFactor.Path, `{"from":3,"to":1}`, 409, "--i-accept-data-loss"},
 		{"POST", OpFactor.Path, strings.Repeat(" ", DefaultMaxBody+1), 413, "more than 65536 bytes"},
 		{"PUT", OpForce.Path, "{}", 405, "does not support PUT"},
 		{"POST", OpForce.Path, "{}", 400, "chain, epoch and replica are required"},
@@ -242,51 +235,33 @@ func TestBadRequests(t *testing.T) {
 		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true}`, 400, "the reason is missing"},
 		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"a\nb"}`, 400, "unprintable"},
 		{"POST", OpForce.Path, `{"chain":1,"epoch":{"n":4},` + replica + `,"accept_data_loss":true,"reason":"` + strings.Repeat("x", 501) + `"}`, 400, "at most 500"},
+		{"POST", OpQuarantine.Path, `{"max":10001}`, 400, "max must be between 0 and 10000"},
+		{"POST", OpQuarantine.Path, `{"store":"d1"}`, 400, "store must be 32 hex digits"},
+		{"POST", OpQuarantine.Path, `{"chunk":"12"}`, 400, "chunk must be BLOB:ORDINAL"},
+		{"POST", OpDrop.Path, `{}`, 400, "want either all"},
+		{"POST", OpDrop.Path, `{"all":true,"chain":7}`, 400, "want either all"},
+		{"POST", OpPlan.Path, `{"action":"empty"}`, 400, "unknown action"},
+		{"POST", OpScrub.Path, `{}`, 400, "id must be"},
+		{"POST", OpScrub.Path, `{"id":"a\n"}`, 400, "id must be"},
+		{"POST", OpToken.Path, `{"roles":["master"]}`, 400, "lifetime"},
+		{"POST", OpToken.Path, `{"ttl_seconds":4611686018427387904,"roles":["master"]}`, 400, "between 1s and"},
+		{"POST", OpToken.Path, `{"ttl_seconds":1}`, 400, "needs a role"},
+		{"POST", OpToken.Path, `{"ttl_seconds":1,"roles":["server"]}`, 400, "unknown role"},
+		{"POST", OpUpgrade.Path, `{"without":["x"]}`, 400, "not the id of a node"},
+		{"POST", OpUpgrade.Path, "", 200, ""},
+		{"POST", OpScrub.Path, `{"id":"a1"}`, 200, ""},
+		{"POST", OpIAM.Path, strings.Repeat(" ", DefaultMaxBody) + `{"action":"ListUsers"}`, 200, ""},
 	} {
 		c := &fakeCluster{factor: 3}
 		code, p, text := ask(newTestAPI(t, c, io.Discard), signed(operatorKey(), tt.method, tt.path, sum(tt.body), tt.body))
 		require.Equal(t, tt.status, code, "%s %s %.60s: %s", tt.method, tt.path, tt.body, text)
 		require.Contains(t, p.Message, tt.want)
 		require.Equal(t, 3, c.factor)
-		require.Empty(t, c.forced)
 	}
-}
-
-// Regression: a dry run described a change as harmless that the server then refused.
-func TestDryRunShowsTheRefusal(t *testing.T) {
-	for body, want := range map[string]bool{
-		`{"from":3,"to":1,"dry_run":true}`: true, `{"from":3,"to":1,"dry_run":true,"accept_data_loss":true}`: false, `{"from":3,"to":2,"dry_run":true}`: false,
-	} {
-		code, _, text := ask(newTestAPI(t, &fakeCluster{factor: 3}, io.Discard), signed(operatorKey(), "POST", OpFactor.Path, sum(body), body))
-		require.Equal(t, 200, code, text)
-		require.Equal(t, want, strings.Contains(text, "the change needs a confirmation"), body)
-	}
-}
-
-// A forced start is logged before and after. The recorded reason contains who gave it and when.
-func TestForcedStartIsLoggedAndRecorded(t *testing.T) {
-	var log bytes.Buffer
-	c := &fakeCluster{factor: 3}
-	a := newTestAPI(t, c, &log)
-	body := `{"chain":7,"epoch":{"n":4},"replica":"0102030405060708090a0b0c0d0e0f10/2","reason":"both disks burnt","accept_data_loss":true}`
-	code, _, text := ask(a, signed(operatorKey(), "POST", OpForce.Path, sum(body), body))
-	require.Equal(t, 200, code, text)
-	require.Len(t, c.forced, 1)
-	require.Equal(t, "both disks burnt (by OPERATOR, 2026-11-25T12:00:00Z)", c.forced[0].Reason)
-	require.Equal(t, Replica{Store: chain.StoreID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, Incarnation: 2}, c.forced[0].Replica)
-	require.Equal(t, 2, strings.Count(log.String(), "level=WARN"))
-	require.Contains(t, log.String(), "access_key=OPERATOR")
-	c.err = &Refusal{"somebody is alive"}
-	later := operatorKey()
-	later.Time = noon.Add(time.Second)
-	code, p, _ := ask(a, signed(later, "POST", OpForce.Path, sum(body), body))
-	require.Equal(t, 409, code)
-	require.Equal(t, Problem{"refused", "somebody is alive"}, p)
-	require.Contains(t, log.String(), "forced start failed")
 }
 
 func TestHTTPStatusOfClusterErrors(t *testing.T) {
-	for err, want := range map[error]int{ErrUnavailable: 503, context.DeadlineExceeded: 503, errors.New("odd"): 500, &Refusal{"no"}: 409} {
+	for err, want := range map[error]int{ErrUnavailable: 503, context.DeadlineExceeded: 503, errors.New("odd"): 500, &Refusal{Reason: "no"}: 409} {
 		code, _, _ := ask(newTestAPI(t, &fakeCluster{err: err}, io.Discard), signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
 		require.Equal(t, want, code, err)
 	}
@@ -301,19 +276,12 @@ func TestClient(t *testing.T) {
 	st, err := OpStatus.Call(t.Context(), client, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, st.Factor)
-	look, err := OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 2, DryRun: true})
-	require.NoError(t, err)
-	require.False(t, look.Changed)
-	require.Equal(t, 3, c.factor, "a dry run changes nothing")
-	require.Contains(t, strings.Join(look.Effects, " "), "45 chains lose members, one at a time, until they have 2")
-	require.Contains(t, strings.Join(look.Effects, " "), "With fewer than three disks, the loss of one can stop the cluster")
-	require.Contains(t, strings.Join(look.Effects, " "), "after --quarantine-grace (by default a day), or at once if the store is full")
-	look, err = OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 2})
+	look, err := OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 2})
 	require.NoError(t, err)
 	require.True(t, look.Changed)
 	require.Equal(t, 2, c.factor)
 	var no *Refusal
-	_, err = OpFactor.Call(t.Context(), client, FactorRequest{From: 2, To: 7})
+	_, err = OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 7})
 	require.ErrorAs(t, err, &no)
 	c.err = ErrUnavailable
 	_, err = OpStatus.Call(t.Context(), client, nil)
@@ -322,51 +290,4 @@ func TestClient(t *testing.T) {
 	_, err = OpStatus.Call(t.Context(), client, nil)
 	require.ErrorContains(t, err, "does not accept the keys: SignatureDoesNotMatch")
 	require.NotContains(t, err.Error(), "hush")
-}
-
-// If the address is that of the S3 listener, the error says so. It used to be
-// InvalidBucketName.
-func TestClientAtTheS3Listener(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.WriteString(w, `<?xml version="1.0" encoding="UTF-8"?>`+"\n<Error><Code>InvalidBucketName</Code></Error>")
-	}))
-	defer srv.Close()
-	client := Client{Addr: strings.TrimPrefix(srv.URL, "http://"), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
-	_, err := OpStatus.Call(t.Context(), client, nil)
-	require.ErrorContains(t, err, "this is the S3 listener")
-}
-
-func TestReplicaText(t *testing.T) {
-	r := Replica{Store: chain.StoreID{15: 1}, Incarnation: 12}
-	b, err := r.MarshalText()
-	require.NoError(t, err)
-	var back Replica
-	require.NoError(t, back.UnmarshalText(b))
-	require.Equal(t, r, back)
-	for _, bad := range []string{"", "/", "1/1", r.Store.String(), r.Store.String() + "/0", r.Store.String() + "/-1", r.Store.String() + "/x", strings.Repeat("a", 1000)} {
-		require.Error(t, back.UnmarshalText([]byte(bad)), bad)
-	}
-}
-
-// Free space that several stores share counts once, and only if one of them is live.
-func TestTotalCountsADeviceOnce(t *testing.T) {
-	live := func(id, device string, used, free int64) Store {
-		return Store{ID: id, State: "live", Alive: true, Space: &Space{Used: used, Free: free, Device: device}}
-	}
-	gone := live("e", "8:3", 5, 1000)
-	gone.State, gone.Alive = "failed", false
-	for _, tt := range []struct {
-		stores []Store
-		want   TotalSpace
-	}{
-		{nil, TotalSpace{}},
-		{[]Store{live("a", "8:1", 1, 100), live("b", "8:1", 2, 90), live("c", "8:1", 3, 95)}, TotalSpace{Used: 6, Free: 90, Devices: 1}},
-		{[]Store{live("a", "8:1", 1, 100), live("b", "8:2", 2, 90), live("c", "8:2", 3, 95)}, TotalSpace{Used: 6, Free: 190, Devices: 2}},
-		{[]Store{live("a", "", 1, 100), live("b", "", 2, 100)}, TotalSpace{Used: 3, Free: 200, Devices: 2}},
-		{[]Store{live("a", "8:1", 1, 100), {ID: "d", State: "absent"}, gone}, TotalSpace{Used: 6, Free: 100, Devices: 1}},
-		{[]Store{live("a", "8:1", 1, 100), live("b", "8:1", 2, 0)}, TotalSpace{Used: 3, Free: 0, Devices: 1}},
-	} {
-		require.Equal(t, tt.want, Total(tt.stores))
-	}
 }

@@ -12,10 +12,6 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Service is the service name in the scope of a signature. It differs from that of S3, so that
-// neither accepts requests signed for the other.
-const Service = "catena"
-
 // signatures verifies that a request and its body were signed with the cluster's keys. It
 // ignores cookies and other credentials that a browser sends automatically, so a malicious web
 // page cannot send valid requests.

@@ -1,27 +1,16 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 
 	"catena/chain"
 )
-
-// This file has the part of the API that concerns backups of the masters.
 
 // OpBackup returns a backup of the masters.
 var OpBackup = declare[NoBody, BackupResponse](Route{Path: "/v1/backup"})
 
 // OpGiveUp makes a restore of the masters stop waiting for some stores.
 var OpGiveUp = declare[GiveUpRequest, GiveUpResponse](Route{Path: "/v1/restore/give-up"})
-
-// Backups is the part of Cluster that concerns backups of the masters.
-type Backups interface {
-	// Backup returns the content of a backup file, whose passphrase is the root's secret key.
-	Backup(context.Context) ([]byte, error)
-	// GiveUp makes a restore stop waiting for some stores.
-	GiveUp([]chain.StoreID) error
-}
 
 // BackupResponse is the response to POST /v1/backup.
 type BackupResponse struct {
@@ -53,37 +42,18 @@ type GiveUpRequest struct {
 	AcceptDataLoss bool            `json:"accept_data_loss"`
 }
 
+// Validate returns an error if the request is malformed or not confirmed.
+func (r GiveUpRequest) Validate() error {
+	switch {
+	case len(r.Stores) == 0:
+		return errors.New("stores is required")
+	case !r.AcceptDataLoss:
+		return &Refusal{"writes that only these stores have are lost, even if they return: confirm with --i-accept-data-loss"}
+	}
+	return nil
+}
+
 // GiveUpResponse is the response to a GiveUpRequest.
 type GiveUpResponse struct {
 	Stores []chain.StoreID `json:"stores"`
-}
-
-func (a *API) backup(ctx context.Context, access string, body []byte) (any, error) {
-	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", OpBackup.Path)
-	}
-	file, err := a.cfg.Cluster.Backup(ctx)
-	if err != nil {
-		return nil, err
-	}
-	a.cfg.Log.Info("backup of the masters created", "bytes", len(file), "access_key", access)
-	return BackupResponse{File: file}, nil
-}
-
-func (a *API) giveUp(_ context.Context, access string, body []byte) (any, error) {
-	var in GiveUpRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	switch {
-	case len(in.Stores) == 0:
-		return nil, fail(http.StatusBadRequest, "bad_request", "stores is required")
-	case !in.AcceptDataLoss:
-		return nil, &Refusal{"writes that only these stores have are lost, even if they return: confirm with --i-accept-data-loss"}
-	}
-	if err := a.cfg.Cluster.GiveUp(in.Stores); err != nil {
-		return nil, err
-	}
-	a.cfg.Log.Warn("the restore gives up stores; acknowledged writes may be lost", "stores", in.Stores, "access_key", access)
-	return GiveUpResponse{Stores: in.Stores}, nil
 }

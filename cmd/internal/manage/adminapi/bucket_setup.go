@@ -1,8 +1,6 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
 	"time"
 
 	"catena/cmd/internal/manage/anonymous"
@@ -14,14 +12,6 @@ var OpApplyBucket = declare[ApplyBucketRequest, bucketspec.Result](Route{Path: "
 
 // OpListBuckets returns a page of the buckets of all accounts.
 var OpListBuckets = declare[ListBucketsRequest, BucketList](Route{Path: "/v1/buckets/list", Parallel: 4, Replay: ReplayAllowed})
-
-// BucketSetup is the part of Cluster that concerns the settings of buckets.
-type BucketSetup interface {
-	// ApplyBucket creates a bucket, and changes the settings that differ from a spec.
-	ApplyBucket(context.Context, Caller, ApplyBucketRequest) (bucketspec.Result, error)
-	// ListBuckets returns a page of the buckets of all accounts.
-	ListBuckets(context.Context, ListBucketsRequest) (BucketList, error)
-}
 
 // ApplyBucketRequest is the body of POST /v1/buckets/apply.
 type ApplyBucketRequest struct {
@@ -54,23 +44,4 @@ type ListedBucket struct {
 	Public    anonymous.Level `json:"public"`
 	// Encryption is empty in the answer of an earlier release.
 	Encryption bucketspec.Encryption `json:"encryption"`
-}
-
-func (a *API) applyBucket(ctx context.Context, _ string, body []byte) (any, error) {
-	var in ApplyBucketRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)
-	}
-	return a.cfg.Cluster.ApplyBucket(ctx, callerOf(ctx), in)
-}
-
-func (a *API) listBuckets(ctx context.Context, _ string, body []byte) (any, error) {
-	var in ListBucketsRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.ListBuckets(ctx, in)
 }

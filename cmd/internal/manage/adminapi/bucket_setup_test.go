@@ -3,7 +3,7 @@ package adminapi
 import (
 	"context"
 	"fmt"
-	"strings"
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,14 +11,10 @@ import (
 	"catena/cmd/internal/manage/bucketspec"
 )
 
-type setupCluster struct{ Cluster }
-
-func (setupCluster) ApplyBucket(_ context.Context, _ Caller, in ApplyBucketRequest) (bucketspec.Result, error) {
-	return bucketspec.Result{Changes: []string{fmt.Sprintf("lifecycle %t, cors %t", in.Lifecycle != nil, in.CORS != nil)}}, nil
-}
-
 func TestApplyBucketRequests(t *testing.T) {
-	c := newTestAPI(t, setupCluster{}, &strings.Builder{}).Direct(Caller{})
+	c := serveHandlers(t, io.Discard, Bind(OpApplyBucket, func(_ context.Context, in ApplyBucketRequest) (bucketspec.Result, error) {
+		return bucketspec.Result{Changes: []string{fmt.Sprintf("lifecycle %t, cors %t", in.Lifecycle != nil, in.CORS != nil)}}, nil
+	})).Direct(Caller{})
 	for want, spec := range map[string]bucketspec.Spec{
 		"invalid bucket name": {},
 		"public: want":        {Name: "site", Public: "custom"},

@@ -1,8 +1,8 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
+	"fmt"
 	"time"
 
 	"catena/s3api/route"
@@ -17,25 +17,22 @@ var OpRewind = declare[RewindRequest, Rewind](Route{Path: "/v1/buckets/rewind", 
 // MaxUsageBuckets is the maximum number of buckets in a UsageRequest and in its response.
 const MaxUsageBuckets = 100
 
-// Buckets is the part of Cluster that concerns the contents of buckets.
-type Buckets interface {
-	// Usage returns when ctx ends at the latest. Buckets that it has not counted by then are pending.
-	Usage(context.Context, UsageRequest) (UsageResponse, error)
-	// Rewind begins, advances or previews a restore or a clone.
-	Rewind(context.Context, RewindRequest) (Rewind, error)
-	// AbortUploads aborts a page of idle multipart uploads.
-	AbortUploads(context.Context, AbortUploadsRequest) (AbortedUploads, error)
-	// Fsck begins or follows a consistency check. It returns within a few seconds.
-	Fsck(context.Context, FsckRequest) (Fsck, error)
-	// Object returns the copies of an object.
-	Object(context.Context, ObjectRequest) (Object, error)
-}
-
 // UsageRequest is the body of POST /v1/buckets/usage.
 type UsageRequest struct {
 	// Buckets has the names. If it is empty, the request is for a page of all buckets, which starts after After.
 	Buckets []string `json:"buckets"`
 	After   string   `json:"after"`
+}
+
+// Validate returns an error if the request is malformed.
+func (r UsageRequest) Validate() error {
+	switch {
+	case len(r.Buckets) > MaxUsageBuckets || len(r.Buckets) > 0 && r.After != "":
+		return fmt.Errorf("want either after, or up to %d buckets", MaxUsageBuckets)
+	case r.After != "":
+		return CheckBucketNames(r.After)
+	}
+	return CheckBucketNames(r.Buckets...)
 }
 
 // UsageResponse is the response to a UsageRequest.
@@ -112,28 +109,10 @@ type FailedKey struct {
 func CheckBucketNames(names ...string) error {
 	for _, name := range names {
 		if route.ValidBucketName(name) != nil {
-			return fail(http.StatusBadRequest, "bad_request", "invalid bucket name %.70q: want 3 to 63 lower-case letters, digits, dots and hyphens", name)
+			return fmt.Errorf("invalid bucket name %.70q: want 3 to 63 lower-case letters, digits, dots and hyphens", name)
 		}
 	}
 	return nil
-}
-
-func (a *API) usage(ctx context.Context, _ string, body []byte) (any, error) {
-	var in UsageRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if len(in.Buckets) > MaxUsageBuckets || len(in.Buckets) > 0 && in.After != "" {
-		return nil, fail(http.StatusBadRequest, "bad_request", "want either after, or up to %d buckets", MaxUsageBuckets)
-	}
-	names := in.Buckets
-	if in.After != "" {
-		names = []string{in.After}
-	}
-	if err := CheckBucketNames(names...); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Usage(ctx, in)
 }
 
 // maxKey is the length of S3's longest key.
@@ -141,47 +120,17 @@ const maxKey = 1024
 
 // Validate returns an error if the request is malformed. The cluster checks At.
 func (r RewindRequest) Validate() error {
-	bad := func(why string) error { return fail(http.StatusBadRequest, "bad_request", "%s", why) }
 	switch {
 	case r.Into == r.Bucket && r.Into != "":
-		return bad("a clone needs another name than its source")
+		return errors.New("a clone needs another name than its source")
 	case len(r.Prefix) > maxKey || len(r.After) > maxKey:
-		return bad("a key or a prefix has at most 1024 bytes")
+		return errors.New("a key or a prefix has at most 1024 bytes")
 	case r.Restart && r.Into != "":
-		return bad("only a restore can be restarted")
+		return errors.New("only a restore can be restarted")
 	case r.DryRun && r.Job != "", !r.DryRun && r.After != "":
-		return bad("a dry run continues with after, and any other request with job")
+		return errors.New("a dry run continues with after, and any other request with job")
 	case r.Into != "":
 		return CheckBucketNames(r.Bucket, r.Into)
 	}
 	return CheckBucketNames(r.Bucket)
 }
-
-func (a *API) rewind(ctx context.Context, access string, body []byte) (any, error) {
-	var in RewindRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.Rewind(ctx, in)
-	if err != nil || in.DryRun {
-		return out, err
-	}
-	log := a.cfg.Log.With("bucket", in.Bucket, "into", in.Into, "at", out.At, "job", out.Job, "access_key", access)
-	if in.Job == "" {
-		log.Warn("rewinding bucket", "prefix", in.Prefix, "resumed", out.Resumed)
-	} else if out.Done {
-		log.Info("bucket rewound", "restored", out.Restored, "deleted", out.Deleted, "skipped", out.Skipped, "failed", out.Failed)
-	}
-	return out, nil
-}
-
-// Temporary returns an error that matches ErrUnavailable, but has the text of its cause. That need not be the masters.
-func Temporary(cause error) error { return temporary{cause} }
-
-type temporary struct{ error }
-
-// Is implements the interface of errors.Is.
-func (temporary) Is(target error) bool { return target == ErrUnavailable }

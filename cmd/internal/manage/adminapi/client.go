@@ -3,10 +3,7 @@ package adminapi
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,9 +11,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"catena/s3api/edge/head"
-	"catena/s3api/sigv4"
 )
 
 // Client sends signed requests to a server's API. Operation.Call takes it.
@@ -65,23 +59,6 @@ func (c Client) exchange(ctx context.Context, r *Route, body []byte) ([]byte, er
 	return response, nil
 }
 
-// sendSigned signs and sends a request. If the server asks for it, the request is signed again for that process. This happens
-// only once, so that no two processes get a valid request. Behind a load balancer, reaching the process takes several attempts.
-func (c Client) sendSigned(req *http.Request, body []byte) (*http.Response, error) {
-	conf := ignoreNameIfLocal(c.TLS, req.URL.Hostname())
-	c.sign(req, unknownProcess, body)
-	for attempt := 0; ; attempt++ {
-		res, err := send(req.Clone(req.Context()), conf)
-		if err != nil || res.StatusCode != http.StatusPreconditionFailed || attempt == maxAttempts {
-			return res, err
-		}
-		_ = res.Body.Close() // only the header is needed
-		if attempt == 0 {
-			c.sign(req, res.Header.Get(processHeader), body)
-		}
-	}
-}
-
 func responseError(r *Route, status int, response []byte) error {
 	switch {
 	case bytes.Contains(response, []byte("<Error>")): // S3 errors are XML
@@ -112,20 +89,4 @@ func responseError(r *Route, status int, response []byte) error {
 		return errors.New("the server does not accept the keys: " + p.Message + "\nIt accepts only the admin credentials, which `catena keys` prints")
 	}
 	return errors.New(p.Message)
-}
-
-func (c Client) sign(req *http.Request, process string, body []byte) {
-	sum := sha256.Sum256(body)
-	unsigned := sigv4.Unsigned{
-		Method: req.Method, Target: req.URL.Path, Host: req.URL.Host,
-		Fields: head.Fields{{Name: nonceHeader, Value: rand.Text()}, {Name: processHeader, Value: process}},
-	}
-	if len(body) > 0 {
-		unsigned.Fields = append(unsigned.Fields, head.Field{Name: "content-type", Value: "application/json"})
-	}
-	s := sigv4.Signer{AccessKey: c.Access, SecretKey: c.Secret, Service: Service, Time: c.Now()}
-	fields, _ := s.Header(unsigned, hex.EncodeToString(sum[:]))
-	for _, f := range fields {
-		req.Header.Set(f.Name, f.Value)
-	}
 }

@@ -1,16 +1,12 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"fmt"
 	"slices"
 	"time"
 
 	"catena/chain"
-	"catena/master/state"
 )
-
-// This file has the part of the API that concerns several nodes.
 
 // OpToken creates a join token.
 var OpToken = declare[TokenRequest, TokenResponse](Route{Path: "/v1/token"})
@@ -20,16 +16,6 @@ var OpUpgrade = declare[UpgradeRequest, UpgradeResponse](Route{Path: "/v1/upgrad
 
 // MaxTokenTTL is the longest lifetime of a join token.
 const MaxTokenTTL = 30 * 24 * time.Hour
-
-// Membership is the part of Cluster that concerns its nodes.
-type Membership interface {
-	// NewToken returns a token that admits nodes with some of the given roles for the time ttl.
-	NewToken(ttl time.Duration, roles chain.Roles) (string, error)
-	// ChangeTrust begins to replace a secret between the nodes.
-	ChangeTrust(context.Context, state.ChangeTrust) error
-	// Upgrade raises the feature level to the newest one. It ignores the releases of the nodes in without.
-	Upgrade(ctx context.Context, without []chain.NodeID) (UpgradeResponse, error)
-}
 
 // Node is a daemon of the cluster.
 type Node struct {
@@ -73,6 +59,12 @@ type TokenRequest struct {
 	Roles []string `json:"roles"`
 }
 
+// Validate returns an error if the request is malformed.
+func (r TokenRequest) Validate() error {
+	_, _, err := r.Parse()
+	return err
+}
+
 // TokenResponse is the response to a TokenRequest.
 type TokenResponse struct {
 	Token   string    `json:"token"`
@@ -85,6 +77,15 @@ type UpgradeRequest struct {
 	Without []string `json:"without"`
 }
 
+// Validate returns an error if the request is malformed.
+func (r UpgradeRequest) Validate() error {
+	_, err := r.Nodes()
+	return err
+}
+
+// Nodes parses the ids in Without.
+func (r UpgradeRequest) Nodes() ([]chain.NodeID, error) { return parseIDs("node", r.Without...) }
+
 func (r UpgradeRequest) isEmpty() bool { return len(r.Without) == 0 }
 
 // UpgradeResponse is the response to POST /v1/upgrade. Both levels are equal if the cluster had the newest.
@@ -96,60 +97,18 @@ type UpgradeResponse struct {
 // Parse returns the lifetime and the roles of the token, or an error if the request is invalid.
 func (r TokenRequest) Parse() (ttl time.Duration, roles chain.Roles, err error) {
 	if r.Seconds < 1 || r.Seconds > int64(MaxTokenTTL/time.Second) {
-		return 0, 0, fail(http.StatusBadRequest, "bad_request", "the lifetime of a token must be between 1s and %s", MaxTokenTTL)
+		return 0, 0, fmt.Errorf("the lifetime of a token must be between 1s and %s", MaxTokenTTL)
 	}
 	known := []chain.Roles{chain.RoleMaster, chain.RoleStore, chain.RoleGateway}
 	for _, name := range r.Roles {
 		i := slices.IndexFunc(known, func(r chain.Roles) bool { return r.String() == name })
 		if i < 0 {
-			return 0, 0, fail(http.StatusBadRequest, "bad_request", "unknown role %.20q: want some of %s", name, chain.AllRoles)
+			return 0, 0, fmt.Errorf("unknown role %.20q: want some of %s", name, chain.AllRoles)
 		}
 		roles |= known[i]
 	}
 	if roles == 0 {
-		return 0, 0, fail(http.StatusBadRequest, "bad_request", "a token needs a role: want some of %s", chain.AllRoles)
+		return 0, 0, fmt.Errorf("a token needs a role: want some of %s", chain.AllRoles)
 	}
 	return time.Duration(r.Seconds) * time.Second, roles, nil
-}
-
-func (a *API) token(_ context.Context, access string, body []byte) (any, error) {
-	var in TokenRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	ttl, roles, err := in.Parse()
-	if err != nil {
-		return nil, err
-	}
-	out := TokenResponse{Expires: a.cfg.Now().Add(ttl).UTC().Truncate(time.Second)}
-	if out.Token, err = a.cfg.Cluster.NewToken(ttl, roles); err != nil {
-		return nil, err
-	}
-	a.cfg.Log.Info("join token created", "roles", roles.String(), "expires", out.Expires, "access_key", access)
-	return out, nil
-}
-
-func (a *API) upgrade(ctx context.Context, access string, body []byte) (any, error) {
-	var in UpgradeRequest
-	if len(body) > 0 {
-		if err := decodeStrict(body, &in); err != nil {
-			return nil, err
-		}
-	}
-	without, err := parseIDs("node", in.Without...)
-	if err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.Upgrade(ctx, without)
-	if err == nil && out.From != out.To {
-		a.cfg.Log.Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without, "access_key", access)
-	}
-	return out, err
-}
-
-// WithoutKeys returns the handler of /v1/ for a node that cannot check signatures.
-func WithoutKeys() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, http.StatusNotFound, "a node with only the role objectd lacks the keys: ask a master or a gateway")
-	})
 }

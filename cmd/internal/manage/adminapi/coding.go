@@ -1,31 +1,19 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"catena/chain"
 )
 
-// This file has the part of the API that concerns erasure coding.
-
 // OpCoding previews or enables a code.
 var OpCoding = declare[CodingRequest, CodingChange](Route{Path: "/v1/coding"})
 
 // OpBucketCoding returns or changes the erasure coding of a bucket.
 var OpBucketCoding = declare[BucketCodingRequest, BucketCoding](Route{Path: "/v1/buckets/coding", NeedsChains: true})
-
-// Coder is the part of Cluster that concerns erasure coding.
-type Coder interface {
-	// SetCoding enables a code, or only returns the effects.
-	SetCoding(context.Context, CodingRequest) (CodingChange, error)
-	// BucketCoding returns the settings of a bucket after the changes of a valid request, if it has any.
-	BucketCoding(context.Context, BucketCodingRequest) (BucketCoding, error)
-	// Convert marks the next versions of a valid request for conversion. It returns after a few seconds.
-	Convert(context.Context, ConvertRequest) (Conversion, error)
-}
 
 // Coding describes erasure coding in a cluster that has enabled it.
 type Coding struct {
@@ -108,18 +96,6 @@ type CodingChange struct {
 	Changed bool `json:"changed"`
 }
 
-func (a *API) coding(ctx context.Context, access string, body []byte) (any, error) {
-	var in CodingRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.SetCoding(ctx, in)
-	if err == nil && out.Changed {
-		a.cfg.Log.Warn("erasure coding changed", "code", out.Code.String(), "default", out.IsDefault, "access_key", access)
-	}
-	return out, err
-}
-
 // BucketDefaults names the default classes of a bucket, in the order of their numbers in its record.
 var BucketDefaults = []string{"cluster", "coded", "replicated"}
 
@@ -140,11 +116,11 @@ type BucketCodingRequest struct {
 func (r BucketCodingRequest) Validate() error {
 	switch {
 	case r.Bucket == "":
-		return fail(http.StatusBadRequest, "bad_request", "the bucket is required")
+		return errors.New("the bucket is required")
 	case r.UseClusterCode && !r.Code.IsZero():
-		return fail(http.StatusBadRequest, "bad_request", "code and use_cluster_code are mutually exclusive")
+		return errors.New("code and use_cluster_code are mutually exclusive")
 	case r.Default != "" && !slices.Contains(BucketDefaults, r.Default):
-		return fail(http.StatusBadRequest, "bad_request", "unknown default %.20q: want one of %s", r.Default, strings.Join(BucketDefaults, ", "))
+		return fmt.Errorf("unknown default %.20q: want one of %s", r.Default, strings.Join(BucketDefaults, ", "))
 	}
 	return nil
 }
@@ -159,19 +135,4 @@ type BucketCoding struct {
 	Effects []string      `json:"effects"`
 	Changed bool          `json:"changed"`
 	Objects *CodedObjects `json:"objects,omitempty"`
-}
-
-func (a *API) bucketCoding(ctx context.Context, access string, body []byte) (any, error) {
-	var in BucketCodingRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.BucketCoding(ctx, in)
-	if err == nil && out.Changed {
-		a.cfg.Log.Info("erasure coding of a bucket changed", "bucket", in.Bucket, "code", out.Code, "default", out.Default, "access_key", access)
-	}
-	return out, err
 }

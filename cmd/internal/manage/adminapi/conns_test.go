@@ -187,7 +187,7 @@ func TestScrapesShareACollection(t *testing.T) {
 			time.Sleep(time.Second / 10)
 			return float64(collections.Add(1))
 		}))
-		h := Handler(cfg, false)
+		h := newMux(cfg, false)
 		var wg sync.WaitGroup
 		for range MaxConnections {
 			wg.Go(func() {
@@ -212,7 +212,7 @@ func TestAScrapeWhoseClientIsGoneCausesNoWork(t *testing.T) {
 			time.Sleep(time.Second)
 			return float64(collections.Add(1))
 		}))
-		h := Handler(cfg, false)
+		h := newMux(cfg, false)
 		var wg sync.WaitGroup
 		wg.Go(func() { get(h, "GET", "/metrics") })
 		synctest.Wait()
@@ -243,7 +243,7 @@ func (s stuckReader) Write(b []byte) (int, error) {
 // One client that did not read its response kept everybody else from the metrics.
 func TestAnUnreadScrapeDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, stuck := Handler(config(nil), false), stuckReader{httptest.NewRecorder(), make(chan struct{})}
+		h, stuck := newMux(config(nil), false), stuckReader{httptest.NewRecorder(), make(chan struct{})}
 		go h.ServeHTTP(stuck, httptest.NewRequest("GET", "/metrics", nil))
 		synctest.Wait()
 		began := time.Now()

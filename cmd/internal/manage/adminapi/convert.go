@@ -1,13 +1,11 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
+	"fmt"
 
 	"catena/chain/tablet"
 )
-
-// This file has the part of the API that changes the storage class of existing versions.
 
 // OpConvert marks the next versions of a bucket for another storage class.
 var OpConvert = declare[ConvertRequest, Conversion](Route{Path: "/v1/buckets/convert", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
@@ -33,11 +31,11 @@ type ConvertRequest struct {
 func (r ConvertRequest) Validate() error {
 	switch {
 	case r.To != ClassReplicated && r.To != ClassCoded:
-		return fail(http.StatusBadRequest, "bad_request", "unknown storage class %.20q: want %s or %s", r.To, ClassReplicated, ClassCoded)
+		return fmt.Errorf("unknown storage class %.20q: want %s or %s", r.To, ClassReplicated, ClassCoded)
 	case len(r.Prefix) > maxKey || len(r.After) > maxKey:
-		return fail(http.StatusBadRequest, "bad_request", "a key or a prefix has at most 1024 bytes")
+		return errors.New("a key or a prefix has at most 1024 bytes")
 	case r.After == "" && r.AfterVersion != "":
-		return fail(http.StatusBadRequest, "bad_request", "after_version requires after")
+		return errors.New("after_version requires after")
 	}
 	return CheckBucketNames(r.Bucket)
 }
@@ -54,20 +52,4 @@ type Conversion struct {
 	// After and AfterVersion identify the last version that was visited. They are empty if none is left.
 	After        string `json:"after,omitempty"`
 	AfterVersion string `json:"after_version,omitempty"`
-}
-
-func (a *API) convert(ctx context.Context, access string, body []byte) (any, error) {
-	var in ConvertRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.Convert(ctx, in)
-	if out.Marked.Objects > 0 { // even if the request has failed afterwards
-		a.cfg.Log.Info("versions marked for conversion", "bucket", in.Bucket, "prefix", in.Prefix, "class", in.To, "versions", out.Marked.Objects,
-			"bytes", out.Marked.Bytes, "access_key", access)
-	}
-	return out, err
 }

@@ -20,53 +20,14 @@ const (
 
 // endpoint handles the requests for one path.
 type endpoint struct {
-	*Route
-	handle func(ctx context.Context, access string, body []byte) (any, error)
+	Handler
 	// busy limits the handlers that run. Each path has its own limit, so that status does not wait for others.
 	busy chan struct{}
 }
 
-// endpoints returns all paths of the API.
-func (a *API) endpoints() []endpoint {
-	all := []endpoint{
-		{Route: OpStatus.Route, handle: a.status},
-		{Route: OpFactor.Route, handle: a.factor},
-		{Route: OpCoding.Route, handle: a.coding},
-		{Route: OpBucketCoding.Route, handle: a.bucketCoding},
-		{Route: OpConvert.Route, handle: a.convert},
-		{Route: OpPlan.Route, handle: a.plan},
-		{Route: OpRepair.Route, handle: a.repair},
-		{Route: OpMaintain.Route, handle: a.maintain},
-		{Route: OpForce.Route, handle: a.force},
-		{Route: OpQuarantine.Route, handle: a.quarantine},
-		{Route: OpDrop.Route, handle: a.drop},
-		{Route: OpScrub.Route, handle: a.scrub},
-		{Route: OpToken.Route, handle: a.token},
-		{Route: OpTrust.Route, handle: a.trust},
-		{Route: OpUpgrade.Route, handle: a.upgrade},
-		{Route: OpAddStore.Route, handle: a.addStore},
-		{Route: OpBackup.Route, handle: a.backup},
-		{Route: OpKeys.Route, handle: a.keys},
-		{Route: OpReplaceKeys.Route, handle: a.replaceKeys},
-		{Route: OpGiveUp.Route, handle: a.giveUp},
-		{Route: OpUsage.Route, handle: a.usage},
-		{Route: OpApplyBucket.Route, handle: a.applyBucket},
-		{Route: OpListBuckets.Route, handle: a.listBuckets},
-		{Route: OpObject.Route, handle: a.object},
-		{Route: OpRewind.Route, handle: a.rewind},
-		{Route: OpAbortUploads.Route, handle: a.abortUploads},
-		{Route: OpFsck.Route, handle: a.fsck},
-		{Route: OpAccounts.Route, handle: a.accounts},
-		{Route: OpQuotas.Route, handle: a.quotas},
-		{Route: OpIAM.Route, handle: a.iam},
-		{Route: OpRehearse.Route, handle: a.rehearse},
-		{Route: OpKMS.Route, handle: a.kms},
-		{Route: OpEncrypt.Route, handle: a.encrypt},
-		{Route: OpTrace.Route, handle: a.trace},
-		{Route: OpSimulate.Route, handle: a.simulate},
-	}
-	for i := range all {
-		all[i].busy = make(chan struct{}, all[i].Parallel)
+func newEndpoints(handlers []Handler) (all []endpoint) {
+	for _, h := range handlers {
+		all = append(all, endpoint{Handler: h, busy: make(chan struct{}, h.Parallel)})
 	}
 	return all
 }
@@ -103,7 +64,7 @@ type result struct {
 
 // run calls the handler and waits for it until ctx ends. A handler that waits for a disk may not return by then.
 // It then goes on, and still counts as busy.
-func (e *endpoint) run(ctx context.Context, access string, body []byte) (any, error) {
+func (e *endpoint) run(ctx context.Context, body []byte) (any, error) {
 	end, _ := ctx.Deadline()
 	work, cancel := context.WithDeadline(ctx, end.Add(-responseTime))
 	defer cancel()
@@ -121,7 +82,7 @@ func (e *endpoint) run(ctx context.Context, access string, body []byte) (any, er
 			}
 			<-e.busy
 		}()
-		out, err := e.handle(work, access, body)
+		out, err := e.serve(work, body)
 		done <- result{out, err}
 	}()
 	select {

@@ -1,10 +1,6 @@
 package adminapi
 
-import (
-	"context"
-
-	"catena/chain"
-)
+import "catena/chain"
 
 // OpFsck begins or follows a consistency check.
 var OpFsck = declare[FsckRequest, Fsck](Route{Path: "/v1/fsck", Parallel: 4, Replay: ReplayJobs})
@@ -43,12 +39,4 @@ type FsckFinding struct {
 	Bucket string `json:"bucket,omitempty"`
 	Key    string `json:"key,omitempty"`
 	Detail string `json:"detail"`
-}
-
-func (a *API) fsck(ctx context.Context, _ string, body []byte) (any, error) {
-	var in FsckRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Fsck(ctx, in)
 }

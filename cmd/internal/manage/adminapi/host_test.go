@@ -15,7 +15,7 @@ func TestDNSRebinding(t *testing.T) {
 	request := func(loopback bool, host, path string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Host = host
-		Handler(cfg, loopback).ServeHTTP(w, r)
+		newMux(cfg, loopback).ServeHTTP(w, r)
 		return w
 	}
 	for _, path := range []string{"/metrics", "/healthz", "/debug/pprof/", OpStatus.Path} {

@@ -1,27 +1,17 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 	"time"
 
 	"catena/chain"
 )
-
-// This file has the part of the API that concerns the root's keys and the cluster secret.
 
 // OpKeys returns the state of the admin credentials and the cluster secret on all nodes.
 var OpKeys = declare[NoBody, Keys](Route{Path: "/v1/keys", Methods: []string{"GET"}, Parallel: 4})
 
 // OpReplaceKeys replaces the admin credentials or the cluster secret.
 var OpReplaceKeys = declare[ReplaceKeysRequest, Keys](Route{Path: "/v1/keys/replace"})
-
-// Keyring is the part of Cluster that concerns the root's keys and the cluster secret.
-type Keyring interface {
-	Keys(context.Context) (Keys, error)
-	// ReplaceKeys returns once the nodes that respond use the new keys. After a Refusal, the old ones stay in force.
-	ReplaceKeys(context.Context, ReplaceKeysRequest) (Keys, error)
-}
 
 // Keys is the response to both paths. It has no secret.
 type Keys struct {
@@ -59,21 +49,10 @@ type ReplaceKeysRequest struct {
 	ClusterSecret bool   `json:"cluster_secret,omitempty"`
 }
 
-func (a *API) keys(ctx context.Context, _ string, body []byte) (any, error) {
-	if len(body) > 0 {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%s accepts no body", OpKeys.Path)
+// Validate returns an error if the request is malformed.
+func (r ReplaceKeysRequest) Validate() error {
+	if r.ClusterSecret == (r.AccessKey != "" || r.SecretKey != "") {
+		return errors.New("give either access_key and secret_key, or cluster_secret")
 	}
-	return a.cfg.Cluster.Keys(ctx)
-}
-
-func (a *API) replaceKeys(ctx context.Context, access string, body []byte) (any, error) {
-	var in ReplaceKeysRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if in.ClusterSecret == (in.AccessKey != "" || in.SecretKey != "") {
-		return nil, fail(http.StatusBadRequest, "bad_request", "give either access_key and secret_key, or cluster_secret")
-	}
-	a.cfg.Log.Warn("replacing keys", "root_keys", !in.ClusterSecret, "cluster_secret", in.ClusterSecret, "access_key", access)
-	return a.cfg.Cluster.ReplaceKeys(ctx, in)
+	return nil
 }

@@ -1,8 +1,8 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
+	"fmt"
 	"time"
 )
 
@@ -133,13 +133,13 @@ func (r KMSRequest) Validate() error {
 		used.SkipAbsent, used.AcceptDataLoss = r.SkipAbsent, r.AcceptDataLoss
 	case KMSCreate, KMSEnsure, KMSRotate, KMSDisable, KMSEnable:
 		if used.Account, used.Name = r.Account, r.Name; r.Name == "" {
-			return fail(http.StatusBadRequest, "bad_request", "the name of a key is required")
+			return errors.New("the name of a key is required")
 		}
 	default:
-		return fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want list, create, ensure, rotate, disable, enable, status or rewrap", r.Action)
+		return fmt.Errorf("unknown action %.20q: want list, create, ensure, rotate, disable, enable, status or rewrap", r.Action)
 	}
 	if r != used {
-		return fail(http.StatusBadRequest, "bad_request", "the request has a field that %s does not take", r.Action)
+		return fmt.Errorf("the request has a field that %s does not take", r.Action)
 	}
 	return nil
 }
@@ -148,35 +148,9 @@ func (r KMSRequest) Validate() error {
 func (r EncryptRequest) Validate() error {
 	switch {
 	case r.Action != StartEncrypt && r.Action != ShowEncrypt && r.Action != StopEncrypt:
-		return fail(http.StatusBadRequest, "bad_request", "unknown action %.20q: want start, show or stop", r.Action)
+		return fmt.Errorf("unknown action %.20q: want start, show or stop", r.Action)
 	case r.Action != StartEncrypt && r.Key != "":
-		return fail(http.StatusBadRequest, "bad_request", "%s takes no key", r.Action)
+		return fmt.Errorf("%s takes no key", r.Action)
 	}
 	return CheckBucketNames(r.Bucket)
-}
-
-func (a *API) kms(ctx context.Context, access string, body []byte) (any, error) {
-	var in KMSRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.KMS(ctx, callerOf(ctx), in)
-	if err == nil && in.Action != KMSList && in.Action != KMSStatus {
-		a.cfg.Log.Info("encryption keys changed", "action", in.Action, "account", in.Account, "key", in.Name, "access_key", access)
-	}
-	return out, err
-}
-
-func (a *API) encrypt(ctx context.Context, _ string, body []byte) (any, error) {
-	var in EncryptRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Encrypt(ctx, callerOf(ctx), in)
 }

@@ -9,9 +9,9 @@ import (
 // ListenerURL returns the URL of another listener of the same process. It uses the host of the admin listener, for which the
 // certificate is valid, unless the other listener is bound to a different one.
 func (c Client) ListenerURL(addr string) *url.URL {
-	adminHost := hostOnly(dialable(c.Addr))
+	adminHost := HostOnly(dialable(c.Addr))
 	host, port, _ := net.SplitHostPort(addr) // the server listens on it
-	if host == "" || net.ParseIP(host).IsUnspecified() || isLocal(host) && !isLocal(adminHost) {
+	if host == "" || net.ParseIP(host).IsUnspecified() || IsLocal(host) && !IsLocal(adminHost) {
 		host = adminHost
 	}
 	u := &url.URL{Scheme: "http", Host: net.JoinHostPort(host, port)}

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,4 +22,11 @@ func TestLocate(t *testing.T) {
 		require.Equal(t, down, Locate(t.Context(), down, moved), "another server must not answer for one that is down")
 		require.Equal(t, console, Locate(t.Context(), console, down))
 	}
+}
+
+func TestDialable(t *testing.T) {
+	for in, want := range map[string]string{"0.0.0.0:9001": "127.0.0.1:9001", "[::]:9001": "localhost:9001", ":9001": "127.0.0.1:9001", "10.0.0.1:9001": "10.0.0.1:9001", "localhost:1": "localhost:1"} {
+		require.Equal(t, want, dialable(in))
+	}
+	require.True(t, strings.HasPrefix(dialable("junk"), "junk"))
 }

@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 	"time"
 )
 
@@ -19,6 +18,14 @@ type MaintenanceRequest struct {
 	DryRun       bool `json:"dry_run,omitempty"`
 }
 
+// Validate returns an error if the request is malformed.
+func (r MaintenanceRequest) Validate() error {
+	if r.Host == "" || r.End == (r.Seconds > 0) {
+		return errors.New("host is required, and either seconds or end")
+	}
+	return nil
+}
+
 // Maintenance is the response to a MaintenanceRequest.
 type Maintenance struct {
 	Host string `json:"host"`
@@ -29,19 +36,4 @@ type Maintenance struct {
 	// Changed reports whether the request took effect. Until is zero unless the host is in maintenance afterwards.
 	Changed bool      `json:"changed"`
 	Until   time.Time `json:"until,omitzero"`
-}
-
-func (a *API) maintain(ctx context.Context, access string, body []byte) (any, error) {
-	var in MaintenanceRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if in.Host == "" || in.End == (in.Seconds > 0) {
-		return nil, fail(http.StatusBadRequest, "bad_request", "host is required, and either seconds or end")
-	}
-	out, err := a.cfg.Cluster.Maintain(ctx, in)
-	if out.Changed {
-		a.cfg.Log.Info("maintenance changed", "host", in.Host, "seconds", in.Seconds, "safe", out.Safe, "access_key", access)
-	}
-	return out, err
 }

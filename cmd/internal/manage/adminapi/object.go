@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"fmt"
 	"time"
 
 	"catena/chain"
@@ -97,18 +96,7 @@ type PieceCopy struct {
 // Validate returns an error if the request is malformed.
 func (r ObjectRequest) Validate() error {
 	if r.Key == "" || len(r.Key) > maxKey || r.Offset < 0 {
-		return fail(http.StatusBadRequest, "bad_request", "want a key of 1 to %d bytes, and an offset that is not negative", maxKey)
+		return fmt.Errorf("want a key of 1 to %d bytes, and an offset that is not negative", maxKey)
 	}
 	return CheckBucketNames(r.Bucket)
-}
-
-func (a *API) object(ctx context.Context, _ string, body []byte) (any, error) {
-	var in ObjectRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Object(ctx, in)
 }

@@ -1,8 +1,8 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,16 +10,8 @@ import (
 	"catena/master/state"
 )
 
-// This file has the part of the API that shows and changes where replicas move.
-
 // OpPlan shows or changes where replicas move.
 var OpPlan = declare[PlanRequest, Plan](Route{Path: "/v1/plan"})
-
-// Planner is the part of Cluster that concerns the placement of replicas.
-type Planner interface {
-	// Plan carries out a valid request, unless it is a dry run, and returns the plan that results.
-	Plan(context.Context, PlanRequest) (Plan, error)
-}
 
 // The values of PlanRequest.Action. ActionDrain and ActionRemove are also the intents of stores and nodes.
 const (
@@ -103,43 +95,25 @@ type PlannedStore struct {
 	ReplicasAfter int    `json:"replicas_after"`
 }
 
-func (a *API) plan(ctx context.Context, access string, body []byte) (any, error) {
-	var in PlanRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.Plan(ctx, in)
-	if err == nil && in.Action != "" && !in.DryRun {
-		a.cfg.Log.Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node, "access_key", access)
-	}
-	return out, err
-}
-
-// validate returns an error unless the request has exactly the fields of its action.
-func (r *PlanRequest) validate() error {
-	bad := func(format string, args ...any) error {
-		return fail(http.StatusBadRequest, "bad_request", format, args...)
-	}
+// Validate returns an error unless the request has exactly the fields of its action.
+func (r *PlanRequest) Validate() error {
 	actions := []string{ActionDrain, ActionRemove, ActionCancel, ActionAdd, ActionFactor, ActionStop, ActionResume, ActionRevert}
 	hasSubject := r.Action == ActionDrain || r.Action == ActionRemove || r.Action == ActionCancel
 	switch {
 	case r.Action != "" && !slices.Contains(actions, r.Action):
-		return bad("unknown action %.20q: want one of %s", r.Action, strings.Join(actions, ", "))
+		return fmt.Errorf("unknown action %.20q: want one of %s", r.Action, strings.Join(actions, ", "))
 	case hasSubject != (len(r.Stores) > 0 || r.Node != ""), len(r.Stores) > 0 && r.Node != "":
-		return bad("drain, remove and cancel need either stores or a node, and other actions take neither")
+		return errors.New("drain, remove and cancel need either stores or a node, and other actions take neither")
 	case (r.Action == ActionAdd) != (len(r.Add) > 0), len(r.Add) > state.MaxProposedStores:
-		return bad("the action add needs 1 to %d stores in the field add, and other actions take none", state.MaxProposedStores)
+		return fmt.Errorf("the action add needs 1 to %d stores in the field add, and other actions take none", state.MaxProposedStores)
 	case (r.Action == ActionFactor) != (r.Factor != 0), r.Factor < 0:
-		return bad("the action factor needs a factor of at least 1, and other actions take none")
+		return errors.New("the action factor needs a factor of at least 1, and other actions take none")
 	case (r.Action == ActionAdd || r.Action == ActionFactor) && !r.DryRun:
-		return bad("the action %s needs dry_run: another path makes this change", r.Action)
+		return fmt.Errorf("the action %s needs dry_run: another path makes this change", r.Action)
 	}
 	for _, s := range r.Add {
 		if s.Capacity <= 0 || s.Host == "" || !IsClass(s.Class) {
-			return bad("a store to add needs capacity_bytes and a host, and its class must be %s, %s or empty", chain.ClassSSD, chain.ClassHDD)
+			return fmt.Errorf("a store to add needs capacity_bytes and a host, and its class must be %s, %s or empty", chain.ClassSSD, chain.ClassHDD)
 		}
 	}
 	_, _, err := r.Subjects()
@@ -163,7 +137,7 @@ func parseIDs(what string, texts ...string) (ids []chain.ID128, err error) {
 	for _, text := range texts {
 		id, err := chain.ParseID128(text)
 		if err != nil || id.IsZero() {
-			return nil, fail(http.StatusBadRequest, "bad_request", "%.40q is not the id of a %s: want 32 hex digits", text, what)
+			return nil, fmt.Errorf("%.40q is not the id of a %s: want 32 hex digits", text, what)
 		}
 		ids = append(ids, id)
 	}

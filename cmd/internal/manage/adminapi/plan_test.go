@@ -1,24 +1,13 @@
 package adminapi
 
 import (
-	"context"
-	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func (f *fakeCluster) Plan(_ context.Context, in PlanRequest) (Plan, error) {
-	return Plan{Paused: in.Action == ActionStop}, f.err
-}
-
 func TestPlanRequests(t *testing.T) {
-	var log strings.Builder
-	srv := httptest.NewServer(newTestAPI(t, &fakeCluster{}, &log))
-	defer srv.Close()
-	c := Client{Addr: srv.Listener.Addr().String(), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
 	id, disk := strings.Repeat("a", 32), ProposedStore{Capacity: 1, Host: "h"}
 	for _, tt := range []struct {
 		in   PlanRequest
@@ -36,14 +25,9 @@ func TestPlanRequests(t *testing.T) {
 		{PlanRequest{Action: ActionAdd, Add: make([]ProposedStore, 101), DryRun: true}, "1 to 100 stores"},
 		{PlanRequest{Action: ActionAdd, Add: []ProposedStore{{Host: "h"}}, DryRun: true}, "needs capacity_bytes"},
 	} {
-		_, err := OpPlan.Call(t.Context(), c, tt.in)
-		require.ErrorContains(t, err, tt.want, "%+v", tt.in)
+		require.ErrorContains(t, tt.in.Validate(), tt.want, "%+v", tt.in)
 	}
 	for _, in := range []PlanRequest{{}, {Action: ActionRemove, Node: id, DryRun: true}, {Action: ActionStop}} {
-		plan, err := OpPlan.Call(t.Context(), c, in)
-		require.NoError(t, err)
-		require.Equal(t, in.Action == ActionStop, plan.Paused)
+		require.NoError(t, in.Validate())
 	}
-	srv.Close()
-	require.Equal(t, 1, strings.Count(log.String(), "plan changed"), "only changes are logged")
 }

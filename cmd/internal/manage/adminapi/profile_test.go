@@ -17,7 +17,7 @@ func TestSymbolsAreServedWithinTheLimitsOfProfiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		address := fmt.Sprintf("%#x", reflect.ValueOf(Check).Pointer())
 		want := address + " catena/cmd/internal/manage/adminapi.Check\n"
-		h := Handler(config(nil), true)
+		h := newMux(config(nil), true)
 		post := func(body string) *httptest.ResponseRecorder {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost/debug/pprof/symbol", strings.NewReader(body)))
@@ -30,7 +30,7 @@ func TestSymbolsAreServedWithinTheLimitsOfProfiles(t *testing.T) {
 		time.Sleep(2 * profileInterval)
 
 		require.NotContains(t, post(strings.Repeat("0+", 1<<20)+address).Body.String(), want, "limit of the body")
-		code, _ := get(Handler(config(nil), false), "GET", "/debug/pprof/symbol")
+		code, _ := get(newMux(config(nil), false), "GET", "/debug/pprof/symbol")
 		require.Equal(t, 404, code, "not on loopback")
 		time.Sleep(2 * profileInterval)
 	})
@@ -38,7 +38,7 @@ func TestSymbolsAreServedWithinTheLimitsOfProfiles(t *testing.T) {
 
 func TestLocksAreSampledOnlyDuringTheirProfile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		go get(Handler(config(nil), true), "GET", "/debug/pprof/mutex?seconds=2")
+		go get(newMux(config(nil), true), "GET", "/debug/pprof/mutex?seconds=2")
 		time.Sleep(time.Second)
 		require.Positive(t, runtime.SetMutexProfileFraction(-1))
 		time.Sleep(2 * time.Second)

@@ -1,9 +1,8 @@
 package adminapi
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -19,17 +18,6 @@ var OpDrop = declare[DropRequest, DropResponse](Route{Path: "/v1/quarantine/drop
 
 // MaxListed is the maximum number of copies in one response.
 const MaxListed = 10_000
-
-// Quarantined lists and drops copies in quarantine. Its methods may be called from
-// any goroutine. They may wait for a disk that hangs after ctx has ended.
-type Quarantined interface {
-	// Quarantine counts the selected copies and lists the first max.
-	Quarantine(ctx context.Context, s Selection, max int) (Quarantine, error)
-	// DropQuarantined deletes the selected copies. It returns nil even if ctx ends first;
-	// Quarantine then still counts the rest. It keeps copies that objects need, and unless
-	// acceptLoss is set, those for which that is unknown. It then returns a *Refusal.
-	DropQuarantined(ctx context.Context, s Selection, acceptLoss bool) error
-}
 
 // Selection selects copies in quarantine. A zero field selects all.
 type Selection struct {
@@ -50,6 +38,15 @@ type QuarantineRequest struct {
 	Selector
 	// Max bounds the list; 100 when 0.
 	Max int `json:"max"`
+}
+
+// Validate returns an error if the request is malformed.
+func (r QuarantineRequest) Validate() error {
+	if r.Max < 0 || r.Max > MaxListed {
+		return fmt.Errorf("max must be between 0 and %d", MaxListed)
+	}
+	_, err := r.Parse()
+	return err
 }
 
 // Quarantine is the response to a QuarantineRequest.
@@ -89,6 +86,18 @@ type DropRequest struct {
 	AcceptDataLoss bool `json:"accept_data_loss"`
 }
 
+// Validate returns an error if the request is malformed.
+func (r DropRequest) Validate() error {
+	s, err := r.Parse()
+	if err != nil {
+		return err
+	}
+	if r.All != (s == Selection{}) {
+		return errors.New("want either all, or a store, chain or chunk")
+	}
+	return nil
+}
+
 // DropResponse is the response to a DropRequest.
 type DropResponse struct {
 	// Copies is the number of dropped copies and Bytes their size; for a dry run, of
@@ -102,75 +111,21 @@ type DropResponse struct {
 	BelowFactor []chain.ChainID `json:"chains_not_full"`
 }
 
-func (in Selector) parse() (s Selection, err error) {
+// Parse returns the selection.
+func (in Selector) Parse() (s Selection, err error) {
 	s.Chain = in.Chain
 	if in.Store != "" {
 		if s.Store, err = chain.ParseID128(in.Store); err != nil {
-			return s, fail(http.StatusBadRequest, "bad_request", "store must be 32 hex digits, not %.40q", in.Store)
+			return s, fmt.Errorf("store must be 32 hex digits, not %.40q", in.Store)
 		}
 	}
 	if in.Chunk != "" {
 		blob, ordinal, _ := strings.Cut(in.Chunk, ":")
 		n, nerr := strconv.ParseUint(ordinal, 10, 32)
 		if s.Chunk.Blob, err = chain.ParseID128(blob); err != nil || nerr != nil {
-			return s, fail(http.StatusBadRequest, "bad_request", "chunk must be BLOB:ORDINAL, not %.60q", in.Chunk)
+			return s, fmt.Errorf("chunk must be BLOB:ORDINAL, not %.60q", in.Chunk)
 		}
 		s.Chunk.Ordinal = uint32(n)
 	}
 	return s, nil
-}
-
-func (a *API) quarantine(ctx context.Context, _ string, body []byte) (any, error) {
-	var in QuarantineRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if in.Max < 0 || in.Max > MaxListed {
-		return nil, fail(http.StatusBadRequest, "bad_request", "max must be between 0 and %d", MaxListed)
-	}
-	if in.Max == 0 {
-		in.Max = 100
-	}
-	s, err := in.parse()
-	if err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Quarantine(ctx, s, in.Max)
-}
-
-func (a *API) drop(ctx context.Context, access string, body []byte) (any, error) {
-	var in DropRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	s, err := in.parse()
-	if err != nil {
-		return nil, err
-	}
-	if in.All != (s == Selection{}) {
-		return nil, fail(http.StatusBadRequest, "bad_request", "want either all, or a store, chain or chunk")
-	}
-	before, err := a.cfg.Cluster.Quarantine(ctx, s, 0)
-	if err != nil {
-		return nil, err
-	}
-	out := DropResponse{Copies: before.Copies, Bytes: before.Bytes, BelowFactor: before.BelowFactor}
-	switch {
-	case in.DryRun || before.Copies == 0:
-		return out, nil
-	case len(before.BelowFactor) > 0 && !in.AcceptDataLoss:
-		return nil, &Refusal{fmt.Sprintf("chain %d lacks a member, so a copy in quarantine may be the last one of a chunk (chains that lack a member: %d). "+
-			"Wait until they have all members, or confirm with --i-accept-data-loss", before.BelowFactor[0], len(before.BelowFactor))}
-	}
-	a.cfg.Log.Warn("dropping quarantined copies", "copies", before.Copies, "bytes", before.Bytes,
-		"chains_not_full", len(before.BelowFactor), "access_key", access)
-	if err := a.cfg.Cluster.DropQuarantined(ctx, s, in.AcceptDataLoss); err != nil {
-		return nil, err
-	}
-	after, err := a.cfg.Cluster.Quarantine(ctx, s, 0)
-	if err != nil {
-		return nil, err
-	}
-	out.Copies, out.Bytes, out.Left = max(before.Copies-after.Copies, 0), max(before.Bytes-after.Bytes, 0), after.Copies
-	return out, nil
 }

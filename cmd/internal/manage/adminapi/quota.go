@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 
 	"catena/s3api/quota"
 )
@@ -44,31 +43,19 @@ type Quota struct {
 
 // Validate returns an error if the request is malformed.
 func (r QuotasRequest) Validate() error {
-	invalid := func(problem string) error { return fail(http.StatusBadRequest, "bad_request", "%s", problem) }
 	switch {
 	case r.Action != ListQuotas && r.Action != SetQuota && r.Action != RemoveQuota:
-		return invalid("unknown action: want list, set or remove")
+		return errors.New("unknown action: want list, set or remove")
 	case r.Action == ListQuotas && r != QuotasRequest{Action: ListQuotas}:
-		return invalid("list takes no other fields")
+		return errors.New("list takes no other fields")
 	case r.Action != ListQuotas && (r.Account == "") == (r.Bucket == ""):
-		return invalid("name either a bucket or an account")
+		return errors.New("name either a bucket or an account")
 	case r.Action == RemoveQuota && r.Limit != 0:
-		return invalid("remove takes no limit")
+		return errors.New("remove takes no limit")
 	case r.Action == SetQuota && (r.Limit < 1 || r.Limit > quota.Max):
-		return invalid("a quota must be between 1 byte and 1 EiB; to allow any size, remove the quota")
+		return errors.New("a quota must be between 1 byte and 1 EiB; to allow any size, remove the quota")
 	case r.Bucket != "":
 		return CheckBucketNames(r.Bucket)
 	}
 	return nil
-}
-
-func (a *API) quotas(ctx context.Context, _ string, body []byte) (any, error) {
-	var in QuotasRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Quotas(ctx, callerOf(ctx), in)
 }

@@ -11,11 +11,6 @@ var OpRehearse = declare[RehearseRequest, RehearseResponse](Route{
 	Path: "/v1/rehearse", Parallel: 4, Replay: ReplayIAM, NeedsChains: true, MaxBody: 16 << 20,
 })
 
-// unknownPathError is the response of an earlier release to a newer request.
-type unknownPathError string
-
-func (e unknownPathError) Error() string { return string(e) }
-
 // RehearseRequest is the body of POST /v1/rehearse. The server makes the changes in a copy of its identities, and discards that.
 type RehearseRequest struct {
 	Account string      `json:"account"`
@@ -64,12 +59,4 @@ func Rehearse(ctx context.Context, c Client, in RehearseRequest) (out RehearseRe
 		}
 	}
 	return OpRehearse.Call(ctx, c, in)
-}
-
-func (a *API) rehearse(ctx context.Context, _ string, body []byte) (any, error) {
-	var in RehearseRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	return a.cfg.Cluster.Rehearse(ctx, in)
 }

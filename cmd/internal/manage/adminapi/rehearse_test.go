@@ -24,7 +24,7 @@ func TestRehearsalSendsWhatFits(t *testing.T) {
 	c := Client{Direct: func(_ context.Context, r *Route, body []byte) ([]byte, error) {
 		require.LessOrEqual(t, len(body), r.MaxBody)
 		var in RehearseRequest
-		require.NoError(t, decodeStrict(body, &in))
+		require.NoError(t, json.Unmarshal(body, &in))
 		return json.Marshal(RehearseResponse{Checked: len(in.Changes)})
 	}}
 	half := IAMChange{Action: strings.Repeat("x", OpRehearse.MaxBody/2)}

@@ -20,7 +20,7 @@ type Rejection struct {
 
 // reportRejection omits the problem's message, which can repeat the client's input.
 func (a *API) reportRejection(r *http.Request, p *problem) {
-	if p.status == http.StatusPreconditionFailed && r.Header.Get(processHeader) == unknownProcess {
+	if p.status == http.StatusPreconditionFailed && r.Header.Get(ProcessHeader) == UnknownProcess {
 		return // the first step of every change
 	}
 	rejection := Rejection{Claim: sigv4.ClaimOf(fieldsOf(r), nil), Addr: r.RemoteAddr, Status: p.status, Code: p.Code}

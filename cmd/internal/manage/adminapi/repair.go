@@ -1,22 +1,13 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"fmt"
 
 	"catena/master/state"
 )
 
 // OpRepair changes the settings of repair.
 var OpRepair = declare[RepairRequest, RepairSettings](Route{Path: "/v1/repair"})
-
-// Repairer is the part of Cluster that controls when and how fast lost copies are replaced.
-type Repairer interface {
-	// SetRepair returns the settings after the change.
-	SetRepair(context.Context, RepairRequest) (RepairSettings, error)
-	// Maintain returns no error for a stop that is not safe.
-	Maintain(context.Context, MaintenanceRequest) (Maintenance, error)
-}
 
 // Copies describes the copies that are running or planned.
 type Copies struct {
@@ -49,6 +40,14 @@ type RepairRequest struct {
 	ReplaceAfter *uint32 `json:"replace_after_seconds,omitempty"`
 }
 
+// Validate returns an error if the request is malformed.
+func (r RepairRequest) Validate() error {
+	if r == (RepairRequest{}) {
+		return fmt.Errorf("the request names no setting; %s shows them", OpStatus.Path)
+	}
+	return r.Command().Validate()
+}
+
 // Command returns the masters' command for the request.
 func (r RepairRequest) Command() *state.SetRepair {
 	c := &state.SetRepair{Share: r.Share, Cap: r.Cap}
@@ -56,22 +55,4 @@ func (r RepairRequest) Command() *state.SetRepair {
 		c.ReplaceAfterMs = new(int64(*r.ReplaceAfter) * 1000)
 	}
 	return c
-}
-
-func (a *API) repair(ctx context.Context, access string, body []byte) (any, error) {
-	var in RepairRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if in == (RepairRequest{}) {
-		return nil, fail(http.StatusBadRequest, "bad_request", "the request names no setting; %s shows them", OpStatus.Path)
-	}
-	if err := in.Command().Validate(); err != nil {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)
-	}
-	out, err := a.cfg.Cluster.SetRepair(ctx, in)
-	if err == nil {
-		a.cfg.Log.Info("settings of repair changed", "share", out.Share, "cap", out.Cap, "replace_after_seconds", out.ReplaceAfter, "access_key", access)
-	}
-	return out, err
 }

@@ -9,17 +9,6 @@ import (
 	"time"
 )
 
-// processHeader has the random id of a server process. Every response has it. A change that has it is valid only for that
-// process, and so cannot be replayed at another node or after a restart. It is optional, for curl and older clients.
-const processHeader = "x-amz-catena-process"
-
-// unknownProcess is what a client sends to learn the id. Older servers ignore the header, and execute the request.
-const unknownProcess = "unknown"
-
-// nonceHeader distinguishes equal requests that a client sends within one second. Every
-// x-amz-* header must be signed, so an attacker cannot change it.
-const nonceHeader = "x-amz-nonce"
-
 // seenWindow is longer than any signature is valid: 15 minutes in each direction.
 const seenWindow = 31 * time.Minute
 
@@ -76,7 +65,7 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 	if seen == nil {
 		return nil
 	}
-	if ids := r.Header.Values(processHeader); len(ids) > 0 && ids[0] != a.process {
+	if ids := r.Header.Values(ProcessHeader); len(ids) > 0 && ids[0] != a.process {
 		return fail(http.StatusPreconditionFailed, "other_process", "the request was signed for another node, or before a restart: sign it again")
 	}
 	var id [32]byte
@@ -84,7 +73,7 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 		return err
 	}
 	if err := seen.add(id, a.cfg.Now()); err != nil {
-		return &Refusal{err.Error()}
+		return &Refusal{Reason: err.Error()}
 	}
 	return nil
 }

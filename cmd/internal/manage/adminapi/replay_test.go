@@ -56,7 +56,7 @@ func TestAChangeCannotBeReplayedAtAnotherProcess(t *testing.T) {
 			require.NoError(t, err)
 			code, _, _ := ask(node, r)
 			require.Contains(t, []int{409, 412}, code)
-			r.Header.Del(processHeader)
+			r.Header.Del(ProcessHeader)
 			code, _, _ = ask(node, r)
 			require.Equal(t, 401, code)
 		}

@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 	"regexp"
 	"time"
 )
@@ -10,17 +9,21 @@ import (
 // OpScrub starts or stops a pass of the scrub on every store.
 var OpScrub = declare[ScrubRequest, ScrubResponse](Route{Path: "/v1/scrub"})
 
-// Scrubber is the part of Cluster that verifies the stores.
-type Scrubber interface {
-	// Scrub starts a pass on every working store that does not know the id of a valid request.
-	Scrub(context.Context, ScrubRequest) (ScrubResponse, error)
-}
-
 // ScrubRequest is the body of POST /v1/scrub.
 type ScrubRequest struct {
 	ID string `json:"id"`
 	// Stop stops all requested passes instead of starting one.
 	Stop bool `json:"stop"`
+}
+
+var scrubID = regexp.MustCompile(`^[0-9A-Za-z]{1,64}$`)
+
+// Validate returns an error if the request is malformed.
+func (r ScrubRequest) Validate() error {
+	if !scrubID.MatchString(r.ID) {
+		return errors.New("id must be 1 to 64 letters and digits")
+	}
+	return nil
 }
 
 // ScrubResponse is the response to a ScrubRequest.
@@ -46,18 +49,4 @@ type Scrub struct {
 	Requested        bool      `json:"requested"`
 	Stopped          bool      `json:"stopped"`
 	Problems         []string  `json:"problems,omitempty"`
-}
-
-var scrubID = regexp.MustCompile(`^[0-9A-Za-z]{1,64}$`)
-
-func (a *API) scrub(ctx context.Context, access string, body []byte) (any, error) {
-	var in ScrubRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if !scrubID.MatchString(in.ID) {
-		return nil, fail(http.StatusBadRequest, "bad_request", "id must be 1 to 64 letters and digits")
-	}
-	a.cfg.Log.Info("scrub requested", "id", in.ID, "stop", in.Stop, "access_key", access)
-	return a.cfg.Cluster.Scrub(ctx, in)
 }

@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"unicode"
@@ -18,12 +17,6 @@ const maxPath = 1024
 
 // IsClass reports whether name is a class of disks, or empty.
 func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == chain.ClassHDD }
-
-// Disks is the part of Cluster that gives nodes new directories.
-type Disks interface {
-	// AddStore creates a store in an empty directory. The request is valid.
-	AddStore(context.Context, AddStoreRequest) (AddStoreResponse, error)
-}
 
 // AddStoreRequest is the body of POST /v1/stores/add.
 type AddStoreRequest struct {
@@ -56,21 +49,9 @@ type AddStoreResponse struct {
 func (r AddStoreRequest) Validate() error {
 	switch {
 	case !filepath.IsAbs(r.Dir) || len(r.Dir) > maxPath || strings.ContainsFunc(r.Dir, unicode.IsControl):
-		return fail(http.StatusBadRequest, "bad_request", "directory %.100q: want an absolute path of at most %d bytes, without control characters", r.Dir, maxPath)
+		return fmt.Errorf("directory %.100q: want an absolute path of at most %d bytes, without control characters", r.Dir, maxPath)
 	case !IsClass(r.Class):
-		return fail(http.StatusBadRequest, "bad_request", "unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, chain.ClassHDD)
+		return fmt.Errorf("unknown class %.20q: want %s or %s", r.Class, chain.ClassSSD, chain.ClassHDD)
 	}
 	return nil
-}
-
-func (a *API) addStore(ctx context.Context, access string, body []byte) (any, error) {
-	var in AddStoreRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	a.cfg.Log.Info("new store requested", "dir", in.Dir, "access_key", access)
-	return a.cfg.Cluster.AddStore(ctx, in)
 }

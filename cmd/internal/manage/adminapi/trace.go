@@ -1,9 +1,7 @@
 package adminapi
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"catena/cmd/internal/admin/activity"
@@ -12,12 +10,6 @@ import (
 
 // OpTrace returns the requests to S3 since the last equal poll.
 var OpTrace = declare[activity.Poll, Trace](Route{Path: "/v1/trace", Parallel: 16, Replay: ReplayTraces})
-
-// Tracer is the part of Cluster that shows requests as they end.
-type Tracer interface {
-	// Trace passes a valid poll to all gateways.
-	Trace(context.Context, activity.Poll) (Trace, error)
-}
 
 // Trace is the response to POST /v1/trace.
 type Trace struct {
@@ -43,19 +35,4 @@ func (c Coverage) Describe() string {
 		return "the only gateway"
 	}
 	return fmt.Sprintf("all %d gateways", c.Gateways)
-}
-
-func (a *API) trace(ctx context.Context, access string, body []byte) (any, error) {
-	var in activity.Poll
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, fail(http.StatusBadRequest, "bad_request", "%v", err)
-	}
-	out, err := a.cfg.Cluster.Trace(ctx, in)
-	if out.Began {
-		a.cfg.Log.Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status, "access_key", access)
-	}
-	return out, err
 }

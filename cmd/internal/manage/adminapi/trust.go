@@ -1,10 +1,8 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"fmt"
 
-	"catena/chain"
 	"catena/master/state"
 )
 
@@ -30,29 +28,28 @@ type TrustRequest struct {
 	Node string `json:"node,omitempty"`
 }
 
-func (a *API) trust(ctx context.Context, access string, body []byte) (any, error) {
-	var in TrustRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	var node chain.NodeID
-	switch in.Action {
+// Validate returns an error if the request is malformed.
+func (r TrustRequest) Validate() error {
+	_, err := r.Command()
+	return err
+}
+
+// Command returns the masters' command for the request. It accepts only the actions that an operator may order.
+func (r TrustRequest) Command() (state.ChangeTrust, error) {
+	c := state.ChangeTrust{Kind: r.Action}
+	switch r.Action {
 	case state.RevokeTokens, state.RevokeCA, state.RevokeGossipKey, state.RevokeJoinSecrets:
-		if in.Node != "" {
-			return nil, fail(http.StatusBadRequest, "bad_request", "%s concerns all nodes, so node must be empty", in.Action)
+		if r.Node != "" {
+			return c, fmt.Errorf("%s concerns all nodes, so node must be empty", r.Action)
 		}
 	case state.ReplaceNodeKey, state.LockNode, state.UnlockNode:
-		ids, err := parseIDs("node", in.Node)
+		ids, err := parseIDs("node", r.Node)
 		if err != nil {
-			return nil, err
+			return c, err
 		}
-		node = ids[0]
+		c.Node = ids[0]
 	default:
-		return nil, fail(http.StatusBadRequest, "bad_request", "unknown action %.40q", in.Action)
+		return c, fmt.Errorf("unknown action %.40q", r.Action)
 	}
-	if err := a.cfg.Cluster.ChangeTrust(ctx, state.ChangeTrust{Kind: in.Action, Node: node}); err != nil {
-		return nil, err
-	}
-	a.cfg.Log.Warn("secrets between nodes changed", "action", in.Action, "node", in.Node, "access_key", access)
-	return struct{}{}, nil
+	return c, nil
 }

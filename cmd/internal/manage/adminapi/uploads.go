@@ -1,8 +1,7 @@
 package adminapi
 
 import (
-	"context"
-	"net/http"
+	"errors"
 	"time"
 )
 
@@ -69,25 +68,10 @@ type AbortedUpload struct {
 // Validate returns an error if the request is malformed. The cluster checks After.
 func (r AbortUploadsRequest) Validate() error {
 	if r.IdleSeconds == nil || *r.IdleSeconds < 0 || *r.IdleSeconds > maxIdleSeconds {
-		return fail(http.StatusBadRequest, "bad_request", "want idle_seconds between 0 and 100 years")
+		return errors.New("want idle_seconds between 0 and 100 years")
 	}
 	if r.Bucket == "" {
 		return nil
 	}
 	return CheckBucketNames(r.Bucket)
-}
-
-func (a *API) abortUploads(ctx context.Context, access string, body []byte) (any, error) {
-	var in AbortUploadsRequest
-	if err := decodeStrict(body, &in); err != nil {
-		return nil, err
-	}
-	if err := in.Validate(); err != nil {
-		return nil, err
-	}
-	out, err := a.cfg.Cluster.AbortUploads(ctx, in)
-	if len(out.Aborted) > 0 && !in.DryRun {
-		a.cfg.Log.Warn("aborted multipart uploads", "uploads", len(out.Aborted), "bucket", in.Bucket, "idle_seconds", *in.IdleSeconds, "access_key", access)
-	}
-	return out, err
 }

@@ -3,10 +3,13 @@ package adminapi
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"catena/chain"
 )
@@ -430,11 +433,11 @@ func (r *Replica) UnmarshalText(b []byte) error {
 	store, inc, ok := strings.Cut(string(b[:min(len(b), 64)]), "/")
 	n, err := strconv.ParseUint(inc, 10, 64)
 	if !ok || err != nil || n == 0 {
-		return fmt.Errorf("replica must be STORE/INCARNATION")
+		return errors.New("replica must be STORE/INCARNATION")
 	}
 	id, err := chain.ParseID128(store)
 	if err != nil {
-		return fmt.Errorf("replica must be STORE/INCARNATION, with 32 hex digits for the store")
+		return errors.New("replica must be STORE/INCARNATION, with 32 hex digits for the store")
 	}
 	*r = Replica{Store: id, Incarnation: n}
 	return nil
@@ -458,6 +461,14 @@ type FactorRequest struct {
 	DryRun bool `json:"dry_run"`
 	// AcceptDataLoss is required for a factor of 1, and for a lower factor while a store has returned damaged data.
 	AcceptDataLoss bool `json:"accept_data_loss"`
+}
+
+// Validate returns an error if the request is malformed.
+func (r FactorRequest) Validate() error {
+	if r.From < 1 || r.To < 1 {
+		return errors.New("from and to are required and must be at least 1")
+	}
+	return nil
 }
 
 // FactorChange is the response to a FactorRequest.
@@ -492,17 +503,28 @@ type ForceRequest struct {
 	AcceptDataLoss bool `json:"accept_data_loss"`
 }
 
+// maxReason limits the reason for a forced start, in bytes.
+const maxReason = 500
+
+// Validate returns an error if the request is malformed or not confirmed.
+func (r ForceRequest) Validate() error {
+	switch {
+	case r.Chain == 0 || r.Epoch.IsZero() || r.Replica == Replica{}:
+		return errors.New("chain, epoch and replica are required")
+	case !r.AcceptDataLoss:
+		return &Refusal{"a forced start may lose acknowledged writes: confirm with --i-accept-data-loss"}
+	case strings.TrimSpace(r.Reason) == "":
+		return errors.New("the reason is missing; it is kept permanently")
+	case len(r.Reason) > maxReason:
+		return fmt.Errorf("the reason has %d bytes, at most %d", len(r.Reason), maxReason)
+	case !utf8.ValidString(r.Reason) || strings.ContainsFunc(r.Reason, func(c rune) bool { return !unicode.IsPrint(c) }):
+		return errors.New("the reason has unprintable characters")
+	}
+	return nil
+}
+
 // ForceResponse is the response to a ForceRequest.
 type ForceResponse struct {
 	// Recorded is the reason with the operator's access key and the time.
 	Recorded string `json:"recorded"`
-}
-
-// Problem is the response to a request that failed.
-type Problem struct {
-	// Code is for programs: unauthorized, bad_request, not_found,
-	// method_not_allowed, too_large, refused, removed, unavailable, internal.
-	Code string `json:"code"`
-	// Message is for people.
-	Message string `json:"message"`
 }

@@ -146,3 +146,37 @@ func TestStatusOfV1(t *testing.T) {
 	require.NoError(t, json.Unmarshal(want, &back))
 	require.Equal(t, fullStatus(), back)
 }
+
+func TestReplicaText(t *testing.T) {
+	r := Replica{Store: chain.StoreID{15: 1}, Incarnation: 12}
+	b, err := r.MarshalText()
+	require.NoError(t, err)
+	var back Replica
+	require.NoError(t, back.UnmarshalText(b))
+	require.Equal(t, r, back)
+	for _, bad := range []string{"", "/", "1/1", r.Store.String(), r.Store.String() + "/0", r.Store.String() + "/-1", r.Store.String() + "/x", strings.Repeat("a", 1000)} {
+		require.Error(t, back.UnmarshalText([]byte(bad)), bad)
+	}
+}
+
+// Free space that several stores share counts once, and only if one of them is live.
+func TestTotalCountsADeviceOnce(t *testing.T) {
+	live := func(id, device string, used, free int64) Store {
+		return Store{ID: id, State: "live", Alive: true, Space: &Space{Used: used, Free: free, Device: device}}
+	}
+	gone := live("e", "8:3", 5, 1000)
+	gone.State, gone.Alive = "failed", false
+	for _, tt := range []struct {
+		stores []Store
+		want   TotalSpace
+	}{
+		{nil, TotalSpace{}},
+		{[]Store{live("a", "8:1", 1, 100), live("b", "8:1", 2, 90), live("c", "8:1", 3, 95)}, TotalSpace{Used: 6, Free: 90, Devices: 1}},
+		{[]Store{live("a", "8:1", 1, 100), live("b", "8:2", 2, 90), live("c", "8:2", 3, 95)}, TotalSpace{Used: 6, Free: 190, Devices: 2}},
+		{[]Store{live("a", "", 1, 100), live("b", "", 2, 100)}, TotalSpace{Used: 3, Free: 200, Devices: 2}},
+		{[]Store{live("a", "8:1", 1, 100), {ID: "d", State: "absent"}, gone}, TotalSpace{Used: 6, Free: 100, Devices: 1}},
+		{[]Store{live("a", "8:1", 1, 100), live("b", "8:1", 2, 0)}, TotalSpace{Used: 3, Free: 0, Devices: 1}},
+	} {
+		require.Equal(t, tt.want, Total(tt.stores))
+	}
+}

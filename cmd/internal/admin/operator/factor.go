@@ -1,0 +1,140 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master/state"
+)
+
+func init() { bind(adminapi.OpFactor, (*Operator).Factor) }
+
+// Factor handles adminapi.OpFactor.
+func (o *Operator) Factor(ctx context.Context, in adminapi.FactorRequest) (adminapi.FactorChange, error) {
+	return ChangeFactor(ctx, o, in)
+}
+
+// Replication is the part of a cluster that ChangeFactor uses.
+type Replication interface {
+	Status(context.Context) (adminapi.Status, error)
+	// PreviewFactor returns what a new factor would change. It leaves Effects empty.
+	PreviewFactor(ctx context.Context, to int) (adminapi.FactorChange, error)
+	SetFactor(ctx context.Context, to int) error
+}
+
+// ChangeFactor describes the effects of a valid request, and carries it out unless it is a dry run or lacks a confirmation.
+func ChangeFactor(ctx context.Context, cluster Replication, in adminapi.FactorRequest) (adminapi.FactorChange, error) {
+	c, err := cluster.PreviewFactor(ctx, in.To)
+	if err != nil {
+		return c, err
+	}
+	if hasGrown := in.From < c.From && c.From == c.To; c.From != in.From && !hasGrown { // the factor can rise by itself
+		return c, &adminapi.Refusal{Reason: fmt.Sprintf("the factor is now %d, not %d: check the effects again", c.From, in.From)}
+	}
+	c.Effects = factorEffects(c)
+	if c.EndsGrowth && c.To < 3 {
+		c.Effects = append(c.Effects, "With this choice, the factor no longer rises to 3 by itself when the cluster has three hosts.")
+	}
+	var refused error
+	if !in.AcceptDataLoss {
+		refused = checkLowerFactor(ctx, cluster, c)
+	}
+	if r := (*adminapi.Refusal)(nil); in.DryRun && errors.As(refused, &r) {
+		c.Effects = append(c.Effects, "the change needs a confirmation: "+r.Reason)
+	}
+	if in.DryRun || c.From == c.To && !c.EndsGrowth {
+		return c, nil
+	}
+	if refused != nil {
+		return c, refused
+	}
+	adminapi.CallOf(ctx).Warn("changing replication factor", "from", c.From, "to", c.To)
+	if err := cluster.SetFactor(ctx, in.To); err != nil {
+		return c, err
+	}
+	c.Changed = c.From != c.To
+	return c, nil
+}
+
+// checkLowerFactor refuses a lower factor that may lose data. If a disk has returned damaged data, the copies that
+// would be removed may be the only intact ones.
+func checkLowerFactor(ctx context.Context, cluster Replication, c adminapi.FactorChange) error {
+	if c.To >= c.From {
+		return nil
+	}
+	var risks []string
+	if c.To == 1 {
+		risks = append(risks, "with a factor of 1, a lost disk loses its data permanently")
+	}
+	st, err := cluster.Status(ctx)
+	if err != nil {
+		return err
+	}
+	hadDamage := func(s adminapi.Store) bool {
+		return s.Space != nil && (s.Space.DamagedReads > 0 || s.Space.Damaged > 0)
+	}
+	advice := ": confirm with --i-accept-data-loss"
+	if i := slices.IndexFunc(st.Stores, hadDamage); i >= 0 {
+		risks = append(risks, fmt.Sprintf("store %s has returned damaged data, and the copies to remove may be the only intact ones", st.Stores[i].ID))
+		advice = ": replace its disk first, as `catena status` says, or confirm with --i-accept-data-loss"
+	}
+	if len(risks) == 0 {
+		return nil
+	}
+	return &adminapi.Refusal{Reason: strings.Join(risks, "; ") + advice}
+}
+
+// factorEffects describes what a change of the factor will do.
+func factorEffects(c adminapi.FactorChange) []string {
+	if c.From == c.To {
+		return []string{fmt.Sprintf("The factor is already %d.", c.To)}
+	}
+	var out []string
+	if c.Grow > 0 {
+		out = append(out, fmt.Sprintf("%d chains get new members, one at a time. A new member copies the data from the last one and "+
+			"then serves. Reads and writes continue. Each copy takes disk space.", c.Grow))
+	}
+	if c.Shrink > 0 {
+		out = append(out, fmt.Sprintf("%d chains lose members, one at a time, until they have %d. Reads and writes continue. "+
+			"The extra copies are removed after --quarantine-grace (by default a day), or at once if the store is full.", c.Shrink, c.To))
+	}
+	switch c.To {
+	case 1:
+		out = append(out, "Every object then has a single copy: a lost disk loses its data permanently.")
+	case 2:
+		out = append(out, "Every object then has two copies. If a disk is lost, some objects can be neither read nor written until another disk "+
+			"has copies of them. With fewer than three disks, the loss of one can stop the cluster for good, because it needs most of its masters.")
+	default:
+		out = append(out, fmt.Sprintf("Every object then has %d copies. A write is acknowledged when all serving members have "+
+			"synced it; a chain with fewer than %d accepts no writes.", c.To, c.MinAck))
+	}
+	return out
+}
+
+// PreviewFactor implements Replication.
+func (o *Operator) PreviewFactor(ctx context.Context, to int) (adminapi.FactorChange, error) {
+	srv := o.server.Load()
+	if srv == nil {
+		return adminapi.FactorChange{}, adminapi.ErrUnavailable
+	}
+	// A factor that does not fit in a uint8 becomes the largest one, which the masters refuse.
+	c, err := srv.Operator.PreviewFactor(ctx, uint8(min(max(to, 0), math.MaxUint8)))
+	if err != nil {
+		return adminapi.FactorChange{}, operatorError(err)
+	}
+	return adminapi.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink, EndsGrowth: c.EndsGrowth}, nil
+}
+
+// SetFactor implements Replication.
+func (o *Operator) SetFactor(ctx context.Context, to int) error {
+	srv := o.server.Load()
+	if srv == nil || to < 1 || to > state.MaxFactor {
+		return adminapi.ErrUnavailable
+	}
+	return operatorError(srv.Operator.SetFactor(ctx, uint8(to)))
+}

@@ -1,0 +1,37 @@
+package adminapi
+
+import "errors"
+
+// ErrUnavailable is returned if the masters have no leader. A retry may succeed.
+var ErrUnavailable = errors.New("the masters have no leader: try again in a moment, or see `catena status`")
+
+// ErrRemoved is returned instead of the status by a node that has left the cluster.
+var ErrRemoved = errors.New("this node was removed from the cluster: ask another one")
+
+// Refusal is the error for a valid request that the cluster refuses.
+type Refusal struct{ Reason string }
+
+// Error implements error.
+func (r *Refusal) Error() string { return r.Reason }
+
+// Temporary returns an error that matches ErrUnavailable, but has the text of its cause. That need not be the masters.
+func Temporary(cause error) error { return temporary{cause} }
+
+type temporary struct{ error }
+
+// Is implements the interface of errors.Is.
+func (temporary) Is(target error) bool { return target == ErrUnavailable }
+
+// unknownPathError is the response of an earlier release to a newer request.
+type unknownPathError string
+
+func (e unknownPathError) Error() string { return string(e) }
+
+// Problem is the response to a request that failed.
+type Problem struct {
+	// Code is for programs: unauthorized, bad_request, not_found,
+	// method_not_allowed, too_large, refused, removed, unavailable, internal.
+	Code string `json:"code"`
+	// Message is for people.
+	Message string `json:"message"`
+}
