@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/cli"
@@ -73,24 +74,24 @@ func (f *fakeCluster) Force(_ context.Context, r adminapi.ForceRequest) error {
 	return nil
 }
 
-func bindStatus(status func(context.Context) (adminapi.Status, error)) adminapi.Handler {
-	return adminapi.Bind(adminapi.OpStatus, func(ctx context.Context, _ adminapi.NoBody) (adminapi.Status, error) { return status(ctx) })
+func bindStatus(status func(context.Context) (adminapi.Status, error)) listener.Handler {
+	return listener.Bind(adminapi.OpStatus, func(ctx context.Context, _ adminapi.NoBody) (adminapi.Status, error) { return status(ctx) })
 }
 
 // handlers applies the operator's rules to the fake. The status is the first.
-func (f *fakeCluster) handlers() []adminapi.Handler {
-	return []adminapi.Handler{
+func (f *fakeCluster) handlers() []listener.Handler {
+	return []listener.Handler{
 		bindStatus(f.Status),
-		adminapi.Bind(adminapi.OpFactor, func(ctx context.Context, in adminapi.FactorRequest) (adminapi.FactorChange, error) {
+		listener.Bind(adminapi.OpFactor, func(ctx context.Context, in adminapi.FactorRequest) (adminapi.FactorChange, error) {
 			return operator.ChangeFactor(ctx, f, in)
 		}),
-		adminapi.Bind(adminapi.OpForce, func(ctx context.Context, in adminapi.ForceRequest) (adminapi.ForceResponse, error) {
+		listener.Bind(adminapi.OpForce, func(ctx context.Context, in adminapi.ForceRequest) (adminapi.ForceResponse, error) {
 			return operator.RecordForce(ctx, in, f.Force)
 		}),
-		adminapi.Bind(adminapi.OpQuarantine, func(ctx context.Context, in adminapi.QuarantineRequest) (adminapi.Quarantine, error) {
+		listener.Bind(adminapi.OpQuarantine, func(ctx context.Context, in adminapi.QuarantineRequest) (adminapi.Quarantine, error) {
 			return operator.ListCopies(ctx, f, in)
 		}),
-		adminapi.Bind(adminapi.OpDrop, func(ctx context.Context, in adminapi.DropRequest) (adminapi.DropResponse, error) {
+		listener.Bind(adminapi.OpDrop, func(ctx context.Context, in adminapi.DropRequest) (adminapi.DropResponse, error) {
 			return operator.DropCopies(ctx, f, in)
 		}),
 	}
@@ -98,11 +99,11 @@ func (f *fakeCluster) handlers() []adminapi.Handler {
 
 // listen serves a cluster's API and returns its address. If dir is set, it uses TLS with a
 // self-signed certificate in dir.
-func listen(t *testing.T, c interface{ handlers() []adminapi.Handler }, k keys.Keys, dir string) string {
+func listen(t *testing.T, c interface{ handlers() []listener.Handler }, k keys.Keys, dir string) string {
 	t.Helper()
-	api, err := adminapi.NewAPI(adminapi.APIConfig{Handlers: c.handlers(), Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
+	api, err := listener.NewAPI(listener.APIConfig{Handlers: c.handlers(), Credentials: server.NewRootCredential(k), Now: time.Now, Log: quiet()})
 	require.NoError(t, err)
-	cfg := adminapi.Config{
+	cfg := listener.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(), API: api,
 		Ready: func(context.Context) error { return nil },
 	}
@@ -113,7 +114,7 @@ func listen(t *testing.T, c interface{ handlers() []adminapi.Handler }, k keys.K
 		require.NoError(t, err)
 		cfg.TLS = f.TLS()
 	}
-	s, err := adminapi.New(cfg)
+	s, err := listener.New(cfg)
 	require.NoError(t, err)
 	require.NoError(t, s.Start(func(err error) { t.Error(err) }))
 	t.Cleanup(func() { require.NoError(t, s.Stop(context.Background())) })
@@ -204,7 +205,7 @@ type stallingCluster struct {
 	answered atomic.Bool
 }
 
-func (c *stallingCluster) handlers() []adminapi.Handler {
+func (c *stallingCluster) handlers() []listener.Handler {
 	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status))
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
@@ -31,8 +32,8 @@ type memoryCluster struct {
 	lateUsages, rewinds, failAt atomic.Int64
 }
 
-func (m *memoryCluster) handlers() []adminapi.Handler {
-	return []adminapi.Handler{adminapi.Bind(adminapi.OpUsage, m.Usage), adminapi.Bind(adminapi.OpRewind, m.Rewind), adminapi.Bind(adminapi.OpAbortUploads, m.AbortUploads)}
+func (m *memoryCluster) handlers() []listener.Handler {
+	return []listener.Handler{listener.Bind(adminapi.OpUsage, m.Usage), listener.Bind(adminapi.OpRewind, m.Rewind), listener.Bind(adminapi.OpAbortUploads, m.AbortUploads)}
 }
 
 func (m *memoryCluster) Usage(ctx context.Context, in adminapi.UsageRequest) (adminapi.UsageResponse, error) {

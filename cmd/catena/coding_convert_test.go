@@ -15,6 +15,7 @@ import (
 	"catena/chain"
 	"catena/chain/lifecycle"
 	"catena/chain/tablet"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
@@ -30,8 +31,8 @@ type convertingCluster struct {
 	requests, failAt atomic.Int64
 }
 
-func (c *convertingCluster) handlers() []adminapi.Handler {
-	return []adminapi.Handler{adminapi.Bind(adminapi.OpConvert, c.Convert)}
+func (c *convertingCluster) handlers() []listener.Handler {
+	return []listener.Handler{listener.Bind(adminapi.OpConvert, c.Convert)}
 }
 
 func (c *convertingCluster) Convert(ctx context.Context, in adminapi.ConvertRequest) (adminapi.Conversion, error) {

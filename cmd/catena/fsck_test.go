@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
@@ -13,8 +14,8 @@ import (
 
 type partlyCheckedCluster struct{}
 
-func (c partlyCheckedCluster) handlers() []adminapi.Handler {
-	return []adminapi.Handler{adminapi.Bind(adminapi.OpFsck, c.Fsck)}
+func (c partlyCheckedCluster) handlers() []listener.Handler {
+	return []listener.Handler{listener.Bind(adminapi.OpFsck, c.Fsck)}
 }
 
 func (partlyCheckedCluster) Fsck(_ context.Context, in adminapi.FsckRequest) (adminapi.Fsck, error) {

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/cli"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/logging"
@@ -162,7 +162,7 @@ func TestNewStoreMustBeAGivenDirectory(t *testing.T) {
 
 func TestHealthcheck(t *testing.T) {
 	ready := errors.New("no map")
-	s, err := adminapi.New(adminapi.Config{
+	s, err := listener.New(listener.Config{
 		Addr: "127.0.0.1:0", Log: quiet(), Metrics: prometheus.NewRegistry(),
 		Ready: func(context.Context) error { return ready },
 	})

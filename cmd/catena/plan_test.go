@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/cli"
@@ -28,8 +29,8 @@ type plannedCluster struct {
 	isRemoved bool
 }
 
-func (c *plannedCluster) handlers() []adminapi.Handler {
-	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status), adminapi.Bind(adminapi.OpPlan, c.Plan), adminapi.Bind(adminapi.OpUpgrade, c.Upgrade))
+func (c *plannedCluster) handlers() []listener.Handler {
+	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status), listener.Bind(adminapi.OpPlan, c.Plan), listener.Bind(adminapi.OpUpgrade, c.Upgrade))
 }
 
 func (c *plannedCluster) Status(context.Context) (adminapi.Status, error) {

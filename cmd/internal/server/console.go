@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/secrets/keyring"
 )
@@ -50,7 +50,7 @@ func addConsole(cfg *serverConfig) http.Handler {
 	}
 	cfg.Console = &consoleHandler{keys: cfg.Keys}
 	if addr := cfg.Config.ConsoleAddress; addr != "" {
-		s := adminapi.NewConsole(adminapi.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
+		s := listener.NewConsole(listener.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
 		cfg.Group.Add(rungroup.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})
 	}
 	return cfg.Console

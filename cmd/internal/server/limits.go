@@ -12,8 +12,8 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport/ticks"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/rungroup"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/network"
 	"catena/objectd/store"
@@ -48,7 +48,7 @@ const (
 // connections. Together, the stores get a quarter of those that are not reserved, within
 // their bounds. others descriptors are reserved for other nodes and the console.
 func newFileBudget(limit, dirs, asked, others int) (fileBudget, error) {
-	fixed := reservedFiles + adminapi.MaxConnections + dirs*dirFiles + others
+	fixed := reservedFiles + listener.MaxConnections + dirs*dirFiles + others
 	if least := fixed + dirs*store.MinOpenFiles + min(asked, minConnections); limit < least {
 		return fileBudget{}, fmt.Errorf("this process may open %d files, but %d directories need at least %d: "+
 			"raise the limit with `ulimit -n`, or with LimitNOFILE= in the systemd unit", limit, dirs, least)
@@ -75,7 +75,7 @@ func divideFiles(c config.Config, dirs int) (fileBudget, error) {
 	if !c.Roles.HasAny(chain.RoleGateway) {
 		asked = 0
 	} else if c.ConsoleAddress != "" {
-		others = adminapi.MaxConsoleConnections
+		others = listener.MaxConsoleConnections
 	}
 	if c.HasNetwork() {
 		others += clusterFiles(limit)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/node/datadir"
 	"catena/objectd/store"
 )
@@ -24,7 +24,7 @@ func TestFileBudget(t *testing.T) {
 		got, err := newFileBudget(tt.limit, tt.dirs, tt.asked, 0)
 		require.NoError(t, err)
 		require.Equal(t, tt.want, got, "%+v", tt)
-		sum := reservedFiles + adminapi.MaxConnections + tt.dirs*(dirFiles+got.storeFiles) + got.connections
+		sum := reservedFiles + listener.MaxConnections + tt.dirs*(dirFiles+got.storeFiles) + got.connections
 		require.LessOrEqual(t, sum, tt.limit)
 	}
 	_, err := newFileBudget(256, 3, 4096, 0)

@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/base/tlsconf"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/network"
@@ -37,7 +37,7 @@ func meetPeers(joiner *network.Joiner, veto error) (datadir.Membership, error) {
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprint(ready.ask(r.Context())), http.StatusServiceUnavailable)
 	})
-	probes, err := adminapi.New(adminapi.Config{Addr: c.Admin, TLS: secure, Log: log, Metrics: prometheus.NewRegistry(), Ready: ready.ask, API: api})
+	probes, err := listener.New(listener.Config{Addr: c.Admin, TLS: secure, Log: log, Metrics: prometheus.NewRegistry(), Ready: ready.ask, API: api})
 	if err != nil {
 		return datadir.Membership{}, err
 	}

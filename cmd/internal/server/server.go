@@ -20,12 +20,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/base/buildinfo"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/base/tlsconf"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
@@ -61,7 +61,7 @@ type serverConfig struct {
 	// Console is nil if the process serves none.
 	Console *consoleHandler
 	// Admin has the handlers of the admin API, or is nil on a node without the keys.
-	Admin *adminapi.API
+	Admin *listener.API
 	// Provision is what the gateway creates at its start.
 	Provision provision.File
 	// Readiness answers /readyz and the health paths of the gateway.
@@ -193,9 +193,9 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 	if err != nil {
 		return err
 	}
-	cfg.Admin, _ = api.(*adminapi.API)
+	cfg.Admin, _ = api.(*listener.API)
 	console := addConsole(&cfg)
-	err = addAdmin(cfg.Group, adminapi.Config{
+	err = addAdmin(cfg.Group, listener.Config{
 		Addr: cfg.Config.Admin, TLS: cfg.TLS, Log: cfg.Log, Metrics: reg, Ready: cfg.Readiness.ask, API: operator.WithCensus(api, cfg.API), Console: console,
 	})
 	if err != nil {
@@ -208,9 +208,9 @@ func addParts(cfg serverConfig, reg *prometheus.Registry) error {
 
 func newAdminAPI(cfg serverConfig) (http.Handler, error) {
 	if !network.HasKeys(cfg.Config.Roles) {
-		return adminapi.WithoutKeys(), nil
+		return listener.WithoutKeys(), nil
 	}
-	return adminapi.NewAPI(adminapi.APIConfig{
+	return listener.NewAPI(listener.APIConfig{
 		Handlers: cfg.API.Handlers(), Credentials: rootCredential{cfg.Keys}, AwaitKeys: cfg.Keys.Settle, Now: time.Now, Log: cfg.Log, OnRejection: cfg.API.AuditRejection,
 	})
 }
@@ -287,8 +287,8 @@ func certHosts(c config.Config) (hosts []string) {
 	return hosts
 }
 
-func addAdmin(group *rungroup.Group, c adminapi.Config) error {
-	s, err := adminapi.New(c)
+func addAdmin(group *rungroup.Group, c listener.Config) error {
+	s, err := listener.New(c)
 	if err != nil {
 		return err
 	}

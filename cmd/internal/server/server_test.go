@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/manage/adminapi"
@@ -143,7 +144,7 @@ func TestTLSAndAdminAreParts(t *testing.T) {
 	conf, err := addTLS(serverConfig{SelfSigned: &atomic.Pointer[tlsconf.Made]{}, Group: group, Log: quiet(), Config: c, Identity: set, Metrics: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	ready := newReadiness()
-	require.NoError(t, addAdmin(group, adminapi.Config{
+	require.NoError(t, addAdmin(group, listener.Config{
 		Addr: c.Admin, TLS: conf, Log: quiet(), Metrics: prometheus.NewRegistry(), Ready: ready.ask,
 	}))
 	ctx, cancel := context.WithCancel(t.Context())

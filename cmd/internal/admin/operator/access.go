@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -52,7 +53,7 @@ func (o *Operator) Accounts(ctx context.Context, in adminapi.AccountsRequest) (o
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminAccounts")
+	e := a.newEntry(listener.CallOf(ctx).Caller, "AdminAccounts")
 	e.Verdict = audit.NewVerdict("account:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all accounts"})
 	if in.Action == adminapi.ListAccounts {
 		all, err := a.Directory.Accounts(ctx)
@@ -196,7 +197,7 @@ func (o *Operator) IAM(ctx context.Context, in adminapi.IAMRequest) (out adminap
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminIAM")
+	e := a.newEntry(listener.CallOf(ctx).Caller, "AdminIAM")
 	account, err := a.findAccount(ctx, in.Account)
 	if err != nil {
 		return out, a.finish(e, err)
@@ -207,8 +208,8 @@ func (o *Operator) IAM(ctx context.Context, in adminapi.IAMRequest) (out adminap
 	return adminapi.IAMResponse{XML: string(res.Body)}, a.finish(e, err)
 }
 
-// AuditRejection is adminapi.APIConfig.OnRejection.
-func (o *Operator) AuditRejection(r adminapi.Rejection) {
+// AuditRejection is listener.APIConfig.OnRejection.
+func (o *Operator) AuditRejection(r listener.Rejection) {
 	a, err := o.accessAdmin()
 	if err != nil { // only a gateway has an audit log
 		return

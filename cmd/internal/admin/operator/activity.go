@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/cmd/internal/admin/activity"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
@@ -80,7 +81,7 @@ func (o *Operator) Trace(ctx context.Context, in activity.Poll) (adminapi.Trace,
 	all := activity.Batch{Requests: []*activity.Request{}}
 	covered := askGateways(ctx, srv, traceService, in, srv.tracer.Poll, all.Merge)
 	if all.Began {
-		adminapi.CallOf(ctx).Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status)
+		listener.CallOf(ctx).Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status)
 	}
 	return adminapi.Trace{Batch: all, Coverage: covered}, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
@@ -44,7 +45,7 @@ func (srv *Server) serveAdd() {
 
 // AddStore handles adminapi.OpAddStore.
 func (o *Operator) AddStore(ctx context.Context, in adminapi.AddStoreRequest) (adminapi.AddStoreResponse, error) {
-	adminapi.CallOf(ctx).Info("new store requested", "dir", in.Dir)
+	listener.CallOf(ctx).Info("new store requested", "dir", in.Dir)
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
 		return adminapi.AddStoreResponse{}, adminapi.ErrUnavailable

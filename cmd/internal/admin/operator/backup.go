@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/backup"
 )
@@ -39,7 +40,7 @@ func (o *Operator) Backup(ctx context.Context, _ adminapi.NoBody) (out adminapi.
 	if err != nil {
 		return out, err
 	}
-	adminapi.CallOf(ctx).Info("backup of the masters created", "bytes", len(out.File))
+	listener.CallOf(ctx).Info("backup of the masters created", "bytes", len(out.File))
 	return out, nil
 }
 
@@ -56,7 +57,7 @@ func (o *Operator) GiveUp(ctx context.Context, in adminapi.GiveUpRequest) (out a
 	if err := job.GiveUp(in.Stores); err != nil {
 		return out, operatorError(err)
 	}
-	adminapi.CallOf(ctx).Warn("the restore gives up stores; acknowledged writes may be lost", "stores", in.Stores)
+	listener.CallOf(ctx).Warn("the restore gives up stores; acknowledged writes may be lost", "stores", in.Stores)
 	return adminapi.GiveUpResponse{Stores: in.Stores}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"catena/cmd/internal/admin/bucketedit"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/access"
@@ -29,7 +30,7 @@ func (o *Operator) ApplyBucket(ctx context.Context, in adminapi.ApplyBucketReque
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminBucket")
+	e := a.newEntry(listener.CallOf(ctx).Caller, "AdminBucket")
 	account, err := a.findAccount(ctx, in.Account)
 	if err == nil {
 		out, err = a.bucketEditor(account, in).Apply(ctx, in.Spec)

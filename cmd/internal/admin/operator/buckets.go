@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/objectd/expiry"
@@ -98,7 +99,7 @@ func (o *Operator) Rewind(ctx context.Context, in adminapi.RewindRequest) (admin
 	if err != nil || in.DryRun {
 		return out, err
 	}
-	call := adminapi.CallOf(ctx)
+	call := listener.CallOf(ctx)
 	log := call.Log.With("bucket", in.Bucket, "into", in.Into, "at", out.At, "job", out.Job, "access_key", call.AccessKey)
 	if in.Job == "" {
 		log.Warn("rewinding bucket", "prefix", in.Prefix, "resumed", out.Resumed)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -35,7 +36,7 @@ func issueToken(ctx context.Context, in adminapi.TokenRequest, newToken func(tim
 	if err != nil {
 		return out, err
 	}
-	call := adminapi.CallOf(ctx)
+	call := listener.CallOf(ctx)
 	out.Expires = call.Time.Add(ttl).UTC().Truncate(time.Second)
 	call.Info("join token created", "roles", roles.String(), "expires", out.Expires)
 	return out, nil
@@ -72,7 +73,7 @@ func (o *Operator) Upgrade(ctx context.Context, in adminapi.UpgradeRequest) (out
 	}
 	srv.awaitFeature(ctx, out.To)
 	if out.From != out.To {
-		adminapi.CallOf(ctx).Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without)
+		listener.CallOf(ctx).Warn("feature level raised", "from", out.From, "to", out.To, "without", in.Without)
 	}
 	return out, nil
 }

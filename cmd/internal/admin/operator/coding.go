@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
@@ -28,7 +29,7 @@ func (o *Operator) SetCoding(ctx context.Context, in adminapi.CodingRequest) (ad
 		Effects: status.CodingEffects(c), Changed: !in.DryRun && !reflect.DeepEqual(c.From, c.To),
 	}
 	if out.Changed {
-		adminapi.CallOf(ctx).Warn("erasure coding changed", "code", out.Code.String(), "default", out.IsDefault)
+		listener.CallOf(ctx).Warn("erasure coding changed", "code", out.Code.String(), "default", out.IsDefault)
 	}
 	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
@@ -70,7 +71,7 @@ func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingReq
 	}
 	out.Objects = srv.countBucket(ctx, in.Bucket)
 	if out.Changed {
-		adminapi.CallOf(ctx).Info("erasure coding of a bucket changed", "bucket", in.Bucket, "code", out.Code, "default", out.Default)
+		listener.CallOf(ctx).Info("erasure coding of a bucket changed", "bucket", in.Bucket, "code", out.Code, "default", out.Default)
 	}
 	return out, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain/lifecycle"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
@@ -27,7 +28,7 @@ func (o *Operator) Convert(ctx context.Context, in adminapi.ConvertRequest) (adm
 	}
 	out, err := MarkVersions(ctx, srv.Backend, in, convertPage, convertStep)
 	if out.Marked.Objects > 0 { // even if the request has failed afterwards
-		adminapi.CallOf(ctx).Info("versions marked for conversion", "bucket", in.Bucket, "prefix", in.Prefix, "class", in.To,
+		listener.CallOf(ctx).Info("versions marked for conversion", "bucket", in.Bucket, "prefix", in.Prefix, "class", in.To,
 			"versions", out.Marked.Objects, "bytes", out.Marked.Bytes)
 	}
 	return out, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/conversion"
@@ -34,7 +35,7 @@ func (o *Operator) Encrypt(ctx context.Context, in adminapi.EncryptRequest) (adm
 	default:
 		err = conversion.StopEncryption(ctx, a.srv.Backend, in.Bucket)
 	}
-	e := a.newKMSEntry(adminapi.CallOf(ctx).Caller, in.Action+"-encryption")
+	e := a.newKMSEntry(listener.CallOf(ctx).Caller, in.Action+"-encryption")
 	e.Resource = route.ARN(in.Bucket, "")
 	return encryptJobOf(in.Bucket, job), a.finishKMS(e, err)
 }

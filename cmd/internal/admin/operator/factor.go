@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
 )
@@ -53,7 +54,7 @@ func ChangeFactor(ctx context.Context, cluster Replication, in adminapi.FactorRe
 	if refused != nil {
 		return c, refused
 	}
-	adminapi.CallOf(ctx).Warn("changing replication factor", "from", c.From, "to", c.To)
+	listener.CallOf(ctx).Warn("changing replication factor", "from", c.From, "to", c.To)
 	if err := cluster.SetFactor(ctx, in.To); err != nil {
 		return c, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
 )
@@ -20,7 +21,7 @@ func (o *Operator) Force(ctx context.Context, in adminapi.ForceRequest) (adminap
 
 // RecordForce adds the caller and the time to the reason of a valid request, and passes it to force. It logs before and after.
 func RecordForce(ctx context.Context, in adminapi.ForceRequest, force func(context.Context, adminapi.ForceRequest) error) (adminapi.ForceResponse, error) {
-	call := adminapi.CallOf(ctx)
+	call := listener.CallOf(ctx)
 	in.Reason = fmt.Sprintf("%s (by %s, %s)", strings.TrimSpace(in.Reason), call.AccessKey, call.Time.UTC().Format(time.RFC3339))
 	log := call.Log.With("chain", in.Chain, "epoch", in.Epoch.String(), "replica", in.Replica.String(), "reason", in.Reason, "access_key", call.AccessKey)
 	log.Warn("forcing start of a chain; acknowledged writes may be lost")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/sigv4"
 )
@@ -32,8 +33,8 @@ var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 // send passes a request of the key OPERATOR through the admin API at noon. It also returns what handle has logged.
 func send[In, Out any](t *testing.T, op adminapi.Operation[In, Out], in In, handle func(context.Context, In) (Out, error)) (Out, string, error) {
 	var log strings.Builder
-	api, err := adminapi.NewAPI(adminapi.APIConfig{
-		Handlers: []adminapi.Handler{adminapi.Bind(op, handle)}, Credentials: sigv4.Static{},
+	api, err := listener.NewAPI(listener.APIConfig{
+		Handlers: []listener.Handler{listener.Bind(op, handle)}, Credentials: sigv4.Static{},
 		Now: func() time.Time { return noon }, Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	require.NoError(t, err)

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -22,7 +23,7 @@ func (o *Operator) Keys(ctx context.Context, _ adminapi.NoBody) (adminapi.Keys, 
 
 // ReplaceKeys handles adminapi.OpReplaceKeys.
 func (o *Operator) ReplaceKeys(ctx context.Context, in adminapi.ReplaceKeysRequest) (adminapi.Keys, error) {
-	adminapi.CallOf(ctx).Warn("replacing keys", "root_keys", !in.ClusterSecret, "cluster_secret", in.ClusterSecret)
+	listener.CallOf(ctx).Warn("replacing keys", "root_keys", !in.ClusterSecret, "cluster_secret", in.ClusterSecret)
 	srv := o.server.Load()
 	if srv == nil {
 		return adminapi.Keys{}, adminapi.ErrUnavailable

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -28,7 +29,7 @@ func (o *Operator) KMS(ctx context.Context, in adminapi.KMSRequest) (out adminap
 	if err != nil {
 		return out, err
 	}
-	e := a.newKMSEntry(adminapi.CallOf(ctx).Caller, in.Action)
+	e := a.newKMSEntry(listener.CallOf(ctx).Caller, in.Action)
 	switch in.Action {
 	case adminapi.KMSList:
 		out.Keys, err = a.listKMSKeys(ctx, in.Account)
@@ -43,7 +44,7 @@ func (o *Operator) KMS(ctx context.Context, in adminapi.KMSRequest) (out adminap
 	}
 	err = a.finishKMS(e, err)
 	if err == nil && in.Action != adminapi.KMSList && in.Action != adminapi.KMSStatus {
-		adminapi.CallOf(ctx).Info("encryption keys changed", "action", in.Action, "account", in.Account, "key", in.Name)
+		listener.CallOf(ctx).Info("encryption keys changed", "action", in.Action, "account", in.Account, "key", in.Name)
 	}
 	return out, err
 }

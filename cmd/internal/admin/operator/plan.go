@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
@@ -46,7 +47,7 @@ func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.
 // logPlanChange logs a request that has succeeded, unless it has only asked.
 func logPlanChange(ctx context.Context, in adminapi.PlanRequest) {
 	if in.Action != "" && !in.DryRun {
-		adminapi.CallOf(ctx).Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node)
+		listener.CallOf(ctx).Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/objectd"
@@ -58,7 +59,7 @@ func DropCopies(ctx context.Context, q Quarantined, in adminapi.DropRequest) (ou
 		return out, &adminapi.Refusal{Reason: fmt.Sprintf("chain %d lacks a member, so a copy in quarantine may be the last one of a chunk (chains that lack a member: %d). "+
 			"Wait until they have all members, or confirm with --i-accept-data-loss", before.BelowFactor[0], len(before.BelowFactor))}
 	}
-	adminapi.CallOf(ctx).Warn("dropping quarantined copies", "copies", before.Copies, "bytes", before.Bytes, "chains_not_full", len(before.BelowFactor))
+	listener.CallOf(ctx).Warn("dropping quarantined copies", "copies", before.Copies, "bytes", before.Bytes, "chains_not_full", len(before.BelowFactor))
 	if err := q.DropQuarantined(ctx, s, in.AcceptDataLoss); err != nil {
 		return out, err
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -41,7 +42,7 @@ func (o *Operator) Quotas(ctx context.Context, in adminapi.QuotasRequest) (out a
 	if err != nil {
 		return out, err
 	}
-	e := a.newEntry(adminapi.CallOf(ctx).Caller, "AdminQuotas")
+	e := a.newEntry(listener.CallOf(ctx).Caller, "AdminQuotas")
 	e.Verdict = audit.NewVerdict("quota:"+in.Action, "", policy.Decision{Effect: policy.Allow, Reason: "the first root manages all quotas"})
 	e.Resource = a.quotaResource(ctx, in)
 	var all []accountQuota

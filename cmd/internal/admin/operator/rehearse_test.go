@@ -15,6 +15,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/input/inputtest"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
@@ -52,7 +53,7 @@ func newProvisioned(t *testing.T) *provisioned {
 	srv.Access.Store(&Access{Directory: p.dir, Query: service})
 	o := &Operator{}
 	o.SetServer(srv)
-	api, err := adminapi.NewAPI(adminapi.APIConfig{Handlers: o.Handlers(), Credentials: sigv4.Static{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	api, err := listener.NewAPI(listener.APIConfig{Handlers: o.Handlers(), Credentials: sigv4.Static{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	p.Applier = provision.Applier{
 		Call: func(ctx context.Context, request func(context.Context, adminapi.Client) error) error {

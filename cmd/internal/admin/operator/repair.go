@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
@@ -25,7 +26,7 @@ func (o *Operator) SetRepair(ctx context.Context, in adminapi.RepairRequest) (ad
 		return adminapi.RepairSettings{}, operatorError(err)
 	}
 	out := status.RepairSettingsOf(s)
-	adminapi.CallOf(ctx).Info("settings of repair changed", "share", out.Share, "cap", out.Cap, "replace_after_seconds", out.ReplaceAfter)
+	listener.CallOf(ctx).Info("settings of repair changed", "share", out.Share, "cap", out.Cap, "replace_after_seconds", out.ReplaceAfter)
 	return out, nil
 }
 
@@ -43,7 +44,7 @@ func (o *Operator) Maintain(ctx context.Context, in adminapi.MaintenanceRequest)
 	}
 	out := status.MaintenanceOf(in.Host, &m)
 	if out.Changed {
-		adminapi.CallOf(ctx).Info("maintenance changed", "host", in.Host, "seconds", in.Seconds, "safe", out.Safe)
+		listener.CallOf(ctx).Info("maintenance changed", "host", in.Host, "seconds", in.Seconds, "safe", out.Safe)
 	}
 	return out, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -43,7 +44,7 @@ func (srv *Server) applyScrubRequest(in adminapi.ScrubRequest) {
 
 // Scrub handles adminapi.OpScrub.
 func (o *Operator) Scrub(ctx context.Context, in adminapi.ScrubRequest) (adminapi.ScrubResponse, error) {
-	adminapi.CallOf(ctx).Info("scrub requested", "id", in.ID, "stop", in.Stop)
+	listener.CallOf(ctx).Info("scrub requested", "id", in.ID, "stop", in.Stop)
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
 		return adminapi.ScrubResponse{}, adminapi.ErrUnavailable

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
 )
@@ -24,7 +25,7 @@ func (o *Operator) ChangeTrust(ctx context.Context, in adminapi.TrustRequest) (o
 	if err := o.changeTrust(ctx, c); err != nil {
 		return out, err
 	}
-	adminapi.CallOf(ctx).Warn("secrets between nodes changed", "action", in.Action, "node", in.Node)
+	listener.CallOf(ctx).Warn("secrets between nodes changed", "action", in.Action, "node", in.Node)
 	return out, nil
 }
 

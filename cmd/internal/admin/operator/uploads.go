@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/objectd/expiry"
@@ -119,7 +120,7 @@ func (o *Operator) AbortUploads(ctx context.Context, in adminapi.AbortUploadsReq
 	}
 	out, err := AbortIdleUploads(ctx, srv.Client, in)
 	if len(out.Aborted) > 0 && !in.DryRun {
-		adminapi.CallOf(ctx).Warn("aborted multipart uploads", "uploads", len(out.Aborted), "bucket", in.Bucket, "idle_seconds", *in.IdleSeconds)
+		listener.CallOf(ctx).Warn("aborted multipart uploads", "uploads", len(out.Aborted), "bucket", in.Bucket, "idle_seconds", *in.IdleSeconds)
 	}
 	return out, err
 }

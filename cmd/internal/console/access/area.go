@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/node/config"
 )
@@ -20,7 +20,7 @@ var files embed.FS
 
 // Config configures the area.
 type Config struct {
-	API *adminapi.API
+	API *listener.API
 	// SSO is the console's client for single sign-on, which admits people to roles of the account with the id SSOAccount.
 	SSO        config.ConsoleOIDC
 	SSOAccount string

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
@@ -69,7 +70,7 @@ func (p whyPage) request() (adminapi.SimulateRequest, error) {
 	return in, in.Validate()
 }
 
-func (p whyPage) explain(r *web.Request, api *adminapi.API) (*answer, error) {
+func (p whyPage) explain(r *web.Request, api *listener.API) (*answer, error) {
 	in, err := p.request()
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"strings"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -17,7 +18,7 @@ var files embed.FS
 type UsageFunc func(context.Context, adminapi.UsageRequest) (adminapi.UsageResponse, error)
 
 type area struct {
-	api   *adminapi.API
+	api   *listener.API
 	usage UsageFunc
 }
 
@@ -33,7 +34,7 @@ var cards = []card{
 }
 
 // Area returns the pages about buckets.
-func Area(api *adminapi.API, usage UsageFunc) web.Area {
+func Area(api *listener.API, usage UsageFunc) web.Area {
 	a := area{api, usage}
 	settings := a.inBucket(a.settings)
 	routes := []web.Route{

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/bucketsetting"
 	"catena/s3api/route"
 )
@@ -24,7 +24,7 @@ type bucket struct {
 	*web.Request
 	Name string
 	// api has all rights. Use it through manager.
-	api *adminapi.API
+	api *listener.API
 }
 
 func newBucket(r *web.Request, name string) (bucket, error) {

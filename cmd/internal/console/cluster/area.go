@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"catena/cmd/internal/admin/activity"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
@@ -17,7 +18,7 @@ var files embed.FS
 
 // Pages has what the pages need.
 type Pages struct {
-	API     *adminapi.API
+	API     *listener.API
 	History func(context.Context, activity.Range) (activity.Series, adminapi.Coverage)
 }
 

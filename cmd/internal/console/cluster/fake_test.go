@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/cluster"
 	"catena/cmd/internal/console/consoletest"
 	"catena/cmd/internal/console/web"
@@ -44,8 +45,8 @@ func (f *fakeCluster) open(t *testing.T, pages cluster.Pages) *consoletest.Brows
 	require.NoError(t, err)
 	gateway, err := edge.New(api.Attach(edge.Config{}))
 	require.NoError(t, err)
-	handlers := []adminapi.Handler{adminapi.Bind(adminapi.OpStatus, f.Status), adminapi.Bind(adminapi.OpObject, f.Object)}
-	pages.API, err = adminapi.NewAPI(adminapi.APIConfig{Handlers: handlers, Credentials: directory, Now: time.Now, Log: slog.Default()})
+	handlers := []listener.Handler{listener.Bind(adminapi.OpStatus, f.Status), listener.Bind(adminapi.OpObject, f.Object)}
+	pages.API, err = listener.NewAPI(listener.APIConfig{Handlers: handlers, Credentials: directory, Now: time.Now, Log: slog.Default()})
 	require.NoError(t, err)
 	console, err := web.New(web.Config{Gateway: gateway, Directory: directory, Authorizer: api.Authorizer(), Log: slog.Default()}, pages.Area())
 	require.NoError(t, err)

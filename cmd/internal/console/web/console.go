@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/admin/listener"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
@@ -178,7 +178,7 @@ func (r *Request) admit() (err error) {
 	}
 	limit := int64(maxAnonymousForm)
 	if r.User != nil {
-		adminapi.Protect(r.Request)
+		listener.Protect(r.Request)
 		limit, r.Body = maxForm, pacedBody{r.Body, http.NewResponseController(r.W)}
 	}
 	if r.route.Stream && r.Method == http.MethodPut {

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/sigv4"
 )
 
@@ -20,9 +21,9 @@ func TestRejectedRequestsAreReported(t *testing.T) {
 	swapped := operatorKey()
 	swapped.AccessKey, swapped.SecretKey = swapped.SecretKey, swapped.AccessKey
 	for range 2 {
-		ask(a, signed(swapped, "POST", OpIAM.Path, sum(""), ""))
+		ask(a, signed(swapped, "POST", adminapi.OpIAM.Path, sum(""), ""))
 	}
-	want := Rejection{Claim: sigv4.Claim{AccessKey: swapped.AccessKey}, Addr: "192.0.2.1:1234", Path: OpIAM.Path, Status: 401, Code: "unauthorized"}
+	want := Rejection{Claim: sigv4.Claim{AccessKey: swapped.AccessKey}, Addr: "192.0.2.1:1234", Path: adminapi.OpIAM.Path, Status: 401, Code: "unauthorized"}
 	require.Equal(t, []Rejection{want, want}, got)
 	require.Equal(t, 1, strings.Count(log.String(), "admin request rejected"))
 	require.NotContains(t, log.String(), "hush")

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"bytes"
@@ -10,19 +10,21 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // Handler serves one operation. Bind creates it.
 type Handler struct {
-	*Route
+	*adminapi.Route
 	serve func(ctx context.Context, body []byte) (any, error)
 }
 
 // Bind returns a handler that decodes and validates a request, and passes it to handle.
 //
-// handle may be called from any goroutine. It returns a *Refusal, ErrUnavailable, ErrRemoved, or an unexpected error.
+// handle may be called from any goroutine. It returns an *adminapi.Refusal, adminapi.ErrUnavailable, adminapi.ErrRemoved, or an unexpected error.
 // It may wait for a disk that hangs after ctx has ended. CallOf(ctx) describes the request.
-func Bind[In, Out any](op Operation[In, Out], handle func(ctx context.Context, in In) (Out, error)) Handler {
+func Bind[In, Out any](op adminapi.Operation[In, Out], handle func(ctx context.Context, in In) (Out, error)) Handler {
 	return Handler{Route: op.Route, serve: func(ctx context.Context, body []byte) (any, error) {
 		var in In
 		if err := decode(op.Route, body, &in); err != nil {
@@ -36,7 +38,7 @@ func Bind[In, Out any](op Operation[In, Out], handle func(ctx context.Context, i
 }
 
 // decode decodes the body of an operation, if it needs or has one.
-func decode(r *Route, body []byte, in any) error {
+func decode(r *adminapi.Route, body []byte, in any) error {
 	switch {
 	case len(body) == 0 && (!r.HasBody() || r.IsBodyOptional):
 		return nil
@@ -67,7 +69,7 @@ func validate(in any) error {
 		return nil
 	}
 	err := v.Validate()
-	if _, isRefusal := errors.AsType[*Refusal](err); err == nil || isRefusal {
+	if _, isRefusal := errors.AsType[*adminapi.Refusal](err); err == nil || isRefusal {
 		return err
 	}
 	return fail(http.StatusBadRequest, "bad_request", "%v", err)
@@ -75,7 +77,7 @@ func validate(in any) error {
 
 // Call describes the request that a handler serves.
 type Call struct {
-	Caller
+	adminapi.Caller
 	Log *slog.Logger
 	// Time is when the request arrived.
 	Time time.Time

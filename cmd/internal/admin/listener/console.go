@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"net/http"

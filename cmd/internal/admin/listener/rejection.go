@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"log/slog"
@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/sigv4"
 )
 
@@ -20,7 +21,7 @@ type Rejection struct {
 
 // reportRejection omits the problem's message, which can repeat the client's input.
 func (a *API) reportRejection(r *http.Request, p *problem) {
-	if p.status == http.StatusPreconditionFailed && r.Header.Get(ProcessHeader) == UnknownProcess {
+	if p.status == http.StatusPreconditionFailed && r.Header.Get(adminapi.ProcessHeader) == adminapi.UnknownProcess {
 		return // the first step of every change
 	}
 	rejection := Rejection{Claim: sigv4.ClaimOf(fieldsOf(r), nil), Addr: r.RemoteAddr, Status: p.status, Code: p.Code}

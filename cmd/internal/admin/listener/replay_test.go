@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"bufio"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestAnotherSpellingIsStillAReplay(t *testing.T) {
@@ -21,9 +23,9 @@ func TestAnotherSpellingIsStillAReplay(t *testing.T) {
 		"escaped path":  func(r *http.Request) { r.RequestURI = "/v1/%66actor" },
 	} {
 		a := newTestAPI(t, &fakeCluster{factor: 3}, io.Discard)
-		code, _, _ := ask(a, signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body))
+		code, _, _ := ask(a, signed(operatorKey(), "PUT", adminapi.OpFactor.Path, sum(body), body))
 		require.Equal(t, 200, code)
-		r := signed(operatorKey(), "PUT", OpFactor.Path, sum(body), body)
+		r := signed(operatorKey(), "PUT", adminapi.OpFactor.Path, sum(body), body)
 		change(r)
 		_, p, _ := ask(a, r)
 		require.Equal(t, errReplay.Error(), p.Message, name)
@@ -40,8 +42,8 @@ func recordChange(t *testing.T, nodes ...http.Handler) (recorded [][]byte) {
 		recorded = append(recorded, raw)
 		nodes[len(recorded)%len(nodes)].ServeHTTP(w, r)
 	}))
-	client := Client{Addr: proxy.Listener.Addr().String(), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
-	_, err := OpFactor.Call(t.Context(), client, FactorRequest{From: 3, To: 3})
+	client := adminapi.Client{Addr: proxy.Listener.Addr().String(), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
+	_, err := adminapi.OpFactor.Call(t.Context(), client, adminapi.FactorRequest{From: 3, To: 3})
 	proxy.Close()
 	require.NoError(t, err)
 	return recorded
@@ -56,7 +58,7 @@ func TestAChangeCannotBeReplayedAtAnotherProcess(t *testing.T) {
 			require.NoError(t, err)
 			code, _, _ := ask(node, r)
 			require.Contains(t, []int{409, 412}, code)
-			r.Header.Del(ProcessHeader)
+			r.Header.Del(adminapi.ProcessHeader)
 			code, _, _ = ask(node, r)
 			require.Equal(t, 401, code)
 		}
@@ -74,9 +76,9 @@ func TestObjectChecksDoNotBlockChanges(t *testing.T) {
 		return a.seenFor(httptest.NewRequest("POST", path, nil)).add([32]byte{byte(i), byte(i >> 8)}, time.Time{})
 	}
 	for i := range maxSeen {
-		require.NoError(t, add(OpObject.Path, i))
+		require.NoError(t, add(adminapi.OpObject.Path, i))
 	}
-	for _, path := range []string{OpFactor.Path, OpFsck.Path, OpObject.Path} {
+	for _, path := range []string{adminapi.OpFactor.Path, adminapi.OpFsck.Path, adminapi.OpObject.Path} {
 		require.NoError(t, add(path, maxSeen), path)
 	}
 }

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 const (
@@ -33,10 +35,10 @@ func newEndpoints(handlers []Handler) (all []endpoint) {
 }
 
 // routeOf returns the route of a path. An unknown path has the default limits.
-func (a *API) routeOf(path string) *Route {
+func (a *API) routeOf(path string) *adminapi.Route {
 	i := slices.IndexFunc(a.paths, func(e endpoint) bool { return e.Path == path })
 	if i < 0 {
-		return &Route{MaxBody: DefaultMaxBody}
+		return &adminapi.Route{MaxBody: adminapi.DefaultMaxBody}
 	}
 	return a.paths[i].Route
 }

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/sigv4"
 )
 
@@ -33,9 +34,9 @@ type APIConfig struct {
 type API struct {
 	cfg   APIConfig
 	sigs  signatures
-	seen  map[Replay]*seenChanges
+	seen  map[adminapi.Replay]*seenChanges
 	paths []endpoint
-	// process is the value of ProcessHeader.
+	// process is the value of adminapi.ProcessHeader.
 	process    string
 	rejections rejectionLog
 }
@@ -55,13 +56,13 @@ func NewAPI(cfg APIConfig) (*API, error) {
 // problem is an error with an HTTP status.
 type problem struct {
 	status int
-	Problem
+	adminapi.Problem
 }
 
 func (p *problem) Error() string { return p.Message }
 
 func fail(status int, code, format string, args ...any) error {
-	return &problem{status, Problem{Code: code, Message: fmt.Sprintf(format, args...)}}
+	return &problem{status, adminapi.Problem{Code: code, Message: fmt.Sprintf(format, args...)}}
 }
 
 // ServeHTTP implements http.Handler. It checks the signature before it looks at the path or
@@ -85,7 +86,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set(ProcessHeader, a.process)
+	w.Header().Set(adminapi.ProcessHeader, a.process)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
@@ -108,7 +109,7 @@ func (a *API) authenticate(r *http.Request) (access string, body []byte, err err
 
 func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 	if a.cfg.AwaitKeys != nil {
-		if err := a.cfg.AwaitKeys(ctx); errors.Is(err, ErrUnavailable) {
+		if err := a.cfg.AwaitKeys(ctx); errors.Is(err, adminapi.ErrUnavailable) {
 			return nil, err
 		} else if err != nil {
 			return nil, fail(http.StatusServiceUnavailable, "keys_unavailable", "this server cannot use its keys: %v", err)
@@ -119,11 +120,11 @@ func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 		a.reportRejection(r, a.problemOf(err))
 		return nil, err
 	}
-	return a.dispatch(ctx, Caller{AccessKey: access, Addr: r.RemoteAddr}, r.Method, r.URL.Path, body)
+	return a.dispatch(ctx, adminapi.Caller{AccessKey: access, Addr: r.RemoteAddr}, r.Method, r.URL.Path, body)
 }
 
 // dispatch handles an authorized request.
-func (a *API) dispatch(ctx context.Context, by Caller, method, path string, body []byte) (any, error) {
+func (a *API) dispatch(ctx context.Context, by adminapi.Caller, method, path string, body []byte) (any, error) {
 	e, err := a.find(method, path)
 	if err != nil {
 		return nil, err
@@ -147,19 +148,19 @@ func readBody(r *http.Request, limit int, sum [sha256.Size]byte) ([]byte, error)
 
 func (a *API) problemOf(err error) *problem {
 	var p *problem
-	var refusal *Refusal
+	var refusal *adminapi.Refusal
 	switch {
 	case errors.As(err, &p):
 		return p
 	case errors.As(err, &refusal):
-		return &problem{http.StatusConflict, Problem{Code: "refused", Message: refusal.Reason}}
-	case errors.Is(err, ErrRemoved):
-		return &problem{http.StatusGone, Problem{Code: "removed", Message: err.Error()}}
-	case errors.Is(err, ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return &problem{http.StatusServiceUnavailable, Problem{Code: "unavailable", Message: err.Error()}}
+		return &problem{http.StatusConflict, adminapi.Problem{Code: "refused", Message: refusal.Reason}}
+	case errors.Is(err, adminapi.ErrRemoved):
+		return &problem{http.StatusGone, adminapi.Problem{Code: "removed", Message: err.Error()}}
+	case errors.Is(err, adminapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+		return &problem{http.StatusServiceUnavailable, adminapi.Problem{Code: "unavailable", Message: err.Error()}}
 	}
 	a.cfg.Log.Error("admin request failed", "err", err)
-	return &problem{http.StatusInternalServerError, Problem{Code: "internal", Message: err.Error()}}
+	return &problem{http.StatusInternalServerError, adminapi.Problem{Code: "internal", Message: err.Error()}}
 }
 
 // WithoutKeys returns the handler of /v1/ for a node that cannot check signatures.

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"fmt"
@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func TestSymbolsAreServedWithinTheLimitsOfProfiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		address := fmt.Sprintf("%#x", reflect.ValueOf(Check).Pointer())
+		address := fmt.Sprintf("%#x", reflect.ValueOf(adminapi.Check).Pointer())
 		want := address + " catena/cmd/internal/manage/adminapi.Check\n"
 		h := newMux(config(nil), true)
 		post := func(body string) *httptest.ResponseRecorder {

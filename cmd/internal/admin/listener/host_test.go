@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"net/http"
@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // TestDNSRebinding has the requests of a web page whose name resolves to the loopback address.
@@ -18,7 +20,7 @@ func TestDNSRebinding(t *testing.T) {
 		newMux(cfg, loopback).ServeHTTP(w, r)
 		return w
 	}
-	for _, path := range []string{"/metrics", "/healthz", "/debug/pprof/", OpStatus.Path} {
+	for _, path := range []string{"/metrics", "/healthz", "/debug/pprof/", adminapi.OpStatus.Path} {
 		for _, host := range []string{"evil.example", "evil.example:9001", "127.0.0.1.evil.example", "localhost.evil.example:9001", "192.0.2.1:9001", "[2001:db8::1]:9001", "0.0.0.0:9001"} {
 			w := request(true, host, path)
 			require.Equal(t, http.StatusMisdirectedRequest, w.Code, host+path)

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"context"
@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/base/tlsconf"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 func config(ready func(context.Context) error) Config {
@@ -206,9 +207,9 @@ func TestServeAndCheck(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, s.Start(func(err error) { t.Error(err) }))
 		addr := s.Addr().String()
-		require.ErrorContains(t, Check(t.Context(), addr), "503 Service Unavailable: not ready: starting")
+		require.ErrorContains(t, adminapi.Check(t.Context(), addr), "503 Service Unavailable: not ready: starting")
 		ready = nil
-		require.NoError(t, Check(t.Context(), addr))
+		require.NoError(t, adminapi.Check(t.Context(), addr))
 
 		client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}}
 		scheme := map[bool]string{true: "https", false: "http"}[withTLS]
@@ -220,7 +221,7 @@ func TestServeAndCheck(t *testing.T) {
 		require.Equal(t, "HTTP/1.1", res.Proto)
 		require.True(t, res.Close, "one request per connection")
 		require.NoError(t, s.Stop(t.Context()))
-		require.Error(t, Check(t.Context(), addr))
+		require.Error(t, adminapi.Check(t.Context(), addr))
 	}
 }
 

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"encoding/hex"
@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // seenWindow is longer than any signature is valid: 15 minutes in each direction.
@@ -29,11 +31,11 @@ type seenChanges struct {
 }
 
 // newSeen returns the room of each class of requests that must not be repeated.
-func newSeen() map[Replay]*seenChanges {
+func newSeen() map[adminapi.Replay]*seenChanges {
 	room := func(limit int) *seenChanges { return &seenChanges{at: map[[32]byte]time.Time{}, limit: limit} }
-	return map[Replay]*seenChanges{
-		ReplayChanges: room(maxSeen), ReplayJobs: room(maxSeen),
-		ReplayIAM: room(maxSeenBulk), ReplayObjects: room(maxSeenBulk), ReplayTraces: room(maxSeenBulk),
+	return map[adminapi.Replay]*seenChanges{
+		adminapi.ReplayChanges: room(maxSeen), adminapi.ReplayJobs: room(maxSeen),
+		adminapi.ReplayIAM: room(maxSeenBulk), adminapi.ReplayObjects: room(maxSeenBulk), adminapi.ReplayTraces: room(maxSeenBulk),
 	}
 }
 
@@ -65,7 +67,7 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 	if seen == nil {
 		return nil
 	}
-	if ids := r.Header.Values(ProcessHeader); len(ids) > 0 && ids[0] != a.process {
+	if ids := r.Header.Values(adminapi.ProcessHeader); len(ids) > 0 && ids[0] != a.process {
 		return fail(http.StatusPreconditionFailed, "other_process", "the request was signed for another node, or before a restart: sign it again")
 	}
 	var id [32]byte
@@ -73,7 +75,7 @@ func (a *API) checkReplay(r *http.Request, signature string) error {
 		return err
 	}
 	if err := seen.add(id, a.cfg.Now()); err != nil {
-		return &Refusal{Reason: err.Error()}
+		return &adminapi.Refusal{Reason: err.Error()}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/edge/head"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
@@ -18,7 +19,7 @@ import (
 type signatures struct{ v *sigv4.Verifier }
 
 func newSignatures(store sigv4.CredentialStore, now func() time.Time) (signatures, error) {
-	v, err := sigv4.New(sigv4.Config{Store: store, Now: now, Service: Service, RefuseSigV2: true})
+	v, err := sigv4.New(sigv4.Config{Store: store, Now: now, Service: adminapi.Service, RefuseSigV2: true})
 	return signatures{v}, err
 }
 
@@ -43,7 +44,7 @@ func (s signatures) check(r *http.Request) (*sigv4.Result, error) {
 		return nil, err
 	case res.Kind != sigv4.AuthHeader:
 		return nil, errors.New("the request is not signed: it needs an Authorization header with Signature Version 4 for service " +
-			Service + ", made with the admin credentials")
+			adminapi.Service + ", made with the admin credentials")
 	case res.Payload.Kind != sigv4.PayloadHash:
 		return nil, errBody
 	}

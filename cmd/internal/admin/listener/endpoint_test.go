@@ -1,4 +1,4 @@
-package adminapi
+package listener
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // Regression: while a disk hung, four requests to drop copies took all places of the API, also after their clients
@@ -16,13 +18,13 @@ import (
 func TestStatusDoesNotWaitForDropsThatHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		a := serveHandlers(t, io.Discard, accept(OpStatus), Bind(OpDrop, func(context.Context, DropRequest) (DropResponse, error) {
+		a := serveHandlers(t, io.Discard, accept(adminapi.OpStatus), Bind(adminapi.OpDrop, func(context.Context, adminapi.DropRequest) (adminapi.DropResponse, error) {
 			<-release
-			return DropResponse{}, nil
+			return adminapi.DropResponse{}, nil
 		}))
 		drop := func(i int) (int, string) {
 			body := strings.Repeat(" ", i) + `{"chain":7}` // a repeated change is refused
-			code, p, _ := ask(a, signed(operatorKey(), "POST", OpDrop.Path, sum(body), body))
+			code, p, _ := ask(a, signed(operatorKey(), "POST", adminapi.OpDrop.Path, sum(body), body))
 			return code, p.Message
 		}
 		begin, messages := time.Now(), make(chan string, 5)
@@ -34,7 +36,7 @@ func TestStatusDoesNotWaitForDropsThatHang(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		code, _, text := ask(a, signed(operatorKey(), "GET", OpStatus.Path, sum(""), ""))
+		code, _, text := ask(a, signed(operatorKey(), "GET", adminapi.OpStatus.Path, sum(""), ""))
 		require.Equal(t, 200, code, text)
 		require.Zero(t, time.Since(begin))
 
