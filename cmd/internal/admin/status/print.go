@@ -220,7 +220,8 @@ func printMasters(b *strings.Builder, st adminapi.Status) {
 	}
 }
 
-// masterReason returns why a master does not run, for the end of its line.
+// masterReason returns why a master does not run, for the end of its line. It reads the text, because nodes of
+// release 0.3 report nothing else.
 func masterReason(m adminapi.Master) string {
 	switch {
 	case m.Reason == "":

@@ -70,6 +70,9 @@ func shiftsOf(st adminapi.Status, plan adminapi.Plan) (out []shift) {
 	return out
 }
 
+// notesHostRisk looks for the flag in the notes, because the leader may have release 0.3, which reports the risk only there.
+func notesHostRisk(f status.Forecast) bool { return strings.Contains(f.Notes(), "--accept-host-risk") }
+
 func showPlan(r request) error {
 	p, err := proposalOf(r)
 	if err != nil {
@@ -80,7 +83,7 @@ func showPlan(r request) error {
 	f := status.Forecast{Status: r.status, Request: p.Request, Plan: plan}
 	return r.render("plan", fields{
 		"Proposal": p, "Forecast": f, "Refusal": err, "Shifts": shiftsOf(r.status, plan), "Store": r.FormValue("store"),
-		"HasHostRisk": strings.Contains(f.Notes(), "--accept-host-risk"),
+		"HasHostRisk": notesHostRisk(f),
 	})
 }
 

@@ -158,10 +158,15 @@ func explain(v plan.Version, err error) error {
 	case e.Status == http.StatusNotFound, e.Status == http.StatusMethodNotAllowed, e.Status == http.StatusPreconditionFailed,
 		e.Status == http.StatusRequestedRangeNotSatisfiable:
 		return ErrChanged
-	case e.Status == http.StatusBadRequest && strings.Contains(strings.ToLower(e.Message), "encrypt"):
+	case e.Status == http.StatusBadRequest && mentionsEncryption(e.Message):
 		return errCustomerKey
 	}
 	return err
+}
+
+// mentionsEncryption reads the text of another store's error, because S3 has no code for a missing customer key.
+func mentionsEncryption(message string) bool {
+	return strings.Contains(strings.ToLower(message), "encrypt")
 }
 
 func etagOf(res *http.Response) string { return strings.Trim(res.Header.Get("Etag"), `"`) }

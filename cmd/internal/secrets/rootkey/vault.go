@@ -168,6 +168,9 @@ func (s VaultSettings) tlsConfig() (*tls.Config, error) {
 	return conf, nil
 }
 
+// saysKeyIsMissing reads the text of Vault's errors, which have no codes.
+func saysKeyIsMissing(said string) bool { return strings.Contains(said, "key not found") }
+
 func parseResponse(op string, status int, body io.Reader) (transitData, error) {
 	var out struct {
 		Data   transitData
@@ -185,7 +188,7 @@ func parseResponse(op string, status int, body io.Reader) (transitData, error) {
 		err = fmt.Errorf("the token for Vault is missing, has expired, or may not %s with this key", op)
 	case status == http.StatusNotFound:
 		err = errors.New("no Transit engine at this path in Vault: check kms-vault-mount and kms-vault-namespace")
-	case strings.Contains(said, "key not found"):
+	case saysKeyIsMissing(said):
 		err = errNoTransitKey
 	case status == http.StatusBadRequest && op == "decrypt":
 		err = fmt.Errorf("%w: %s", errRejected, said)
