@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
 	"catena/s3api/route"
 )
 
 func entry(principal, path string, status int) *audit.Entry {
-	return &audit.Entry{Principal: principal, Verdict: audit.Verdict{Resource: s3Prefix + path}, Status: status}
+	return &audit.Entry{Principal: principal, Verdict: audit.Verdict{Resource: "arn:aws:s3:::" + path}, Status: status}
 }
 
 func TestFilter(t *testing.T) {
@@ -22,10 +23,10 @@ func TestFilter(t *testing.T) {
 		entry("arn:aws:iam::1:root", "photos/a", 200),
 		entry("arn:aws:iam::1:user/team/alice", "photos2/photos", 403),
 		entry("arn:aws:sts::1:assumed-role/ops/bob", "photos", 503),
-		{Principal: audit.Anonymous, Source: s3Prefix + "photos/a", Status: 200, Aborted: "server"},
+		{Principal: audit.Anonymous, Source: "arn:aws:s3:::photos/a", Status: 200, Aborted: "server"},
 		{Principal: audit.Unknown, Credential: audit.Credential{AccessKey: "AKIA"}, Status: 400},
 	}
-	for f, want := range map[Filter]string{
+	for f, want := range map[adminapi.TraceFilter]string{
 		{}: "01234", {Bucket: "photos"}: "023", {Bucket: "photos", Status: "5xx"}: "2",
 		{Status: "403"}: "1", {Status: "4xx"}: "14", {Status: "errors"}: "1234",
 		{User: "root"}: "0", {User: "Alice"}: "1", {User: "team"}: "", {User: "ops"}: "2", {User: "bob"}: "2", {User: "ops/bob"}: "2",
@@ -34,13 +35,13 @@ func TestFilter(t *testing.T) {
 		require.NoError(t, f.Validate())
 		got := ""
 		for i, e := range requests {
-			if f.matches(&Request{Entry: *e}) {
+			if f.Matches(&adminapi.TracedRequest{Entry: *e}) {
 				got += fmt.Sprint(i)
 			}
 		}
 		require.Equal(t, want, got, "%+v", f)
 	}
-	require.ErrorContains(t, Filter{Bucket: "s3://photos"}.Validate(), "only the name")
+	require.ErrorContains(t, adminapi.TraceFilter{Bucket: "s3://photos"}.Validate(), "only the name")
 }
 
 func FuzzAValidStatusMatchesSomeRequest(f *testing.F) {
@@ -48,9 +49,9 @@ func FuzzAValidStatusMatchesSomeRequest(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, status string) {
-		filter, matches := Filter{Status: status}, false
+		filter, matches := adminapi.TraceFilter{Status: status}, false
 		for code := 100; code < 600; code++ {
-			matches = matches || filter.matches(&Request{Entry: audit.Entry{Status: code}})
+			matches = matches || filter.Matches(&adminapi.TracedRequest{Entry: audit.Entry{Status: code}})
 		}
 		require.True(t, matches || filter.Validate() != nil)
 	})
@@ -59,8 +60,8 @@ func FuzzAValidStatusMatchesSomeRequest(f *testing.F) {
 func TestTracerWorksOnlyWhileItIsPolled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := NewTracer("h1")
-		poll := func(id, status string) Batch {
-			b, err := tr.Poll(Poll{ID: id, Limit: 2, Filter: Filter{Status: status}})
+		poll := func(id, status string) adminapi.TraceBatch {
+			b, err := tr.Poll(adminapi.Poll{ID: id, Limit: 2, TraceFilter: adminapi.TraceFilter{Status: status}})
 			require.NoError(t, err)
 			return b
 		}
@@ -81,7 +82,7 @@ func TestTracerWorksOnlyWhileItIsPolled(t *testing.T) {
 		for i := range maxWatches - 2 {
 			poll(fmt.Sprint(i), "")
 		}
-		_, err := tr.Poll(Poll{ID: "one more", Limit: 1})
+		_, err := tr.Poll(adminapi.Poll{ID: "one more", Limit: 1})
 		require.ErrorIs(t, err, errTooManyWatches)
 		require.Zero(t, poll("all", ""))
 

@@ -5,15 +5,9 @@
 //	GET /readyz         200 if the process can serve requests, or 503 with the reason
 //	GET /metrics        metrics in Prometheus text format
 //	GET /debug/pprof/   profiling with limits, only if the listener has a loopback address
-//	GET /v1/status      masters, stores, chains and planned changes, as JSON
-//	PUT /v1/factor      change the number of copies (also POST)
-//	POST /v1/plan       show what moves; drain, remove, stop, resume, revert
-//	POST /v1/force      start a dead chain from a replica that may lack writes
-//	POST /v1/quarantine/list, /v1/quarantine/drop   copies that are no longer used
-//	POST /v1/buckets/usage    objects and bytes of buckets
-//	POST /v1/buckets/rewind   restore or clone a bucket as it was at a time
+//	/v1/                the operations of package adminapi, as JSON
 //
-// Requests below /v1/ must be signed with the cluster's keys: Signature Version 4 in the
+// Requests below /v1/ must be signed with the admin credentials: Signature Version 4 in the
 // Authorization header, for service catena and including the body. This also applies on
 // loopback, which web pages and other users of the machine can reach. A change contains the
 // factor or epoch that its sender saw, and is refused if that is no longer current. Replayed

@@ -25,7 +25,7 @@ import (
 func init() { bind(adminapi.OpTrace, (*Operator).Trace) }
 
 const (
-	// traceService takes an activity.Poll and returns an activity.Batch.
+	// traceService takes an adminapi.Poll and returns an adminapi.TraceBatch.
 	traceService = "activity.trace"
 	// historyService takes an activity.Range and returns an activity.Series.
 	historyService = "activity.history"
@@ -63,7 +63,7 @@ func (srv *Server) recordSpace() {
 // serveActivity lets the nodes with the root keys ask this one.
 func (srv *Server) serveActivity() {
 	transport.HandleJSON(srv.Network.Endpoint, traceService, chain.RoleMaster|chain.RoleGateway, maxActivityRequest,
-		func(_ context.Context, _ transport.Peer, in activity.Poll) (activity.Batch, error) {
+		func(_ context.Context, _ transport.Peer, in adminapi.Poll) (adminapi.TraceBatch, error) {
 			return srv.tracer.Poll(in)
 		})
 	transport.HandleJSON(srv.Network.Endpoint, historyService, chain.RoleMaster|chain.RoleGateway, maxActivityRequest,
@@ -73,17 +73,17 @@ func (srv *Server) serveActivity() {
 }
 
 // Trace handles adminapi.OpTrace.
-func (o *Operator) Trace(ctx context.Context, in activity.Poll) (adminapi.Trace, error) {
+func (o *Operator) Trace(ctx context.Context, in adminapi.Poll) (adminapi.Trace, error) {
 	srv := o.server.Load()
 	if srv == nil || srv.Map() == nil {
 		return adminapi.Trace{}, adminapi.ErrUnavailable
 	}
-	all := activity.Batch{Requests: []*activity.Request{}}
+	all := adminapi.TraceBatch{Requests: []*adminapi.TracedRequest{}}
 	covered := askGateways(ctx, srv, traceService, in, srv.tracer.Poll, all.Merge)
 	if all.Began {
 		listener.CallOf(ctx).Info("trace started", "bucket", in.Bucket, "user", in.User, "status", in.Status)
 	}
-	return adminapi.Trace{Batch: all, Coverage: covered}, nil
+	return adminapi.Trace{TraceBatch: all, Coverage: covered}, nil
 }
 
 // History returns the sum of the histories of all gateways. It follows Observe.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
@@ -22,7 +21,7 @@ import (
 
 // TraceCommand returns `catena trace`.
 func TraceCommand(env cli.Env) *cobra.Command {
-	t := &tracer{env: env, poll: activity.Poll{ID: rand.Text(), Limit: activity.MaxLimit}}
+	t := &tracer{env: env, poll: adminapi.Poll{ID: rand.Text(), Limit: adminapi.MaxTraceLimit}}
 	c := &cobra.Command{
 		Use: "trace", Short: "Show the requests of all gateways as they end",
 		Long: "Print a line for each S3, IAM and STS request until you interrupt the command: its start, status, duration, bytes, gateway,\n" +
@@ -44,7 +43,7 @@ func TraceCommand(env cli.Env) *cobra.Command {
 type tracer struct {
 	env    cli.Env
 	flags  *cli.AdminFlags
-	poll   activity.Poll
+	poll   adminapi.Poll
 	asJSON bool
 	// state is the coverage or the error that was reported last. It is empty before the first response.
 	state string
@@ -110,7 +109,7 @@ func (t *tracer) print(got adminapi.Trace) (err error) {
 	return nil
 }
 
-func traceLine(r *activity.Request) string {
+func traceLine(r *adminapi.TracedRequest) string {
 	line := fmt.Sprintf("%s  %d  %7s  %8s  %s  %s  %-10s  %-13s  %s  %s", r.Time.Local().Format("15:04:05.000"), r.Status,
 		phrase.Latency(r.Duration), phrase.FormatSize(r.Received+r.Sent), r.Gateway, r.Remote, r.User(), r.Operation, r.Path(), r.Problem())
 	return phrase.Printable(strings.TrimRight(line, " "), "")

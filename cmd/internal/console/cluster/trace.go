@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
@@ -14,9 +13,9 @@ import (
 // traceRows is the number of requests that the page shows.
 const traceRows = 200
 
-func filterOf(r *web.Request) activity.Filter {
+func filterOf(r *web.Request) adminapi.TraceFilter {
 	field := func(name string) string { return strings.TrimSpace(r.FormValue(name)) }
-	return activity.Filter{Bucket: field("bucket"), User: field("user"), Status: field("status")}
+	return adminapi.TraceFilter{Bucket: field("bucket"), User: field("user"), Status: field("status")}
 }
 
 func showTrace(r *web.Request) error {
@@ -31,7 +30,7 @@ func (p Pages) pollTrace(r *web.Request) error {
 	if err := authorize(r, access.TraceRequests); err != nil {
 		return err
 	}
-	got, err := adminapi.OpTrace.Call(r.Context(), p.API.Direct(r.Caller()), activity.Poll{ID: r.FormValue("id"), Filter: filterOf(r), Limit: traceRows})
+	got, err := adminapi.OpTrace.Call(r.Context(), p.API.Direct(r.Caller()), adminapi.Poll{ID: r.FormValue("id"), TraceFilter: filterOf(r), Limit: traceRows})
 	if err != nil {
 		return err
 	}

@@ -1,18 +1,13 @@
 package adminapi
 
 import (
-	"errors"
 	"fmt"
-	"time"
 
 	"catena/s3api/route"
 )
 
 // OpUsage counts the objects and bytes of buckets.
 var OpUsage = declare[UsageRequest, UsageResponse](Route{Path: "/v1/buckets/usage", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
-
-// OpRewind begins, advances or previews a restore or a clone of a bucket.
-var OpRewind = declare[RewindRequest, Rewind](Route{Path: "/v1/buckets/rewind", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
 
 // MaxUsageBuckets is the maximum number of buckets in a UsageRequest and in its response.
 const MaxUsageBuckets = 100
@@ -65,46 +60,6 @@ type Usage struct {
 	Markers      int64 `json:"delete_markers"`
 }
 
-// RewindRequest is the body of POST /v1/buckets/rewind.
-type RewindRequest struct {
-	Bucket string `json:"bucket"`
-	// Into is the bucket that a clone creates; empty for a restore.
-	Into string `json:"into"`
-	// At is a time in the format of RFC 3339, or a duration ago.
-	At     string `json:"at"`
-	Prefix string `json:"prefix"`
-	// Restart abandons an unfinished restore.
-	Restart bool `json:"restart"`
-	// Job is the job to advance. If it is empty, the request begins one or finds the unfinished one.
-	Job string `json:"job"`
-	// DryRun counts what a new job would do with some keys after After.
-	DryRun bool   `json:"dry_run"`
-	After  string `json:"after"`
-}
-
-// Rewind is the progress of a restore or a clone, like rewind.Job.
-type Rewind struct {
-	Job       string      `json:"job"`
-	Resumed   bool        `json:"resumed"`
-	At        time.Time   `json:"at"`
-	Started   time.Time   `json:"started"`
-	After     string      `json:"after"`
-	Done      bool        `json:"done"`
-	Restored  int64       `json:"restored"`
-	Bytes     int64       `json:"restored_bytes"`
-	Deleted   int64       `json:"deleted"`
-	Unchanged int64       `json:"unchanged"`
-	Skipped   int64       `json:"skipped"`
-	Failed    int64       `json:"failed"`
-	Failures  []FailedKey `json:"failures"`
-}
-
-// FailedKey is a key that a restore or a clone could not write.
-type FailedKey struct {
-	Key    string `json:"key"`
-	Reason string `json:"reason"`
-}
-
 // CheckBucketNames returns an error for the first name that no bucket can have.
 func CheckBucketNames(names ...string) error {
 	for _, name := range names {
@@ -117,20 +72,3 @@ func CheckBucketNames(names ...string) error {
 
 // maxKey is the length of S3's longest key.
 const maxKey = 1024
-
-// Validate returns an error if the request is malformed. The cluster checks At.
-func (r RewindRequest) Validate() error {
-	switch {
-	case r.Into == r.Bucket && r.Into != "":
-		return errors.New("a clone needs another name than its source")
-	case len(r.Prefix) > maxKey || len(r.After) > maxKey:
-		return errors.New("a key or a prefix has at most 1024 bytes")
-	case r.Restart && r.Into != "":
-		return errors.New("only a restore can be restarted")
-	case r.DryRun && r.Job != "", !r.DryRun && r.After != "":
-		return errors.New("a dry run continues with after, and any other request with job")
-	case r.Into != "":
-		return CheckBucketNames(r.Bucket, r.Into)
-	}
-	return CheckBucketNames(r.Bucket)
-}

@@ -1,10 +1,6 @@
 package adminapi
 
-import (
-	"time"
-
-	"catena/cmd/internal/migrate/progress"
-)
+import "time"
 
 // Migration is a bucket that is or was copied from another store.
 type Migration struct {
@@ -15,5 +11,5 @@ type Migration struct {
 	Began    time.Time `json:"began"`
 	Finished time.Time `json:"finished,omitzero"`
 	// Progress is nil until `catena migrate` has reported.
-	Progress *progress.Bucket `json:"progress,omitempty"`
+	Progress *Progress `json:"progress,omitempty"`
 }

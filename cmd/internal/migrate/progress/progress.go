@@ -1,141 +1,22 @@
 package progress
 
-import (
-	"fmt"
-	"strconv"
-	"time"
+import "catena/cmd/internal/manage/adminapi"
 
-	"catena/cmd/internal/base/phrase"
+// The status has this document, so package adminapi defines its types.
+type (
+	Bucket   = adminapi.Progress
+	Phase    = adminapi.ProgressPhase
+	Count    = adminapi.ProgressCount
+	Leftover = adminapi.Leftover
+	Choices  = adminapi.Choices
 )
 
-// Phase is what the command does with a bucket.
-type Phase string
-
-// The phases. Comparing is shown by commands that only read, and is never saved.
+// The phases of a Bucket, and the longest time between its saves.
 const (
-	Copying   Phase = "copying"
-	Comparing Phase = "comparing"
-	Following Phase = "following"
-	Stopped   Phase = "stopped"
-	Finished  Phase = "finished"
+	Copying   = adminapi.PhaseCopying
+	Comparing = adminapi.PhaseComparing
+	Following = adminapi.PhaseFollowing
+	Stopped   = adminapi.PhaseStopped
+	Finished  = adminapi.PhaseFinished
+	Heartbeat = adminapi.ProgressHeartbeat
 )
-
-// A running command saves each document at least every Heartbeat. After silentAfter, it has probably been killed.
-const (
-	Heartbeat   = 20 * time.Second
-	silentAfter = 3 * Heartbeat
-)
-
-// Count is an amount of data. Each version and each delete marker is one object.
-type Count struct {
-	Objects int64 `json:"objects"`
-	Bytes   int64 `json:"bytes"`
-}
-
-// Add adds other to c.
-func (c *Count) Add(other Count) {
-	c.Objects += other.Objects
-	c.Bytes += other.Bytes
-}
-
-func (c Count) String() string {
-	return fmt.Sprintf("%s (%s)", phrase.CountText(c.Objects, "object", "objects"), phrase.FormatSize(c.Bytes))
-}
-
-// Leftover is something that the source has, and that has not arrived in the same form.
-type Leftover struct {
-	// Bucket is empty for identities.
-	Bucket string `json:"bucket,omitempty"`
-	// Kind is a noun, such as "object", "upload", "setting" or "user".
-	Kind    string `json:"kind"`
-	Name    string `json:"name"`
-	Version string `json:"version,omitempty"`
-	Reason  string `json:"reason"`
-}
-
-func (l Leftover) String() string {
-	text := l.Kind + " " + strconv.Quote(l.Name)
-	if l.Bucket != "" {
-		text = l.Bucket + ": " + text
-	}
-	if l.Version != "" {
-		text += ", version " + l.Version
-	}
-	return text + ": " + l.Reason
-}
-
-// Bucket is the progress of one bucket.
-type Bucket struct {
-	Phase   Phase     `json:"phase"`
-	Updated time.Time `json:"updated"`
-	// Total is what the source has, as far as it has been counted. Arrived is the part that is here.
-	Total   Count `json:"total"`
-	Arrived Count `json:"arrived"`
-	// Checked counts the objects that the running pass has reached, unless it is the first.
-	Checked int64 `json:"checked_objects,omitempty"`
-	// BytesPerSecond and SecondsLeft are zero if they are unknown.
-	BytesPerSecond int64 `json:"bytes_per_second"`
-	SecondsLeft    int64 `json:"seconds_left"`
-	// SyncedTo is the start of the last complete pass. Earlier writes have arrived, so its age is the lag.
-	SyncedTo time.Time `json:"synced_to,omitzero"`
-	// Leftovers has the first few of LeftoverCount.
-	LeftoverCount int64      `json:"leftover_count"`
-	Leftovers     []Leftover `json:"leftovers,omitempty"`
-	// Error is the reason why the last pass failed.
-	Error string `json:"error,omitempty"`
-	// LastWrite is the date of the newest version that the last pass has seen, on the source's clock.
-	LastWrite time.Time `json:"last_write,omitzero"`
-	// Removed counts the versions that the source has deleted since its own count last did not exceed its listing.
-	Removed int64 `json:"removed_objects,omitempty"`
-	// WithoutSource is set if the bucket was opened without a last pass.
-	WithoutSource bool `json:"without_source,omitempty"`
-	Choices
-}
-
-// Choices are the options of a migration that `catena migrate finish` inherits.
-type Choices struct {
-	// AllBuckets is set if the command has named no bucket, so that new ones join the migration.
-	AllBuckets   bool `json:"all_buckets,omitempty"`
-	NoIdentities bool `json:"no_identities,omitempty"`
-	IgnoreETags  bool `json:"ignore_etags,omitempty"`
-	// SourceDirs has the absolute paths of MinIO's drives.
-	SourceDirs []string `json:"source_dirs,omitempty"`
-}
-
-// PhaseAt returns the phase, or Stopped if the command no longer reports.
-func (b Bucket) PhaseAt(now time.Time) Phase {
-	if b.Phase != Finished && now.Sub(b.Updated) > silentAfter {
-		return Stopped
-	}
-	return b.Phase
-}
-
-// Summary returns the progress as one line.
-func (b Bucket) Summary(now time.Time) string {
-	phase := b.PhaseAt(now)
-	text := fmt.Sprintf("%s: %d of %s, %s of %s", phase, b.Arrived.Objects, phrase.CountText(b.Total.Objects, "object", "objects"),
-		phrase.FormatSize(b.Arrived.Bytes), phrase.FormatSize(b.Total.Bytes))
-	if phase != Stopped && b.Checked > 0 {
-		text += fmt.Sprintf(", %d checked again", b.Checked)
-	}
-	isBusy := phase == Copying || phase == Comparing
-	if isBusy && b.BytesPerSecond > 0 {
-		text += ", " + phrase.FormatSize(b.BytesPerSecond) + "/s"
-	}
-	if isBusy && b.SecondsLeft > 0 {
-		text += ", about " + phrase.AboutTime(b.SecondsLeft) + " left"
-	}
-	if phase != Finished && !b.SyncedTo.IsZero() {
-		text += ", lag " + max(0, now.Sub(b.SyncedTo)).Round(time.Second).String()
-	}
-	if b.WithoutSource {
-		text += ", opened without the source"
-	}
-	if b.LeftoverCount > 0 {
-		text += ", " + phrase.CountText(b.LeftoverCount, "leftover", "leftovers")
-	}
-	if b.Error != "" {
-		text += "; " + b.Error
-	}
-	return text
-}

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/manage/bucketspec"
 )
 
@@ -60,7 +59,7 @@ func wireTypes() map[string]reflect.Type {
 		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
 		"RepairSettings": reflect.TypeFor[RepairSettings](), "RepairRequest": reflect.TypeFor[RepairRequest](),
 		"Maintenance": reflect.TypeFor[Maintenance](), "MaintenanceRequest": reflect.TypeFor[MaintenanceRequest](),
-		"Poll": reflect.TypeFor[activity.Poll](), "Trace": reflect.TypeFor[Trace](), "Migration": reflect.TypeFor[Migration](),
+		"Poll": reflect.TypeFor[Poll](), "Trace": reflect.TypeFor[Trace](), "Migration": reflect.TypeFor[Migration](),
 		"Uploads": reflect.TypeFor[Uploads](), "UploadTally": reflect.TypeFor[UploadTally](), "AbortUploadsRequest": reflect.TypeFor[AbortUploadsRequest](),
 		"AbortedUploads": reflect.TypeFor[AbortedUploads](), "AbortedUpload": reflect.TypeFor[AbortedUpload](),
 		"HostSettings": reflect.TypeFor[HostSettings](), "Setting": reflect.TypeFor[Setting](), "SettingValue": reflect.TypeFor[SettingValue](),

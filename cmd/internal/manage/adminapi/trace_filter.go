@@ -1,4 +1,4 @@
-package activity
+package adminapi
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Filter selects requests. An empty field matches all.
-type Filter struct {
+// TraceFilter selects requests. An empty field matches all.
+type TraceFilter struct {
 	// Bucket also matches the source of a copy.
 	Bucket string `json:"bucket,omitempty"`
 	// User is the name of a user, role or session, an ARN, an access key, "root", "anonymous" or "unknown".
@@ -19,13 +19,13 @@ type Filter struct {
 	Status string `json:"status,omitempty"`
 }
 
-// maxFilter limits the texts of a Filter, in bytes.
+// maxFilter limits the texts of a TraceFilter, in bytes.
 const maxFilter = 1024
 
 var statusPattern = regexp.MustCompile(`^(|errors|[1-5](xx|\d\d))$`)
 
 // Validate returns an error if the filter is malformed.
-func (f Filter) Validate() error {
+func (f TraceFilter) Validate() error {
 	switch {
 	case !statusPattern.MatchString(f.Status):
 		return fmt.Errorf("status %.20q: want a code such as 404, a class such as 5xx, or errors", f.Status)
@@ -37,18 +37,19 @@ func (f Filter) Validate() error {
 	return nil
 }
 
-func (f Filter) matches(r *Request) bool {
+// Matches reports whether the filter selects a request.
+func (f TraceFilter) Matches(r *TracedRequest) bool {
 	return f.matchesStatus(r) && f.matchesUser(r) && (f.Bucket == "" || f.Bucket == bucketOf(r.Resource) || f.Bucket == bucketOf(r.Source))
 }
 
-func (f Filter) matchesStatus(r *Request) bool {
+func (f TraceFilter) matchesStatus(r *TracedRequest) bool {
 	if f.Status == "errors" {
 		return r.Status >= 400 || r.Error != "" || r.Aborted != "" || r.DeniedKeys > 0
 	}
 	return strings.HasPrefix(strconv.Itoa(r.Status), strings.TrimRight(f.Status, "x"))
 }
 
-func (f Filter) matchesUser(r *Request) bool {
+func (f TraceFilter) matchesUser(r *TracedRequest) bool {
 	if f.User == "" {
 		return true
 	}

@@ -1,4 +1,4 @@
-package activity
+package adminapi
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"catena/s3api/policy"
 )
 
-// Request is a finished request. It has the fields of the audit log, apart from Keys and Params, which can be large.
-type Request struct {
+// TracedRequest is a finished request. It has the fields of the audit log, apart from Keys and Params, which can be large.
+type TracedRequest struct {
 	audit.Entry
 	// Gateway is the host that has served it.
 	Gateway  string        `json:"gateway"`
@@ -21,7 +21,7 @@ type Request struct {
 const s3Prefix = "arn:aws:s3:::"
 
 // Path returns the bucket and key, or the ARN of another kind of resource. It is empty if there is none.
-func (r *Request) Path() string {
+func (r *TracedRequest) Path() string {
 	if path := strings.TrimPrefix(r.Resource, s3Prefix); path != "*" {
 		return path
 	}
@@ -29,7 +29,7 @@ func (r *Request) Path() string {
 }
 
 // User returns the principal without its account: "root", the name of a user, or ROLE/SESSION.
-func (r *Request) User() string {
+func (r *TracedRequest) User() string {
 	if _, session, ok := strings.Cut(r.Principal, ":assumed-role/"); ok && strings.HasPrefix(r.Principal, "arn:aws:sts:") {
 		return session
 	}
@@ -37,12 +37,12 @@ func (r *Request) User() string {
 }
 
 // IsDenied reports whether the policies have refused the request.
-func (r *Request) IsDenied() bool {
+func (r *TracedRequest) IsDenied() bool {
 	return r.Status == http.StatusForbidden && r.Reason != "" && r.Decision != policy.Allow.String()
 }
 
 // Problem returns why the request has failed, or "".
-func (r *Request) Problem() string {
+func (r *TracedRequest) Problem() string {
 	switch {
 	case r.IsDenied() && r.Statement > 0:
 		return fmt.Sprintf("%s for %s: %s (%s, statement %d)", r.Error, r.Action, r.Reason, r.Policy, r.Statement)

@@ -1,0 +1,63 @@
+package adminapi
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"catena/chain"
+)
+
+// OpForce starts a chain from a replica that may lack acknowledged writes.
+var OpForce = declare[ForceRequest, ForceResponse](Route{Path: "/v1/force"})
+
+// ForceRequest is the body of POST /v1/force.
+type ForceRequest struct {
+	Chain chain.ChainID `json:"chain"`
+	// Epoch is the chain's epoch that the operator saw. If it is no longer current, the
+	// request is refused.
+	Epoch   chain.Epoch `json:"epoch"`
+	Replica Replica     `json:"replica"`
+	// WithoutNewer confirms that newer replicas on absent stores are lost for good.
+	WithoutNewer bool `json:"without_newer,omitempty"`
+	// Reason is kept permanently.
+	Reason string `json:"reason"`
+	// AcceptDataLoss must be true.
+	AcceptDataLoss bool `json:"accept_data_loss"`
+}
+
+// maxReason limits the reason for a forced start, in bytes.
+const maxReason = 500
+
+// Validate returns an error if the request is malformed or not confirmed.
+func (r ForceRequest) Validate() error {
+	switch {
+	case r.Chain == 0 || r.Epoch.IsZero() || r.Replica == Replica{}:
+		return errors.New("chain, epoch and replica are required")
+	case !r.AcceptDataLoss:
+		return &Refusal{"a forced start may lose acknowledged writes: confirm with --i-accept-data-loss"}
+	case strings.TrimSpace(r.Reason) == "":
+		return errors.New("the reason is missing; it is kept permanently")
+	case len(r.Reason) > maxReason:
+		return fmt.Errorf("the reason has %d bytes, at most %d", len(r.Reason), maxReason)
+	case !utf8.ValidString(r.Reason) || strings.ContainsFunc(r.Reason, func(c rune) bool { return !unicode.IsPrint(c) }):
+		return errors.New("the reason has unprintable characters")
+	}
+	return nil
+}
+
+// ForceResponse is the response to a ForceRequest.
+type ForceResponse struct {
+	// Recorded is the reason with the operator's access key and the time.
+	Recorded string `json:"recorded"`
+}
+
+// Forced describes a start of a chain that an operator forced.
+type Forced struct {
+	Chain   chain.ChainID `json:"chain"`
+	Epoch   chain.Epoch   `json:"epoch"`
+	Replica Replica       `json:"replica"`
+	Reason  string        `json:"reason"`
+}
