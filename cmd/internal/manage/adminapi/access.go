@@ -38,16 +38,19 @@ const (
 	DisableAccountKeys = "disable-keys"
 )
 
-// AccountsRequest is the body of POST /v1/accounts.
+// AccountsRequest is the body of POST /v1/accounts. The node writes this request and IAMRequest to its [audit
+// log](docs/access.md#read-the-audit-log). Their responses can have new secret keys, so ask over loopback or TLS. After a 503, a change may or
+// may not have been made.
 type AccountsRequest struct {
-	Action  string `json:"action"`
-	Account string `json:"account"`
-	// AccessKey is the key that FindKey looks for in all accounts.
-	AccessKey string `json:"access_key,omitempty"`
-	// User is the id or name of the user for DisableOwnerKeys. The default is the account's root.
-	User string `json:"user,omitempty"`
-	// WithBuckets makes ShowAccount list the account's buckets.
-	WithBuckets bool `json:"with_buckets,omitempty"`
+	// Action is `list`, `show`, `add`, `remove`, `find-key`, `disable-keys` (all keys and roles of the account; needs feature level 12) or
+	// `disable-owner-keys` (all keys of one user or root). An account that owns buckets, or has users, groups, roles, policies or providers,
+	// cannot be removed.
+	Action string `json:"action"`
+	// Account is the name for `add`, and otherwise the name or the id. The default for `show` and `disable-owner-keys` is the first account.
+	Account     string `json:"account"`
+	AccessKey   string `json:"access_key,omitempty"`   // the key that `find-key` looks for in all accounts
+	User        string `json:"user,omitempty"`         // the id or name of the user for `disable-owner-keys`. The default is the account's root
+	WithBuckets bool   `json:"with_buckets,omitempty"` // makes `show` list the account's buckets
 }
 
 // Validate returns an error if the request is malformed.
@@ -64,29 +67,30 @@ func (r AccountsRequest) Validate() error {
 	return nil
 }
 
-// AccountsResponse has all accounts for ListAccounts, and otherwise one.
+// AccountsResponse is the response to an AccountsRequest.
 type AccountsResponse struct {
-	Accounts []Account `json:"accounts"`
+	Accounts []Account `json:"accounts"` // all for `list`, and otherwise one
 }
 
 // Account describes an account.
 type Account struct {
-	Name      string `json:"name"`
-	ID        string `json:"id"`
-	Canonical string `json:"canonical_id"`
-	// AccessKey and SecretKey are the root's key pair. Only AddAccount returns them.
-	AccessKey string `json:"access_key,omitempty"`
-	SecretKey string `json:"secret_key,omitempty"`
-	// KeyOwner is the ARN of the user or root that has the key. Only FindKey and DisableOwnerKeys return it.
-	KeyOwner string   `json:"key_owner,omitempty"`
-	Buckets  []string `json:"buckets,omitempty"`
+	Name      string   `json:"name"`                 // `root` for the first account
+	ID        string   `json:"id"`                   // 12 digits, as in ARNs
+	Canonical string   `json:"canonical_id"`         // 64 hex digits, as in ACLs and listings
+	AccessKey string   `json:"access_key,omitempty"` // the first access key of the account's root; only after `add`
+	SecretKey string   `json:"secret_key,omitempty"` // its secret key, which cannot be read again
+	KeyOwner  string   `json:"key_owner,omitempty"`  // the ARN of the user or root that has the key; only after `find-key` and `disable-owner-keys`
+	Buckets   []string `json:"buckets,omitempty"`    // the names of its buckets; only for `with_buckets`
 }
 
-// IAMRequest is the body of POST /v1/iam.
+// IAMRequest is one call of Amazon's IAM API, with the rights of an account's root. `catena user`, `group`, `policy` and `key` consist of such
+// calls. If IAM refuses it, the response is 409 `refused`, and the message begins with IAM's code, such as `NoSuchEntity: `.
+//
+//	{"account": "sales", "action": "CreateUser", "params": {"UserName": "ann"}}
 type IAMRequest struct {
-	Account string            `json:"account"`
-	Action  string            `json:"action"`
-	Params  map[string]string `json:"params"`
+	Account string            `json:"account"` // its name or id. The default is the first account
+	Action  string            `json:"action"`  // IAM's `Action`
+	Params  map[string]string `json:"params"`  // the other parameters, as an object of strings
 }
 
 // Validate returns an error if the request is malformed.
@@ -99,29 +103,26 @@ func (r IAMRequest) Validate() error {
 
 // IAMResponse is the response to an IAMRequest.
 type IAMResponse struct {
-	XML string `json:"xml"`
+	XML string `json:"xml"` // IAM's response
 }
 
 // SimulateRequest is the body of POST /v1/simulate.
 type SimulateRequest struct {
-	// Principal is the ARN of a root, user or role; empty for an anonymous request.
-	Principal string `json:"principal"`
-	Action    string `json:"action"`
-	Bucket    string `json:"bucket"`
-	Key       string `json:"key"`
-	// Context has the values of condition keys.
-	Context map[string][]string `json:"context"`
+	Principal string              `json:"principal"` // the ARN of a root, user or role; empty for an anonymous request
+	Action    string              `json:"action"`    // an action as in policies, such as `s3:GetObject`
+	Bucket    string              `json:"bucket"`    // empty for `s3:ListAllMyBuckets`
+	Key       string              `json:"key"`       // empty for an action on a bucket
+	Context   map[string][]string `json:"context"`   // condition keys of the request, as an object of lists of strings
 }
 
-// Decision is the response to a SimulateRequest, like policy.Decision.
+// Decision is the response to a SimulateRequest.
 type Decision struct {
-	Effect    string `json:"effect"`
-	Reason    string `json:"reason"`
-	Policy    string `json:"policy,omitempty"`
-	Statement int    `json:"statement,omitempty"`
-	Sid       string `json:"sid,omitempty"`
-	// BucketMissing is set if the request names a bucket that does not exist.
-	BucketMissing bool `json:"bucket_missing,omitempty"`
+	Effect        string `json:"effect"`                   // `allow`, `explicit-deny` or `implicit-deny`
+	Reason        string `json:"reason"`                   // for people
+	Policy        string `json:"policy,omitempty"`         // the policy that decided
+	Statement     int    `json:"statement,omitempty"`      // the position of the statement in it, from 1
+	Sid           string `json:"sid,omitempty"`            // that statement's `Sid`
+	BucketMissing bool   `json:"bucket_missing,omitempty"` // true if the bucket does not exist
 }
 
 // Validate returns an error if the request is malformed.

@@ -11,46 +11,42 @@ import (
 
 // Tablet is a tablet that is large, hot or splitting.
 type Tablet struct {
-	ID        chain.TabletID `json:"id"`
-	Chain     chain.ChainID  `json:"chain"`
-	Stores    []string       `json:"stores"`
-	Buckets   []string       `json:"buckets,omitempty"`
-	FirstKey  string         `json:"first_key,omitempty"`
-	Bytes     int64          `json:"bytes"`
-	Writes    int64          `json:"writes_per_second"`
-	Reads     int64          `json:"reads_per_second"`
-	Large     bool           `json:"large"`
-	Hot       bool           `json:"hot"`
-	Splitting bool           `json:"splitting"`
-	Pending   bool           `json:"pending"`
-	// Next is what the masters do about it, or why they do nothing.
-	Next string `json:"next"`
+	ID        chain.TabletID `json:"id"`                  // its number
+	Chain     chain.ChainID  `json:"chain"`               // the number of its chain
+	Stores    []string       `json:"stores"`              // the stores of its serving members, head first
+	Buckets   []string       `json:"buckets,omitempty"`   // the buckets that overlap its range. Only gateways name them, and only among the first 1,000
+	FirstKey  string         `json:"first_key,omitempty"` // the key at which it begins, if that is inside a bucket
+	Bytes     int64          `json:"bytes"`               // its size at the last scan of its head's store. Just after a split, it still includes the child
+	Writes    int64          `json:"writes_per_second"`   // over the last measurement of five seconds
+	Reads     int64          `json:"reads_per_second"`    // the same for reads, including pages of listings
+	Large     bool           `json:"large"`               // whether it has reached the size at which tablets split
+	Hot       bool           `json:"hot"`                 // whether it has reached the load at which tablets split
+	Splitting bool           `json:"splitting"`           // whether a split has begun and not ended
+	Pending   bool           `json:"pending"`             // whether a split is running or queued, or a measurement is due
+	Next      string         `json:"next"`                // what the masters do about it, or why they do nothing, for people
 }
 
 // Chain is a chain with a problem.
 type Chain struct {
-	ID          chain.ChainID `json:"id"`
-	Kind        string        `json:"kind"`
-	Group       chain.ChainID `json:"group,omitempty"` // only for a position
-	Epoch       chain.Epoch   `json:"epoch"`
-	Factor      int           `json:"factor"`
-	MinAck      int           `json:"min_ack"`
-	Serving     []Replica     `json:"serving"`
-	Settled     []Replica     `json:"settled"`
-	Syncing     []Replica     `json:"syncing"`
-	Recoverable []Replica     `json:"recoverable"`
-	// Former has earlier members that may still have their rows, newest first. FormerUntil has the last epoch
-	// in which each served, or zero if that is unknown.
-	Former      []Replica     `json:"former"`
-	FormerUntil []chain.Epoch `json:"former_until"`
-	// Unwritable is set if the chain accepts no writes.
-	Unwritable bool `json:"unwritable"`
-	// Down is set if no complete member can serve.
-	Down bool `json:"down"`
-	// Confirming is set if Status.Confirming counts the chain.
-	Confirming bool `json:"confirming,omitempty"`
-	// Next is what the masters do about the chain, or what they wait for.
-	Next string `json:"next"`
+	ID   chain.ChainID `json:"id"`   // its number
+	Kind string        `json:"kind"` // `index` (a tablet), `data`, or `coded` (a position of a coding group)
+	// Group is the coding group of a position. A position is `unwritable` or `down` only if its group cannot be read, and it cannot be forced.
+	Group       chain.ChainID `json:"group,omitempty"`
+	Epoch       chain.Epoch   `json:"epoch"`        // the epoch of its configuration
+	Factor      int           `json:"factor"`       // the factor in its configuration
+	MinAck      int           `json:"min_ack"`      // the number of serving members below which it accepts no writes
+	Serving     []Replica     `json:"serving"`      // the replicas, from head to tail
+	Settled     []Replica     `json:"settled"`      // the serving replicas that count for a restart of the chain
+	Syncing     []Replica     `json:"syncing"`      // the replicas that are joining
+	Recoverable []Replica     `json:"recoverable"`  // the replicas that have every acknowledged write
+	Former      []Replica     `json:"former"`       // the earlier members that may still have their rows, newest first
+	FormerUntil []chain.Epoch `json:"former_until"` // the last epoch in which each of `former` served, or 0 if that is unknown
+	Unwritable  bool          `json:"unwritable"`   // whether it accepts no writes
+	// Down reports whether no complete member can serve. It then accepts no reads or writes until one is back, or until `catena force` starts it
+	// from another replica.
+	Down       bool   `json:"down"`
+	Confirming bool   `json:"confirming,omitempty"` // true if `chains_confirming` counts it
+	Next       string `json:"next"`                 // what the masters do about it, or what they wait for, for people
 }
 
 // Known returns all replicas of the chain without duplicates.

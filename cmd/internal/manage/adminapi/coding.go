@@ -15,54 +15,46 @@ var OpCoding = declare[CodingRequest, CodingChange](Route{Path: "/v1/coding"})
 // OpBucketCoding returns or changes the erasure coding of a bucket.
 var OpBucketCoding = declare[BucketCodingRequest, BucketCoding](Route{Path: "/v1/buckets/coding", NeedsChains: true})
 
-// Coding describes erasure coding in a cluster that has enabled it.
+// Coding describes erasure coding in a cluster that has enabled it. See [Erasure coding](docs/erasure-coding.md). A code is text of the form
+// `4+2`.
 type Coding struct {
-	// Code applies to buckets without their own. Codes has all that are enabled.
-	Code  chain.Code   `json:"code"`
-	Codes []chain.Code `json:"codes"`
-	// IsDefault is set if objects are coded unless their request or their bucket names another class.
+	Code  chain.Code   `json:"code"`  // the code of buckets without their own
+	Codes []chain.Code `json:"codes"` // all enabled codes
+	// IsDefault reports whether objects are coded unless their request or their bucket names another class.
 	IsDefault bool `json:"default"`
-	// TabletFactor replaces Status.Factor for tablets.
+	// TabletFactor is the number of members that tablets should have. For them, it replaces `factor` in all counts of Status.
 	TabletFactor int `json:"tablet_factor"`
-	// Groups counts all groups. Degraded counts those with an incomplete position, and Unreadable those of them with fewer than K.
-	Groups     int `json:"groups"`
-	Degraded   int `json:"groups_degraded"`
-	Unreadable int `json:"groups_unreadable"`
-	// Rebuilding counts the positions that are decoding their shards.
-	Rebuilding int `json:"positions_rebuilding"`
-	// Margin is how many more stores may be lost before some group is unreadable. It is negative if one is.
-	Margin int `json:"stores_to_spare"`
-	// Margins has the Margin of each code.
-	Margins map[string]int `json:"stores_to_spare_by_code,omitempty"`
-	// ChunksBelow counts the chunks that lack a shard, and BytesBelow is their length with padding. Both are exact if
-	// Uncounted is 0. Otherwise that many groups may have more.
-	ChunksBelow int64 `json:"chunks_lacking_shards"`
-	BytesBelow  int64 `json:"bytes_lacking_shards"`
-	Uncounted   int   `json:"groups_not_counted"`
-	// Unwritable has the codes without a complete group. Their new objects are stored in copies, and converted later.
-	Unwritable []chain.Code `json:"codes_without_complete_group,omitempty"`
-	// Warnings explain where the cluster survives less than its codes promise.
+	Groups       int `json:"groups"`               // the number of coding groups
+	Degraded     int `json:"groups_degraded"`      // groups with a position that is down or is being rebuilt
+	Unreadable   int `json:"groups_unreadable"`    // those of them with fewer than K complete positions
+	Rebuilding   int `json:"positions_rebuilding"` // positions that are decoding their shards. `copies` counts them as repairs
+	// Margin is how many more stores may be lost before some group is unreadable; negative if one is.
+	Margin  int            `json:"stores_to_spare"`
+	Margins map[string]int `json:"stores_to_spare_by_code,omitempty"` // the same for each code, such as `{"4+2": 2, "2+1": 1}`
+	// ChunksBelow counts coded chunks that lack a shard. Exact if `groups_not_counted` is 0, and otherwise a lower bound.
+	ChunksBelow int64        `json:"chunks_lacking_shards"`
+	BytesBelow  int64        `json:"bytes_lacking_shards"`                   // the length of these chunks, with up to 4 KiB of padding for each data shard
+	Uncounted   int          `json:"groups_not_counted"`                     // groups that may have more such chunks
+	Unwritable  []chain.Code `json:"codes_without_complete_group,omitempty"` // the codes whose new objects are stored in copies, and converted later
+	// Warnings has lines about too few voters, and about failure domains with more than M positions of a group.
 	Warnings []string `json:"warnings,omitempty"`
-	// Objects is nil if the node has no gateway, or could not count them in time.
+	// Objects is the objects of all buckets; omitted if the node lacks the role `s3api`, or cannot count them within a second.
 	Objects *CodedObjects `json:"objects,omitempty"`
 }
 
-// CodedObjects counts the current and noncurrent versions that are coded, or should be.
+// CodedObjects counts the current and noncurrent versions that are coded, or should be. Each is in at most one Tally.
 type CodedObjects struct {
-	Coded Tally `json:"coded"`
-	// ToCode and ToReplicate wait for conversion.
-	ToCode      Tally `json:"to_code"`
-	ToReplicate Tally `json:"to_replicate"`
-	// Small stay replicated, because they are below chain.MinCoded.
-	Small Tally `json:"small"`
-	// Replicated has all other versions. It is counted only for a single bucket.
-	Replicated Tally `json:"replicated,omitzero"`
+	Coded       Tally `json:"coded"`               // those that are stored in their code
+	ToCode      Tally `json:"to_code"`             // those that wait for conversion to their code
+	ToReplicate Tally `json:"to_replicate"`        // those that wait for conversion to copies
+	Small       Tally `json:"small"`               // those that should be coded, but stay replicated because they are below 1 MiB
+	Replicated  Tally `json:"replicated,omitzero"` // all others, of any size. Counted only for a single bucket
 }
 
 // Tally is a number of versions with their total size.
 type Tally struct {
-	Objects int64 `json:"objects"`
-	Bytes   int64 `json:"bytes"`
+	Objects int64 `json:"objects"` // the number of versions
+	Bytes   int64 `json:"bytes"`   // their total size
 }
 
 // Add adds u to t.
@@ -70,46 +62,35 @@ func (t *Tally) Add(u Tally) { t.Objects, t.Bytes = t.Objects+u.Objects, t.Bytes
 
 // CodingRequest is the body of POST /v1/coding.
 type CodingRequest struct {
-	// Code defaults to the cluster's code, or to 4+2 if it has none.
-	Code chain.Code `json:"code,omitzero"`
-	// IsDefault is nil to keep the default class.
-	IsDefault *bool `json:"default,omitempty"`
-	// AcceptHostRisk is required if one of several hosts would hold more than M positions of a group.
-	AcceptHostRisk bool `json:"accept_host_risk"`
-	// AcceptWeakerCode is required if Code has fewer parity shards than the cluster's code.
-	AcceptWeakerCode bool `json:"accept_weaker_code"`
-	// DryRun requests the effects without the change.
-	DryRun bool `json:"dry_run"`
+	Code             chain.Code `json:"code,omitzero"`      // the code to enable; by default the cluster's, or `4+2` if it has none
+	IsDefault        *bool      `json:"default,omitempty"`  // whether objects are coded by default; omit it to keep that setting
+	AcceptHostRisk   bool       `json:"accept_host_risk"`   // required if one of several hosts would hold more than M positions of a group
+	AcceptWeakerCode bool       `json:"accept_weaker_code"` // required if the code has fewer parity shards than the cluster's current code
+	DryRun           bool       `json:"dry_run"`            // only return the effects
 }
 
 // CodingChange is the response to a CodingRequest.
 type CodingChange struct {
-	Code         chain.Code `json:"code"`
-	IsDefault    bool       `json:"default"`
-	NewGroups    int        `json:"new_groups"`
-	TabletFactor int        `json:"tablet_factor"`
-	// Voters is the number of voters with which the masters survive as many losses as the strongest code.
-	Voters int `json:"voters_needed"`
-	// Effects describes what will happen.
-	Effects []string `json:"effects"`
-	// Changed is false for a dry run, and if the cluster already has these settings.
-	Changed bool `json:"changed"`
+	Code         chain.Code `json:"code"`          // the code that is enabled
+	IsDefault    bool       `json:"default"`       // whether objects are coded by default afterwards
+	NewGroups    int        `json:"new_groups"`    // the number of groups that the masters will create
+	TabletFactor int        `json:"tablet_factor"` // the number of members that tablets will have
+	Voters       int        `json:"voters_needed"` // the number of voters with which the masters survive as many lost stores as the strongest code
+	Effects      []string   `json:"effects"`       // sentences that describe the effects, for people
+	Changed      bool       `json:"changed"`       // false for a dry run, and if the cluster already has these settings
 }
 
 // BucketDefaults names the default classes of a bucket, in the order of their numbers in its record.
 var BucketDefaults = []string{"cluster", "coded", "replicated"}
 
-// BucketCodingRequest is the body of POST /v1/buckets/coding. Settings that it omits stay as they are.
+// BucketCodingRequest is the body of POST /v1/buckets/coding. Omitted settings stay as they are, so a request with only `bucket` reads them.
 type BucketCodingRequest struct {
-	Bucket string `json:"bucket"`
-	// Code becomes the bucket's own, and is enabled if necessary. UseClusterCode removes the bucket's own code instead.
-	Code           chain.Code `json:"code,omitzero"`
-	UseClusterCode bool       `json:"use_cluster_code,omitempty"`
-	// Default is one of BucketDefaults.
-	Default string `json:"default,omitempty"`
-	// AcceptHostRisk and DryRun are as in CodingRequest.
-	AcceptHostRisk bool `json:"accept_host_risk"`
-	DryRun         bool `json:"dry_run"`
+	Bucket         string     `json:"bucket"`                     // its name
+	Code           chain.Code `json:"code,omitzero"`              // the bucket's own code. It is enabled if necessary
+	UseClusterCode bool       `json:"use_cluster_code,omitempty"` // true removes the bucket's own code
+	Default        string     `json:"default,omitempty"`          // the class of objects that name none: `coded`, `replicated` or `cluster`
+	AcceptHostRisk bool       `json:"accept_host_risk"`           // as in CodingRequest
+	DryRun         bool       `json:"dry_run"`                    // only return the effects
 }
 
 // Validate returns an error if the request is malformed.
@@ -127,12 +108,10 @@ func (r BucketCodingRequest) Validate() error {
 
 // BucketCoding is the response to a BucketCodingRequest.
 type BucketCoding struct {
-	Bucket string `json:"bucket"`
-	// Code is zero if the bucket uses the cluster's.
-	Code    chain.Code `json:"code,omitzero"`
-	Default string     `json:"default"`
-	// Effects and Changed are as in CodingChange, and Objects as in Coding.
-	Effects []string      `json:"effects"`
-	Changed bool          `json:"changed"`
-	Objects *CodedObjects `json:"objects,omitempty"`
+	Bucket  string        `json:"bucket"`            // its name
+	Code    chain.Code    `json:"code,omitzero"`     // its own code; omitted if it uses the cluster's
+	Default string        `json:"default"`           // `coded`, `replicated` or `cluster`
+	Effects []string      `json:"effects"`           // sentences that describe the effects, for people
+	Changed bool          `json:"changed"`           // false for a dry run, and if the bucket already has these settings
+	Objects *CodedObjects `json:"objects,omitempty"` // those of the bucket; omitted if they cannot be counted within a second
 }

@@ -16,15 +16,15 @@ const (
 	ClassCoded      = tablet.ClassCoded
 )
 
-// ConvertRequest is the body of POST /v1/buckets/convert.
+// ConvertRequest is the body of POST /v1/buckets/convert. A request spends about two seconds marking versions, which are then converted in the
+// background. Repeat it with `after` and `after_version` from the response, until a response has neither. A request that has failed can be
+// repeated too.
 type ConvertRequest struct {
-	Bucket string `json:"bucket"`
-	Prefix string `json:"prefix,omitempty"`
-	// To is ClassReplicated or ClassCoded.
-	To string `json:"to"`
-	// After and AfterVersion are those of the previous response, or empty at the start.
-	After        string `json:"after,omitempty"`
-	AfterVersion string `json:"after_version,omitempty"`
+	Bucket       string `json:"bucket"`                  // its name
+	Prefix       string `json:"prefix,omitempty"`        // only keys with this prefix
+	To           string `json:"to"`                      // `STANDARD`, or `STANDARD_IA` for the bucket's code
+	After        string `json:"after,omitempty"`         // continue after this key
+	AfterVersion string `json:"after_version,omitempty"` // continue after this version of the key `after`, instead of after the whole key
 }
 
 // Validate returns an error if the request is malformed.
@@ -42,14 +42,10 @@ func (r ConvertRequest) Validate() error {
 
 // Conversion is the response to a ConvertRequest. It counts only the versions that this request has visited.
 type Conversion struct {
-	// Marked counts the versions that now wait for conversion. Unchanged counts those that already had the code, or were
-	// waiting for it. Small counts those below 1 MiB, which are replicated in any class.
-	Marked    Tally `json:"marked"`
-	Unchanged Tally `json:"unchanged"`
-	Small     Tally `json:"small"`
-	// OpposingRules has the IDs of the lifecycle rules that may code the versions again.
-	OpposingRules []string `json:"opposing_rules,omitempty"`
-	// After and AfterVersion identify the last version that was visited. They are empty if none is left.
-	After        string `json:"after,omitempty"`
-	AfterVersion string `json:"after_version,omitempty"`
+	Marked        Tally    `json:"marked"`                   // the versions that this request has marked for conversion
+	Unchanged     Tally    `json:"unchanged"`                // those that had the class and code already, or were waiting for them
+	Small         Tally    `json:"small"`                    // those below 1 MiB, which are replicated in any class
+	OpposingRules []string `json:"opposing_rules,omitempty"` // the IDs of lifecycle rules that may code the versions again
+	After         string   `json:"after,omitempty"`          // the last key that was visited; omitted if no version is left
+	AfterVersion  string   `json:"after_version,omitempty"`  // the last version of that key that was visited
 }

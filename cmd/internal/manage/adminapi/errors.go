@@ -29,9 +29,6 @@ func (e unknownPathError) Error() string { return string(e) }
 
 // Problem is the response to a request that failed.
 type Problem struct {
-	// Code is for programs: unauthorized, bad_request, not_found,
-	// method_not_allowed, too_large, refused, removed, unavailable, internal.
-	Code string `json:"code"`
-	// Message is for people.
-	Message string `json:"message"`
+	Code    string `json:"code"`    // one of the [codes](#errors)
+	Message string `json:"message"` // for people
 }

@@ -7,14 +7,11 @@ var OpFactor = declare[FactorRequest, FactorChange](Route{Path: "/v1/factor", Me
 
 // FactorRequest is the body of POST or PUT /v1/factor.
 type FactorRequest struct {
-	// From is the factor that the operator saw. If it is no longer current, the request is
-	// refused.
-	From int `json:"from"`
-	To   int `json:"to"`
-	// DryRun requests the effects without the change.
-	DryRun bool `json:"dry_run"`
-	// AcceptDataLoss is required for a factor of 1, and for a lower factor while a store has returned damaged data.
-	AcceptDataLoss bool `json:"accept_data_loss"`
+	// From is the factor that you saw. If it is no longer current, the request is refused, unless the factor has risen to `to`.
+	From           int  `json:"from"`
+	To             int  `json:"to"`               // the new factor
+	DryRun         bool `json:"dry_run"`          // if true, return the effects without changing the factor
+	AcceptDataLoss bool `json:"accept_data_loss"` // must be true for a factor of 1, and for a lower factor while a store has returned damaged data
 }
 
 // Validate returns an error if the request is malformed.
@@ -27,17 +24,13 @@ func (r FactorRequest) Validate() error {
 
 // FactorChange is the response to a FactorRequest.
 type FactorChange struct {
-	From int `json:"from"`
-	To   int `json:"to"`
-	// MinAck is the number of members below which a chain accepts no writes.
-	MinAck int `json:"min_ack"`
-	// Grow and Shrink are the numbers of chains that gain and lose members.
-	Grow   int `json:"chains_to_grow"`
-	Shrink int `json:"chains_to_shrink"`
-	// Effects describes what will happen.
-	Effects []string `json:"effects"`
-	// EndsGrowth is set if the factor would otherwise grow by itself.
+	From    int      `json:"from"`
+	To      int      `json:"to"`
+	MinAck  int      `json:"min_ack"`          // the number of serving members below which a chain will accept no writes
+	Grow    int      `json:"chains_to_grow"`   // the number of chains that get new members
+	Shrink  int      `json:"chains_to_shrink"` // the number of chains that lose members
+	Effects []string `json:"effects"`          // sentences that describe the effects, for people
+	// EndsGrowth is true if the factor would otherwise rise by itself. The request ends that, even if the factor is already `to`.
 	EndsGrowth bool `json:"ends_growth,omitempty"`
-	// Changed is false for a dry run, and if the factor is already To.
-	Changed bool `json:"changed"`
+	Changed    bool `json:"changed"` // false for a dry run, and if the factor is already `to`
 }

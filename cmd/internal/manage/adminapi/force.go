@@ -15,17 +15,12 @@ var OpForce = declare[ForceRequest, ForceResponse](Route{Path: "/v1/force"})
 
 // ForceRequest is the body of POST /v1/force.
 type ForceRequest struct {
-	Chain chain.ChainID `json:"chain"`
-	// Epoch is the chain's epoch that the operator saw. If it is no longer current, the
-	// request is refused.
-	Epoch   chain.Epoch `json:"epoch"`
-	Replica Replica     `json:"replica"`
-	// WithoutNewer confirms that newer replicas on absent stores are lost for good.
-	WithoutNewer bool `json:"without_newer,omitempty"`
-	// Reason is kept permanently.
-	Reason string `json:"reason"`
-	// AcceptDataLoss must be true.
-	AcceptDataLoss bool `json:"accept_data_loss"`
+	Chain          chain.ChainID `json:"chain"`                   // its number
+	Epoch          chain.Epoch   `json:"epoch"`                   // the epoch that you saw. If it is no longer current, the request is refused
+	Replica        Replica       `json:"replica"`                 // the replica from which the chain will start
+	WithoutNewer   bool          `json:"without_newer,omitempty"` // whether newer replicas on absent stores are lost for good
+	Reason         string        `json:"reason"`                  // why this is necessary; kept permanently; at most 500 bytes
+	AcceptDataLoss bool          `json:"accept_data_loss"`        // must be true
 }
 
 // maxReason limits the reason for a forced start, in bytes.
@@ -50,14 +45,13 @@ func (r ForceRequest) Validate() error {
 
 // ForceResponse is the response to a ForceRequest.
 type ForceResponse struct {
-	// Recorded is the reason with the operator's access key and the time.
-	Recorded string `json:"recorded"`
+	Recorded string `json:"recorded"` // the recorded reason, with your access key and the time
 }
 
 // Forced describes a start of a chain that an operator forced.
 type Forced struct {
-	Chain   chain.ChainID `json:"chain"`
-	Epoch   chain.Epoch   `json:"epoch"`
-	Replica Replica       `json:"replica"`
-	Reason  string        `json:"reason"`
+	Chain   chain.ChainID `json:"chain"`   // its number
+	Epoch   chain.Epoch   `json:"epoch"`   // the epoch of the configuration in which it started
+	Replica Replica       `json:"replica"` // the replica from which it started
+	Reason  string        `json:"reason"`  // why, by whom, and when
 }

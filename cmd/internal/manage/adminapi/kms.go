@@ -21,61 +21,55 @@ const (
 	KMSRotate  = "rotate"
 	KMSDisable = "disable"
 	KMSEnable  = "enable"
-	// KMSStatus makes all nodes try their root keys. KMSRewrap first makes them seal everything again with the configured one.
+	// KMSStatus makes all nodes try their KMS root keys. KMSRewrap first makes them seal everything again with the configured one.
 	KMSStatus = "status"
 	KMSRewrap = "rewrap"
 )
 
-// KMSRequest is the body of POST /v1/kms.
+// KMSRequest manages [encryption keys](docs/kms.md). All actions but `status` need the role `s3api`, and are written to the audit log. Changes
+// need feature level 19.
 type KMSRequest struct {
-	Action string `json:"action"`
-	// Account is a name or an id. The default is all accounts for KMSList, and otherwise the first.
-	Account string `json:"account,omitempty"`
-	// Name is the name or the ARN of a key.
-	Name string `json:"name,omitempty"`
-	// With SkipAbsent, KMSRewrap does not wait for nodes that are down. With AcceptDataLoss, it gives up a lost root key.
-	SkipAbsent     bool `json:"skip_absent,omitempty"`
-	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
+	// Action is `list`, `create`, `ensure` (create unless it exists), `rotate`, `disable` or `enable` for named keys. `status` tries the KMS root
+	// key on all nodes. `rewrap` begins to seal everything with the configured one.
+	Action         string `json:"action"`
+	Account        string `json:"account,omitempty"`          // a name or id. The default is all accounts for `list`, and otherwise the first
+	Name           string `json:"name,omitempty"`             // the name or ARN of the key to change
+	SkipAbsent     bool   `json:"skip_absent,omitempty"`      // `rewrap` proceeds although nodes are down
+	AcceptDataLoss bool   `json:"accept_data_loss,omitempty"` // `rewrap` proceeds although the previous KMS root key is lost
 }
 
-// KMSResponse has the keys that were listed or changed, or Status for KMSStatus and KMSRewrap.
+// KMSResponse is the response to a KMSRequest.
 type KMSResponse struct {
-	Keys   []KMSKey    `json:"keys"`
-	Status *Encryption `json:"status,omitempty"`
+	Keys   []KMSKey    `json:"keys"`             // those that were listed or changed
+	Status *Encryption `json:"status,omitempty"` // for `status` and `rewrap`
 }
 
 // KMSKey describes a named key.
 type KMSKey struct {
-	// Account is the name, or the id of an account that was removed.
-	Account  string    `json:"account"`
-	Name     string    `json:"name"`
-	ARN      string    `json:"arn"`
-	Versions int       `json:"versions"`
-	Created  time.Time `json:"created"`
-	Rotated  time.Time `json:"rotated,omitzero"`
-	Disabled bool      `json:"disabled"`
+	Account  string    `json:"account"`          // the name of the account, or its id if it was removed
+	Name     string    `json:"name"`             // the name of the key
+	ARN      string    `json:"arn"`              // its ARN
+	Versions int       `json:"versions"`         // the number of its versions
+	Created  time.Time `json:"created"`          // the time of the first
+	Rotated  time.Time `json:"rotated,omitzero"` // the time of the last rotation
+	Disabled bool      `json:"disabled"`         // whether it refuses reads and writes
 }
 
-// Encryption describes the cluster's root key.
+// Encryption describes the cluster's KMS root key.
 type Encryption struct {
-	// RootKey is local:FINGERPRINT, file:FINGERPRINT or vault:NAME. Where describes its place for people.
-	RootKey string `json:"root_key"`
-	Where   string `json:"where"`
-	Outside bool   `json:"outside"`
-	Keys    int    `json:"named_keys"`
-	// Pending counts the records that have yet to move to RootKey. Lost counts the versions whose root key was given up.
-	Pending int `json:"pending,omitempty"`
-	Lost    int `json:"lost_versions,omitempty"`
-	// Problems has a line for each node that cannot use the keys. Notes describe a change of the root key that is not complete.
-	Problems []string `json:"problems,omitempty"`
-	Notes    []string `json:"notes,omitempty"`
-	// Absent has the nodes that did not respond to KMSStatus.
-	Absent []string `json:"absent,omitempty"`
-	// EncryptAll describes that setting of the gateways for people. Only KMSStatus has it.
-	EncryptAll string `json:"encrypt_all,omitempty"`
-	// Jobs has the background encryption of each bucket, for KMSStatus on a gateway. JobsError is why it may be incomplete.
+	RootKey    string   `json:"root_key"`                // `local:FINGERPRINT`, `file:FINGERPRINT` or `vault:NAME`
+	Where      string   `json:"where"`                   // its place, for people
+	Outside    bool     `json:"outside"`                 // whether it is outside the data directories
+	Keys       int      `json:"named_keys"`              // their number
+	Pending    int      `json:"pending,omitempty"`       // the records that have yet to move to this KMS root key
+	Lost       int      `json:"lost_versions,omitempty"` // the versions whose KMS root key was given up
+	Problems   []string `json:"problems,omitempty"`      // a line for each node that cannot use a key
+	Notes      []string `json:"notes,omitempty"`         // lines about a change of the KMS root key that is not complete
+	Absent     []string `json:"absent,omitempty"`        // the nodes that did not respond to a KMSRequest
+	EncryptAll string   `json:"encrypt_all,omitempty"`   // which gateways have `encrypt-all`, for people. Only the response to a KMSRequest has it
+	// Jobs has the EncryptJob of each bucket that has one. Only a gateway's response to the action `status` has them.
 	Jobs      []EncryptJob `json:"jobs,omitempty"`
-	JobsError string       `json:"jobs_error,omitempty"`
+	JobsError string       `json:"jobs_error,omitempty"` // why `jobs` may be incomplete
 }
 
 // Values of EncryptRequest.Action.
@@ -85,41 +79,39 @@ const (
 	StopEncrypt  = "stop"
 )
 
-// EncryptRequest is the body of POST /v1/buckets/encrypt. StartEncrypt sets the bucket's default encryption, and begins to encrypt
-// its plain versions in the background.
+// EncryptRequest is the body of POST /v1/buckets/encrypt.
 type EncryptRequest struct {
+	// Action is `start`, `show` or `stop` the [encryption of existing objects](docs/reference/encryption.md#encrypt-existing-objects). `start`
+	// also sets the bucket's default.
 	Action string `json:"action"`
-	Bucket string `json:"bucket"`
-	// Key is a named key of the bucket's owner, for SSE-KMS. Without it the bucket's default applies, or else SSE-S3.
-	Key string `json:"key,omitempty"`
+	Bucket string `json:"bucket"`        // its name
+	Key    string `json:"key,omitempty"` // for `start`, a named key of the bucket's owner. Without it the bucket's default applies, or else SSE-S3
 }
 
-// EncryptJob is the state of a bucket's background encryption. Started is zero if there is none.
+// EncryptJob is the state of a bucket's background encryption.
 type EncryptJob struct {
-	Bucket string `json:"bucket"`
-	// Key is empty for SSE-S3.
-	Key     string    `json:"key,omitempty"`
-	Started time.Time `json:"started,omitzero"`
-	// Finished is zero until the job has ended. Only Erased says that it has succeeded.
-	Finished time.Time `json:"finished,omitzero"`
-	// Total counts the versions at the start.
-	Total     Tally  `json:"total"`
-	Checked   Tally  `json:"checked"`
-	Encrypted int64  `json:"encrypted"`
-	Failed    int64  `json:"failed"`
-	Error     string `json:"error,omitempty"`
-	// Waits is what must happen before no file has the plaintext. It is empty until all versions are checked, and once the job has ended.
-	Waits []EncryptWait `json:"waits,omitempty"`
-	// Erased is set once no file has the plaintext. It stays unset if versions have failed, or if an older release runs or reports the job.
+	Bucket    string        `json:"bucket"`            // its name
+	Key       string        `json:"key,omitempty"`     // the named key of SSE-KMS
+	Started   time.Time     `json:"started,omitzero"`  // absent if the bucket has no job
+	Finished  time.Time     `json:"finished,omitzero"` // absent while it runs
+	Total     Tally         `json:"total"`             // the versions at the start
+	Checked   Tally         `json:"checked"`           // those that are done
+	Encrypted int64         `json:"encrypted"`         // how many it has encrypted. A restart can lose some of this count
+	Failed    int64         `json:"failed"`            // how many it could not read, and has left plain
+	Error     string        `json:"error,omitempty"`   // what holds the job up
+	Waits     []EncryptWait `json:"waits,omitempty"`   // an EncryptWait for each thing that must happen before no file has the plaintext
+	// Erased is set once [no file has the plaintext](docs/reference/encryption.md#when-it-has-finished). A job that ends with failed versions, or
+	// under release 0.3, lacks it.
 	Erased bool `json:"erased,omitempty"`
 }
 
 // EncryptWait is something that an EncryptJob waits for.
 type EncryptWait struct {
-	Reason string `json:"reason"`
-	Detail string `json:"detail"`
-	// Until is about when it ends, or zero if that is unknown.
-	Until time.Time `json:"until,omitzero"`
+	// Reason is `upload`, `recheck`, `release_grace`, `host`, `unavailable` or `next_step`. For a store: `working`, `failed`, `full`, `set_aside`,
+	// `former`, `joining`, `quarantined` or `orphan`.
+	Reason string    `json:"reason"`
+	Detail string    `json:"detail"`         // what it is and what to do, for people
+	Until  time.Time `json:"until,omitzero"` // about when it ends
 }
 
 // Validate returns an error if the request is malformed.

@@ -29,7 +29,7 @@ const (
 // ProgressCount is an amount of data. Each version and each delete marker is one object.
 type ProgressCount struct {
 	Objects int64 `json:"objects"`
-	Bytes   int64 `json:"bytes"`
+	Bytes   int64 `json:"bytes"` // their size
 }
 
 // Add adds other to c.
@@ -44,13 +44,11 @@ func (c ProgressCount) String() string {
 
 // Leftover is something that the source has, and that has not arrived in the same form.
 type Leftover struct {
-	// Bucket is empty for identities.
-	Bucket string `json:"bucket,omitempty"`
-	// Kind is a noun, such as "object", "upload", "setting" or "user".
-	Kind    string `json:"kind"`
+	Bucket  string `json:"bucket,omitempty"` // omitted for identities
+	Kind    string `json:"kind"`             // a noun, such as `object`, `upload`, `setting` or `user`
 	Name    string `json:"name"`
 	Version string `json:"version,omitempty"`
-	Reason  string `json:"reason"`
+	Reason  string `json:"reason"` // for people
 }
 
 func (l Leftover) String() string {
@@ -64,42 +62,32 @@ func (l Leftover) String() string {
 	return text + ": " + l.Reason
 }
 
-// Progress is the progress of one bucket.
+// Progress is how far the migration of a bucket has come.
 type Progress struct {
-	Phase   ProgressPhase `json:"phase"`
-	Updated time.Time     `json:"updated"`
-	// Total is what the source has, as far as it has been counted. Arrived is the part that is here.
-	Total   ProgressCount `json:"total"`
-	Arrived ProgressCount `json:"arrived"`
-	// Checked counts the objects that the running pass has reached, unless it is the first.
-	Checked int64 `json:"checked_objects,omitempty"`
-	// BytesPerSecond and SecondsLeft are zero if they are unknown.
-	BytesPerSecond int64 `json:"bytes_per_second"`
-	SecondsLeft    int64 `json:"seconds_left"`
-	// SyncedTo is the start of the last complete pass. Earlier writes have arrived, so its age is the lag.
-	SyncedTo time.Time `json:"synced_to,omitzero"`
-	// Leftovers has the first few of LeftoverCount.
-	LeftoverCount int64      `json:"leftover_count"`
-	Leftovers     []Leftover `json:"leftovers,omitempty"`
-	// Error is the reason why the last pass failed.
-	Error string `json:"error,omitempty"`
-	// LastWrite is the date of the newest version that the last pass has seen, on the source's clock.
-	LastWrite time.Time `json:"last_write,omitzero"`
+	Phase          ProgressPhase `json:"phase"`                     // `copying`, `following`, `stopped` or `finished`
+	Updated        time.Time     `json:"updated"`                   // the time of this report
+	Total          ProgressCount `json:"total"`                     // what the source has, as far as it has been counted
+	Arrived        ProgressCount `json:"arrived"`                   // the part that is here
+	Checked        int64         `json:"checked_objects,omitempty"` // the objects that the running pass has reached, unless it is the first
+	BytesPerSecond int64         `json:"bytes_per_second"`          // 0 if it is unknown
+	SecondsLeft    int64         `json:"seconds_left"`              // 0 if it is unknown
+	SyncedTo       time.Time     `json:"synced_to,omitzero"`        // the start of the last complete pass. Earlier writes have arrived, so its age is the lag
+	LeftoverCount  int64         `json:"leftover_count"`            // the number of leftovers
+	Leftovers      []Leftover    `json:"leftovers,omitempty"`       // the first few of them
+	Error          string        `json:"error,omitempty"`           // why the last pass failed
+	LastWrite      time.Time     `json:"last_write,omitzero"`       // the date of the newest version that the last pass has seen, on the source's clock
 	// Removed counts the versions that the source has deleted since its own count last did not exceed its listing.
-	Removed int64 `json:"removed_objects,omitempty"`
-	// WithoutSource is set if the bucket was opened without a last pass.
-	WithoutSource bool `json:"without_source,omitempty"`
+	Removed       int64 `json:"removed_objects,omitempty"`
+	WithoutSource bool  `json:"without_source,omitempty"` // true if the bucket was opened without a last pass
 	Choices
 }
 
 // Choices are the options of a migration that `catena migrate finish` inherits.
 type Choices struct {
-	// AllBuckets is set if the command has named no bucket, so that new ones join the migration.
-	AllBuckets   bool `json:"all_buckets,omitempty"`
-	NoIdentities bool `json:"no_identities,omitempty"`
-	IgnoreETags  bool `json:"ignore_etags,omitempty"`
-	// SourceDirs has the absolute paths of MinIO's drives.
-	SourceDirs []string `json:"source_dirs,omitempty"`
+	AllBuckets   bool     `json:"all_buckets,omitempty"`   // true if the command has named no bucket, so that new ones join the migration
+	NoIdentities bool     `json:"no_identities,omitempty"` // true if identities are not copied
+	IgnoreETags  bool     `json:"ignore_etags,omitempty"`  // true if the bytes are not checked against ETags
+	SourceDirs   []string `json:"source_dirs,omitempty"`   // the absolute paths of MinIO's drives
 }
 
 // PhaseAt returns the phase, or PhaseStopped if the command no longer reports.

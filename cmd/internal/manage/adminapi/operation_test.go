@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"go/build"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -39,4 +40,15 @@ func TestEmptyRequestsHaveNoBody(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, []string{"", "", "", `{"without":["a"]}`}, bodies)
+}
+
+// Every layer uses the types of the API, so they must not pull in the code that produces them.
+func TestThePackageIsALeaf(t *testing.T) {
+	pkg, err := build.ImportDir(".", 0)
+	require.NoError(t, err)
+	for _, path := range pkg.Imports {
+		if name, ok := strings.CutPrefix(path, "catena/cmd/internal/"); ok {
+			require.Regexp(t, `^(base/\w+|manage/anonymous|manage/bucketspec)$`, name)
+		}
+	}
 }

@@ -25,74 +25,65 @@ const (
 	ActionRevert = "revert"
 )
 
-// PlanRequest is the body of POST /v1/plan. Without an action, it requests the current plan.
+// PlanRequest is the body of POST /v1/plan. A request has only the fields of its action. `{}` requests the current plan. All changes need
+// feature level 9.
 type PlanRequest struct {
-	Action string `json:"action"`
-	// Either Stores or Node is the subject of ActionDrain, ActionRemove and ActionCancel.
-	Stores []string `json:"stores,omitempty"`
-	Node   string   `json:"node,omitempty"`
-	// Add and Factor belong to ActionAdd and ActionFactor, which must be dry runs. Other paths make these changes.
-	Add    []ProposedStore `json:"add,omitempty"`
-	Factor int             `json:"factor,omitempty"`
-	DryRun bool            `json:"dry_run"`
-	// AcceptDataLoss confirms ActionRemove for stores that may have writes which a forced start gave up.
-	AcceptDataLoss bool `json:"accept_data_loss,omitempty"`
-	// AcceptHostRisk confirms a drain, removal or revert after which a host, rack or zone must hold more than M positions of a group.
-	// It also confirms a removal that leaves fewer working hosts than the factor.
+	// Action is `drain`, `remove`, `cancel` (ends either), `stop`, `resume`, `revert`; for dry runs also `add` and `factor`; or empty.
+	Action         string          `json:"action"`
+	Stores         []string        `json:"stores,omitempty"`           // the ids of the stores to drain, remove or use again
+	Node           string          `json:"node,omitempty"`             // instead, the id of a node, with all its stores
+	Add            []ProposedStore `json:"add,omitempty"`              // up to 100
+	Factor         int             `json:"factor,omitempty"`           // the new factor
+	DryRun         bool            `json:"dry_run"`                    // if true, return the plan that would result, and change nothing
+	AcceptDataLoss bool            `json:"accept_data_loss,omitempty"` // must be true to remove a store with `given_up_chains`, or its node
+	// AcceptHostRisk must be true for a drain, removal or revert after which a host, rack or zone must hold more than M positions of a group. It
+	// must also be true to remove an undrained working host if fewer working hosts than the factor would remain. A dry run only adds a note.
 	AcceptHostRisk bool `json:"accept_host_risk,omitempty"`
 }
 
 // ProposedStore is a store that does not exist yet.
 type ProposedStore struct {
-	Capacity int64  `json:"capacity_bytes"`
-	Host     string `json:"host"`
-	Zone     string `json:"zone,omitempty"`
-	Rack     string `json:"rack,omitempty"`
-	Class    string `json:"class,omitempty"`
+	Capacity int64  `json:"capacity_bytes"`  // the size of its disk. The plan subtracts the reserve of a store
+	Host     string `json:"host"`            // its host, known or new
+	Zone     string `json:"zone,omitempty"`  // the zone of that host
+	Rack     string `json:"rack,omitempty"`  // its rack
+	Class    string `json:"class,omitempty"` // `ssd`, or `hdd`, which is the default
 }
 
-// Plan is all the work that the masters expect to do, assuming that every copy succeeds.
+// Plan is all the work that the masters expect to do after the request, assuming that every copy succeeds. Writes and failures change it.
 type Plan struct {
-	Moves []Move `json:"moves"`
-	// Bytes is the amount that the moves still have to copy. Seconds is the estimated time for that, or 0 if it is unknown.
-	Bytes   int64 `json:"bytes"`
-	Seconds int64 `json:"seconds,omitempty"`
-	// Rate and Basis are as in Copies.
-	Rate  int64  `json:"bytes_per_second,omitempty"`
-	Basis string `json:"basis,omitempty"`
-	// Splits describes the tablets that will split.
-	Splits []string `json:"splits,omitempty"`
-	// NewChains is the number of data chains that will be added.
-	NewChains int            `json:"new_chains"`
+	Moves     []Move         `json:"moves"`
+	Bytes     int64          `json:"bytes"`                      // what they still have to copy
+	Seconds   int64          `json:"seconds,omitempty"`          // the estimated time for that; omitted if it is unknown
+	Rate      int64          `json:"bytes_per_second,omitempty"` // as in Copies
+	Basis     string         `json:"basis,omitempty"`            // as in Copies
+	Splits    []string       `json:"splits,omitempty"`           // the tablets that will split, and why. The moves include those of their children
+	NewChains int            `json:"new_chains"`                 // the number of data chains that will be added
 	Stores    []PlannedStore `json:"stores"`
-	// Notes describe what cannot finish and why, or what gets worse.
-	Notes []string `json:"notes"`
-	// Paused is set if moves are stopped. Moves then lists what resuming would do.
-	Paused bool `json:"paused"`
-	// Reverts is a human-readable description of what ActionRevert would do.
-	Reverts string `json:"reverts,omitempty"`
+	Notes     []string       `json:"notes"`             // what cannot finish and why, or what gets worse, for people
+	Paused    bool           `json:"paused"`            // whether an operator has stopped the moves. `moves` then has what `resume` would do
+	Reverts   string         `json:"reverts,omitempty"` // what `revert` would do, for people
 }
 
 // Move is the copy of a replica to a store.
 type Move struct {
-	Chain chain.ChainID `json:"chain"`
-	Kind  string        `json:"kind"`
-	// From is the store that loses the replica. It is empty if the chain gains a member.
-	From    string `json:"from,omitempty"`
-	To      string `json:"to"`
-	Bytes   int64  `json:"bytes"`
-	Reason  string `json:"reason"`
-	Running bool   `json:"running"`
+	Chain   chain.ChainID `json:"chain"`          // its number
+	Kind    string        `json:"kind"`           // `index`, `data` or `coded`
+	From    string        `json:"from,omitempty"` // the store that loses its replica; omitted if the chain gains a member, as in a repair
+	To      string        `json:"to"`             // the store that gets a replica
+	Bytes   int64         `json:"bytes"`          // the size of the replica
+	Reason  string        `json:"reason"`         // for people
+	Running bool          `json:"running"`        // whether the copy has begun
 }
 
 // PlannedStore is what a store holds before and after all moves.
 type PlannedStore struct {
-	ID            string `json:"id"`
-	Capacity      int64  `json:"capacity_bytes"`
-	BytesNow      int64  `json:"bytes_now"`
-	BytesAfter    int64  `json:"bytes_after"`
-	ReplicasNow   int    `json:"replicas_now"`
-	ReplicasAfter int    `json:"replicas_after"`
+	ID            string `json:"id"`             // the store. A proposed store has an id that exists only in this response
+	Capacity      int64  `json:"capacity_bytes"` // as in Store; 0 if it is unknown
+	BytesNow      int64  `json:"bytes_now"`      // the size of its replicas
+	BytesAfter    int64  `json:"bytes_after"`    // that size after all moves
+	ReplicasNow   int    `json:"replicas_now"`   // the number of its replicas
+	ReplicasAfter int    `json:"replicas_after"` // that number after all moves
 }
 
 // Validate returns an error unless the request has exactly the fields of its action.

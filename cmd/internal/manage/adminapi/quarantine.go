@@ -28,16 +28,15 @@ type Selection struct {
 
 // Selector is a Selection in a request. An empty or zero field selects all.
 type Selector struct {
-	Store string        `json:"store"`
-	Chain chain.ChainID `json:"chain"`
-	Chunk string        `json:"chunk"`
+	Store string        `json:"store"` // 32 hex digits
+	Chain chain.ChainID `json:"chain"` // its number
+	Chunk string        `json:"chunk"` // `BLOB:ORDINAL`, as in the list
 }
 
-// QuarantineRequest is the body of POST /v1/quarantine/list.
+// QuarantineRequest is the body of POST /v1/quarantine/list. Fields that are omitted, empty or 0 select everything.
 type QuarantineRequest struct {
 	Selector
-	// Max bounds the list; 100 when 0.
-	Max int `json:"max"`
+	Max int `json:"max"` // the maximum number of copies to list, up to 10000; 0 means 100
 }
 
 // Validate returns an error if the request is malformed.
@@ -51,38 +50,31 @@ func (r QuarantineRequest) Validate() error {
 
 // Quarantine is the response to a QuarantineRequest.
 type Quarantine struct {
-	// Copies is the number of selected copies, listed or not, and Bytes their size.
-	Copies int   `json:"copies"`
-	Bytes  int64 `json:"bytes"`
-	// BelowFactor lists the copies' chains that lack a member.
-	BelowFactor []chain.ChainID `json:"chains_not_full"`
-	// Listed holds the first copies, ordered by store, chain and chunk.
-	Listed []QuarantinedCopy `json:"listed"`
+	Copies      int               `json:"copies"`          // the number of selected copies, listed or not
+	Bytes       int64             `json:"bytes"`           // their size. Space that they share with chunks in use is not freed
+	BelowFactor []chain.ChainID   `json:"chains_not_full"` // their chains that lack a member. The server drops no copies of these chains by itself
+	Listed      []QuarantinedCopy `json:"listed"`          // by store, chain and chunk
 }
 
 // QuarantinedCopy is a copy of a chunk that is no longer used.
 type QuarantinedCopy struct {
-	Store string        `json:"store"`
-	Chain chain.ChainID `json:"chain"`
-	Chunk string        `json:"chunk"`
-	Bytes int64         `json:"bytes"`
-	// Why is the reason for the quarantine, for people. Since is when it began.
-	Why   string    `json:"why"`
-	Since time.Time `json:"since"`
-	// DropAfter is when the copy is dropped. While its chain lacks a member
-	// (ChainFull is false), it is kept longer.
-	DropAfter time.Time `json:"drop_after"`
-	ChainFull bool      `json:"chain_full"`
+	Store     string        `json:"store"`      // the store that has it
+	Chain     chain.ChainID `json:"chain"`      // the chain that it belonged to
+	Chunk     string        `json:"chunk"`      // `BLOB:ORDINAL`
+	Bytes     int64         `json:"bytes"`      // its size
+	Why       string        `json:"why"`        // why it is no longer used, for people
+	Since     time.Time     `json:"since"`      // when it was put in quarantine. If an older release did so, this is when the server started
+	DropAfter time.Time     `json:"drop_after"` // when it is dropped, if its chain has all its members then
+	ChainFull bool          `json:"chain_full"` // whether its chain has all its members
 }
 
-// DropRequest is the body of POST /v1/quarantine/drop.
+// DropRequest is the body of POST /v1/quarantine/drop. `store`, `chain` and `chunk` are as in QuarantineRequest.
 type DropRequest struct {
-	// All must be true if the Selector is empty, and false otherwise.
-	All bool `json:"all"`
+	All bool `json:"all"` // must be true if the other fields select everything, and false otherwise
 	Selector
-	// DryRun reports what would be dropped, without dropping it.
-	DryRun bool `json:"dry_run"`
-	// AcceptDataLoss is required while a chain of the copies lacks a member.
+	DryRun bool `json:"dry_run"` // if true, return what would be dropped without dropping it
+	// AcceptDataLoss must be true if one of the chains lacks a member. Without it, copies whose tablet is down are kept. Those that objects need
+	// always are.
 	AcceptDataLoss bool `json:"accept_data_loss"`
 }
 
@@ -100,15 +92,10 @@ func (r DropRequest) Validate() error {
 
 // DropResponse is the response to a DropRequest.
 type DropResponse struct {
-	// Copies is the number of dropped copies and Bytes their size; for a dry run, of
-	// those that would be dropped.
-	Copies int   `json:"copies"`
-	Bytes  int64 `json:"bytes"`
-	// Left is the number of copies that were not dropped in time. Repeat the request
-	// for them.
-	Left int `json:"left"`
-	// BelowFactor lists the copies' chains that lack a member.
-	BelowFactor []chain.ChainID `json:"chains_not_full"`
+	Copies      int             `json:"copies"`          // the number of dropped copies; for a dry run, of those that would be dropped
+	Bytes       int64           `json:"bytes"`           // their size
+	Left        int             `json:"left"`            // the number of copies that were not dropped in time: send the request again
+	BelowFactor []chain.ChainID `json:"chains_not_full"` // their chains that lack a member
 }
 
 // Parse returns the selection.

@@ -16,29 +16,28 @@ const (
 	RemoveQuota = "remove"
 )
 
-// QuotasRequest is the body of POST /v1/quotas. SetQuota and RemoveQuota need either Account or Bucket.
+// QuotasRequest sets, removes or lists [quotas](docs/buckets.md#quotas). The node writes this request to its audit log. `set` needs feature
+// level 13.
 type QuotasRequest struct {
-	Action  string `json:"action"`
-	Account string `json:"account,omitempty"`
-	Bucket  string `json:"bucket,omitempty"`
-	Limit   int64  `json:"limit_bytes,omitempty"`
+	Action  string `json:"action"`                // `list`, `set` or `remove`. The last two need either `account` or `bucket`
+	Account string `json:"account,omitempty"`     // the name or id of an account
+	Bucket  string `json:"bucket,omitempty"`      // the name of a bucket, which must exist for `set`
+	Limit   int64  `json:"limit_bytes,omitempty"` // the quota, from 1 to 2^60; only for `set`
 }
 
-// QuotasResponse has all quotas for ListQuotas, and otherwise those that have changed.
+// QuotasResponse is the response to a QuotasRequest.
 type QuotasResponse struct {
-	Quotas []Quota `json:"quotas"`
+	Quotas []Quota `json:"quotas"` // all for `list`, and otherwise those that have changed
 }
 
-// Quota is the limit of a bucket, or of all buckets of an account if Bucket is empty.
+// Quota is the limit of a bucket, or of all buckets of an account.
 type Quota struct {
-	Account string `json:"account"`
-	Bucket  string `json:"bucket,omitempty"`
-	Limit   int64  `json:"limit_bytes"`
-	// Used is nil after RemoveQuota, and if there is an Error.
-	Used *int64 `json:"used_bytes,omitempty"`
-	// Uploads is the part of Used that unfinished multipart uploads take.
-	Uploads int64  `json:"upload_bytes,omitempty"`
-	Error   string `json:"error,omitempty"`
+	Account string `json:"account"`                // the name of the account
+	Bucket  string `json:"bucket,omitempty"`       // absent if the quota is that of the whole account
+	Limit   int64  `json:"limit_bytes"`            // the quota
+	Used    *int64 `json:"used_bytes,omitempty"`   // what counts for it, without uploads that are being received. Absent after `remove`
+	Uploads int64  `json:"upload_bytes,omitempty"` // the part of `used_bytes` that unfinished multipart uploads take
+	Error   string `json:"error,omitempty"`        // why `used_bytes` is absent
 }
 
 // Validate returns an error if the request is malformed.

@@ -11,32 +11,32 @@ var OpRehearse = declare[RehearseRequest, RehearseResponse](Route{
 	Path: "/v1/rehearse", Parallel: 4, Replay: ReplayIAM, NeedsChains: true, MaxBody: 16 << 20,
 })
 
-// RehearseRequest is the body of POST /v1/rehearse. The server makes the changes in a copy of its identities, and discards that.
+// RehearseRequest is the body of POST /v1/rehearse. The server makes the changes one after the other in a copy of its identities, and discards
+// the copy. `catena apply` learns in this way what exceeds IAM's [limits](docs/reference/iam.md#limits).
 type RehearseRequest struct {
-	Account string      `json:"account"`
+	Account string      `json:"account"` // its name or id. The default is the first account
 	Changes []IAMChange `json:"changes"`
 }
 
 // IAMChange is a call of IAM that writes, or else the quota of a bucket, which IAM stores too.
 type IAMChange struct {
-	Action string            `json:"action,omitempty"`
-	Params map[string]string `json:"params,omitempty"`
-	Bucket string            `json:"bucket,omitempty"`
-	Quota  int64             `json:"quota,omitempty"`
+	Action string            `json:"action,omitempty"` // an `Action` of IAM that writes
+	Params map[string]string `json:"params,omitempty"` // its other parameters
+	Bucket string            `json:"bucket,omitempty"` // instead of an action, the bucket that gets a quota
+	Quota  int64             `json:"quota,omitempty"`  // that quota in bytes
 }
 
 // RehearseResponse is the response to a RehearseRequest.
 type RehearseResponse struct {
-	// Checked is the number of changes, from the first, for which there was time.
-	Checked int             `json:"checked"`
+	Checked int             `json:"checked"` // the number of changes, from the first, for which the server had time
 	Refused []RefusedChange `json:"refused,omitempty"`
 }
 
 // RefusedChange has the index of a change, and IAM's error for it.
 type RefusedChange struct {
-	Index   int    `json:"index"`
-	Code    string `json:"code"`
-	Message string `json:"message"`
+	Index   int    `json:"index"`   // the position in `changes`, from 0
+	Code    string `json:"code"`    // IAM's code, such as `LimitExceeded`
+	Message string `json:"message"` // IAM's message
 }
 
 // Rehearse calls OpRehearse. It checks as many changes as fit into a request, and none at a server of an earlier release.

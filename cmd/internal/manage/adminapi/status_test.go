@@ -3,8 +3,6 @@ package adminapi
 import (
 	"encoding/json"
 	"os"
-	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -12,95 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/manage/bucketspec"
 )
-
-// wireTypes returns the types of the API by their names in docs/reference/admin-api.md.
-func wireTypes() map[string]reflect.Type {
-	return map[string]reflect.Type{
-		"Status": reflect.TypeFor[Status](), "Master": reflect.TypeFor[Master](), "Store": reflect.TypeFor[Store](), "IgnoredDir": reflect.TypeFor[IgnoredDir](),
-		"KMSRequest": reflect.TypeFor[KMSRequest](), "KMSResponse": reflect.TypeFor[KMSResponse](), "KMSKey": reflect.TypeFor[KMSKey](),
-		"Encryption": reflect.TypeFor[Encryption](), "EncryptRequest": reflect.TypeFor[EncryptRequest](), "EncryptJob": reflect.TypeFor[EncryptJob](),
-		"EncryptWait": reflect.TypeFor[EncryptWait](),
-		"Space":       reflect.TypeFor[Space](), "TotalSpace": reflect.TypeFor[TotalSpace](), "Releasing": reflect.TypeFor[Releasing](), "Chain": reflect.TypeFor[Chain](),
-		"Node": reflect.TypeFor[Node](), "TokenRequest": reflect.TypeFor[TokenRequest](), "TokenResponse": reflect.TypeFor[TokenResponse](),
-		"Trust": reflect.TypeFor[Trust](), "TrustRequest": reflect.TypeFor[TrustRequest](),
-		"PlanRequest": reflect.TypeFor[PlanRequest](), "ProposedStore": reflect.TypeFor[ProposedStore](), "Plan": reflect.TypeFor[Plan](),
-		"Move": reflect.TypeFor[Move](), "PlannedStore": reflect.TypeFor[PlannedStore](), "UpgradeRequest": reflect.TypeFor[UpgradeRequest](),
-		"UpgradeResponse": reflect.TypeFor[UpgradeResponse](), "Expiry": reflect.TypeFor[Expiry](), "Copies": reflect.TypeFor[Copies](),
-		"Epoch": reflect.TypeFor[chain.Epoch](), "Forced": reflect.TypeFor[Forced](), "Problem": reflect.TypeFor[Problem](),
-		"FactorRequest": reflect.TypeFor[FactorRequest](), "FactorChange": reflect.TypeFor[FactorChange](),
-		"AddStoreRequest": reflect.TypeFor[AddStoreRequest](), "AddStoreResponse": reflect.TypeFor[AddStoreResponse](),
-		"ForceRequest": reflect.TypeFor[ForceRequest](), "ForceResponse": reflect.TypeFor[ForceResponse](),
-		"BackupResponse": reflect.TypeFor[BackupResponse](), "Restore": reflect.TypeFor[Restore](), "AwaitedStore": reflect.TypeFor[AwaitedStore](),
-		"Keys": reflect.TypeFor[Keys](), "NodeKeys": reflect.TypeFor[NodeKeys](), "ReplaceKeysRequest": reflect.TypeFor[ReplaceKeysRequest](),
-		"GiveUpRequest": reflect.TypeFor[GiveUpRequest](), "GiveUpResponse": reflect.TypeFor[GiveUpResponse](),
-		"QuarantineRequest": reflect.TypeFor[QuarantineRequest](), "Quarantine": reflect.TypeFor[Quarantine](),
-		"QuarantinedCopy": reflect.TypeFor[QuarantinedCopy](), "Tablet": reflect.TypeFor[Tablet](),
-		"FsckRequest": reflect.TypeFor[FsckRequest](), "Fsck": reflect.TypeFor[Fsck](), "FsckFinding": reflect.TypeFor[FsckFinding](),
-		"DropRequest": reflect.TypeFor[DropRequest](), "DropResponse": reflect.TypeFor[DropResponse](),
-		"Scrub": reflect.TypeFor[Scrub](), "ScrubRequest": reflect.TypeFor[ScrubRequest](), "ScrubResponse": reflect.TypeFor[ScrubResponse](),
-		"AccountsRequest": reflect.TypeFor[AccountsRequest](), "AccountsResponse": reflect.TypeFor[AccountsResponse](),
-		"RehearseRequest": reflect.TypeFor[RehearseRequest](), "IAMChange": reflect.TypeFor[IAMChange](),
-		"RehearseResponse": reflect.TypeFor[RehearseResponse](), "RefusedChange": reflect.TypeFor[RefusedChange](),
-		"Account": reflect.TypeFor[Account](), "IAMRequest": reflect.TypeFor[IAMRequest](), "IAMResponse": reflect.TypeFor[IAMResponse](),
-		"QuotasRequest": reflect.TypeFor[QuotasRequest](), "QuotasResponse": reflect.TypeFor[QuotasResponse](), "Quota": reflect.TypeFor[Quota](),
-		"ApplyBucketRequest": reflect.TypeFor[ApplyBucketRequest](), "AppliedBucket": reflect.TypeFor[bucketspec.Result](),
-		"LifecycleRule": reflect.TypeFor[bucketspec.LifecycleRule](), "CORSRule": reflect.TypeFor[bucketspec.CORSRule](),
-		"ListBucketsRequest": reflect.TypeFor[ListBucketsRequest](), "BucketList": reflect.TypeFor[BucketList](), "ListedBucket": reflect.TypeFor[ListedBucket](),
-		"SimulateRequest": reflect.TypeFor[SimulateRequest](), "Decision": reflect.TypeFor[Decision](),
-		"UsageRequest": reflect.TypeFor[UsageRequest](), "UsageResponse": reflect.TypeFor[UsageResponse](),
-		"BucketUsage": reflect.TypeFor[BucketUsage](), "Usage": reflect.TypeFor[Usage](),
-		"RewindRequest": reflect.TypeFor[RewindRequest](), "Rewind": reflect.TypeFor[Rewind](), "FailedKey": reflect.TypeFor[FailedKey](),
-		"DamagedObject": reflect.TypeFor[DamagedObject](), "ObjectRequest": reflect.TypeFor[ObjectRequest](), "Object": reflect.TypeFor[Object](),
-		"BucketCodingRequest": reflect.TypeFor[BucketCodingRequest](), "BucketCoding": reflect.TypeFor[BucketCoding](),
-		"ConvertRequest": reflect.TypeFor[ConvertRequest](), "Conversion": reflect.TypeFor[Conversion](),
-		"CodedObjects": reflect.TypeFor[CodedObjects](), "Tally": reflect.TypeFor[Tally](),
-		"Coding": reflect.TypeFor[Coding](), "CodingRequest": reflect.TypeFor[CodingRequest](), "CodingChange": reflect.TypeFor[CodingChange](),
-		"RepairSettings": reflect.TypeFor[RepairSettings](), "RepairRequest": reflect.TypeFor[RepairRequest](),
-		"Maintenance": reflect.TypeFor[Maintenance](), "MaintenanceRequest": reflect.TypeFor[MaintenanceRequest](),
-		"Poll": reflect.TypeFor[Poll](), "Trace": reflect.TypeFor[Trace](), "Migration": reflect.TypeFor[Migration](),
-		"Uploads": reflect.TypeFor[Uploads](), "UploadTally": reflect.TypeFor[UploadTally](), "AbortUploadsRequest": reflect.TypeFor[AbortUploadsRequest](),
-		"AbortedUploads": reflect.TypeFor[AbortedUploads](), "AbortedUpload": reflect.TypeFor[AbortedUpload](),
-		"HostSettings": reflect.TypeFor[HostSettings](), "Setting": reflect.TypeFor[Setting](), "SettingValue": reflect.TypeFor[SettingValue](),
-		"Piece": reflect.TypeFor[Piece](), "PieceCopy": reflect.TypeFor[PieceCopy](), "MalformedRow": reflect.TypeFor[MalformedRow](),
-	}
-}
-
-// The page must list all fields in their order, and mark the optional ones.
-func TestEveryFieldIsDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../../../docs/reference/admin-api.md")
-	require.NoError(t, err)
-	documented := map[string][]string{}
-	row := regexp.MustCompile("^\\| `([a-z0-9_]+)` \\| ?(optional: )?")
-	var section string
-	for line := range strings.Lines(string(doc)) {
-		if name, ok := strings.CutPrefix(line, "### "); ok {
-			section = strings.TrimSpace(name)
-		}
-		if m := row.FindStringSubmatch(line); m != nil {
-			documented[section] = append(documented[section], strings.TrimSpace(m[1]+" "+m[2]))
-		}
-	}
-	fields := map[string][]string{}
-	for name, typ := range wireTypes() {
-		for _, f := range reflect.VisibleFields(typ) {
-			if f.Anonymous {
-				continue // JSON has the embedded fields instead
-			}
-			tag, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-			require.NotEmpty(t, tag, "%s.%s", name, f.Name)
-			if options != "" {
-				tag += " optional:"
-			}
-			fields[name] = append(fields[name], tag)
-		}
-	}
-	require.Equal(t, fields, documented)
-	for _, code := range []string{"bad_request", "unauthorized", "not_found", "method_not_allowed", "refused", "too_large", "internal", "unavailable"} {
-		require.Contains(t, string(doc), "`"+code+"`")
-	}
-}
 
 // fullStatus returns a status in which every field is set.
 func fullStatus() Status {

@@ -7,76 +7,64 @@ import (
 
 // Store is the state of a store.
 type Store struct {
-	ID string `json:"id"`
-	// Node and Host are those of the store. Both are empty without a network.
-	Node string `json:"node,omitempty"`
-	Host string `json:"host,omitempty"`
-	// Path is the store's directory on its node, or empty if that node does not respond.
-	Path string `json:"path"`
-	// State is live, absent (away without an I/O error, so it may return with its data),
-	// failed (stopped by an I/O error, or by damaged or lost files) or replaced (permanently, by another store).
-	State string `json:"state"`
-	// Zone and Rack are its failure domains above the host. Class is ssd or empty.
-	Zone  string `json:"zone,omitempty"`
-	Rack  string `json:"rack,omitempty"`
-	Class string `json:"class,omitempty"`
-	// Intent is ActionDrain or ActionRemove if an operator wants the store empty. Drained is set once the cluster no longer
-	// needs it. Removed is set once it has left the cluster; State is then replaced.
-	Intent  string `json:"intent,omitempty"`
-	Drained bool   `json:"drained,omitempty"`
-	Removed bool   `json:"removed,omitempty"`
-	// Deleting is set while the node of a removed store has yet to delete its files.
-	Deleting bool `json:"deleting,omitempty"`
-	// DeleteError is why the node has failed to delete the files of a removed store.
-	DeleteError string `json:"delete_error,omitempty"`
-	// DeleteUnconfirmed is set if the node of a removed store does not respond, so the files may still exist.
-	DeleteUnconfirmed bool `json:"delete_unconfirmed,omitempty"`
-	// Capacity is the size that the masters assume for it, and ReplicaBytes the size of its replicas.
-	Capacity     int64 `json:"capacity_bytes,omitempty"`
-	ReplicaBytes int64 `json:"replica_bytes,omitempty"`
-	// Alive is set if the store responds, and Full if it accepts no new copies.
-	Alive bool `json:"alive"`
-	Full  bool `json:"full"`
-	// SlowSince is when the disk became so slow that writes wait for it. It is zero if the disk is fast
-	// enough, or if the store does not respond.
+	ID   string `json:"id"`
+	Node string `json:"node,omitempty"` // its node; omitted without a network
+	Host string `json:"host,omitempty"` // the host of that node
+	Path string `json:"path"`           // its directory; empty if its node does not respond
+	// State is `live`; `absent` (away without an I/O error, so it may return with its data); `failed` (stopped by an I/O error, or by damaged or
+	// lost files: see `reason`); `replaced` (permanently, by another store); `unknown`.
+	State  string `json:"state"`
+	Zone   string `json:"zone,omitempty"`   // its zone
+	Rack   string `json:"rack,omitempty"`   // its rack
+	Class  string `json:"class,omitempty"`  // `ssd`
+	Intent string `json:"intent,omitempty"` // `drain` or `remove`, if an operator wants the store empty
+	// Drained is true if it has an intent, holds no replica and no voter, and all voters are ready. Its disk may be unplugged.
+	Drained bool `json:"drained,omitempty"`
+	// Removed is true if it has left the cluster for good. `state` is then `replaced`. Its disk may be unplugged.
+	Removed bool `json:"removed,omitempty"`
+	// Deleting is true while the node of a removed store has yet to delete its files. Omitted if one of the next two fields is set.
+	Deleting          bool   `json:"deleting,omitempty"`
+	DeleteError       string `json:"delete_error,omitempty"`       // why the node has failed to delete the files of a removed store. It retries every minute
+	DeleteUnconfirmed bool   `json:"delete_unconfirmed,omitempty"` // true if the node of a removed store does not respond, so the files may still exist
+	Capacity          int64  `json:"capacity_bytes,omitempty"`     // the size by which the masters balance it; omitted if it is unknown
+	ReplicaBytes      int64  `json:"replica_bytes,omitempty"`      // the size of its replicas, as the masters know it
+	Alive             bool   `json:"alive"`                        // whether it responds
+	// Full reports whether it refuses new objects and copies for lack of space; false again after ten seconds with space.
+	Full bool `json:"full"`
+	// SlowSince is when its disk became so slow that writes to the store's chains wait for it. Omitted again after five minutes of use at normal
+	// speed, and if the store does not respond.
 	SlowSince time.Time `json:"slow_since,omitzero"`
-	// HangingSince is when the last call to the disk finished, if others have waited for seconds since.
+	// HangingSince is when its disk finished the last call, if others have waited for at least three seconds since. Writes to its chains wait.
+	// After 15 seconds, the store counts as failed.
 	HangingSince time.Time `json:"hanging_since,omitzero"`
-	// Scrub is nil if the store does not work, or its node does not respond or has a release without the scrub.
-	Scrub *Scrub `json:"scrub,omitempty"`
-	// Inaccessible is set while the server cannot use the store's directory by its path, for example because its
-	// permissions were changed. Reason has the error.
-	Inaccessible bool   `json:"inaccessible,omitempty"`
-	Reason       string `json:"reason,omitempty"`
-	Replaces     string `json:"replaces,omitempty"`
-	// AwaySince is when the store stopped responding. If it was already away when the server
-	// started, AwaySince is the time of the start and AwayOrLonger is set.
-	AwaySince    time.Time `json:"away_since,omitzero"`
-	AwayOrLonger bool      `json:"away_or_longer,omitempty"`
-	// WaitedUntil is when the chains of an absent store stop waiting for it and get copies
-	// elsewhere. It is zero if they do not wait.
+	Scrub        *Scrub    `json:"scrub,omitempty"` // omitted if the store does not work, or its node does not respond or runs release 0.1
+	// Inaccessible is true while the server cannot use its directory by its path, for example because its permissions were changed. Writes that
+	// need a new file wait. After 15 seconds, the store counts as failed if the others can go on without it.
+	Inaccessible bool      `json:"inaccessible,omitempty"`
+	Reason       string    `json:"reason,omitempty"`    // why it does not respond or is inaccessible, for people
+	Replaces     string    `json:"replaces,omitempty"`  // the store that it replaced
+	AwaySince    time.Time `json:"away_since,omitzero"` // when it stopped responding
+	// AwayOrLonger is true if it was already away when the server started; `away_since` is then about the time of that start.
+	AwayOrLonger bool `json:"away_or_longer,omitempty"`
+	// WaitedUntil is when the chains of a store that is absent, or that failed at the start, stop waiting for it and get copies elsewhere.
 	WaitedUntil time.Time `json:"waited_until,omitzero"`
-	// Next is advice about a store that is away, is full, is slow, or has the only working
-	// copy of some chains: what this means and what to do.
-	Next string `json:"next,omitempty"`
-	// Replicas is the number of chains with a member on the store.
-	Replicas int `json:"replicas"`
-	// Leftover is the number of replicas that left their chains and still take space.
-	// LeftoverUntil is when the last of them is removed, provided that the chains have all
-	// their members then.
-	Leftover      int       `json:"leftover_replicas"`
-	LeftoverUntil time.Time `json:"leftover_until,omitzero"`
-	// OnlyCopy is the number of chains that have a replica on the store and no complete member
-	// elsewhere that can serve. Emptying the directory may destroy them.
+	// Next is advice about a store that is away, is full, is slow, hangs, is inaccessible, has damaged chunks, has the only working copy of some
+	// chains, or has a dead master in its directory, for people.
+	Next          string    `json:"next,omitempty"`
+	Replicas      int       `json:"replicas"`                // the number of chains with a member on the store
+	Leftover      int       `json:"leftover_replicas"`       // the number of replicas that left their chains and still take space
+	LeftoverUntil time.Time `json:"leftover_until,omitzero"` // when the last of them is removed, if its chain has all its members then
+	// OnlyCopy is the number of chains that have a replica on the store and no complete member elsewhere that can serve. Unless it is 0, do not
+	// empty or replace the directory.
 	OnlyCopy int `json:"only_copy_of,omitempty"`
-	// NeededShards is the part of OnlyCopy that are positions of coding groups. These cannot be read without the store.
+	// NeededShards is the part of `only_copy_of` that are positions. Their coding groups cannot be read without the store.
 	NeededShards int `json:"needed_by_groups,omitempty"`
-	// Stale is set if the store is away and has copies of chains that are down, but none with every acknowledged write.
+	// Stale is true if the store is away and has copies of chains that are down, but none with every acknowledged write. Its return does not start
+	// them.
 	Stale bool `json:"stale,omitempty"`
-	// GivenUp is the number of forced chains of which the store may have the only copies of some writes.
-	GivenUp int `json:"given_up_chains,omitempty"`
-	// Space is null if it is unknown, because the disk does not respond or is gone.
-	Space *Space `json:"space"`
+	// GivenUp is the number of chains of which the store may have the only copies of writes that a forced start gave up.
+	GivenUp int    `json:"given_up_chains,omitempty"`
+	Space   *Space `json:"space"` // null if it is unknown
 }
 
 // OnlyChains returns the part of OnlyCopy that are tablets and data chains.
@@ -98,55 +86,53 @@ func (s Store) Machine() string {
 
 // Space is the space that a store uses and has, and the number of its chunks.
 type Space struct {
-	Used int64 `json:"used_bytes"`
-	// Free is the space for new objects. Stores on the same device share it.
-	Free int64 `json:"free_bytes"`
-	// Kept is the free space of the file system that is reserved, so that deletes always
-	// work. Total is the size of the file system, or 0 if it is unknown.
-	Kept  int64 `json:"kept_bytes"`
-	Total int64 `json:"total_bytes"`
-	// FreeSegments is the part of Free and Kept that is in files of the store, so that other stores cannot use it.
+	Used int64 `json:"used_bytes"` // the space that the store uses
+	// Free is the space for new objects, which stores on the same device share; at 0, the store refuses them.
+	Free  int64 `json:"free_bytes"`
+	Kept  int64 `json:"kept_bytes"`  // free space that is reserved so that deletes always work
+	Total int64 `json:"total_bytes"` // the size of the file system, which other stores and files may share; 0 if it is unknown
+	// FreeSegments is the part of `free_bytes` and `kept_bytes` that is in empty files of the store, so that other stores cannot use it.
 	FreeSegments int64 `json:"free_segment_bytes,omitempty"`
-	// LogWaits is set while the store accepts no writes, not even deletes, because its log waits for disk space.
+	// LogWaits is true while the store accepts no writes, not even deletes, because its log waits for disk space.
 	LogWaits bool `json:"log_waits,omitempty"`
-	// NearlyFull is set while Free is less than a tenth of Total.
+	// NearlyFull is true while `free_bytes` is less than a tenth of `total_bytes`, which is the [soft
+	// limit](docs/limits.md#how-full-a-disk-may-get).
 	NearlyFull bool `json:"nearly_full,omitempty"`
-	// Dead is the part of Used that compaction of the log can free.
+	// Dead is the part of `used_bytes` that compaction of the log can free, as of the last scan of the index.
 	Dead int64 `json:"dead_bytes,omitempty"`
-	// Releasing is the part of Used that belongs to deleted objects.
+	// Releasing is the part of `used_bytes` that belongs to deleted objects and is freed after `--release-grace`, or earlier if the disk is nearly
+	// full and nobody reads them.
 	Releasing int64 `json:"releasing_bytes"`
-	// Reserved is the part of Used that is reserved for unfinished uploads.
+	// Reserved is the part of `used_bytes` that is reserved for unfinished uploads and for copies from other stores.
 	Reserved int64 `json:"reserved_bytes"`
-	// Device is the number of the device on the store's host, MAJOR:MINOR, or empty if it is
-	// unknown. Stores of a host with the same device share its free space.
+	// Device is the number of the device, `MAJOR:MINOR`. Stores of a host with the same device share its free space. Empty if it is unknown.
 	Device string `json:"device"`
-	// Disk is the number of the whole disk if Device is only a part of one, and otherwise the same.
+	// Disk is the number of the whole disk if `device` is a partition or a volume on one, and otherwise the same. Stores of a host with the same
+	// disk fail together.
 	Disk string `json:"disk,omitempty"`
-	// Machine identifies the running kernel, or is empty if that is unknown. Hosts with the same one share their devices.
+	// Machine identifies the running kernel, and changes at a reboot. Hosts with the same one, such as containers, share their devices.
 	Machine    string `json:"machine,omitempty"`
-	Chunks     int    `json:"chunks"`
-	ChunkBytes int64  `json:"chunk_bytes"`
-	Damaged    int    `json:"damaged_chunks"`
-	// DamagedReads counts the reads that found damaged data since the store was created. Unless it is 0, more of
-	// the store's data may be damaged.
+	Chunks     int    `json:"chunks"`         // the number of chunks
+	ChunkBytes int64  `json:"chunk_bytes"`    // the size of their live data
+	Damaged    int    `json:"damaged_chunks"` // damaged chunks that have not been replaced yet
+	// DamagedReads is the number of reads that found new damage since the store was created. Repairs do not reset it. Unless it is 0, more of the
+	// store's data may be damaged: replace its disk before you remove another one.
 	DamagedReads uint64 `json:"damaged_reads"`
-	// Failing is set once the disk has damaged a copy that a repair had just written.
-	Failing     bool `json:"failing,omitempty"`
-	Quarantined int  `json:"quarantined_chunks"`
-	// QuarantinedBytes is the size of the chunks in quarantine. QuarantinedUntil is when the
-	// last of them is dropped, provided that the chains have all their members then.
-	QuarantinedBytes int64     `json:"quarantined_bytes"`
-	QuarantinedUntil time.Time `json:"quarantined_until,omitzero"`
+	// Failing is true if the disk has damaged a copy that a repair had just written. The masters drain it if the other stores can take its
+	// replicas.
+	Failing bool `json:"failing,omitempty"`
+	// Quarantined counts copies in quarantine, which are no longer used and are dropped later. They do not indicate damage.
+	Quarantined      int       `json:"quarantined_chunks"`
+	QuarantinedBytes int64     `json:"quarantined_bytes"`          // their size
+	QuarantinedUntil time.Time `json:"quarantined_until,omitzero"` // when the last of them is dropped, if its chain has all its members then
 }
 
-// TotalSpace is the space of all stores whose space is known. Each replica of an object takes its
-// full size.
+// TotalSpace is the space of all stores whose space is known. Each replica of an object takes its full size. Server-side copies of whole
+// chunks share the space of their source.
 type TotalSpace struct {
-	Used int64 `json:"used_bytes"`
-	// Free counts each device with a live store once.
-	Free int64 `json:"free_bytes"`
-	// Devices is the number of devices that Free counts.
-	Devices int `json:"devices"`
+	Used    int64 `json:"used_bytes"` // on all stores whose space is known
+	Free    int64 `json:"free_bytes"` // on all devices with a live store, each counted once
+	Devices int   `json:"devices"`    // the number of these devices
 }
 
 // Total adds up the space of the stores. Stores on the same device can have different free

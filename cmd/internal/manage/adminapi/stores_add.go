@@ -18,31 +18,25 @@ const maxPath = 1024
 // IsClass reports whether name is a class of disks, or empty.
 func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || name == chain.ClassHDD }
 
-// AddStoreRequest is the body of POST /v1/stores/add.
+// AddStoreRequest is the body of POST /v1/stores/add. A node creates a store in an empty or missing directory, and uses it at later starts
+// too. A store that has failed or is absent is replaced at once, if the request names it or its directory. A store that works is drained and
+// then removed, which needs feature level 9. A 409 says why the directory cannot be used.
 type AddStoreRequest struct {
-	// Dir is an absolute path on the node's host.
-	Dir string `json:"dir"`
-	// Node is the node that gets the store. The default is the node of Replaces, or else the one that gets the request.
-	Node chain.NodeID `json:"node,omitzero"`
-	// Replaces is a store of that node whose place the new one takes.
-	Replaces chain.StoreID `json:"replaces,omitzero"`
-	// Class is ssd or hdd. By default, the kernel decides.
-	Class string `json:"class,omitempty"`
-	// IgnoreMounts uses the directory even if its disk appears to be unmounted, or to be mounted over a store.
-	IgnoreMounts bool `json:"ignore_mounts,omitempty"`
+	Dir          string        `json:"dir"`                     // absolute path on the node's host
+	Node         chain.NodeID  `json:"node,omitzero"`           // id of the node; by default that of `replaces`, or else the one that gets the request
+	Replaces     chain.StoreID `json:"replaces,omitzero"`       // id of a store of that node
+	Class        string        `json:"class,omitempty"`         // `ssd` or `hdd`; by default what the kernel says
+	IgnoreMounts bool          `json:"ignore_mounts,omitempty"` // use the directory even if its disk appears to be unmounted, or to be mounted over a store
 }
 
 // AddStoreResponse is the response to an AddStoreRequest.
 type AddStoreResponse struct {
-	Store chain.StoreID `json:"store"`
-	Host  string        `json:"host"`
-	Dir   string        `json:"dir"`
-	// Replaced is the failed or absent store that the new one has replaced.
-	Replaced chain.StoreID `json:"replaced,omitzero"`
-	// Removing is the working store that the masters now drain, and then remove.
-	Removing chain.StoreID `json:"removing,omitzero"`
-	// Notes are sentences about what is left to do.
-	Notes []string `json:"notes,omitempty"`
+	Store    chain.StoreID `json:"store"`             // id of the new store
+	Host     string        `json:"host"`              // its host
+	Dir      string        `json:"dir"`               // its directory
+	Replaced chain.StoreID `json:"replaced,omitzero"` // the failed or absent store that it has replaced
+	Removing chain.StoreID `json:"removing,omitzero"` // the working store that is now drained, and then removed
+	Notes    []string      `json:"notes,omitempty"`   // sentences about what is left to do
 }
 
 // Validate returns an error if the request is malformed.

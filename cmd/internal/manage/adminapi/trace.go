@@ -14,13 +14,12 @@ var OpTrace = declare[Poll, Trace](Route{Path: "/v1/trace", Parallel: 16, Replay
 // MaxTraceLimit is the largest Poll.Limit.
 const MaxTraceLimit = 2000
 
-// Poll asks for the requests since the last poll with the same fields. The first one begins a watch.
+// Poll asks for the requests since the last poll. The first poll makes all gateways trace. Each equal one within 10 seconds of the last
+// returns the requests that have ended since.
 type Poll struct {
-	// ID is a random text that the watcher chooses.
-	ID string `json:"id"`
+	ID string `json:"id"` // a random text of up to 64 bytes
 	TraceFilter
-	// Limit is the number of requests that a gateway keeps between two polls. It keeps the newest.
-	Limit int `json:"limit"`
+	Limit int `json:"limit"` // how many requests each gateway keeps between two polls, from 1 to 2,000. It keeps the newest
 }
 
 // Validate returns an error if the poll is malformed.
@@ -33,12 +32,9 @@ func (p Poll) Validate() error {
 
 // TraceBatch is the reply to a Poll.
 type TraceBatch struct {
-	// Requests is in the order in which they ended.
-	Requests []*TracedRequest `json:"requests"`
-	// Skipped counts the requests above the limit.
-	Skipped int `json:"skipped"`
-	// Began is set if the poll has begun a watch, so that earlier requests are missing.
-	Began bool `json:"began"`
+	Requests []*TracedRequest `json:"requests"` // the requests, in the order in which they ended. `catena trace --json` prints one on each line
+	Skipped  int              `json:"skipped"`  // the number of requests above the limit
+	Began    bool             `json:"began"`    // true if a gateway has only now begun to trace
 }
 
 // Merge adds the batch of another gateway.
@@ -55,9 +51,8 @@ type Trace struct {
 
 // Coverage describes which gateways a response includes.
 type Coverage struct {
-	// Gateways is the number of those that have answered. Missing has a line for each other one.
-	Gateways int      `json:"gateways"`
-	Missing  []string `json:"missing,omitempty"`
+	Gateways int      `json:"gateways"`          // the number of gateways that have answered
+	Missing  []string `json:"missing,omitempty"` // a line for each other gateway
 }
 
 // Describe returns the coverage as the end of a sentence.

@@ -11,12 +11,9 @@ import (
 
 // TraceFilter selects requests. An empty field matches all.
 type TraceFilter struct {
-	// Bucket also matches the source of a copy.
-	Bucket string `json:"bucket,omitempty"`
-	// User is the name of a user, role or session, an ARN, an access key, "root", "anonymous" or "unknown".
-	User string `json:"user,omitempty"`
-	// Status is a code such as 404, a class such as 5xx, or "errors".
-	Status string `json:"status,omitempty"`
+	Bucket string `json:"bucket,omitempty"` // a [filter](docs/console.md#live-requests) by bucket, which also matches the source of a copy
+	User   string `json:"user,omitempty"`   // the name of a user, role or session, an ARN, an access key, `root`, `anonymous` or `unknown`
+	Status string `json:"status,omitempty"` // a code such as `404`, a class such as `5xx`, or `errors`
 }
 
 // maxFilter limits the texts of a TraceFilter, in bytes.

@@ -10,12 +10,11 @@ import (
 	"catena/s3api/policy"
 )
 
-// TracedRequest is a finished request. It has the fields of the audit log, apart from Keys and Params, which can be large.
+// TracedRequest is a finished request to S3. It omits `keys` and `params`, which can be large.
 type TracedRequest struct {
 	audit.Entry
-	// Gateway is the host that has served it.
-	Gateway  string        `json:"gateway"`
-	Duration time.Duration `json:"duration_ns"`
+	Gateway  string        `json:"gateway"`     // the host that has served it
+	Duration time.Duration `json:"duration_ns"` // how long it took, in nanoseconds
 }
 
 const s3Prefix = "arn:aws:s3:::"

@@ -11,21 +11,20 @@ var OpTrust = declare[TrustRequest, struct{}](Route{Path: "/v1/trust"})
 
 // Trust describes the secrets between the nodes.
 type Trust struct {
-	// These count the replacements. A new CA also ends all tokens.
-	CAs         uint64 `json:"replaced_cas"`
-	Tokens      uint64 `json:"token_revocations"`
-	GossipKeys  uint64 `json:"replaced_gossip_keys"`
-	JoinSecrets int    `json:"revoked_join_secrets"`
-	// Pending has the steps of replacements that the cluster is taking, and Blocked those that need an operator or an absent node.
-	Pending []string `json:"pending,omitempty"`
-	Blocked []string `json:"blocked,omitempty"`
+	CAs         uint64   `json:"replaced_cas"`         // how often the CA was replaced
+	Tokens      uint64   `json:"token_revocations"`    // how often all tokens were revoked, other than by a new CA
+	GossipKeys  uint64   `json:"replaced_gossip_keys"` // how often the gossip key was replaced
+	JoinSecrets int      `json:"revoked_join_secrets"` // the number of revoked join secrets
+	Pending     []string `json:"pending,omitempty"`    // the steps that the cluster is taking, for people
+	Blocked     []string `json:"blocked,omitempty"`    // the steps that need an operator or an absent node, for people
 }
 
 // TrustRequest is the body of POST /v1/trust.
 type TrustRequest struct {
+	// Action is `revoke_tokens`, `revoke_join_secrets`, `revoke_ca`, `revoke_gossip_key`, `replace_node_key`, `lock_node` or `unlock_node`. The
+	// status has the progress.
 	Action state.TrustKind `json:"action"`
-	// Node is the id of a node, for the actions that concern one.
-	Node string `json:"node,omitempty"`
+	Node   string          `json:"node,omitempty"` // the id of the node, for the last three
 }
 
 // Validate returns an error if the request is malformed.

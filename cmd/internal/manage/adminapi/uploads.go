@@ -15,8 +15,8 @@ const maxIdleSeconds = int64(100 * 365 * 24 * time.Hour / time.Second)
 
 // UploadTally counts unfinished multipart uploads, and one copy of their parts.
 type UploadTally struct {
-	Count int64 `json:"count"`
-	Bytes int64 `json:"bytes"`
+	Count int64 `json:"count"` // unfinished multipart uploads
+	Bytes int64 `json:"bytes"` // the size of their parts, counting one copy
 }
 
 // Add adds u to t.
@@ -24,45 +24,37 @@ func (t *UploadTally) Add(u UploadTally) { t.Count, t.Bytes = t.Count+u.Count, t
 
 // Uploads describes the unfinished multipart uploads of all buckets.
 type Uploads struct {
-	Total UploadTally `json:"total"`
-	// IdleSeconds is the longest time for which one has had no activity.
-	IdleSeconds int64 `json:"longest_idle_seconds"`
-	// Partial is why the count has ended early, or empty. There may then be more.
-	Partial string `json:"partial,omitempty"`
-	// ExpirySeconds is the time without activity after which the cluster aborts an upload, or 0 for never.
-	ExpirySeconds int64 `json:"expiry_seconds"`
+	Total       UploadTally `json:"total"`
+	IdleSeconds int64       `json:"longest_idle_seconds"` // the longest time for which one has had no new part
+	// Partial is why the count has ended early. The other fields are then lower bounds. A status counts for half a second at most.
+	Partial       string `json:"partial,omitempty"`
+	ExpirySeconds int64  `json:"expiry_seconds"` // the cluster's `upload-expiry`; 0 for never
 }
 
 // AbortUploadsRequest is the body of POST /v1/buckets/abort-uploads.
 type AbortUploadsRequest struct {
-	// Bucket is empty for all buckets.
-	Bucket string `json:"bucket"`
-	// IdleSeconds is the least time since the start and the last part of an upload. It is required, because 0 aborts all.
-	IdleSeconds *int64 `json:"idle_seconds"`
-	DryRun      bool   `json:"dry_run"`
-	// After is the Next of the previous response.
-	After []byte `json:"after"`
+	Bucket      string `json:"bucket"`       // empty for all buckets
+	IdleSeconds *int64 `json:"idle_seconds"` // required: the least time since the start and the last part of an upload
+	DryRun      bool   `json:"dry_run"`      // if true, nothing changes
+	After       []byte `json:"after"`        // `next` of the previous response
 }
 
 // AbortedUploads is the response to an AbortUploadsRequest.
 type AbortedUploads struct {
-	// Aborted has the uploads that were aborted, or would be in a dry run.
-	Aborted []AbortedUpload `json:"aborted"`
-	// These count the uploads that stay: they were active too recently, may be receiving a part, or belong to a migration.
-	Recent    UploadTally `json:"kept_recent"`
+	Aborted []AbortedUpload `json:"aborted"`     // up to 250; in a dry run, those that would be aborted
+	Recent  UploadTally     `json:"kept_recent"` // those with activity within `idle_seconds`
+	// Receiving counts those that may be receiving a part now. For 30 s after a start or a failover, that includes all idle ones.
 	Receiving UploadTally `json:"kept_receiving"`
-	Migrating UploadTally `json:"kept_migrating"`
-	// Next is empty on the last page.
-	Next []byte `json:"next,omitempty"`
+	Migrating UploadTally `json:"kept_migrating"` // those of an unfinished migration
+	Next      []byte      `json:"next,omitempty"` // repeat the request with it
 }
 
 // AbortedUpload is an upload in AbortedUploads.
 type AbortedUpload struct {
-	// Bucket is empty if the bucket was created or deleted during the request.
-	Bucket      string `json:"bucket"`
+	Bucket      string `json:"bucket"` // empty if it was created or deleted during the request
 	Key         string `json:"key"`
-	Bytes       int64  `json:"bytes"`
-	IdleSeconds int64  `json:"idle_seconds"`
+	Bytes       int64  `json:"bytes"`        // the size of its parts
+	IdleSeconds int64  `json:"idle_seconds"` // the time since its last activity
 }
 
 // Validate returns an error if the request is malformed. The cluster checks After.
