@@ -1,17 +1,18 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
 	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/rig/fixture"
 )
@@ -33,7 +34,9 @@ func TestEveryCommandWithAResultHasJSON(t *testing.T) {
 	walk(newRoot(cli.Env{}))
 }
 
-func (c *plannedCluster) NewToken(time.Duration, chain.Roles) (string, error) { return "t0ken", nil }
+func (c *plannedCluster) Token(context.Context, adminapi.TokenRequest) (adminapi.TokenResponse, error) {
+	return adminapi.TokenResponse{Token: "t0ken"}, nil
+}
 
 func TestJSONIsTheOnlyOutput(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a")

@@ -30,7 +30,8 @@ type plannedCluster struct {
 }
 
 func (c *plannedCluster) handlers() []listener.Handler {
-	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status), listener.Bind(adminapi.OpPlan, c.Plan), listener.Bind(adminapi.OpUpgrade, c.Upgrade))
+	return append(c.fakeCluster.handlers()[1:], bindStatus(c.Status),
+		listener.Bind(adminapi.OpPlan, c.Plan), listener.Bind(adminapi.OpUpgrade, c.Upgrade), listener.Bind(adminapi.OpToken, c.Token))
 }
 
 func (c *plannedCluster) Status(context.Context) (adminapi.Status, error) {
