@@ -13,5 +13,5 @@ func (e SettingError) Unwrap() error { return e.Err }
 
 // Invalid returns a SettingError whose text begins with the name.
 func Invalid(name, format string, args ...any) error {
-	return SettingError{name, fmt.Errorf("%s: %w", name, fmt.Errorf(format, args...))}
+	return SettingError{name, fmt.Errorf(name+": "+format, args...)}
 }
