@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	maxGroupsPerUser = 10
+	// MaxGroupsPerUser is the number of groups that a user can be in.
+	MaxGroupsPerUser = 10
 	maxTrustSize     = 4096
 )
 
@@ -117,8 +118,8 @@ func getAccountSummary(r *request) error {
 	}
 	r.out = element("SummaryMap",
 		usage("Users", iam.KindUser), usage("Groups", iam.KindGroup), usage("Roles", iam.KindRole), usage("Policies", iam.KindPolicy),
-		entry("AccessKeysPerUserQuota", r.snapshot.KeyQuota()), entry("GroupsPerUserQuota", maxGroupsPerUser),
-		entry("PolicySizeQuota", maxManagedSize), entry("VersionsPerPolicyQuota", MaxPolicyVersions))
+		entry("AccessKeysPerUserQuota", r.snapshot.KeyQuota()), entry("GroupsPerUserQuota", MaxGroupsPerUser),
+		entry("PolicySizeQuota", MaxManagedSize), entry("VersionsPerPolicyQuota", MaxPolicyVersions))
 	return nil
 }
 
@@ -148,8 +149,8 @@ func (r *request) changeMembership(change func([]string, string) []string) error
 		return notFound("user", name)
 	}
 	user = user.Clone()
-	if user.Groups = change(user.Groups, r.target.ID); len(user.Groups) > maxGroupsPerUser {
-		return overQuota("GroupsPerUser", maxGroupsPerUser)
+	if user.Groups = change(user.Groups, r.target.ID); len(user.Groups) > MaxGroupsPerUser {
+		return overQuota("GroupsPerUser", MaxGroupsPerUser)
 	}
 	return r.tx.Put(user)
 }

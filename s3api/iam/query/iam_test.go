@@ -179,7 +179,7 @@ func TestBadInput(t *testing.T) {
 func TestQuotas(t *testing.T) {
 	withRoot(t, func(t *testing.T, root client) {
 		root.ok("CreateUser", "UserName=u")
-		for i := range maxAttached + 1 {
+		for i := range MaxAttached + 1 {
 			root.ok("CreateGroup", fmt.Sprint("GroupName=", i))
 			root.ok("CreatePolicy", fmt.Sprint("PolicyName=", i), "PolicyDocument="+allowAll)
 		}
@@ -191,8 +191,8 @@ func TestQuotas(t *testing.T) {
 			root.fails(iam.LimitExceeded, action, nth(limit)...)
 		}
 		check(200, "CreateAccessKey", "UserName=u")
-		check(maxGroupsPerUser, "AddUserToGroup", "UserName=u GroupName=%")
-		check(maxAttached, "AttachUserPolicy", "UserName=u PolicyArn="+arn("policy/%"))
+		check(MaxGroupsPerUser, "AddUserToGroup", "UserName=u GroupName=%")
+		check(MaxAttached, "AttachUserPolicy", "UserName=u PolicyArn="+arn("policy/%"))
 		check(maxTags, "TagUser", "UserName=u Tags.member.1.Key=%")
 		check(MaxPolicyVersions-1, "CreatePolicyVersion", "PolicyArn="+arn("policy/0")+" PolicyDocument="+allowAll)
 		check(10, "PutUserPolicy", "UserName=u PolicyName=% PolicyDocument="+doc(allow("*", "arn:aws:s3:::"+strings.Repeat("x", 900))))

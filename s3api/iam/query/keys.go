@@ -10,7 +10,8 @@ import (
 	"catena/s3api/policy"
 )
 
-const maxKeyPolicySize = 16 << 10
+// MaxKeyPolicySize limits the policy of a key.
+const MaxKeyPolicySize = 16 << 10
 
 // generation returns the generation of the target's account.
 func (r *request) generation() string { return r.snapshot.Generation(r.target.Account) }
@@ -72,8 +73,8 @@ func (p params) keyPolicy() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if documentSize(document) > maxKeyPolicySize {
-		return "", overQuota("KeyPolicySize", maxKeyPolicySize)
+	if documentSize(document) > MaxKeyPolicySize {
+		return "", overQuota("KeyPolicySize", MaxKeyPolicySize)
 	}
 	var b bytes.Buffer
 	err = json.Compact(&b, []byte(document))

@@ -12,8 +12,8 @@ import (
 // MaxPolicyVersions is the number of versions that a managed policy can have.
 const MaxPolicyVersions = 5
 
-// maxManagedSize exceeds Amazon's 6,144, because policies that were written for other stores can be larger.
-const maxManagedSize = 64 << 10
+// MaxManagedSize exceeds Amazon's 6,144, because policies that were written for other stores can be larger.
+const MaxManagedSize = 64 << 10
 
 func versionID(number int) string { return fmt.Sprintf("v%d", number) }
 
@@ -38,8 +38,8 @@ func (r *request) addVersion(asDefault bool) error {
 		return err
 	case len(e.Versions) >= MaxPolicyVersions:
 		return overQuota("VersionsPerPolicy", MaxPolicyVersions)
-	case documentSize(document) > maxManagedSize:
-		return overQuota("PolicySize", maxManagedSize)
+	case documentSize(document) > MaxManagedSize:
+		return overQuota("PolicySize", MaxManagedSize)
 	}
 	e.LastVersion++
 	e.Versions = append(e.Versions, iam.Version{Number: e.LastVersion, Document: document, Created: r.now().UTC()})

@@ -11,7 +11,8 @@ import (
 const (
 	// maxInlineSize limits all inline policies of an entity together. It is Amazon's limit for roles.
 	maxInlineSize = 10240
-	maxAttached   = 20
+	// MaxAttached is the number of managed policies that an identity can have.
+	MaxAttached = 20
 )
 
 // documentSize returns the size that counts for quotas, which excludes white space outside strings.
@@ -101,8 +102,8 @@ func attachPolicy(r *request) error {
 	if err != nil {
 		return err
 	}
-	if r.target.Attached = with(r.target.Attached, id); len(r.target.Attached) > maxAttached {
-		return overQuota("PoliciesPer"+nouns[r.target.Kind], maxAttached)
+	if r.target.Attached = with(r.target.Attached, id); len(r.target.Attached) > MaxAttached {
+		return overQuota("PoliciesPer"+nouns[r.target.Kind], MaxAttached)
 	}
 	return r.save()
 }

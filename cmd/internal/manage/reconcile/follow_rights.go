@@ -7,14 +7,7 @@ import (
 	"strings"
 
 	"catena/cmd/internal/manage/iamclient"
-)
-
-// A rehearsal finds these limits of IAM too late: the plan must know them, so that no identity gets only some of its rights.
-const (
-	maxPolicies  = 20
-	maxGroups    = 10
-	maxKeyPolicy = 16 << 10
-	maxPolicy    = 64 << 10
+	"catena/s3api/iam/query"
 )
 
 var (
@@ -22,6 +15,7 @@ var (
 	validUser = regexp.MustCompile(`^[\w+.@-]{3,64}$`)
 )
 
+// plan checks some of IAM's limits itself. A rehearsal would find them too late to keep an identity from getting only some of its rights.
 func (f *follower) plan(ctx context.Context, want State) error {
 	obsolete, err := f.planPolicies(ctx, want.Policies)
 	if err != nil {
@@ -108,8 +102,8 @@ func (f *follower) planPolicies(ctx context.Context, wanted []Policy) ([]iamclie
 		t := f.newTask(writing, "policy", want.Name)
 		stored := here.take(t)
 		t.refuse("%s", want.Problem)
-		if len(want.Document) > maxPolicy {
-			t.refuse("its translation has more than %d bytes", maxPolicy)
+		if len(want.Document) > query.MaxManagedSize {
+			t.refuse("its translation has more than %d bytes", query.MaxManagedSize)
 		}
 		if err := f.planPolicy(ctx, t, want, stored.ARN); err != nil {
 			return nil, err
@@ -132,11 +126,11 @@ func (f *follower) planIdentity(e present, want Identity) {
 	for _, group := range want.Groups {
 		e.needs = append(e.needs, f.groups[group])
 	}
-	if len(want.Groups) > maxGroups {
-		e.refuse("it is in more than %d groups", maxGroups)
+	if len(want.Groups) > query.MaxGroupsPerUser {
+		e.refuse("it is in more than %d groups", query.MaxGroupsPerUser)
 	}
-	if len(policies) > maxPolicies {
-		e.refuse("it has more than %d policies", maxPolicies)
+	if len(policies) > query.MaxAttached {
+		e.refuse("it has more than %d policies", query.MaxAttached)
 	}
 	e.checkNeeds()
 	f.planRights(e, want, policies)

@@ -8,6 +8,7 @@ import (
 
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/manage/reconcile/removal"
+	"catena/s3api/iam/query"
 )
 
 const active = "Active"
@@ -118,8 +119,8 @@ func (f *follower) planKeys(ctx context.Context, owner present, wanted []Key) er
 	for _, want := range wanted {
 		t := f.newTask(writing, "key", want.ID, owner.task)
 		t.refuse("%s", want.Problem)
-		if len(want.Policy) > maxKeyPolicy {
-			t.refuse("the translation of its policy has more than %d bytes", maxKeyPolicy)
+		if len(want.Policy) > query.MaxKeyPolicySize {
+			t.refuse("the translation of its policy has more than %d bytes", query.MaxKeyPolicySize)
 		}
 		if want.ID != owner.name {
 			want.Description = strings.TrimSpace(want.Description + " " + f.keyMark())
