@@ -247,11 +247,20 @@ func (e *Entity) parsePolicies() {
 		e.parsedSize = max(e.parsedSize, e.largestOtherVersion())
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Inline)) {
-		add("inline policy "+name+" of "+string(e.Kind)+" "+e.Name, e.Inline[name])
+		add(fmt.Sprintf(inlineName, name, e.Kind, e.Name), e.Inline[name])
 	}
 	if e.damage != nil {
 		e.policies, e.trust = denyAll(e.ARN()), nil
 	}
+}
+
+// inlineName is the format of an inline policy's name in a decision. It has no ARN, and none of the names has a space.
+const inlineName = "inline policy %s of %s %s"
+
+// ParseInlineName splits the name that an inline policy has in a decision, as ParseARN does for a managed one.
+func ParseInlineName(text string) (name string, kind Kind, owner string, ok bool) {
+	_, err := fmt.Sscanf(text, inlineName, &name, &kind, &owner)
+	return name, kind, owner, err == nil
 }
 
 func (e *Entity) defaultDocument() string {

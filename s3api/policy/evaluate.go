@@ -78,7 +78,7 @@ func combine(r *Request, identity, resource *permission, sessionAllows bool) Dec
 	case !hasAccount, !sameAccount && resource.reach == reachNone:
 		return Decision{Reason: "no resource policy or ACL allows it"}
 	case identity.reach == reachNone && (!sameAccount || resource.reach < reachIdentity):
-		return Decision{Reason: "no identity policy allows it"}
+		return Decision{Reason: "no identity policy allows it", LacksIdentityAllow: true}
 	case !sessionAllows:
 		return Decision{Reason: "no session policy allows it"}
 	}

@@ -74,9 +74,9 @@ func TestTrustPolicyMustAllow(t *testing.T) {
 
 func TestDecisionNamesTheStatement(t *testing.T) {
 	set := Set{Identity: identityPolicies(t, allow("*", "data/*"), deny("Put*", "*")+`,"Sid":"Frozen"`)}
-	assert.Equal(t, Decision{Allow, "identity", 1, "", "an identity policy allows it"}, Evaluate(request(bob, "GetObject", "data/a"), &set))
-	assert.Equal(t, Decision{ExplicitDeny, "identity", 2, "Frozen", "an identity policy denies it"}, Evaluate(request(bob, "PutObject", "data/a"), &set))
-	assert.Equal(t, Decision{Reason: "no identity policy allows it"}, Evaluate(request(bob, "ListBucket", "data"), &set))
+	assert.Equal(t, Decision{Effect: Allow, Policy: "identity", Statement: 1, Reason: "an identity policy allows it"}, Evaluate(request(bob, "GetObject", "data/a"), &set))
+	assert.Equal(t, Decision{Effect: ExplicitDeny, Policy: "identity", Statement: 2, Sid: "Frozen", Reason: "an identity policy denies it"}, Evaluate(request(bob, "PutObject", "data/a"), &set))
+	assert.Equal(t, Decision{Reason: "no identity policy allows it", LacksIdentityAllow: true}, Evaluate(request(bob, "ListBucket", "data"), &set))
 }
 
 type contextFunc func(key string) []string

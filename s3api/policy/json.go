@@ -30,7 +30,7 @@ func decodeDocument(text string) (object, error) {
 		return nil, errors.New("policy seems to be UTF-16: save it as UTF-8")
 	case !utf8.ValidString(text):
 		line := slices.IndexFunc(strings.Split(text, "\n"), func(s string) bool { return !utf8.ValidString(s) })
-		return nil, fmt.Errorf("line %d: policy is not valid UTF-8", line+1)
+		return nil, &LineError{line + 1, errors.New("policy is not valid UTF-8")}
 	}
 	d := decoder{json.NewDecoder(strings.NewReader(text))}
 	d.UseNumber()
@@ -42,11 +42,11 @@ func decodeDocument(text string) (object, error) {
 		return nil, syntaxError(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("line %d: invalid JSON: %w", lineAt(text, d.InputOffset()), err)
+		return nil, &LineError{lineAt(text, d.InputOffset()), fmt.Errorf("invalid JSON: %w", err)}
 	}
 	doc, ok := v.(object)
 	if _, err := d.Token(); !ok || !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("line %d: policy must be a single JSON object", lineAt(text, d.InputOffset()))
+		return nil, &LineError{lineAt(text, d.InputOffset()), errors.New("policy must be a single JSON object")}
 	}
 	return doc, nil
 }

@@ -8,6 +8,15 @@ import (
 	"unicode/utf8"
 )
 
+// LineError is a mistake in a line of a document. Lines count from 1.
+type LineError struct {
+	Line int
+	Err  error
+}
+
+func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e *LineError) Unwrap() error { return e.Err }
+
 // fault is an error at a place in a document. Its path has the names of elements, the index of a statement,
 // and at its end perhaps an item.
 type fault struct {
@@ -53,7 +62,7 @@ func withLine(text string, err error) error {
 		}
 		offset = d.InputOffset()
 	}
-	return fmt.Errorf("line %d: %w", lineAt(text, offset), err)
+	return &LineError{lineAt(text, offset), err}
 }
 
 // seek advances d to a value in the object or list that it has just opened, or past an item. It reports whether there is one.
@@ -98,5 +107,5 @@ func syntaxError(text string) error {
 	case c >= utf8.RuneSelf:
 		cause = fmt.Sprintf("unexpected character %#U: use plain spaces and straight quotes", c)
 	}
-	return fmt.Errorf("line %d: invalid JSON: %s", lineAt(text, offset), cause)
+	return &LineError{lineAt(text, offset), errors.New("invalid JSON: " + cause)}
 }

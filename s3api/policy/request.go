@@ -117,4 +117,6 @@ type Decision struct {
 	Sid       string
 	// Reason is a constant sentence, such as "no session policy allows it".
 	Reason string
+	// LacksIdentityAllow is set if the request is denied because no identity policy allows it.
+	LacksIdentityAllow bool
 }

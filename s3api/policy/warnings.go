@@ -21,26 +21,42 @@ func CheckKey(key string) error {
 	return err
 }
 
-// Warnings describes likely mistakes in an identity policy. Parse accepts them, because Amazon does.
+// Mistake is a likely mistake in an identity policy. Parse accepts it, because Amazon does.
+type Mistake struct {
+	// Statement counts from 1. Item is its action, resource or condition key.
+	Statement int
+	Item      string
+	Message   string
+}
+
+// Warnings returns the message of each mistake.
 func (p *Policy) Warnings() (warnings []string) {
+	for _, m := range p.Mistakes() {
+		warnings = append(warnings, m.Message)
+	}
+	return warnings
+}
+
+// Mistakes returns the likely mistakes in an identity policy.
+func (p *Policy) Mistakes() (all []Mistake) {
 	for i, st := range p.statements {
-		add := func(err error) {
+		add := func(item string, err error) {
 			if err != nil {
-				warnings = append(warnings, fmt.Sprintf("statement %d: %v", i+1, err))
+				all = append(all, Mistake{Statement: i + 1, Item: item, Message: fmt.Sprintf("statement %d: %v", i+1, err)})
 			}
 		}
 		for _, action := range st.actions.patterns {
-			add(st.checkAction(action))
+			add(action.text, st.checkAction(action))
 		}
 		for _, resource := range st.resources.patterns {
-			add(checkResource(resource))
+			add(resource.text, checkResource(resource))
 		}
 		for _, c := range st.conditions {
-			add(CheckKey(c.key))
-			add(checkSessionKey(c.key))
+			add(c.key, CheckKey(c.key))
+			add(c.key, checkSessionKey(c.key))
 		}
 	}
-	return warnings
+	return all
 }
 
 // checkResource returns an error for a resource that is unlikely to match what its author means.

@@ -3,6 +3,7 @@ package rewind
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"time"
 
 	"catena/s3api/objects"
@@ -64,7 +65,7 @@ func (r *Runner) abandon(ctx context.Context, j *Job) error {
 func (r *Runner) newJob(ctx context.Context, q Request) (j Job, source objects.Bucket, err error) {
 	j = Job{Request: q, Started: truncateToMillis(r.cfg.Now())}
 	if j.At, err = ParseTime(q.When, j.Started); err != nil {
-		return j, source, &Refusal{err.Error()}
+		return j, source, &Refusal{Reason: err.Error()}
 	}
 	if source, err = r.sourceBucket(ctx, q); err != nil {
 		return j, source, err
@@ -112,8 +113,9 @@ func (r *Runner) shouldResume(ctx context.Context, j, old *Job) (bool, error) {
 		case old.ID == "" || old.Done || j.Restart:
 			return false, nil
 		case !same:
-			return false, refuse("bucket %s has an unfinished restore to %s with prefix %q: repeat that one, or abandon it with --restart",
+			reason := fmt.Sprintf("bucket %s has an unfinished restore to %s with prefix %q: repeat that one, or abandon it with --restart",
 				j.Bucket, formatTime(old.At), old.Prefix)
+			return false, &Refusal{Reason: reason, NeedsRestart: true}
 		}
 		return true, nil
 	}

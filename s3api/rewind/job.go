@@ -65,12 +65,16 @@ type Failure struct {
 const maxFailures = 20
 
 // Refusal is the error for a request that cannot succeed if it is retried. Its message is for operators.
-type Refusal struct{ Reason string }
+type Refusal struct {
+	Reason string
+	// NeedsRestart is set if an unfinished restore is in the way.
+	NeedsRestart bool
+}
 
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
-func refuse(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
+func refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
 
 // settingName returns the name of the setting that stores the job. A bucket has one restore, and one clone for each target.
 func (q Request) settingName() string {

@@ -134,7 +134,7 @@ func (p *pass) carrySettings(ctx context.Context) error {
 	result, err := p.e.Carrier.Bucket(ctx, p.mode, p.name)
 	p.e.note(result.Notes...)
 	p.leave(result.Leftovers...)
-	p.dropsACLs = slices.ContainsFunc(result.Leftovers, func(l progress.Leftover) bool { return l.Name == "policy" || l.Name == "public access block" })
+	p.dropsACLs = result.LacksRestriction
 	if p.mode == carry.Compare {
 		p.leave(pendingChanges(p.name, result)...)
 	}

@@ -153,7 +153,7 @@ func (a *API) problemOf(err error) *problem {
 	case errors.As(err, &p):
 		return p
 	case errors.As(err, &refusal):
-		return &problem{http.StatusConflict, adminapi.Problem{Code: "refused", Message: refusal.Reason}}
+		return &problem{http.StatusConflict, adminapi.Problem{Code: "refused", Message: refusal.Reason, Cause: refusal.Cause}}
 	case errors.Is(err, adminapi.ErrRemoved):
 		return &problem{http.StatusGone, adminapi.Problem{Code: "removed", Message: err.Error()}}
 	case errors.Is(err, adminapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):

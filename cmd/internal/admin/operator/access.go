@@ -250,7 +250,7 @@ func (o *Operator) Simulate(ctx context.Context, in adminapi.SimulateRequest) (a
 		return adminapi.Decision{}, accessError(err)
 	}
 	d, err := a.Authorizer.Simulate(ctx, access.Simulation{Identity: id, Action: in.Action, Bucket: in.Bucket, Key: in.Key, Keys: in.Context})
-	out := adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
+	out := adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid, LacksIdentityAllow: d.LacksIdentityAllow}
 	if err == nil && in.Bucket != "" {
 		_, err := a.srv.Backend.Bucket(ctx, in.Bucket)
 		out.BucketMissing = objects.KindOf(err) == objects.KindNoSuchBucket
@@ -280,7 +280,7 @@ func accessError(err error) error {
 	case e.Status == http.StatusInternalServerError:
 		return err
 	default:
-		return &adminapi.Refusal{Reason: string(e.Code) + ": " + e.Message}
+		return &adminapi.Refusal{Cause: string(e.Code), Reason: string(e.Code) + ": " + e.Message}
 	}
 }
 

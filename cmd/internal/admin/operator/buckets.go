@@ -135,7 +135,11 @@ func RewindBucket(ctx context.Context, r *rewind.Runner, in adminapi.RewindReque
 func bucketError(err error) error {
 	var refusal *rewind.Refusal
 	if errors.As(err, &refusal) {
-		return &adminapi.Refusal{Reason: refusal.Reason}
+		out := &adminapi.Refusal{Reason: refusal.Reason}
+		if refusal.NeedsRestart {
+			out.Cause = adminapi.CauseUnfinishedRestore
+		}
+		return out
 	}
 	switch objects.KindOf(err) {
 	case objects.KindUnavailable, objects.KindUnknown, objects.KindSlowDown, objects.KindConflict:

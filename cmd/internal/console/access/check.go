@@ -2,7 +2,7 @@ package access
 
 import (
 	"encoding/json"
-	"regexp"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -21,11 +21,6 @@ type finding struct {
 // maxWarnings limits the work for a policy that repeats a mistake thousands of times.
 const maxWarnings = 20
 
-var (
-	errorLine        = regexp.MustCompile(`(?s)^line (\d+): (.*)`)
-	warningStatement = regexp.MustCompile(`^statement (\d+): [^"]*("[^"]*")?`)
-)
-
 func checkPolicy(r *web.Request) error {
 	kind, err := strconv.ParseUint(r.FormValue("kind"), 10, 8)
 	if err != nil || policy.Kind(kind) > policy.TrustPolicy {
@@ -40,31 +35,25 @@ func check(text string, kind policy.Kind, bucket string) []finding {
 	switch _, p, err := policy.Accept(text, kind, bucket); {
 	case err != nil:
 		f := finding{Message: err.Error(), IsError: true}
-		if m := errorLine.FindStringSubmatch(f.Message); m != nil {
-			f.Line, _ = strconv.Atoi(m[1])
-			f.Message = m[2]
+		if e, ok := errors.AsType[*policy.LineError](err); ok {
+			f.Line, f.Message = e.Line, e.Err.Error()
 		}
 		findings = append(findings, f)
 	case kind == policy.BucketPolicy && p.IsPublic():
 		findings = append(findings, finding{Message: "this policy is public: it gives access to people without a key"})
 	case kind == policy.IdentityPolicy:
-		warnings := p.Warnings()
-		for _, w := range warnings[:min(len(warnings), maxWarnings)] {
-			findings = append(findings, finding{Line: warningLine(text, w), Message: w})
+		mistakes := p.Mistakes()
+		for _, m := range mistakes[:min(len(mistakes), maxWarnings)] {
+			findings = append(findings, finding{Line: mistakeLine(text, m), Message: m.Message})
 		}
 	}
 	return findings
 }
 
-// warningLine returns the line of the text that a warning quotes, or else the first line of its statement.
-func warningLine(text, warning string) int {
-	m := warningStatement.FindStringSubmatch(warning)
-	if m == nil {
-		return 0
-	}
-	n, _ := strconv.Atoi(m[1])
-	source, line := statementAt(text, n)
-	if before, _, found := strings.Cut(strings.ToLower(source), strings.ToLower(m[2])); found {
+// mistakeLine returns the line of a mistake's item, or else the first line of its statement.
+func mistakeLine(text string, m policy.Mistake) int {
+	source, line := statementAt(text, m.Statement)
+	if before, _, found := strings.Cut(strings.ToLower(source), strings.ToLower(strconv.Quote(m.Item))); found {
 		line += strings.Count(before, "\n")
 	}
 	return line

@@ -79,7 +79,7 @@ func (p whyPage) explain(r *web.Request, api *listener.API) (*answer, error) {
 	if p.Who == "" {
 		var d policy.Decision
 		d, err = r.DecideS3(access.Simulation{Action: in.Action, Bucket: in.Bucket, Key: in.Key, Keys: in.Context})
-		a.Decision = adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid}
+		a.Decision = adminapi.Decision{Effect: d.Effect.String(), Reason: d.Reason, Policy: d.Policy, Statement: d.Statement, Sid: d.Sid, LacksIdentityAllow: d.LacksIdentityAllow}
 	} else if in.Principal, err = principalOf(r, p.Who); err == nil {
 		a.Principal = in.Principal
 		a.Decision, err = adminapi.OpSimulate.Call(r.Context(), api.Direct(r.Caller()), in)
@@ -90,7 +90,7 @@ func (p whyPage) explain(r *web.Request, api *listener.API) (*answer, error) {
 	a.IsAllowed = a.Effect == policy.Allow.String()
 	if a.Policy != "" {
 		a.findSource(r, in.Bucket)
-	} else if !a.IsAllowed && strings.Contains(a.Reason, "identity policy") {
+	} else if a.LacksIdentityAllow {
 		a.Missing = missingAllow(in)
 	}
 	return a, nil
@@ -119,17 +119,17 @@ func principalOf(r *web.Request, who string) (string, error) {
 	return e.ARN, err
 }
 
-var inlineName = regexp.MustCompile(`^inline policy (\S+) of (user|group|role) (\S+)$`)
+var clientKinds = map[iam.Kind]iamclient.Kind{iam.KindUser: iamclient.User, iam.KindGroup: iamclient.Group, iam.KindRole: iamclient.Role}
 
 // findSource reads the deciding policy as the user. The answer stands without it.
 func (a *answer) findSource(r *web.Request, bucket string) {
 	var d document
 	var err error
-	switch m := inlineName.FindStringSubmatch(a.Policy); {
+	switch name, kind, owner, isInline := iam.ParseInlineName(a.Policy); {
 	case iam.ParseARN(a.Policy) != nil:
 		d, err = loadManaged(r, a.Policy)
-	case m != nil && strings.Contains(a.Principal, "::"+r.User.Identity.Principal.Account+":"):
-		d, err = loadInline(r, iamclient.Identity{Kind: iamclient.Kind(strings.ToUpper(m[2][:1]) + m[2][1:]), Name: m[3]}, m[1])
+	case isInline && strings.Contains(a.Principal, "::"+r.User.Identity.Principal.Account+":"):
+		d, err = loadInline(r, iamclient.Identity{Kind: clientKinds[kind], Name: owner}, name)
 	case a.Policy == s3ARN+bucket:
 		if d, err = loadBucketPolicy(r, bucket); err != nil && !mayExplainOthers(r) {
 			a.Statement, a.Sid = 0, "" // the bucket may belong to another account

@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -22,7 +23,8 @@ type restorePage struct {
 
 // HasConflict reports whether an unfinished restore is in the way.
 func (p restorePage) HasConflict() bool {
-	return strings.Contains(web.Message(p.Err), "unfinished restore")
+	refusal, ok := errors.AsType[*adminapi.Refusal](p.Err)
+	return ok && refusal.Cause == adminapi.CauseUnfinishedRestore
 }
 
 // Exact formats a time for a request.

@@ -123,6 +123,8 @@ type Decision struct {
 	Statement     int    `json:"statement,omitempty"`      // the position of the statement in it, from 1
 	Sid           string `json:"sid,omitempty"`            // that statement's `Sid`
 	BucketMissing bool   `json:"bucket_missing,omitempty"` // true if the bucket does not exist
+
+	LacksIdentityAllow bool `json:"lacks_identity_allow,omitempty"` // true if the request is denied because no identity policy allows it
 }
 
 // Validate returns an error if the request is malformed.

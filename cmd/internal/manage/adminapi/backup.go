@@ -47,7 +47,7 @@ func (r GiveUpRequest) Validate() error {
 	case len(r.Stores) == 0:
 		return errors.New("stores is required")
 	case !r.AcceptDataLoss:
-		return &Refusal{"writes that only these stores have are lost, even if they return: confirm with --i-accept-data-loss"}
+		return &Refusal{Reason: "writes that only these stores have are lost, even if they return: confirm with --i-accept-data-loss"}
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func responseError(r *Route, status int, response []byte) error {
 	}
 	switch p.Code {
 	case "refused":
-		return &Refusal{p.Message}
+		return &Refusal{Reason: p.Message, Cause: p.Cause}
 	case "not_found":
 		return unknownPathError(p.Message)
 	case "removed":

@@ -9,7 +9,14 @@ var ErrUnavailable = errors.New("the masters have no leader: try again in a mome
 var ErrRemoved = errors.New("this node was removed from the cluster: ask another one")
 
 // Refusal is the error for a valid request that the cluster refuses.
-type Refusal struct{ Reason string }
+type Refusal struct {
+	Reason string
+	// Cause is optional, and is for programs: an error code of IAM, or CauseUnfinishedRestore.
+	Cause string
+}
+
+// CauseUnfinishedRestore means that the request needs RewindRequest.Restart.
+const CauseUnfinishedRestore = "UnfinishedRestore"
 
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
@@ -29,6 +36,7 @@ func (e unknownPathError) Error() string { return string(e) }
 
 // Problem is the response to a request that failed.
 type Problem struct {
-	Code    string `json:"code"`    // one of the [codes](#errors)
-	Message string `json:"message"` // for people
+	Code    string `json:"code"`            // one of the [codes](#errors)
+	Message string `json:"message"`         // for people
+	Cause   string `json:"cause,omitempty"` // the cause of a refusal, for programs: an error code of IAM, or `UnfinishedRestore`
 }

@@ -32,7 +32,7 @@ func (r ForceRequest) Validate() error {
 	case r.Chain == 0 || r.Epoch.IsZero() || r.Replica == Replica{}:
 		return errors.New("chain, epoch and replica are required")
 	case !r.AcceptDataLoss:
-		return &Refusal{"a forced start may lose acknowledged writes: confirm with --i-accept-data-loss"}
+		return &Refusal{Reason: "a forced start may lose acknowledged writes: confirm with --i-accept-data-loss"}
 	case strings.TrimSpace(r.Reason) == "":
 		return errors.New("the reason is missing; it is kept permanently")
 	case len(r.Reason) > maxReason:

@@ -1,6 +1,7 @@
 package iamclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -68,5 +69,11 @@ func (r Remote) KeyOwner(ctx context.Context, id string) (string, error) {
 // HasCode reports whether err is a refusal of the admin API with one of IAM's error codes.
 func HasCode(err error, codes ...string) bool {
 	refusal, ok := errors.AsType[*adminapi.Refusal](err)
-	return ok && slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(refusal.Reason, code+":") })
+	return ok && slices.Contains(codes, cmp.Or(refusal.Cause, codeInText(refusal)))
+}
+
+// codeInText returns the code in a refusal of release 0.3 or earlier, which sends it only in front of the reason.
+func codeInText(refusal *adminapi.Refusal) string {
+	code, _, _ := strings.Cut(refusal.Reason, ":")
+	return code
 }

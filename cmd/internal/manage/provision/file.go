@@ -211,8 +211,11 @@ func (d *decoder) document(dst *string) func(node) {
 			text = string(raw)
 		}
 		stored, p, err := policy.Accept(text, policy.IdentityPolicy, "")
+		if e, ok := errors.AsType[*policy.LineError](err); ok && e.Line == 1 { // a document in YAML becomes one line
+			err = e.Err
+		}
 		if err != nil {
-			d.failf(n, "%s: %s", n.name, strings.TrimPrefix(err.Error(), "line 1: "))
+			d.failf(n, "%s: %v", n.name, err)
 			return
 		}
 		for _, w := range p.Warnings() {

@@ -162,8 +162,8 @@ func (a *Addition) addKey(ctx context.Context, t *task, owner string, want Key) 
 		return nil
 	case i < 0:
 		holder, err := a.planNewKey(ctx, t, owner, want)
-		if holder != "" { // with this code the entry is tried again, in case another applier has just created the key
-			return refusal("EntityAlreadyExists: The access key belongs to %s.", holder)
+		if holder != "" { // with this cause the entry is tried again, in case another applier has just created the key
+			return &adminapi.Refusal{Cause: "EntityAlreadyExists", Reason: "EntityAlreadyExists: The access key belongs to " + holder + "."}
 		}
 		return err
 	case all[i].Status != active:

@@ -131,9 +131,9 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 			continue
 		}
 		if v := r.source[s]; v.problem() != "" {
-			r.leave(s.Name, v.problem())
+			r.leaveSetting(s, v.problem())
 		} else if v.doc != nil && v.doc.hasEffect() {
-			r.leave(s.Name, "Catena does not have this feature")
+			r.leaveSetting(s, "Catena does not have this feature")
 		}
 	}
 	if err := r.carryQuota(ctx); err != nil {
@@ -184,9 +184,14 @@ func (r *bucketRun) leave(name, reason string) {
 	r.Leftovers = append(r.Leftovers, progress.Leftover{Bucket: r.bucket, Kind: "setting", Name: name, Reason: reason})
 }
 
+func (r *bucketRun) leaveSetting(s *setting, reason string) {
+	r.leave(s.Name, reason)
+	r.LacksRestriction = r.LacksRestriction || s == bucketsetting.Policy || s == bucketsetting.AccessBlock
+}
+
 func (r *bucketRun) fail(s *setting, reason string) {
 	r.failed = append(r.failed, s)
-	r.leave(s.Name, reason)
+	r.leaveSetting(s, reason)
 }
 
 func (r *bucketRun) changed(name string, isSet bool) {
@@ -204,7 +209,7 @@ func (r *bucketRun) wanted(s *setting) (doc []byte) {
 	case v.policy != "":
 		doc, err = r.convertPolicy(v.policy)
 	case v.doc != nil:
-		doc, err = convert(s, v.doc, func(reason string) { r.leave(s.Name, reason) })
+		doc, err = convert(s, v.doc, func(reason string) { r.leaveSetting(s, reason) })
 	case s == bucketsetting.Ownership && r.source[bucketsetting.ACL].normalize(bucketsetting.ACL) != nil:
 		doc = s3xml.OwnershipControls("ObjectWriter").AppendXML(nil)
 	}
@@ -254,7 +259,7 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 		return nil
 	case r.here[s].isDenied:
 		// The setting does not count as failed, or each pass would remove the policy that the previous one has set.
-		r.leave(s.Name, "it cannot be compared, because the bucket's policy denies this connection to Catena")
+		r.leaveSetting(s, "it cannot be compared, because the bucket's policy denies this connection to Catena")
 		return nil
 	case bytes.Equal(want, has) && s == bucketsetting.Encryption:
 		return r.storeDefault(ctx, want)

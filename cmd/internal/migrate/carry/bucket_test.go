@@ -163,10 +163,10 @@ func TestABucketIsNotPublicWithoutItsDeny(t *testing.T) {
 		"publicAccessBlock": {failure(403, "AccessDenied"), []string{"public access block", "policy", "ACL"}},
 	} {
 		f.answers = map[string]string{"policy": string(policyOf(allow)), "acl": samples["acl"]}
-		f.converge(f.bucket)
+		require.False(t, f.converge(f.bucket).LacksRestriction)
 		require.True(t, f.send("", "", "GET /data").isOK())
 		f.answers[query] = c.answer
-		f.converge(f.bucket, c.left...)
+		require.True(t, f.converge(f.bucket, c.left...).LacksRestriction)
 		require.True(t, f.send("", "", "GET /data").isDenied())
 	}
 }

@@ -48,6 +48,8 @@ type Result struct {
 	// Changes has a phrase for each write that Apply has made, or would make.
 	Changes   []string
 	Leftovers []progress.Leftover
+	// LacksRestriction is set if a setting that may restrict public objects has not arrived whole.
+	LacksRestriction bool
 	// Notes are for the operator, and do not keep a migration from finishing.
 	Notes []string
 	// Checked has a phrase for each independent check that has passed, and Unknown one for each thing that could not be checked.
