@@ -19,7 +19,7 @@ func (r *request) requireUpgrade() error {
 func (c *Cluster) SetVersioning(ctx context.Context, bucket string, v objects.Versioning) error {
 	r := c.request("set versioning", bucket, "")
 	return r.changeRecord(ctx, func(rec *tablet.Record) error {
-		if rec.Lock.Enabled && v != objects.VersioningEnabled {
+		if !bucketLockOfRow(rec.Lock).Allows(v) {
 			return r.fail(objects.KindBucketState, "object lock is enabled, so versioning cannot be suspended", nil)
 		}
 		rec.Versioning = tablet.Versioning(v)

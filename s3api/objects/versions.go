@@ -86,6 +86,9 @@ type BucketLock struct {
 	Days, Years int
 }
 
+// Allows reports whether a bucket with this configuration may have a state of versioning.
+func (l BucketLock) Allows(v Versioning) bool { return !l.Enabled || v == VersioningEnabled }
+
 // Tag is a tag of an object or a bucket.
 type Tag struct{ Key, Value string }
 

@@ -104,14 +104,16 @@ func (x *edit) create(ctx context.Context) (err error) {
 }
 
 func (x *edit) setVersioning(ctx context.Context) error {
-	text, state := "enable versioning", objects.VersioningEnabled
-	switch want := x.spec.Versioned; {
-	case want == nil || *want == (x.bucket.Versioning == objects.VersioningEnabled):
+	want := x.spec.Versioned
+	if want == nil || *want == (x.bucket.Versioning == objects.VersioningEnabled) {
 		return nil
-	case x.bucket.Lock.Enabled:
-		return s3err.NewMessage(s3err.InvalidBucketState, "A bucket with object lock must stay versioned.")
-	case !*want:
+	}
+	text, state := "enable versioning", objects.VersioningEnabled
+	if !*want {
 		text, state = "suspend versioning", objects.VersioningSuspended
+	}
+	if !x.bucket.Lock.Allows(state) { // the backend would refuse too, but a dry run does not reach it
+		return s3err.NewMessage(s3err.InvalidBucketState, "A bucket with object lock must stay versioned.")
 	}
 	return x.change(text, func() error { return x.Backend.SetVersioning(ctx, x.spec.Name, state) })
 }
