@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/target"
 )
@@ -36,11 +36,11 @@ type bucket struct {
 	allowedAfter    string
 
 	mu  sync.Mutex
-	doc progress.Bucket
+	doc adminapi.Progress
 	// current is the running pass or nil, and last the outcome of the last complete one.
 	current *pass
 	last    outcome
-	copied  progress.Count
+	copied  adminapi.ProgressCount
 	// unserved has the versions that were on the source's drives, and that it has denied having.
 	unserved map[versionName]bool
 	meter    meter
@@ -50,7 +50,7 @@ type bucket struct {
 func (e *Engine) newBucket(name string) *bucket {
 	b := &bucket{e: e, name: name, turn: make(chan struct{}, 1), unserved: map[versionName]bool{}}
 	b.owned, b.disown = context.WithCancelCause(context.Background())
-	b.doc = progress.Bucket{Phase: progress.Copying, Choices: e.Choices, Total: e.earlier[name].Progress.Total}
+	b.doc = adminapi.Progress{Phase: adminapi.PhaseCopying, Choices: e.Choices, Total: e.earlier[name].Progress.Total}
 	return b
 }
 
@@ -137,11 +137,11 @@ func (b *bucket) save(ctx context.Context) error {
 const savedLeftovers = 20
 
 // document returns the progress, in a size that the server accepts.
-func (b *bucket) document() progress.Bucket {
+func (b *bucket) document() adminapi.Progress {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	doc := b.doc
-	if loss := b.e.identityLoss.Load(); loss != nil && doc.Error == "" && doc.Phase != progress.Finished {
+	if loss := b.e.identityLoss.Load(); loss != nil && doc.Error == "" && doc.Phase != adminapi.PhaseFinished {
 		doc.Error = loss.Error()
 	}
 	doc.Updated, doc.Error = time.Now(), fmt.Sprintf("%.1000s", doc.Error)
@@ -150,7 +150,7 @@ func (b *bucket) document() progress.Bucket {
 			doc.Checked = p.listed.Objects
 		}
 		doc.Total = atLeast(doc.Total, p.listed)
-		doc.Arrived = atLeast(doc.Arrived, progress.Count{Objects: p.arrived.Objects, Bytes: min(doc.Total.Bytes, p.arrived.Bytes+b.pending.Load())})
+		doc.Arrived = atLeast(doc.Arrived, adminapi.ProgressCount{Objects: p.arrived.Objects, Bytes: min(doc.Total.Bytes, p.arrived.Bytes+b.pending.Load())})
 	}
 	for n := min(len(doc.Leftovers), savedLeftovers); n > 0; n /= 2 {
 		doc.Leftovers = doc.Leftovers[:n]
@@ -162,6 +162,6 @@ func (b *bucket) document() progress.Bucket {
 	return doc
 }
 
-func atLeast(a, b progress.Count) progress.Count {
-	return progress.Count{Objects: max(a.Objects, b.Objects), Bytes: max(a.Bytes, b.Bytes)}
+func atLeast(a, b adminapi.ProgressCount) adminapi.ProgressCount {
+	return adminapi.ProgressCount{Objects: max(a.Objects, b.Objects), Bytes: max(a.Bytes, b.Bytes)}
 }

@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"slices"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/s3api/route"
 )
@@ -35,7 +35,7 @@ func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error
 	for _, name := range names {
 		switch record, exists := e.earlier[name]; {
 		case options.mode == carry.Compare && !exists:
-			e.leftovers = append(e.leftovers, progress.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
+			e.leftovers = append(e.leftovers, adminapi.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
 			continue
 		case options.mode == carry.Plan && record.IsFinished():
 			e.note("bucket " + name + " has already been migrated")
@@ -46,7 +46,7 @@ func (e *Engine) survey(ctx context.Context, options passOptions) (Report, error
 			}
 		}
 		b := e.newBucket(name)
-		b.doc.Phase = progress.Comparing
+		b.doc.Phase = adminapi.PhaseComparing
 		e.add(b)
 	}
 	defer e.watch(ctx)()

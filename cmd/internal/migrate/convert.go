@@ -5,15 +5,17 @@ import (
 	"slices"
 	"strings"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/target"
 	"catena/s3api/objects"
 )
 
 const metaPrefix = "x-amz-meta-"
 
-func countOf(v plan.Version) progress.Count { return progress.Count{Objects: 1, Bytes: v.Size} }
+func countOf(v plan.Version) adminapi.ProgressCount {
+	return adminapi.ProgressCount{Objects: 1, Bytes: v.Size}
+}
 
 func headerFields(h *objects.Headers) map[string]*string {
 	return map[string]*string{

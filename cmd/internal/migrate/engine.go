@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/drives"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/source"
@@ -30,13 +30,13 @@ type Config struct {
 	Carrier  *carry.Carrier
 	// Buckets has the buckets to work on. With AllBuckets, the source's are added.
 	Buckets []string
-	progress.Choices
+	adminapi.Choices
 	// AcceptRemovals lets a pass remove many versions, although the source may have lost them.
 	AcceptRemovals bool
 	// Concurrency bounds the objects and parts in flight.
 	Concurrency int
 	// Show receives the sum of all progress each second, and Say a line for the operator. Both are called concurrently.
-	Show func(progress.Bucket)
+	Show func(adminapi.Progress)
 	Say  func(string)
 }
 
@@ -48,7 +48,7 @@ type Engine struct {
 	// earlier has the migrations from this source as they were at the start.
 	earlier map[string]Record
 	// leftovers has those of the last round that belong to no pass.
-	leftovers   []progress.Leftover
+	leftovers   []adminapi.Leftover
 	isFollowing bool
 	// drives is nil without SourceDirs.
 	drives *drives.Drives
@@ -68,9 +68,9 @@ type Engine struct {
 // Record is a migration as the server knows it.
 type Record struct {
 	target.Migration
-	Progress progress.Bucket `json:"progress"`
+	Progress adminapi.Progress `json:"progress"`
 	// Here is Catena's own count of the bucket, which the caller adds. It is nil if it is unknown.
-	Here *progress.Count `json:"here,omitempty"`
+	Here *adminapi.ProgressCount `json:"here,omitempty"`
 }
 
 // IsFinished reports whether the bucket is open.
@@ -95,7 +95,7 @@ func Records(ctx context.Context, c *target.Client, retryFor time.Duration) ([]R
 			}
 		}
 		if r.IsFinished() {
-			r.Progress.Phase = progress.Finished
+			r.Progress.Phase = adminapi.PhaseFinished
 		}
 	}
 	return records, nil

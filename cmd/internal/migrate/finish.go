@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
@@ -129,7 +129,7 @@ func (p *pass) isQuiet(ctx context.Context) (bool, error) {
 }
 
 // compareSettings returns what has changed in settings and identities during the round. It adds the leftovers of the identities.
-func (e *Engine) compareSettings(ctx context.Context) ([]progress.Leftover, error) {
+func (e *Engine) compareSettings(ctx context.Context) ([]adminapi.Leftover, error) {
 	result, err := e.identities(ctx, carry.Compare)
 	if err != nil {
 		return nil, err
@@ -166,11 +166,11 @@ func (e *Engine) open(ctx context.Context) error {
 	}
 	return eachBucket(e.all(), func(b *bucket) error {
 		doc := b.document()
-		doc.Phase = progress.Finished
+		doc.Phase = adminapi.PhaseFinished
 		if err := b.write(ctx, func(run *target.Run) error { return run.Finish(ctx, doc) }); err != nil {
 			return err
 		}
-		b.update(func() { b.doc.Phase = progress.Finished })
+		b.update(func() { b.doc.Phase = adminapi.PhaseFinished })
 		b.disown(target.ErrFinished)
 		e.Say("bucket " + b.name + " is open for writing")
 		return nil

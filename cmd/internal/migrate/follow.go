@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/retry"
 )
 
@@ -126,7 +126,7 @@ func (e *Engine) followRound(ctx context.Context, thorough bool) (bool, error) {
 			hasChanged.Store(true)
 		}
 		if err == nil {
-			b.update(func() { b.doc.Phase = progress.Following })
+			b.update(func() { b.doc.Phase = adminapi.PhaseFollowing })
 			if p.isAbsent {
 				err = errAbsent
 			}
@@ -162,9 +162,9 @@ func (e *Engine) awaitSuccessor(ctx context.Context) error {
 			doc := records[i].Progress
 			b.update(func() { b.doc = doc })
 			switch phase := doc.PhaseAt(time.Now()); {
-			case phase == progress.Copying:
+			case phase == adminapi.PhaseCopying:
 				isDone = false
-			case phase != progress.Finished || doc.LeftoverCount > 0 || doc.Error != "" || doc.WithoutSource:
+			case phase != adminapi.PhaseFinished || doc.LeftoverCount > 0 || doc.Error != "" || doc.WithoutSource:
 				return fmt.Errorf("another command has taken over bucket %s (%s)", b.name, doc.Summary(time.Now()))
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/retry"
 )
 
@@ -23,13 +23,13 @@ type meter []sample
 
 type sample struct {
 	at   time.Time
-	work progress.Count
+	work adminapi.ProgressCount
 }
 
 // measure adds a sample of the work done so far, and sets the estimates of doc.
-func (m *meter) measure(doc *progress.Bucket, work progress.Count) {
+func (m *meter) measure(doc *adminapi.Progress, work adminapi.ProgressCount) {
 	*m = append((*m)[max(0, len(*m)-meterSamples):], sample{doc.Updated, work})
-	weight := func(c progress.Count) float64 { return float64(c.Bytes + c.Objects*objectWeight) }
+	weight := func(c adminapi.ProgressCount) float64 { return float64(c.Bytes + c.Objects*objectWeight) }
 	first := (*m)[0]
 	seconds, done := doc.Updated.Sub(first.at).Seconds(), weight(work)-weight(first.work)
 	doc.BytesPerSecond, doc.SecondsLeft = 0, 0
@@ -46,7 +46,7 @@ func (e *Engine) watch(ctx context.Context) (stop func()) {
 	stopSaving := every(ctx, saveEvery, func(ctx context.Context) {
 		for _, b := range e.owned() {
 			var isDue bool
-			b.update(func() { isDue = b.current != nil || time.Since(b.saved) > progress.Heartbeat-saveEvery })
+			b.update(func() { isDue = b.current != nil || time.Since(b.saved) > adminapi.ProgressHeartbeat-saveEvery })
 			if isDue {
 				_ = b.save(ctx) // a lasting failure also fails the pass
 			}
@@ -59,13 +59,13 @@ func (e *Engine) watch(ctx context.Context) (stop func()) {
 }
 
 // measure updates the estimates of each bucket, and returns the sum of all progress.
-func (e *Engine) measure(total *meter) progress.Bucket {
-	sum := progress.Bucket{Phase: progress.Copying, Updated: time.Now()}
-	var allWork progress.Count
+func (e *Engine) measure(total *meter) adminapi.Progress {
+	sum := adminapi.Progress{Phase: adminapi.PhaseCopying, Updated: time.Now()}
+	var allWork adminapi.ProgressCount
 	for i, b := range e.all() {
 		doc := b.document()
 		b.update(func() {
-			work := progress.Count{Objects: b.copied.Objects, Bytes: b.transferred.Load()}
+			work := adminapi.ProgressCount{Objects: b.copied.Objects, Bytes: b.transferred.Load()}
 			allWork.Add(work)
 			b.meter.measure(&doc, work)
 			b.doc.BytesPerSecond, b.doc.SecondsLeft = doc.BytesPerSecond, doc.SecondsLeft
@@ -95,7 +95,7 @@ func (e *Engine) count(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		var total progress.Count
+		var total adminapi.ProgressCount
 		for v, err := range src.List(ctx, "") {
 			total.Add(countOf(v))
 			b.update(func() {

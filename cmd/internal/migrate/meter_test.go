@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 )
 
 func TestEstimateFollowsTheRecentRate(t *testing.T) {
 	var m meter
-	doc := progress.Bucket{Phase: progress.Copying, Total: progress.Count{Objects: 1, Bytes: 1200 << 20}}
+	doc := adminapi.Progress{Phase: adminapi.PhaseCopying, Total: adminapi.ProgressCount{Objects: 1, Bytes: 1200 << 20}}
 	for _, rate := range []int64{10 << 20, 1 << 20} {
 		for range 100 {
 			doc.Updated = doc.Updated.Add(time.Second)
@@ -30,7 +30,7 @@ func TestEstimateFollowsTheRecentRate(t *testing.T) {
 func TestDocumentFitsTheServer(t *testing.T) {
 	b := New(Config{}, nil).newBucket("bucket")
 	b.doc.Error = strings.Repeat("<", 50_000)
-	b.doc.Leftovers = slices.Repeat([]progress.Leftover{{Name: strings.Repeat("<", 1024)}}, 100)
+	b.doc.Leftovers = slices.Repeat([]adminapi.Leftover{{Name: strings.Repeat("<", 1024)}}, 100)
 	text, err := json.Marshal(b.document())
 	require.NoError(t, err)
 	require.Less(t, len(text), protocol.MaxProgress)

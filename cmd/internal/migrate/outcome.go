@@ -5,8 +5,8 @@ import (
 	"hash/maphash"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/progress"
 )
 
 // maxLeftovers bounds the leftovers of a bucket that are kept by name.
@@ -16,14 +16,14 @@ var fingerprintSeed = maphash.MakeSeed()
 
 // outcome is what a pass has found.
 type outcome struct {
-	listed, arrived progress.Count
+	listed, arrived adminapi.ProgressCount
 	lastWrite       time.Time
-	leftovers       []progress.Leftover
+	leftovers       []adminapi.Leftover
 	leftoverCount   int64
 	// changes counts the writes, of which lastChange is one. doubts counts the leftovers that another pass may resolve, and
 	// failures those of them that a write at the source does not explain.
 	changes, doubts, failures int64
-	lastChange                progress.Leftover
+	lastChange                adminapi.Leftover
 	// fingerprint identifies the changes and doubts. If two passes have the same, a third would not help.
 	fingerprint uint64
 	// windows has the keys after which some stretches with changes begin, by their number.
@@ -35,11 +35,11 @@ type outcome struct {
 	findings []finding
 }
 
-func (p *pass) item(kind, name, reason string) progress.Leftover {
-	return progress.Leftover{Bucket: p.name, Kind: kind, Name: name, Reason: reason}
+func (p *pass) item(kind, name, reason string) adminapi.Leftover {
+	return adminapi.Leftover{Bucket: p.name, Kind: kind, Name: name, Reason: reason}
 }
 
-func (p *pass) object(v plan.Version, reason string) progress.Leftover {
+func (p *pass) object(v plan.Version, reason string) adminapi.Leftover {
 	l := p.item("object", v.Key, reason)
 	if v.ID != plan.NullID {
 		l.Version = v.ID
@@ -48,7 +48,7 @@ func (p *pass) object(v plan.Version, reason string) progress.Leftover {
 }
 
 // leave records what has not arrived.
-func (p *pass) leave(leftovers ...progress.Leftover) {
+func (p *pass) leave(leftovers ...adminapi.Leftover) {
 	p.update(func() {
 		p.leftoverCount += int64(len(leftovers))
 		p.leftovers = append(p.leftovers, leftovers[:min(len(leftovers), maxLeftovers-len(p.leftovers))]...)
@@ -56,7 +56,7 @@ func (p *pass) leave(leftovers ...progress.Leftover) {
 }
 
 // doubt records a leftover that another pass may resolve. state tells this occurrence from others.
-func (p *pass) doubt(l progress.Leftover, state ...any) {
+func (p *pass) doubt(l adminapi.Leftover, state ...any) {
 	p.leave(l)
 	p.update(func() {
 		p.doubts++
@@ -65,7 +65,7 @@ func (p *pass) doubt(l progress.Leftover, state ...any) {
 }
 
 // change records a write, and the difference that has caused it.
-func (p *pass) change(l progress.Leftover, state ...any) {
+func (p *pass) change(l adminapi.Leftover, state ...any) {
 	sum := maphash.String(fingerprintSeed, fmt.Sprint(l.Name, l.Version, l.Reason, state))
 	p.update(func() { p.changes, p.lastChange, p.fingerprint = p.changes+1, l, p.fingerprint+sum })
 }

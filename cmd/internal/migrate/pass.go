@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )
@@ -79,7 +79,7 @@ func (b *bucket) runPass(ctx context.Context, options passOptions) (*pass, error
 
 // record makes a complete pass the bucket's last one.
 func (p *pass) record() {
-	slices.SortStableFunc(p.leftovers, func(a, b progress.Leftover) int {
+	slices.SortStableFunc(p.leftovers, func(a, b adminapi.Leftover) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
 	p.update(func() {
@@ -142,9 +142,9 @@ func (p *pass) carrySettings(ctx context.Context) error {
 }
 
 // pendingChanges returns the changes that a comparison has found necessary.
-func pendingChanges(bucket string, result carry.Result) (leftovers []progress.Leftover) {
+func pendingChanges(bucket string, result carry.Result) (leftovers []adminapi.Leftover) {
 	for _, change := range result.Changes {
-		leftovers = append(leftovers, progress.Leftover{Bucket: bucket, Kind: "change", Name: change, Reason: "it has not been made here"})
+		leftovers = append(leftovers, adminapi.Leftover{Bucket: bucket, Kind: "change", Name: change, Reason: "it has not been made here"})
 	}
 	return leftovers
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
-	"catena/cmd/internal/migrate/progress"
 )
 
 // Report is the result of a command, even of a failed one.
@@ -20,7 +20,7 @@ type Report struct {
 	Counts
 	// Leftovers has all of LeftoverCount, up to maxLeftovers for each bucket.
 	LeftoverCount int64               `json:"leftover_count"`
-	Leftovers     []progress.Leftover `json:"leftovers"`
+	Leftovers     []adminapi.Leftover `json:"leftovers"`
 	Notes         []string            `json:"notes,omitempty"`
 	// IdentityChanges is what a dry run would do to users, groups and policies.
 	IdentityChanges []string `json:"identity_changes,omitempty"`
@@ -34,9 +34,9 @@ type Report struct {
 
 // Counts has what the source lists, what of it is here, and what this command has copied.
 type Counts struct {
-	Total   progress.Count `json:"total"`
-	Arrived progress.Count `json:"arrived"`
-	Copied  progress.Count `json:"copied"`
+	Total   adminapi.ProgressCount `json:"total"`
+	Arrived adminapi.ProgressCount `json:"arrived"`
+	Copied  adminapi.ProgressCount `json:"copied"`
 }
 
 // BucketReport is the result for one bucket.
@@ -45,19 +45,19 @@ type BucketReport struct {
 	Open bool   `json:"open"`
 	Counts
 	// Here is Catena's own count of the bucket, which the caller adds. It is nil if it is unknown.
-	Here *progress.Count `json:"here,omitempty"`
+	Here *adminapi.ProgressCount `json:"here,omitempty"`
 }
 
 func (e *Engine) report() Report {
-	r := Report{Source: e.SourceName, Buckets: []BucketReport{}, Leftovers: append([]progress.Leftover{}, e.leftovers...), LeftoverCount: int64(len(e.leftovers))}
+	r := Report{Source: e.SourceName, Buckets: []BucketReport{}, Leftovers: append([]adminapi.Leftover{}, e.leftovers...), LeftoverCount: int64(len(e.leftovers))}
 	buckets := e.all()
 	slices.SortFunc(buckets, func(a, b *bucket) int { return cmp.Compare(a.name, b.name) })
 	for _, b := range buckets {
 		b.update(func() {
-			isOpen := b.doc.Phase == progress.Finished || e.earlier[b.name].IsFinished()
+			isOpen := b.doc.Phase == adminapi.PhaseFinished || e.earlier[b.name].IsFinished()
 			counts := Counts{b.doc.Total, b.doc.Arrived, b.copied}
 			if b.last.isAbsent {
-				counts.Total = progress.Count{}
+				counts.Total = adminapi.ProgressCount{}
 			}
 			r.Buckets = append(r.Buckets, BucketReport{Name: b.name, Open: isOpen, Counts: counts})
 			r.Total.Add(counts.Total)
@@ -115,7 +115,7 @@ func (e *Engine) conclude(ctx context.Context) (Report, error) {
 				keep = append(keep, "bucket "+name+" has leftovers")
 			}
 		case isInScope:
-			e.leftovers = append(e.leftovers, progress.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
+			e.leftovers = append(e.leftovers, adminapi.Leftover{Kind: "bucket", Name: name, Reason: "it has not been migrated"})
 		default:
 			keep = append(keep, "bucket "+name+" has not been migrated")
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
 )
@@ -21,12 +21,12 @@ func OpenWithoutSource(ctx context.Context, c *target.Client, r Record, retryFor
 		return err
 	}
 	doc := r.Progress
-	doc.Phase, doc.Updated, doc.WithoutSource = progress.Stopped, time.Now(), true
+	doc.Phase, doc.Updated, doc.WithoutSource = adminapi.PhaseStopped, time.Now(), true
 	doc.Error, doc.Checked = "", 0
 	// Finish stores its document after it has opened the bucket, so a crash in between would lose the mark.
 	if err := retry.Do(ctx, retryFor, isBusy, func() error { return run.SaveProgress(ctx, doc) }); err != nil {
 		return err
 	}
-	doc.Phase = progress.Finished
+	doc.Phase = adminapi.PhaseFinished
 	return retry.Do(ctx, retryFor, isBusy, func() error { return run.Finish(ctx, doc) })
 }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )
@@ -42,7 +42,7 @@ func (e *Engine) stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 	defer cancel()
 	for _, b := range e.owned() {
-		b.update(func() { b.doc.Phase = progress.Stopped })
+		b.update(func() { b.doc.Phase = adminapi.PhaseStopped })
 		_ = b.save(ctx) // a silent process also counts as stopped
 	}
 }
@@ -63,7 +63,7 @@ func (e *Engine) admit(ctx context.Context, name string) (bool, error) {
 	}
 	err := e.call(ctx, func() error { return e.Target.Check(ctx, name, e.SourceName) })
 	if isAny(err, target.ErrOtherData, target.ErrOtherSource, target.ErrFinished, target.ErrAbandoned, target.ErrUnacceptable) {
-		e.leftovers = append(e.leftovers, progress.Leftover{Kind: "bucket", Name: name, Reason: err.Error()})
+		e.leftovers = append(e.leftovers, adminapi.Leftover{Kind: "bucket", Name: name, Reason: err.Error()})
 		return false, nil
 	}
 	return err == nil, err

@@ -6,12 +6,11 @@ import (
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
-	"catena/cmd/internal/migrate/progress"
 )
 
 // count returns what the buckets really have here. It omits those that Catena cannot count now, whose last report must do.
-func (d *destination) count(ctx context.Context, buckets []string) map[string]*progress.Count {
-	counts := map[string]*progress.Count{}
+func (d *destination) count(ctx context.Context, buckets []string) map[string]*adminapi.ProgressCount {
+	counts := map[string]*adminapi.ProgressCount{}
 	for names := range slices.Chunk(buckets, adminapi.MaxUsageBuckets) {
 		var page adminapi.UsageResponse
 		err := d.flags.Call(ctx, func(ctx context.Context, c adminapi.Client) (err error) {
@@ -23,7 +22,7 @@ func (d *destination) count(ctx context.Context, buckets []string) map[string]*p
 		}
 		for _, b := range page.Buckets {
 			if u := b.Usage; u != nil {
-				counts[b.Name] = &progress.Count{Objects: u.Objects + u.Versions + u.Markers, Bytes: u.Bytes + u.VersionBytes}
+				counts[b.Name] = &adminapi.ProgressCount{Objects: u.Objects + u.Versions + u.Markers, Bytes: u.Bytes + u.VersionBytes}
 			}
 		}
 	}
@@ -31,8 +30,8 @@ func (d *destination) count(ctx context.Context, buckets []string) map[string]*p
 }
 
 // countHere sets Catena's own count in each item. slot returns the bucket of an item, and its field for the count.
-func countHere[T any](ctx context.Context, d *destination, items []T, slot func(*T) (string, **progress.Count)) {
-	names, fields := make([]string, len(items)), make([]**progress.Count, len(items))
+func countHere[T any](ctx context.Context, d *destination, items []T, slot func(*T) (string, **adminapi.ProgressCount)) {
+	names, fields := make([]string, len(items)), make([]**adminapi.ProgressCount, len(items))
 	for i := range items {
 		names[i], fields[i] = slot(&items[i])
 	}
@@ -42,5 +41,5 @@ func countHere[T any](ctx context.Context, d *destination, items []T, slot func(
 	}
 }
 
-func ofRecord(r *migrate.Record) (string, **progress.Count)       { return r.Bucket, &r.Here }
-func ofReport(r *migrate.BucketReport) (string, **progress.Count) { return r.Name, &r.Here }
+func ofRecord(r *migrate.Record) (string, **adminapi.ProgressCount)       { return r.Bucket, &r.Here }
+func ofReport(r *migrate.BucketReport) (string, **adminapi.ProgressCount) { return r.Name, &r.Here }

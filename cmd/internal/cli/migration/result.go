@@ -9,7 +9,6 @@ import (
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
-	"catena/cmd/internal/migrate/progress"
 )
 
 // rowBytes estimates the space of a version in the index.
@@ -33,7 +32,7 @@ type space struct {
 
 // judgeDryRun adds the estimate of space, and returns an error if the migration would not succeed.
 func (r *result) judgeDryRun(st adminapi.Status) error {
-	rest := progress.Count{Objects: r.Total.Objects - r.Arrived.Objects, Bytes: r.Total.Bytes - r.Arrived.Bytes}
+	rest := adminapi.ProgressCount{Objects: r.Total.Objects - r.Arrived.Objects, Bytes: r.Total.Bytes - r.Arrived.Bytes}
 	needed := (rest.Bytes + rest.Objects*rowBytes) * int64(st.Factor)
 	r.Space = &space{Needed: needed, Free: st.Space.Free, Fits: needed <= st.Space.Free}
 	r.heading = "Cannot move"
@@ -86,7 +85,7 @@ func section(title string, lines []string) string {
 	return title + ":\n  " + phrase.Printable(strings.Join(lines, "\n  "), "\n") + "\n"
 }
 
-func leftoverLines(leftovers []progress.Leftover, count int64) (lines []string) {
+func leftoverLines(leftovers []adminapi.Leftover, count int64) (lines []string) {
 	for _, l := range leftovers {
 		lines = append(lines, phrase.Printable(l.String(), ""))
 	}

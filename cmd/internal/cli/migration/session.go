@@ -23,7 +23,6 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/carry"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 )
@@ -232,7 +231,7 @@ func (s *session) callAdmin(ctx context.Context, request func(context.Context, a
 	return s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), request)
 }
 
-func (s *session) show(sum progress.Bucket) {
+func (s *session) show(sum adminapi.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.line.Show(sum.Summary(sum.Updated))

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/minio/dialect"
 	"catena/s3api/bucketsetting"
@@ -181,7 +181,7 @@ func (r *bucketRun) dropOwnGrants() {
 }
 
 func (r *bucketRun) leave(name, reason string) {
-	r.Leftovers = append(r.Leftovers, progress.Leftover{Bucket: r.bucket, Kind: "setting", Name: name, Reason: reason})
+	r.Leftovers = append(r.Leftovers, adminapi.Leftover{Bucket: r.bucket, Kind: "setting", Name: name, Reason: reason})
 }
 
 func (r *bucketRun) leaveSetting(s *setting, reason string) {

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )
@@ -47,7 +46,7 @@ const (
 type Result struct {
 	// Changes has a phrase for each write that Apply has made, or would make.
 	Changes   []string
-	Leftovers []progress.Leftover
+	Leftovers []adminapi.Leftover
 	// LacksRestriction is set if a setting that may restrict public objects has not arrived whole.
 	LacksRestriction bool
 	// Notes are for the operator, and do not keep a migration from finishing.

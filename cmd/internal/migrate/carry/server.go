@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/manage/reconcile"
 	"catena/cmd/internal/migrate/carry/identities"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/minio/dialect"
 	"catena/cmd/internal/minio/sealed"
 )
@@ -70,7 +70,7 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 const otherOwners = "whether the source has buckets of other owners: only those that these keys own could be seen"
 
 func (r *serverRun) leave(kind, name, reason string) {
-	r.Leftovers = append(r.Leftovers, progress.Leftover{Kind: kind, Name: name, Reason: reason})
+	r.Leftovers = append(r.Leftovers, adminapi.Leftover{Kind: kind, Name: name, Reason: reason})
 }
 
 // read passes the response of an admin route to use. If the source refuses the request, it adds a leftover instead.

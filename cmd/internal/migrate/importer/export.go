@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/minio/sealed"
 	"catena/s3api"
@@ -151,7 +151,7 @@ func (x *export) count(ctx context.Context) (any, error) {
 	}
 	x.resource = route.ARN(bucket, "")
 	u, err := x.Backend.Usage(ctx, bucket)
-	return progress.Count{Objects: u.Objects + u.Versions + u.Markers, Bytes: u.Bytes + u.VersionBytes}, err
+	return adminapi.ProgressCount{Objects: u.Objects + u.Versions + u.Markers, Bytes: u.Bytes + u.VersionBytes}, err
 }
 
 func (x *export) identities(ctx context.Context) (any, error) {

@@ -58,7 +58,7 @@ type Migration struct {
 	// Began and Finished are read from the server's clock.
 	Began    time.Time `json:"began"`
 	Finished time.Time `json:"finished,omitzero"`
-	// Progress is the last saved progress.Bucket, if any.
+	// Progress is the last saved adminapi.Progress, if any.
 	Progress json.RawMessage `json:"progress,omitempty"`
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/minio/sealed"
@@ -139,7 +139,7 @@ func (c *Client) Identities(ctx context.Context) (protocol.Identities, error) {
 
 // OwnCounts returns what a Catena has counted for each bucket, independently of any listing: its versions and delete markers, and
 // their bytes. It returns nil unless ExportsAccounts holds.
-func (c *Client) OwnCounts(ctx context.Context) (map[string]progress.Count, error) {
+func (c *Client) OwnCounts(ctx context.Context) (map[string]adminapi.ProgressCount, error) {
 	if !c.exportsAccounts {
 		return nil, nil
 	}
@@ -147,9 +147,9 @@ func (c *Client) OwnCounts(ctx context.Context) (map[string]progress.Count, erro
 	if err != nil {
 		return nil, err
 	}
-	counts := map[string]progress.Count{}
+	counts := map[string]adminapi.ProgressCount{}
 	for _, name := range names {
-		count, err := readExport[progress.Count](ctx, c, protocol.ExportCount, name)
+		count, err := readExport[adminapi.ProgressCount](ctx, c, protocol.ExportCount, name)
 		switch {
 		case err == nil:
 			counts[name] = count

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/reconcile/removal"
-	"catena/cmd/internal/migrate/progress"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api/iam"
 )
@@ -39,7 +39,7 @@ type Step struct {
 // Plan has the writes in their order, and what cannot move.
 type Plan struct {
 	Steps     []Step
-	Leftovers []progress.Leftover
+	Leftovers []adminapi.Leftover
 	Tally     removal.Tally
 	// Clashes has the source's users and roles whose names others have here. Imported policies would give those others their rights.
 	Clashes []string
@@ -122,7 +122,7 @@ func (p *planner) nameOf(e iam.Portable) string {
 func (p *planner) label(e iam.Portable) string { return string(e.Kind) + " " + p.nameOf(e) }
 
 func (p *planner) leave(kind, name, reason string) {
-	p.Leftovers = append(p.Leftovers, progress.Leftover{Kind: kind, Name: name, Reason: reason})
+	p.Leftovers = append(p.Leftovers, adminapi.Leftover{Kind: kind, Name: name, Reason: reason})
 }
 
 func (p *planner) refuse(e iam.Portable, reason string) { p.leave(string(e.Kind), p.nameOf(e), reason) }

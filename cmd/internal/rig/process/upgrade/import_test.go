@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/migrate/progress"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/target"
 )
 
@@ -34,11 +34,11 @@ func (w *writer) writeImports() {
 			}
 		}
 		if name == "imported" {
-			require.NoError(w.t, run.Finish(ctx, progress.Bucket{Phase: progress.Finished}))
+			require.NoError(w.t, run.Finish(ctx, adminapi.Progress{Phase: adminapi.PhaseFinished}))
 			w.put(bucket, "key", 1)
 			continue
 		}
-		require.NoError(w.t, run.SaveProgress(ctx, progress.Bucket{Phase: progress.Stopped}))
+		require.NoError(w.t, run.SaveProgress(ctx, adminapi.Progress{Phase: adminapi.PhaseStopped}))
 		w.remember(request{method: "DELETE", target: pathOf(bucket, "key")}, "BucketMigrating")
 		w.await("the migration in the status", func() bool { return strings.Contains(w.run("status"), bucket+" from http://source.test: stopped") })
 	}
