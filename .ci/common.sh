@@ -3,11 +3,21 @@
 
 export CGO_ENABLED=0
 
-# Go's test cache does not see the servers that tests build, so it stays off. The timeout only ends a hang.
-# Usage: set_test_timeout DURATION
-set_test_timeout() {
-  GOFLAGS="$(go env GOFLAGS) -count=1 -timeout=$1"
+# With -trimpath, a clone at another path shares the build cache. The step vet makes the checks of `go test` redundant,
+# and binaries link faster without debug information. The timeout only ends a hang.
+# Usage: set_go_flags TIMEOUT [FLAG]...
+set_go_flags() {
+  GOFLAGS="$(go env GOFLAGS) -trimpath -buildvcs=false -vet=off -ldflags=-w -timeout=$*"
   export GOFLAGS
+}
+
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# Builds the server once for all steps that start it. The rigs take it from the variable CATENA.
+need_server() {
+  export CATENA=$scratch/catena
+  [ -e "$CATENA" ] || go build -o "$CATENA" ./cmd/catena
 }
 
 # Installs Debian's packages for the programs that are missing.
@@ -59,16 +69,15 @@ with_clients() {
   CATENA_E2E="$dir" CATENA_E2E_REQUIRED=1 "${@:2}"
 }
 
-# Runs the race detector on the packages with goroutines. The arguments are those below cmd.
+# Runs tests with the race detector.
 #
 # The timers of a synctest bubble share one race context, which crashes the race detector of Go 1.26 if two
 # processors run them. So each package gets one processor. That tries fewer interleavings, but the detector
 # tracks synchronization, so it needs no parallel accesses.
+# Usage: detect_races [FLAG]... PACKAGE...
 detect_races() {
   need gcc
-  CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short \
-    ./chain/transport/... ./objectd/... ./master ./master/{client,internal/observer,member,raftlog} \
-    ./s3api/{edge,body,cluster,iam}/... ./s3api/{rewind,usage,quota,access,audit,settings,conversion,kms} "$@"
+  CGO_ENABLED=1 GOMAXPROCS=1 go test -p "$(getconf _NPROCESSORS_ONLN)" -race -short "$@"
 }
 
 # Runs cmd/torture in a mode with several hosts. It prints a skip if it cannot create namespaces.
@@ -110,7 +119,8 @@ main() {
     echo "=== $name"
     begin=$SECONDS
     "step_$name"
-    echo "=== $name: $((SECONDS - begin)) s"
+    echo "=== $name: $((SECONDS - begin)) s" | tee -a "$scratch/times"
   done
+  printf '\n%s\n' "$(cat "$scratch/times")"
   echo "=== passed in $SECONDS s"
 }

@@ -8,7 +8,7 @@ import (
 
 // Enabled reports whether long tests run. The flags must have been parsed.
 func Enabled() bool {
-	return os.Getenv("LONG_TESTS") != "" || flag.Lookup("test.run").Value.String() != ""
+	return os.Getenv("LONG_TESTS") != "" || flag.Lookup("test.run").Value.String() != "" && !testing.Short()
 }
 
 // Skip skips a test unless long tests run.

@@ -22,6 +22,7 @@ func (f front) aws(t *testing.T, args ...string) string {
 
 // TestAWSCLI runs the first session from the README and compares every byte.
 func TestAWSCLI(t *testing.T) {
+	t.Parallel()
 	needClients(t, "aws")
 	eachFront(t, func(t *testing.T, f front) {
 		f.aws(t, "s3", "mb", "s3://first")
@@ -33,10 +34,10 @@ func TestAWSCLI(t *testing.T) {
 
 		tree := goSource(t, "encoding")
 		if f.name == "http" {
-			tree = goSource(t, "crypto") // more files than a page of a listing
+			tree = goSource(t, shortOrLong("encoding", "crypto")) // crypto has more files than the default page of a listing
 		}
 		f.aws(t, "s3", "sync", "--only-show-errors", tree, "s3://first/tree")
-		listing := f.aws(t, "s3", "ls", "--recursive", "s3://first/tree/")
+		listing := f.aws(t, "s3", "ls", "--recursive", "--page-size", shortOrLong("50", "1000"), "s3://first/tree/")
 		require.Equal(t, countFiles(t, tree), strings.Count(listing, "\n"))
 		down := filepath.Join(t.TempDir(), "down")
 		f.aws(t, "s3", "sync", "--only-show-errors", "s3://first/tree", down)
@@ -56,10 +57,11 @@ func TestAWSCLI(t *testing.T) {
 
 // TestAWSCLIMultipart uploads 1 GiB in parts, copies it on the server, and compares every byte.
 func TestAWSCLIMultipart(t *testing.T) {
+	t.Parallel()
 	needClients(t, "aws")
 	f := plainFront(t)
 	f.aws(t, "s3", "mb", "s3://big")
-	big := randomFile(t, 1<<30)
+	big := randomFile(t, shortOrLong[int64](140*mib, 1<<30)) // both have more parts than a row can list
 	f.aws(t, "s3", "cp", "--only-show-errors", big, "s3://big/one")
 	f.aws(t, "s3", "cp", "--only-show-errors", "s3://big/one", "s3://big/two")
 	back := filepath.Join(t.TempDir(), "back")
@@ -82,6 +84,7 @@ func countFiles(t *testing.T, dir string) int {
 
 // TestAWSCLIVersions brings back an overwritten and deleted object, and empties the bucket the way scripts do.
 func TestAWSCLIVersions(t *testing.T) {
+	t.Parallel()
 	needClients(t, "aws")
 	f := plainFront(t)
 	api := func(op string, args ...string) string {

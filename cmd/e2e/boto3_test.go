@@ -10,6 +10,7 @@ import (
 
 // TestBoto3 runs testdata/boto3_suite.py, which prints the number of its checks at the end, and testdata/boto3_versions.py.
 func TestBoto3(t *testing.T) {
+	t.Parallel()
 	needClients(t, "python-boto3")
 	eachFront(t, func(t *testing.T, f front) {
 		script, err := filepath.Abs(filepath.Join("testdata", "boto3_suite.py"))

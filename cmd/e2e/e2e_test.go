@@ -32,6 +32,9 @@ var binary = sync.OnceValues(func() (string, error) {
 	if clients != "" || longtest.Enabled() {
 		return harness.Build(context.Background(), binDir)
 	}
+	if err := harness.DependOnTree(); err != nil {
+		return "", err
+	}
 	// harness.Build disables cgo. On a machine with a C compiler, it would compile most packages a second time.
 	bin := filepath.Join(binDir, "catena")
 	if out, err := exec.Command("go", "build", "-o", bin, "catena/cmd/catena").CombinedOutput(); err != nil {
@@ -182,6 +185,14 @@ func goSource(t *testing.T, sub string) string {
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	require.NoError(t, err)
 	return filepath.Join(strings.TrimSpace(string(out)), "src", sub)
+}
+
+// shortOrLong returns the first value, or the second in a long run.
+func shortOrLong[T any](short, long T) T {
+	if longtest.Short() {
+		return short
+	}
+	return long
 }
 
 // sameTree compares two directories byte by byte.

@@ -45,6 +45,7 @@ func (f front) minioClient(t *testing.T, domain string) (*minio.Client, *http.Cl
 // TestMinioGo runs a session of minio-go. The client signs the chunks of a body over HTTP, and
 // sends an unsigned trailer over TLS.
 func TestMinioGo(t *testing.T) {
+	t.Parallel()
 	eachFront(t, func(t *testing.T, f front) {
 		c, web := f.minioClient(t, "")
 		minioSession(t, c, web, 40<<20+7)

@@ -13,6 +13,7 @@ import (
 // TestRclone uploads and downloads a tree and lets rclone compare it. It uses the provider "Other",
 // since rclone does not know Catena.
 func TestRclone(t *testing.T) {
+	t.Parallel()
 	needClients(t, "rclone")
 	eachFront(t, func(t *testing.T, f front) {
 		env := append(f.env(t),
@@ -26,14 +27,14 @@ func TestRclone(t *testing.T) {
 			}
 			return f.command(t, env, "rclone", args...)
 		}
-		tree := goSource(t, "internal")
+		tree := goSource(t, shortOrLong("encoding", "internal"))
 		rclone("mkdir", "cat:rclone")
 		rclone("sync", "--transfers", "8", tree, "cat:rclone/tree")
 		rclone("check", "--download", tree, "cat:rclone/tree")
 		rclone("sync", tree, "cat:rclone/tree") // nothing to do
-		big := randomFile(t, 220<<20)           // above rclone's multipart cutoff
-		rclone("copyto", big, "cat:rclone/big")
-		rclone("copyto", "cat:rclone/big", "cat:rclone/big-copy") // on the server
+		big := randomFile(t, shortOrLong[int64](22*mib, 220*mib))
+		rclone("copyto", "--s3-upload-cutoff", shortOrLong("20Mi", "200Mi"), big, "cat:rclone/big") // the second is rclone's default
+		rclone("copyto", "cat:rclone/big", "cat:rclone/big-copy")                                   // on the server
 		down := filepath.Join(t.TempDir(), "big")
 		rclone("copyto", "cat:rclone/big-copy", down)
 		sameFile(t, big, down)

@@ -14,9 +14,10 @@ import (
 
 // TestRestic backs up a tree twice, checks the repository with all its data, and restores the tree.
 func TestRestic(t *testing.T) {
+	t.Parallel()
 	needClients(t, "restic")
 	eachFront(t, func(t *testing.T, f front) {
-		tree := goSource(t, "crypto")
+		tree := goSource(t, shortOrLong("net", "crypto"))
 		env := append(f.env(t), "RESTIC_REPOSITORY=s3:"+f.endpoint+"/restic-repo", "RESTIC_PASSWORD=only for this test", "RESTIC_CACHE_DIR="+t.TempDir())
 		restic := func(args ...string) {
 			t.Helper()

@@ -11,6 +11,7 @@ import (
 // TestS3cmd tests all basic operations. s3cmd always sends the storage class STANDARD, and reads
 // policies and ACLs that are not set.
 func TestS3cmd(t *testing.T) {
+	t.Parallel()
 	needClients(t, "s3cmd")
 	eachFront(t, func(t *testing.T, f front) {
 		host := strings.TrimPrefix(strings.TrimPrefix(f.endpoint, "https://"), "http://")
@@ -38,10 +39,11 @@ func TestS3cmd(t *testing.T) {
 		s3cmd("get", "s3://s3cmd/moved", filepath.Join(got, "small"))
 		sameFile(t, big, filepath.Join(got, "big"))
 		sameFile(t, small, filepath.Join(got, "small"))
-		s3cmd("sync", goSource(t, "net")+"/", "s3://s3cmd/net/")
+		tree := goSource(t, shortOrLong("net/url", "net"))
+		s3cmd("sync", tree+"/", "s3://s3cmd/net/")
 		down := filepath.Join(got, "net")
 		s3cmd("sync", "s3://s3cmd/net/", down+"/")
-		sameTree(t, goSource(t, "net"), down)
+		sameTree(t, tree, down)
 		s3cmd("del", "--recursive", "--force", "s3://s3cmd")
 		s3cmd("rb", "s3://s3cmd")
 	})

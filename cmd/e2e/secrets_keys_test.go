@@ -102,7 +102,7 @@ func TestKeysAreReplacedInASingleProcess(t *testing.T) {
 	buckets, err := c.client(root).ListBuckets(t.Context())
 	require.NoError(t, err)
 	require.Len(t, buckets, 1, "the first account has kept its id")
-	require.Contains(t, c.run("secrets"), "its settings have a replaced pair")
+	require.Contains(t, c.run("secrets"), "its settings have replaced admin credentials")
 	require.True(t, n.log.Matches("ignoring the admin credentials in the settings"))
 	requireNone(t, "log", []byte(n.log.String()), root.secret, string(after.ClusterSecret[:]))
 }

@@ -2,11 +2,11 @@ package layout
 
 import (
 	"go/ast"
-	"go/build"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -101,10 +101,8 @@ func TestListedNamesExist(t *testing.T) {
 			t.Errorf("separate lists %s, which does not exist", name)
 		}
 	}
-	for _, pkg := range impure {
-		if _, err := build.Default.Import(pkg, "", build.FindOnly); err != nil {
-			t.Errorf("impure lists %s, which is not in the standard library", pkg)
-		}
+	if out, err := exec.Command("go", append([]string{"list", "-find"}, impure...)...).CombinedOutput(); err != nil {
+		t.Errorf("impure lists a package that is not in the standard library: %s", out)
 	}
 }
 

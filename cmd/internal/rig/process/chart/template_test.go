@@ -31,6 +31,7 @@ func needPrograms(t *testing.T, names ...string) {
 
 func helm(t *testing.T, args ...string) string {
 	t.Helper()
+	require.NoError(t, harness.DependOnTree())
 	out, err := harness.RunIn(t.Context(), ".", "helm", args...)
 	require.NoError(t, err)
 	return out

@@ -83,7 +83,7 @@ func TestScript(t *testing.T) {
 		wg.Wait()
 		for line, want := range was {
 			if want.code != 0 {
-				assert.NotEqual(t, release.Newest().Commit, old.name, "the newest release cannot run catena %s: %s", line, want.stderr)
+				assert.NotEqual(t, release.Newest().Number, old.name, "the newest release cannot run catena %s: %s", line, want.stderr)
 				continue
 			}
 			for i, client := range clients {

@@ -69,7 +69,7 @@ func prepare(ctx context.Context, scratch string) error {
 		if err != nil {
 			return err
 		}
-		trees, args = append(trees, &tree{name: r.Commit, dir: dir}), append(args, dir)
+		trees, args = append(trees, &tree{name: r.Number, dir: dir}), append(args, dir)
 	}
 	trees = append(trees, &tree{name: "today", dir: root})
 	out, err := harness.RunIn(ctx, "inspect", "go", append(args, root)...)

@@ -44,7 +44,7 @@ func releases(t *testing.T) (all []binary) {
 	for _, r := range release.All {
 		path, err := r.Binary(t.Context())
 		require.NoError(t, err)
-		all = append(all, binary{r.Commit, path, r.Level})
+		all = append(all, binary{r.Number, path, r.Level})
 	}
 	return all
 }
