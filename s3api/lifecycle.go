@@ -62,7 +62,7 @@ func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle
 }
 
 func (a *API) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	if err := a.setLifecycle(ctx, req, objects.PutSetting{Name: lifecycle.SettingName}, nil); err != nil {
+	if err := a.setLifecycle(ctx, req, objects.PutSetting{Name: bucketsetting.Lifecycle.Stored}, nil); err != nil {
 		return nil, err
 	}
 	return edge.NoContent(204), nil
@@ -83,7 +83,7 @@ func (a *API) setLifecycle(ctx context.Context, req *edge.Request, put objects.P
 const escapedSize = len("&quot;")
 
 func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	s, err := a.backend.Setting(ctx, req.Bucket, lifecycle.SettingName)
+	s, err := a.backend.Setting(ctx, req.Bucket, bucketsetting.Lifecycle.Stored)
 	if err != nil {
 		return nil, backendError(req, err)
 	}

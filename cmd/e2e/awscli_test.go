@@ -55,7 +55,7 @@ func TestAWSCLI(t *testing.T) {
 	})
 }
 
-// TestAWSCLIMultipart uploads 1 GiB in parts, copies it on the server, and compares every byte.
+// TestAWSCLIMultipart uploads a large file in parts, copies it on the server, and compares every byte.
 func TestAWSCLIMultipart(t *testing.T) {
 	t.Parallel()
 	needClients(t, "aws")

@@ -20,6 +20,8 @@ type Setting struct {
 	Default []byte
 	// The IAM actions. The default of deleteAction is PutAction.
 	GetAction, PutAction, deleteAction string
+	// IsAtMinIO is set if MinIO's policies name the setting's actions as they are here. The policies of mc can then allow them.
+	IsAtMinIO bool
 	// Needs has the settings without which a copy of this one could allow or delete more than the original.
 	Needs []*Setting
 

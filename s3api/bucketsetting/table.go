@@ -17,20 +17,20 @@ var All = []*Setting{
 var (
 	Versioning = &Setting{
 		Name: "versioning", Query: "versioning", Root: "Versioning",
-		GetAction: "s3:GetBucketVersioning", PutAction: "s3:PutBucketVersioning",
+		GetAction: "s3:GetBucketVersioning", PutAction: "s3:PutBucketVersioning", IsAtMinIO: true,
 	}
 	ObjectLock = &Setting{
 		Name: "object lock", Query: "object-lock", Root: "ObjectLock", NotSet: s3err.ObjectLockConfigurationNotFoundError,
-		GetAction: "s3:GetBucketObjectLockConfiguration", PutAction: "s3:PutBucketObjectLockConfiguration",
+		GetAction: "s3:GetBucketObjectLockConfiguration", PutAction: "s3:PutBucketObjectLockConfiguration", IsAtMinIO: true,
 		Recode: recode(s3xml.DecodeObjectLockConfiguration),
 	}
 	Encryption = &Setting{
 		Name: "default encryption", Query: "encryption", Root: "Encryption", NotSet: s3err.ServerSideEncryptionConfigurationNotFoundError,
-		GetAction: "s3:GetEncryptionConfiguration", PutAction: "s3:PutEncryptionConfiguration",
+		GetAction: "s3:GetEncryptionConfiguration", PutAction: "s3:PutEncryptionConfiguration", IsAtMinIO: true,
 	}
 	Lifecycle = &Setting{
 		Name: "lifecycle rules", Query: "lifecycle", Root: "Lifecycle", NotSet: s3err.NoSuchLifecycleConfiguration,
-		GetAction: "s3:GetLifecycleConfiguration", PutAction: "s3:PutLifecycleConfiguration",
+		GetAction: "s3:GetLifecycleConfiguration", PutAction: "s3:PutLifecycleConfiguration", IsAtMinIO: true,
 		Stored: lifecycle.SettingName, Needs: []*Setting{Versioning, ObjectLock},
 	}
 	CORS = &Setting{
@@ -40,7 +40,7 @@ var (
 	}
 	Tags = &Setting{
 		Name: "tags", Query: "tagging", Root: "Tagging", NotSet: s3err.NoSuchTagSet,
-		GetAction: "s3:GetBucketTagging", PutAction: "s3:PutBucketTagging",
+		GetAction: "s3:GetBucketTagging", PutAction: "s3:PutBucketTagging", IsAtMinIO: true,
 		Stored: "tags",
 	}
 	AccessBlock = &Setting{
@@ -55,7 +55,7 @@ var (
 	}
 	Policy = &Setting{
 		Name: "policy", Query: "policy", NotSet: s3err.NoSuchBucketPolicy,
-		GetAction: "s3:GetBucketPolicy", PutAction: "s3:PutBucketPolicy", deleteAction: "s3:DeleteBucketPolicy",
+		GetAction: "s3:GetBucketPolicy", PutAction: "s3:PutBucketPolicy", deleteAction: "s3:DeleteBucketPolicy", IsAtMinIO: true,
 		Needs: []*Setting{AccessBlock},
 	}
 	ACL = &Setting{
@@ -69,11 +69,11 @@ var (
 var (
 	notifications = &Setting{
 		Name: "notifications", Query: "notification", Root: "Notification", Default: s3xml.AppendEmpty(nil, "NotificationConfiguration"),
-		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification",
+		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification", IsAtMinIO: true,
 	}
 	replication = &Setting{
 		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
-		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration",
+		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration", IsAtMinIO: true,
 	}
 	website = &Setting{
 		Name: "website", Query: "website", Root: "Website", NotSet: s3err.NoSuchWebsiteConfiguration,

@@ -12,8 +12,8 @@ import (
 	"catena/s3api/s3err"
 )
 
-// keyQuota replaces MaxKeys once Config.KeyOptionsAllowed holds.
-const keyQuota = 200
+// KeyQuota replaces MaxKeys once Config.KeyOptionsAllowed holds.
+const KeyQuota = 200
 
 // KeyOptions are the optional properties of an access key. Its sessions and presigned URLs have the same limits.
 type KeyOptions struct {
@@ -62,7 +62,7 @@ func (s *Snapshot) KeyQuota() int {
 	if s.CheckKeyOptions() != nil {
 		return MaxKeys
 	}
-	return keyQuota
+	return KeyQuota
 }
 
 // CheckKeyOptions returns an error unless Config.KeyOptionsAllowed holds.

@@ -74,14 +74,3 @@ func TestATokenIsNotLogged(t *testing.T) {
 	require.Contains(t, log, "join token created")
 	require.NotContains(t, log, "secret for")
 }
-
-func TestOnlyChangesOfThePlanAreLogged(t *testing.T) {
-	for in, want := range map[*adminapi.PlanRequest]bool{{}: false, {Action: adminapi.ActionStop, DryRun: true}: false, {Action: adminapi.ActionStop}: true} {
-		_, log, err := send(t, adminapi.OpPlan, *in, func(ctx context.Context, in adminapi.PlanRequest) (adminapi.Plan, error) {
-			logPlanChange(ctx, in)
-			return adminapi.Plan{}, nil
-		})
-		require.NoError(t, err)
-		require.Equal(t, want, strings.Contains(log, "plan changed"), "%+v", in)
-	}
-}

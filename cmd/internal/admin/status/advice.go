@@ -24,7 +24,7 @@ func replaceCommand(id string) string {
 	return fmt.Sprintf("run `catena store replace %.8s DIR` with an empty directory on another disk", id)
 }
 
-// swapAdvice returns instructions for replacing the disk of a working store.
+// swapAdvice returns instructions for replacing the disk of a working store. It adds the store to r.emptied.
 func swapAdvice(r *replacements, i int) string {
 	s := &r.stores[i]
 	r.emptied = append(r.emptied, i)
@@ -33,6 +33,7 @@ func swapAdvice(r *replacements, i int) string {
 
 // masterAdvice returns the advice about a live store whose master is dead, or "" if there is none.
 // If the masters have enough voters in other directories, only a damaged log needs one.
+// If the advice is to empty the directory, it adds the store to r.emptied.
 func masterAdvice(r *replacements, i int) string {
 	s, st, path := &r.st.Stores[i], r.st, r.stores[i].Path
 	at := slices.IndexFunc(st.Voters, func(v master.VoterStatus) bool { return v.Store == s.ID && v.Role == master.RoleDead })

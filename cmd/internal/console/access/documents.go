@@ -9,6 +9,7 @@ import (
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
@@ -123,7 +124,7 @@ func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
 	d = document{
 		Title: "Bucket policy", About: "It applies to every request for " + bucket + ". Save an empty text to delete it.", Kind: policy.BucketPolicy, Bucket: bucket,
 		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket,
-		IsReadOnly: !r.Allows("s3:PutBucketPolicy", bucket) && !r.Allows("s3:DeleteBucketPolicy", bucket),
+		IsReadOnly: !r.Allows(bucketsetting.Policy.PutAction, bucket) && !r.Allows(bucketsetting.Policy.Action("DELETE"), bucket),
 	}
 	if d.Stored, err = r.S3().GetBucketPolicy(r.Context(), bucket); d.Stored == "" {
 		d.Examples = bucketExamples(bucket)

@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"catena/cmd/internal/console/web"
+	"catena/s3api/bucketsetting"
 )
 
 // This file has the calls for which minio-go does not fit: it lists no single pages, and refuses some valid keys and tags.
@@ -202,7 +203,7 @@ func (o object) versions(r *web.Request, after string) (versions []entry, next s
 
 // versioning returns "Enabled", "Suspended", "" if the bucket has never had versions, or versioningUnknown.
 func versioning(r *web.Request, bucket string) string {
-	if r.Allows("s3:GetBucketVersioning", bucket) {
+	if r.Allows(bucketsetting.Versioning.GetAction, bucket) {
 		if c, err := r.S3().GetBucketVersioning(r.Context(), bucket); err == nil {
 			return c.Status
 		}

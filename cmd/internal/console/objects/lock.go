@@ -7,6 +7,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"catena/cmd/internal/console/web"
+	"catena/s3api/bucketsetting"
 )
 
 // lock is what protects a version from deletion.
@@ -26,7 +27,7 @@ func readLock(r *web.Request, o object, h *head) *lock {
 	if h.Get("X-Amz-Version-Id") == "" || !o.allows(r, "s3:GetObjectRetention") && !o.allows(r, "s3:GetObjectLegalHold") {
 		return nil
 	}
-	if *l == (lock{}) && r.Allows("s3:GetBucketObjectLockConfiguration", o.Bucket) {
+	if *l == (lock{}) && r.Allows(bucketsetting.ObjectLock.GetAction, o.Bucket) {
 		if _, _, _, _, err := r.S3().GetObjectLockConfig(r.Context(), o.Bucket); web.Status(err) == http.StatusNotFound {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/manage/reconcile/removal"
+	"catena/s3api/iam"
 	"catena/s3api/iam/query"
 )
 
@@ -104,12 +105,14 @@ func (f *follower) standingOfKey(owner present, k iamclient.Key) standing {
 
 func (f *follower) planKeys(ctx context.Context, owner present, wanted []Key) error {
 	here := map[string]iamclient.Key{}
+	room := iam.KeyQuota - len(owner.stored.Keys)
 	for _, k := range owner.stored.Keys {
 		s := f.standingOfKey(owner, k)
 		f.tallyKey(owner, k, s)
 		switch i := slices.IndexFunc(wanted, func(want Key) bool { return want.ID == k.ID }); {
 		case s == followed && i < 0:
 			f.newTask(revoking, "key", k.ID).revoke(Remove, f.removeKey(k.ID))
+			room++
 		case s != local && k.Status == active && (i < 0 || wanted[i].Disabled):
 			f.newTask(revoking, "key", k.ID).revoke(Disable, func(ctx context.Context) error { return f.IAM.DisableKey(ctx, k.ID) })
 			k.Status = "Inactive"
@@ -128,7 +131,10 @@ func (f *follower) planKeys(ctx context.Context, owner present, wanted []Key) er
 		var err error
 		if stored, exists := here[want.ID]; exists {
 			err = f.planUpdate(ctx, t, owner, stored, want)
+		} else if room <= 0 {
+			t.refuse("its owner has more than %d keys", iam.KeyQuota)
 		} else {
+			room--
 			err = f.planCreation(ctx, t, owner, want)
 		}
 		if err != nil {

@@ -7,12 +7,28 @@ import (
 	"slices"
 	"strings"
 
+	"catena/s3api/bucketsetting"
 	"catena/s3api/policy"
 )
 
 // covers maps each of MinIO's S3 actions to the further actions that it allows or denies.
 var covers = func() map[string]string {
-	m := map[string]string{
+	m := map[string]string{}
+	for name := range strings.FieldsSeq(`AbortMultipartUpload BypassGovernanceRetention CreateBucket DeleteBucket DeleteBucketCors
+		ForceDeleteBucket GetBucketCors GetBucketLocation GetBucketPolicyStatus GetObjectLegalHold GetObjectRetention
+		GetObjectVersionAttributes GetObjectVersionForReplication HeadBucket ListAllMyBuckets ListBucketMultipartUploads ListBucketVersions
+		ListMultipartUploadParts ListenBucketNotification ListenNotification PutBucketCors PutObject PutObjectFanOut PutObjectLegalHold
+		PutObjectRetention ReplicateDelete ReplicateObject ReplicateTags ResetBucketReplicationState RestoreObject`) {
+		m[name] = ""
+	}
+	for _, s := range bucketsetting.All {
+		if s.IsAtMinIO {
+			for _, method := range []string{"GET", "PUT", "DELETE"} {
+				m[strings.TrimPrefix(s.Action(method), "s3:")] = ""
+			}
+		}
+	}
+	maps.Copy(m, map[string]string{
 		"GetObject":           "GetObjectVersion",
 		"GetObjectVersion":    "GetObject",
 		"GetObjectAttributes": "GetObjectVersionAttributes",
@@ -26,17 +42,7 @@ var covers = func() map[string]string {
 		// At MinIO only a bucket's policy can share it.
 		"GetBucketPolicy": "GetBucketAcl GetObjectAcl GetObjectVersionAcl GetBucketOwnershipControls GetBucketPublicAccessBlock",
 		"PutBucketPolicy": "PutBucketAcl",
-	}
-	for name := range strings.FieldsSeq(`AbortMultipartUpload BypassGovernanceRetention CreateBucket DeleteBucket DeleteBucketCors
-		DeleteBucketPolicy ForceDeleteBucket GetBucketCors GetBucketLocation GetBucketNotification GetBucketObjectLockConfiguration
-		GetBucketPolicyStatus GetBucketVersioning GetEncryptionConfiguration GetLifecycleConfiguration GetObjectLegalHold GetObjectRetention
-		GetObjectVersionAttributes GetObjectVersionForReplication GetReplicationConfiguration HeadBucket ListAllMyBuckets
-		ListBucketMultipartUploads ListBucketVersions ListMultipartUploadParts ListenBucketNotification ListenNotification PutBucketCors
-		PutBucketNotification PutBucketObjectLockConfiguration PutBucketVersioning PutEncryptionConfiguration PutLifecycleConfiguration
-		PutObject PutObjectFanOut PutObjectLegalHold PutObjectRetention PutReplicationConfiguration ReplicateDelete ReplicateObject
-		ReplicateTags ResetBucketReplicationState RestoreObject`) {
-		m[name] = ""
-	}
+	})
 	return m
 }()
 
