@@ -49,7 +49,7 @@ func MasterCommand(env cli.Env) *cobra.Command {
 func ObjectdCommand(env cli.Env) *cobra.Command {
 	return daemonCommand(env, chain.RoleStore, &cobra.Command{
 		Use: "objectd DIR...", Short: "Run only stores, one in each data directory",
-		Long: "Run a store in each data directory. The first start needs --join TOKEN@HOST. The node does not get the cluster's S3 keys,\n" +
+		Long: "Run a store in each data directory. The first start needs --join TOKEN@HOST. The node does not get the admin credentials,\n" +
 			"so its admin listener serves only health and metrics.",
 	})
 }
