@@ -24,8 +24,8 @@ func FsckCommand(env cli.Env) *cobra.Command {
 			"and the counts of references, objects and bytes. It reads every copy and shard and checks parity, unless you give --quick.\n" +
 			"While clients use a node, it works there about a quarter of the time, unless you give --full-speed.\n" +
 			"It changes nothing itself, but as after any read, stores may repair the damaged copies that it finds.\n\n" +
-			"The exit code is 1 if it finds something, or if it could not check a chain or a store. docs/recovery.md explains the\n" +
-			"findings. --json prints the last response to POST /v1/fsck." + cli.AdminHelp,
+			"The exit code is 1 if it finds something, or if it could not check a chain or a store. docs/reference/recovery.md explains\n" +
+			"the findings. --json prints the last response to POST /v1/fsck." + cli.AdminHelp,
 		Args: cli.NoArgs, RunE: f.run,
 	}
 	f.flags = cli.AddAdminFlags(c, env)

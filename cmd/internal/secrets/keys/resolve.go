@@ -107,7 +107,7 @@ func (n Node) Override(k Keys, given Pair) (Keys, error) {
 func outdatedNote(f Found, newest Keys) string {
 	note := fmt.Sprintf("replacing the outdated keys file in directory %s (access key %s)", f.Dir, f.Keys.Access)
 	if !newest.HasSecretOf(f.Keys) {
-		note += ": it has another cluster secret, and is kept as " + OldFileName + "; to go back to that key, see docs/secrets.md#lost-keys"
+		note += ": it has another cluster secret, and is kept as " + OldFileName + "; to go back to that key, see docs/reference/secrets.md#starting-with-a-new-cluster-secret"
 	}
 	return note
 }
