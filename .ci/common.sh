@@ -2,6 +2,7 @@
 # What .ci/run and .ci/long share. Each defines a function step_NAME for each of its steps, and then calls main.
 
 export CGO_ENABLED=0
+unset CATENA # the rigs must not test a binary that the caller has left there
 
 # With -trimpath, a clone at another path shares the build cache. The step vet makes the checks of `go test` redundant,
 # and binaries link faster without debug information. The timeout only ends a hang.
