@@ -90,6 +90,9 @@ func (j *tabletJoin) isReported(kind chain.ReportKind) bool {
 
 // joinUnderWrites joins the third disk while clients write faster than the cap. It must copy about the given bytes, at the cap.
 func (j *tabletJoin) joinUnderWrites(lacks, rate int) {
+	// The source reads on until the joiner has synced a piece and asks for a pause. If reads took no simulated time,
+	// the real scheduler would decide how far it gets.
+	j.delay[1].read.Store(int64(time.Microsecond))
 	j.configure([]chain.ReplicaID{on(0), on(1)}, on(2))
 	began, atCap := time.Now(), time.Duration(lacks/joinCap)*time.Second
 	waitFor(j.t, atCap+3*time.Second, func() bool {
