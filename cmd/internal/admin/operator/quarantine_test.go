@@ -11,7 +11,10 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-type threeCopies struct{ dropped bool }
+type threeCopies struct {
+	dropped bool
+	err     error
+}
 
 // Quarantine returns two copies in chain 7, and one in chain 8, which lacks a member.
 func (f *threeCopies) Quarantine(_ context.Context, s adminapi.Selection, max int) (adminapi.Quarantine, error) {
@@ -28,7 +31,7 @@ func (f *threeCopies) Quarantine(_ context.Context, s adminapi.Selection, max in
 			out.Listed = append(out.Listed, adminapi.QuarantinedCopy{Chain: c})
 		}
 	}
-	return out, nil
+	return out, f.err
 }
 
 func (f *threeCopies) DropQuarantined(context.Context, adminapi.Selection, bool) error {
@@ -44,6 +47,31 @@ func TestListCopies(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, out.Listed, listed, "%+v", in)
 	}
+}
+
+func TestCountsCoverTheCopiesThatAreNotListed(t *testing.T) {
+	all, err := ListCopies(t.Context(), &threeCopies{}, adminapi.QuarantineRequest{})
+	require.NoError(t, err)
+	require.Equal(t, 3, all.Copies)
+	require.EqualValues(t, 300, all.Bytes)
+	require.Equal(t, []chain.ChainID{8}, all.BelowFactor)
+
+	some, err := ListCopies(t.Context(), &threeCopies{}, adminapi.QuarantineRequest{Selector: adminapi.Selector{Chain: 7}, Max: 1})
+	require.NoError(t, err)
+	require.Equal(t, 2, some.Copies)
+}
+
+func TestADryRunNamesTheChainsThatLackAMember(t *testing.T) {
+	out, err := DropCopies(t.Context(), &threeCopies{}, adminapi.DropRequest{All: true, DryRun: true})
+	require.NoError(t, err)
+	require.Equal(t, adminapi.DropResponse{Copies: 3, Bytes: 300, BelowFactor: []chain.ChainID{8}}, out)
+}
+
+func TestNothingIsDroppedWithoutALeader(t *testing.T) {
+	q := &threeCopies{err: adminapi.ErrUnavailable}
+	_, err := DropCopies(t.Context(), q, adminapi.DropRequest{All: true, AcceptDataLoss: true})
+	require.ErrorIs(t, err, adminapi.ErrUnavailable)
+	require.False(t, q.dropped)
 }
 
 func TestDropCopies(t *testing.T) {
