@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,18 +18,27 @@ import (
 // samplePath matches the golden samples of stored formats. Those of chain/wire grow with each new field of a message.
 var samplePath = regexp.MustCompile(`/testdata/(golden|.*(_v\d+\.hex|-v\d+\.golden|\.backup|\.json\.gz|\.zip)$)`)
 
-// TestSamplesAreOnlyExtended keeps a change of a format from hiding behind an edit of its sample. A sample may move with its package.
+// TestSamplesAreOnlyExtended keeps a change of a format from hiding behind an edit of its sample.
 func TestSamplesAreOnlyExtended(t *testing.T) {
 	released, present := samplesOf(t, releases[len(releases)-1]), samplesOf(t, today)
 	require.NotEmpty(t, released)
 	for path, was := range released {
-		_, name, _ := strings.Cut(path, "/testdata/")
-		isKept := false
-		for newPath, is := range present {
-			isKept = isKept || strings.HasSuffix(newPath, "/testdata/"+name) && strings.HasPrefix(is, was)
+		is, exists := present[currentPath(path)]
+		if assert.True(t, exists, "%s is gone: if its package has moved, add that to movedPackages", path) {
+			assert.True(t, strings.HasPrefix(is, was), "%s has changed: append to it, or add a file", path)
 		}
-		assert.True(t, isKept, "%s has changed or is gone: append to it, or add a file", path)
 	}
+}
+
+// movedPackages has the present folder of each package that had its samples elsewhere in the newest release.
+var movedPackages = map[string]string{
+	"cmd/internal/backup": "cmd/internal/node/backup",
+	"cmd/internal/keys":   "cmd/internal/secrets/keys",
+}
+
+func currentPath(released string) string {
+	pkg, name, _ := strings.Cut(released, "/testdata/")
+	return cmp.Or(movedPackages[pkg], pkg) + "/testdata/" + name
 }
 
 // samplesOf returns the content of each sample by its path.
