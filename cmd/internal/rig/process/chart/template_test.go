@@ -27,11 +27,11 @@ func needPrograms(t *testing.T, names ...string) {
 			t.Skip(err)
 		}
 	}
+	require.NoError(t, harness.DependOnTree())
 }
 
 func helm(t *testing.T, args ...string) string {
 	t.Helper()
-	require.NoError(t, harness.DependOnTree())
 	out, err := harness.RunIn(t.Context(), ".", "helm", args...)
 	require.NoError(t, err)
 	return out
