@@ -34,7 +34,7 @@ func (ex *exchange) authenticate() (*sigv4.Result, error) {
 // waits for the client, the request has no place in the budget of arrivals, and can lose its slot like any slow upload.
 func (ex *exchange) readSignedBody() (verify func() (*sigv4.Result, error), err error) {
 	ex.waitedEarly = true
-	if ex.route.Op == route.QueryAPI {
+	if ex.route.Op.IsCall() {
 		return ex.verify, ex.readQueryCall()
 	}
 	f, err := form.Read(ex.c.wire, ex.h.Fields.Joined("content-type"))
@@ -79,7 +79,7 @@ func (ex *exchange) verify() (res *sigv4.Result, err error) {
 		case op == route.OptionsPreflight:
 			ex.host = host
 			return nil, nil
-		case op == route.PostObject, op == route.QueryAPI && ex.call.params == nil:
+		case op == route.PostObject, op.IsCall() && ex.call.params == nil:
 			ex.host = host
 			return nil, errNeedsBody
 		}
@@ -101,6 +101,7 @@ func (ex *exchange) routeInput(host string) route.Input {
 		Method: ex.h.Method, Target: ex.h.Target, Host: host, Domains: ex.srv.cfg.Domains,
 		CopySource: ex.h.Fields.Has("x-amz-copy-source"),
 		Extension:  ex.srv.cfg.IsExtension != nil && ex.srv.cfg.IsExtension(ex.h),
+		Queue:      ex.srv.cfg.HasQueues && isQueueCall(ex.h),
 		Account:    ex.h.Fields.Has("x-amz-account-id"),
 		Form:       strings.HasPrefix(contentType, "multipart/form-data"),
 		URLEncoded: strings.HasPrefix(contentType, "application/x-www-form-urlencoded"),

@@ -30,6 +30,8 @@ type Config struct {
 	ReloadKeys func(ctx context.Context) bool
 	// IsExtension reports whether a request has the operation route.Extension. It is optional.
 	IsExtension func(*head.Head) bool
+	// HasQueues routes the calls of SQS to Handler, as route.QueueAPI.
+	HasQueues bool
 	// IsQueryRead reports whether an action of route.QueryAPI only reads. Such calls wait for memory like listings. The
 	// others do not, so a flood of reads cannot delay a revocation. It is optional.
 	IsQueryRead func(action string) bool
@@ -203,7 +205,7 @@ type Event struct {
 	Code      string // S3 error code, "" for success
 	// Received and Sent are the bytes of the bodies as transferred.
 	Received, Sent int64
-	// FirstByte is the time from the complete head to the start of the response, Total to its end.
+	// FirstByte is the time from the complete head to the start of the response, Total to its end. Neither includes Request.Idle.
 	FirstByte, Total time.Duration
 	// Stages has the parts of Total.
 	Stages stage.Times

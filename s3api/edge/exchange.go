@@ -59,6 +59,7 @@ type exchange struct {
 	err        error // the cause, for logging
 	sent       int64
 	firstByte  time.Duration
+	idle       time.Duration // the time in Request.Idle
 	abort      abort
 	stages     stage.Times
 	space      space.Usage
@@ -277,7 +278,7 @@ func (ex *exchange) createRequest(res *sigv4.Result) (err error) {
 	req := &Request{
 		Request: ex.route, RequestID: ex.id, Start: ex.start, Header: ex.h.Fields,
 		Principal: res.Principal, Auth: res.Kind, RemoteIP: ex.peer.ip, TLS: ex.peer.tls, Host: ex.host, ex: ex,
-		Service: res.Service, SignedAt: res.SignedAt, Params: ex.call.params,
+		Service: res.Service, SignedAt: res.SignedAt, Params: ex.call.params, JSONAction: ex.call.jsonAction, JSON: ex.call.json,
 	}
 	ex.publish(func() { ex.req = req })
 	if ex.req.Permit, err = ex.srv.cfg.Authorize(ex.ctx, ex.req); err != nil {
@@ -296,7 +297,7 @@ func (ex *exchange) openBody(res *sigv4.Result) error {
 			return s3err.New(s3err.MissingContentLength)
 		}
 		lim = body.Limits{MaxLength: ex.srv.cfg.MaxObjectSize}
-	case op == route.QueryAPI: // its body has been read
+	case op.IsCall(): // its body has been read
 		ex.req.Body = body.New(ex.c.wire, body.Spec{})
 		return nil
 	case !takesBody(op):
@@ -394,7 +395,7 @@ func checkOverrides(r *route.Request) error {
 // firstWrite is called before each write of the response.
 func (ex *exchange) firstWrite() {
 	if ex.firstByte == 0 && ex.status != 0 {
-		ex.firstByte = time.Since(ex.start)
+		ex.firstByte = time.Since(ex.start) - ex.idle
 	}
 }
 
@@ -411,7 +412,7 @@ func (ex *exchange) end() {
 	}
 	ev := Event{
 		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent, Abort: ex.abort.reason, AbortCode: string(ex.abort.code),
-		FirstByte: ex.firstByte, Total: time.Since(ex.start), Stages: ex.stages,
+		FirstByte: ex.firstByte, Total: time.Since(ex.start) - ex.idle, Stages: ex.stages,
 	}
 	if ex.route != nil {
 		ev.Op = ex.route.Op

@@ -12,7 +12,7 @@ import (
 	"catena/s3api/s3err"
 )
 
-// IAM and STS clients sign the hash of the body, but do not send the hash. The body must therefore be read before
+// IAM, STS and SQS clients sign the hash of the body, but do not send the hash. The body must therefore be read before
 // authentication, so it is limited to the size that is exempt from the memory budget for documents.
 
 const (
@@ -23,10 +23,12 @@ const (
 	queryReadMemory = 2 << 20
 )
 
-// queryCall is the input of a call of the IAM or STS API.
+// queryCall is the input of a call of the IAM, STS or SQS API.
 type queryCall struct {
-	params     url.Values
+	params     url.Values // not nil once the body has been read
 	bodySHA256 string
+	jsonAction string
+	json       []byte
 }
 
 // readQueryCall reads the parameters in the body and in the query string.
@@ -37,7 +39,14 @@ func (ex *exchange) readQueryCall() error {
 		return err
 	case len(body) > smallDocument:
 		return &s3err.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The request is larger than 64 KiB."}
-	case bytes.Count(body, []byte("&")) >= maxQueryParams:
+	}
+	sum := sha256.Sum256(body)
+	ex.call.bodySHA256 = hex.EncodeToString(sum[:])
+	if action, ok := jsonAction(ex.h); ok && ex.route.Op == route.QueueAPI {
+		ex.call.params, ex.call.jsonAction, ex.call.json = url.Values{}, action, body
+		return nil
+	}
+	if bytes.Count(body, []byte("&")) >= maxQueryParams {
 		return &s3err.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The request has too many parameters."}
 	}
 	params, err := url.ParseQuery(string(body))
@@ -47,8 +56,7 @@ func (ex *exchange) readQueryCall() error {
 	for _, p := range ex.route.Query {
 		params.Add(p.Name, p.Value)
 	}
-	sum := sha256.Sum256(body)
-	ex.call = queryCall{params, hex.EncodeToString(sum[:])}
+	ex.call.params = params
 	return nil
 }
 
@@ -58,7 +66,7 @@ func (ex *exchange) isQueryRead() bool {
 	return ex.route.Op == route.QueryAPI && isRead != nil && isRead(ex.call.params.Get("Action"))
 }
 
-// queryError returns an authentication error with the code and status that it has in the IAM and STS APIs.
+// queryError returns an authentication error with the code and status that it has in the IAM, STS and SQS APIs.
 func queryError(e *s3err.Error) *s3err.Error {
 	switch e.Code {
 	case s3err.InvalidAccessKeyId, s3err.InvalidToken:

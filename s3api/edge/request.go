@@ -40,8 +40,11 @@ type Request struct {
 	SignedAt time.Time
 	// Permit is the result of Config.Authorize.
 	Permit Permit
-	// Params has the parameters of a route.QueryAPI, from its body and its query string.
+	// Params has the parameters of a call in the query protocol, from its body and its query string.
 	Params url.Values
+	// JSONAction and JSON are the action and the body of a route.QueueAPI in the JSON protocol. JSON is nil otherwise.
+	JSONAction string
+	JSON       []byte
 	// Body is never nil. Without a body its length is 0.
 	Body     *body.Reader
 	RemoteIP netip.Addr

@@ -25,14 +25,17 @@ func (ex *exchange) errorResponse(err error) *Response {
 	e, appendError := s3err.From(err), s3xml.AppendError
 	switch {
 	case ex.route == nil:
-	case ex.route.Op == route.QueryAPI:
+	case ex.route.Op.IsCall():
 		e, appendError = queryError(e), s3xml.AppendQueryError
 	case ex.route.Op.IsControl():
 		appendError = s3xml.AppendControlError
 	}
 	ex.code, ex.err = string(e.Code), err
 	resp := &Response{Status: e.Status, Close: e.Close}
-	if e.Status != http.StatusNotModified && e.Status != http.StatusNoContent {
+	switch {
+	case ex.isJSONCall():
+		setJSONError(resp, e, ex.id)
+	case e.Status != http.StatusNotModified && e.Status != http.StatusNoContent:
 		resource := ex.h.Target
 		if ex.route != nil {
 			resource = ex.route.Path

@@ -44,6 +44,8 @@ type Server struct {
 	logLimit    logLimiter
 	ctx         context.Context // parent of all request contexts
 	cancel      context.CancelFunc
+	draining    context.Context // ends when Shutdown begins
+	drain       context.CancelFunc
 
 	began time.Time
 
@@ -99,6 +101,7 @@ func New(cfg Config) (*Server, error) {
 		return &b
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.draining, s.drain = context.WithCancel(context.Background())
 	s.fast = s.newFastHTTP()
 	return s, nil
 }
@@ -146,6 +149,7 @@ func (s *Server) Serve(ln net.Listener) error {
 // and returns the error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopping.Store(true)
+	s.drain()
 	s.mu.Lock()
 	for l := range s.listeners {
 		l.Close()

@@ -144,6 +144,12 @@ const (
 // Extension is any request of another API that shares the port: see Input.Extension. Operations omits it.
 const Extension Operation = 255
 
+// QueueAPI is any call of the SQS API: see Input.Queue. Operations omits it.
+const QueueAPI Operation = 254
+
+// IsCall reports whether the operation is a call of IAM, STS or SQS. Its signature covers the body, and no header has the body's hash.
+func (op Operation) IsCall() bool { return op == QueryAPI || op == QueueAPI }
+
 // Operations returns all operations.
 func Operations() []Operation {
 	all := make([]Operation, 0, endOfOperations)
@@ -157,7 +163,7 @@ func Operations() []Operation {
 func (op Operation) Support() Support {
 	const firstNotSet, firstUnimplemented = GetBucketReplication, PutBucketReplication
 	switch op {
-	case Extension, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
+	case Extension, QueueAPI, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
 		return Implemented
 	}
 	switch {
@@ -171,10 +177,12 @@ func (op Operation) Support() Support {
 
 // String returns Amazon's name of the operation, or "None" for the zero value.
 func (op Operation) String() string {
-	if op == Extension {
+	switch {
+	case op == Extension:
 		return "Extension"
-	}
-	if op >= endOfOperations {
+	case op == QueueAPI:
+		return "QueueAPI"
+	case op >= endOfOperations:
 		return "Operation(?)"
 	}
 	return operationNames[op]

@@ -24,6 +24,12 @@ func Parse(in Input) (*Request, error) {
 	if r.RawPath == "" || r.RawPath[0] != '/' || strings.IndexByte(in.Target, '#') >= 0 {
 		return nil, invalidURI(in.Target, "The path must start with '/', and '#' must be sent as %23.")
 	}
+	if in.Queue {
+		if err := r.parseQueueCall(); err != nil {
+			return nil, err
+		}
+		return r, nil
+	}
 	if in.Account && strings.HasPrefix(r.RawPath, controlPrefix) {
 		if err := r.parseControl(); err != nil {
 			return nil, err
@@ -58,12 +64,29 @@ func knownMethod(m string) bool {
 	return false
 }
 
-// parsePath sets the bucket and the key. It splits the path before decoding it, so an encoded
-// slash cannot end the bucket name.
-func (r *Request) parsePath(in Input) error {
+// parseQueueCall parses the target of a QueueAPI. Its path is "/", or that of a queue's URL.
+func (r *Request) parseQueueCall() (err error) {
+	if err := r.decodePath(); err != nil {
+		return err
+	}
+	r.Op = QueueAPI
+	r.Query, err = parseQuery(r.RawQuery)
+	return err
+}
+
+func (r *Request) decodePath() error {
 	var ok bool
 	if r.Path, ok = unescape(r.RawPath, false); !ok || !cleanText(r.Path) {
 		return invalidURI(r.RawPath, badEncoding)
+	}
+	return nil
+}
+
+// parsePath sets the bucket and the key. It splits the path before decoding it, so an encoded
+// slash cannot end the bucket name.
+func (r *Request) parsePath(in Input) error {
+	if err := r.decodePath(); err != nil {
+		return err
 	}
 	rest := r.RawPath[1:]
 	if r.Bucket, r.ForeignHost = bucketOfHost(in.Host, in.Domains); r.Bucket != "" {

@@ -29,6 +29,8 @@ type Input struct {
 	Account bool
 	// Extension reports whether another API claims the request. That has no effect if the host names a bucket.
 	Extension bool
+	// Queue reports whether the request is a call of SQS. Its host and its path then name no bucket.
+	Queue bool
 }
 
 // Request is a parsed target. It is immutable.

@@ -134,7 +134,7 @@ type Request struct {
 	Host string
 	// ContentLength is the length of the body if it is positive.
 	ContentLength int64
-	// BodySHA256 is the hash of the body in hex. It is set for route.QueryAPI, whose clients send no x-amz-content-sha256.
+	// BodySHA256 is the hash of the body in hex. It is set for calls (route.Operation.IsCall), whose clients send no x-amz-content-sha256.
 	BodySHA256 string
 }
 
@@ -169,7 +169,7 @@ type Config struct {
 	MaxSkew time.Duration
 	// RefuseSigV2 refuses Signature Version 2 with 400 InvalidRequest.
 	RefuseSigV2 bool
-	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts.
+	// Service is the service that the scope of a signature must have. Default s3. For route.QueryAPI it is iam or sts, and for route.QueueAPI sqs.
 	Service string
 }
 

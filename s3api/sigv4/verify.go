@@ -46,7 +46,7 @@ func (v *Verifier) Verify(r *Request) (*Result, error) {
 		return nil, refusedV2()
 	case header && (presigned || presignedV2), presigned && presignedV2:
 		return nil, severalMechanisms()
-	case isV2 && (r.Route.Op.IsControl() || r.Route.Op == route.QueryAPI || r.Route.Op == route.Extension): // Version 2 does not sign their parameters
+	case isV2 && (r.Route.Op.IsControl() || r.Route.Op.IsCall() || r.Route.Op == route.Extension): // Version 2 does not sign their parameters
 		return nil, refusedV2()
 	case headerV2:
 		return v.verifyHeaderV2(r)
@@ -92,10 +92,12 @@ func anonymous(r *Request) (*Result, error) {
 // checkService refuses signatures for other services. A signature for S3 must not be valid for
 // the cluster's administration, and vice versa.
 func (v *Verifier) checkService(r *Request, p *signedParts) error {
-	switch isQuery := r.Route.Op == route.QueryAPI; {
-	case isQuery && p.service != "iam" && p.service != "sts":
+	switch op := r.Route.Op; {
+	case op == route.QueryAPI && p.service != "iam" && p.service != "sts":
 		return malformed(p.presigned, `incorrect service. This request belongs to "iam" or "sts".`)
-	case isQuery, p.service == v.cfg.Service:
+	case op == route.QueueAPI && p.service != "sqs":
+		return malformed(p.presigned, `incorrect service. This request belongs to "sqs".`)
+	case op.IsCall(), p.service == v.cfg.Service:
 		return nil
 	}
 	return malformed(p.presigned, "incorrect service. This endpoint belongs to \""+v.cfg.Service+"\".")
