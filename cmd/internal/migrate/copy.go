@@ -14,6 +14,7 @@ import (
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 	"catena/s3api/checksum"
@@ -71,7 +72,7 @@ func (t *transfer) importVerified(ctx context.Context) error {
 	if len(parts) != t.v.PartCount() {
 		t.e.note("bucket " + t.name + ": the source does not reveal the parts of some objects; they keep their ETags, and have one part here")
 	}
-	v := toTarget(t.v)
+	v := protocol.FromPlan(t.v)
 	v.ACL, v.PartCount = "", len(parts)
 	digits, _, isMultipart := strings.Cut(v.ETag, "-")
 	sum, err := hex.DecodeString(digits)

@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/target"
 )
 
@@ -98,7 +99,7 @@ func (p *pass) refuseReset(ctx context.Context) error {
 		return err
 	}
 	for i := 0; i < len(page); i += len(page)/maxWitnesses + 1 {
-		if p.src.Serves(ctx, fromTarget(page[i])) {
+		if p.src.Serves(ctx, protocol.ToPlan(page[i])) {
 			return nil
 		}
 	}

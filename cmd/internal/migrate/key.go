@@ -7,6 +7,7 @@ import (
 
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 	"catena/s3api/objects"
@@ -185,7 +186,7 @@ func (k *keyPass) applyAttributes(ctx context.Context, v plan.Version, here plan
 	if k.checkACL(v); v.Attributes.Equal(here) {
 		return nil
 	}
-	err := k.write(ctx, func(run *target.Run) error { return run.SetAttributes(ctx, toTarget(v)) })
+	err := k.write(ctx, func(run *target.Run) error { return run.SetAttributes(ctx, protocol.FromPlan(v)) })
 	if errors.Is(err, target.ErrUnacceptable) && v.ACL != "" {
 		k.leave(k.object(v, fmt.Sprintf("it is private here instead of %s: %v", v.ACL, err)))
 		v.ACL = ""

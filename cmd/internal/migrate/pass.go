@@ -15,6 +15,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )
@@ -254,7 +255,7 @@ func (p *pass) listHere(ctx context.Context, after string) plan.Listing {
 				return
 			}
 			for _, v := range page {
-				if !yield(fromTarget(v), nil) {
+				if !yield(protocol.ToPlan(v), nil) {
 					return
 				}
 			}

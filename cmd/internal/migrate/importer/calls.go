@@ -175,7 +175,7 @@ func (c *call) list(ctx context.Context) error {
 		Bucket: c.Bucket, Prefix: c.Prefix, AfterKey: c.After.Key, AfterVersion: c.After.Version, Max: tablet.MaxPage,
 	})
 	for i := range page.Versions {
-		c.reply.Versions = append(c.reply.Versions, versionOf(&page.Versions[i]))
+		c.reply.Versions = append(c.reply.Versions, protocol.VersionOf(&page.Versions[i].Info, page.Versions[i].IsMarker))
 	}
 	c.reply.Next = protocol.Cursor{Key: page.NextKey, Version: page.NextVersion}
 	return err

@@ -11,7 +11,6 @@ import (
 
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api/checksum"
-	"catena/s3api/cluster"
 	"catena/s3api/edge/head"
 	"catena/s3api/objects"
 	"catena/s3api/route"
@@ -90,19 +89,4 @@ func importedVersion(v *protocol.Version, isUpload bool) *objects.ImportedVersio
 		out.Checksum = v.Checksum
 	}
 	return out
-}
-
-func versionOf(it *cluster.ImportedItem) protocol.Version {
-	m := &it.Meta
-	v := protocol.Version{
-		Key: it.Key, ID: it.VersionID, IsMarker: it.IsMarker, Modified: it.Modified, Size: it.Size, ETag: it.ETag, PartCount: it.Parts,
-		Checksum: it.Checksum, Headers: m.Headers, User: m.User, Tags: m.Tags, Lock: m.Lock, ACL: m.ACL,
-	}
-	switch m.Encryption.Mode {
-	case objects.SSES3:
-		v.Encryption = "AES256"
-	case objects.SSEKMS:
-		v.Encryption, v.KMSKey = "aws:kms", m.Encryption.KeyName
-	}
-	return v
 }

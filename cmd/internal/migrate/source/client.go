@@ -50,6 +50,8 @@ type Config struct {
 	RetryFor time.Duration
 	// BytesPerSecond limits the reading of all bodies together. 0 means no limit.
 	BytesPerSecond int64
+	// Role is what errors call the server. The default is "source".
+	Role string
 }
 
 // Client reads a source. It is safe for concurrent use.
@@ -70,10 +72,16 @@ type Client struct {
 	unimplemented sync.Map
 }
 
-// Connect checks the address and the keys, and learns the region.
-func Connect(ctx context.Context, cfg Config) (*Client, error) {
+// New returns a client that knows nothing about its server yet.
+func New(cfg Config) *Client {
 	c := &Client{Config: cfg, pageSize: 1000}
 	c.Region = cmp.Or(cfg.Region, s3utils.GetRegionFromURL(*cfg.URL), "us-east-1")
+	return c
+}
+
+// Connect checks the address and the keys, and learns the region.
+func Connect(ctx context.Context, cfg Config) (*Client, error) {
+	c := New(cfg)
 	var page bucketList
 	err := retry.Do(ctx, min(c.RetryFor, connectTime), IsTemporary, func() error {
 		res, err := c.send(ctx, request{})
@@ -154,17 +162,23 @@ type request struct {
 	query               url.Values
 	header              http.Header
 	body                []byte
+	open                Opener
 	// isAdmin signs for an empty region with the configured keys, like `mc admin`.
 	isAdmin, isUnsigned bool
 }
 
-// Request is a request for a setting of a bucket or of the server.
+// Opener returns a body and its size. Each attempt calls it.
+type Opener func() (io.ReadCloser, int64, error)
+
+// Request is a request for which the client has no method.
 type Request struct {
 	// Method is GET by default.
 	Method, Bucket, Key string
 	Query               url.Values
 	Header              http.Header
 	Body                []byte
+	// Open replaces Body with one that the signature does not cover.
+	Open Opener
 	// IsAdmin signs for an empty region with the configured keys, like `mc admin`.
 	IsAdmin, IsUnsigned bool
 }
@@ -172,7 +186,8 @@ type Request struct {
 // Send makes one attempt, with the region and the keys of the bucket. Any status but 200 and 206 is an *Error.
 func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	return c.send(ctx, request{
-		method: r.Method, bucket: r.Bucket, key: r.Key, query: r.Query, header: r.Header, body: r.Body, isAdmin: r.IsAdmin, isUnsigned: r.IsUnsigned,
+		method: r.Method, bucket: r.Bucket, key: r.Key, query: r.Query, header: r.Header, body: r.Body, open: r.Open,
+		isAdmin: r.IsAdmin, isUnsigned: r.IsUnsigned,
 	})
 }
 
@@ -213,6 +228,13 @@ func (c *Client) sendVia(ctx context.Context, via route, r request) (*http.Respo
 	maps.Copy(req.Header, r.header)
 	if len(r.body) > 0 {
 		req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(r.body)), int64(len(r.body))
+	}
+	if r.open != nil {
+		var err error
+		if req.Body, req.ContentLength, err = r.open(); err != nil {
+			return nil, err
+		}
+		req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	}
 	if !r.isUnsigned {
 		req = signer.SignV4(*req, via.keys.Access, via.keys.Secret, via.keys.Token, via.region)

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	errStuck = errors.New("list the source: a page does not lead to a next one")
+	errStuck = errors.New("a page of the listing does not lead to a next one")
 	// errEnough ends a walk early.
 	errEnough = errors.New("enough")
 )

@@ -77,7 +77,7 @@ func (b *Bucket) page(ctx context.Context, query url.Values) (p *page, err error
 		return p.parse(root)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list the source: %w", err)
+		return nil, fmt.Errorf("list the %s: %w", cmp.Or(b.c.Role, "source"), err)
 	}
 	return p, nil
 }

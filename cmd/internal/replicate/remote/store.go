@@ -1,0 +1,101 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/objects"
+)
+
+// A Store and a Peer return these errors, and those of package migrate/target.
+var (
+	// ErrFenced means that the target no longer accepts this source. Only an operator can change that.
+	ErrFenced = errors.New("the target refuses this source")
+	// ErrNotCatena means that the server does not know the protocol between two Catenas.
+	ErrNotCatena = errors.New("the target is not a Catena that accepts replicas")
+)
+
+// Access has all that is needed to reach a target.
+type Access struct {
+	Replication rule.Replication
+	Secret      string
+	Transport   http.RoundTripper
+}
+
+// Store is the bucket at a target. Its methods are safe for concurrent use, can be repeated, and do not retry.
+type Store interface {
+	// Prepare checks that the bucket can be reached, and creates it if it is missing. It precedes all other calls.
+	Prepare(ctx context.Context, source objects.Bucket) error
+	// List lists the keys with a prefix after the given key.
+	List(ctx context.Context, prefix, after string) plan.Listing
+	// Screen reports whether the listed versions of a key may differ. It sends no request.
+	Screen(p plan.Pair, s Scrutiny) bool
+	// Inspect asks the target for a key, and returns how it differs from the versions here, or "".
+	Inspect(ctx context.Context, key string, versions []plan.Version) (difference string, err error)
+	// Sync makes the target agree with a task. Without an error, the target has confirmed all changes.
+	Sync(ctx context.Context, t Task) (Work, error)
+	// Copies returns those versions of a key of which the target should have the bytes.
+	Copies(versions []plan.Version) []plan.Version
+	// Open returns the bytes of a version at the target, and its details.
+	Open(ctx context.Context, v plan.Version) (plan.Version, io.ReadCloser, error)
+}
+
+// Scrutiny is how closely a comparison looks at what listings do not show.
+type Scrutiny struct {
+	// IsDeep suspects all that a listing cannot prove.
+	IsDeep bool
+	// CheckedUpTo is the start of the last complete comparison. It has checked what both sides had by then.
+	CheckedUpTo time.Time
+}
+
+// Task is the state that one key should have at the target.
+type Task struct {
+	Key string
+	// Versions has those that exist here, oldest first.
+	Versions []plan.Version
+	// Removed has the ids whose deletion was recorded. Nothing else is removed at the target. An id may exist again.
+	Removed []string
+	// Damaged has the ids whose copies have the wrong bytes.
+	Damaged []string
+	// IsNew is set if the target probably lacks the newest version, so that asking is a waste of time.
+	IsNew bool
+}
+
+// Work is what Sync has done. It is also valid with an error.
+type Work struct {
+	// HasWritten is set if a change was sent, whatever its outcome.
+	HasWritten     bool
+	Objects, Bytes int64
+}
+
+// Dial returns the client for a bucket at another Catena. It sends no request.
+type Dial func(Access) Peer
+
+// Peer is a bucket at another Catena. The methods that write are like those of a run in package migrate/target.
+type Peer interface {
+	// Prepare makes the bucket a replica of the source, with its versioning and object lock. Each gateway calls it often.
+	Prepare(ctx context.Context, source objects.Bucket, isDryRun bool) (notes []string, err error)
+	// List returns a page in the order of keys, newest first. next is zero after the last page.
+	List(ctx context.Context, prefix string, after protocol.Cursor) (page []protocol.Version, next protocol.Cursor, err error)
+	// Versions returns the versions of one key, newest first.
+	Versions(ctx context.Context, key string) ([]protocol.Version, error)
+	Put(ctx context.Context, v protocol.Version, body io.Reader) error
+	CreateUpload(ctx context.Context, v protocol.Version) (Upload, error)
+	SetAttributes(ctx context.Context, v protocol.Version) error
+	MakeNewest(ctx context.Context, key, id string) error
+	Remove(ctx context.Context, key, id string) error
+	Open(ctx context.Context, v protocol.Version) (io.ReadCloser, error)
+}
+
+// Upload is a version that arrives at a Peer in parts.
+type Upload interface {
+	PutPart(ctx context.Context, number int, size int64, body io.Reader) error
+	Complete(ctx context.Context) error
+	Abort(ctx context.Context) error
+}

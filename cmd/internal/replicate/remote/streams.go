@@ -1,0 +1,75 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/migrate/target"
+)
+
+const (
+	// SmallBody is the size up to which a body needs no stream. Sending it costs little more than asking for it.
+	SmallBody = 256 << 10
+	// maxStreams connections fill a long link, and bound the memory for reading ahead.
+	maxStreams = 16
+	// streamsPerObject leaves room for other objects beside a huge one.
+	streamsPerObject = 8
+	// partRetryTime is how long a part is repeated before all parts of its object are given up.
+	partRetryTime = 30 * time.Second
+)
+
+func isTemporary(err error) bool { return errors.Is(err, target.ErrRetry) }
+
+// Streams bounds the large bodies that are on their way to one server.
+type Streams chan struct{}
+
+// NewStreams returns streams that are all free.
+func NewStreams() Streams { return make(Streams, maxStreams) }
+
+// Do calls send once a body of the given size may start.
+func (s Streams) Do(ctx context.Context, size int64, send func() error) error {
+	if size <= SmallBody {
+		return send()
+	}
+	select {
+	case s <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	defer func() { <-s }()
+	return send()
+}
+
+// EachPart calls send for the parts of an object, several at once, and returns the first error. i is the index of a part.
+func (s Streams) EachPart(ctx context.Context, parts []plan.Part, send func(ctx context.Context, i int, offset int64) error) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(streamsPerObject)
+	var end int64
+	for i, part := range parts {
+		offset := end
+		end += part.Size
+		g.Go(func() error {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			return retry.Do(ctx, partRetryTime, isTemporary, func() error {
+				return s.Do(ctx, part.Size, func() error { return send(ctx, i, offset) })
+			})
+		})
+	}
+	return g.Wait()
+}
+
+// Cut divides a size into parts of at most the given size.
+func Cut(size, partSize int64) []plan.Part {
+	var parts []plan.Part
+	for offset := int64(0); offset < size; offset += partSize {
+		parts = append(parts, plan.Part{Number: len(parts) + 1, Size: min(partSize, size-offset)})
+	}
+	return parts
+}

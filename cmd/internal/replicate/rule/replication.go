@@ -1,0 +1,155 @@
+package rule
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"catena/chain"
+)
+
+// MinBandwidth is the lowest limit in bytes a second. Below it, targets end the requests that wait for their turn.
+const MinBandwidth = 64 << 10
+
+// Replication is the copying of one bucket to one target. Without an enabled rule it only registers the target.
+type Replication struct {
+	// ID is a UUID that the service chooses.
+	ID     string `json:"id"`
+	Bucket string `json:"bucket"`
+	Target Target `json:"target"`
+	Rules  Rules  `json:"rules,omitempty"`
+	// Bandwidth limits the bytes that all gateways send in a second. 0 means no limit.
+	Bandwidth int64 `json:"bandwidth,omitempty"`
+	// Site names the standby that this replication serves, if any. The replications of a site share their bandwidth.
+	Site string `json:"site,omitempty"`
+	// Prune makes the first comparison remove the versions that only the target has. Only a standby allows it, because it keeps them.
+	Prune    bool `json:"prune,omitempty"`
+	IsPaused bool `json:"paused,omitempty"`
+
+	// The service sets the other fields.
+
+	// BucketID keeps a later bucket of the same name out of the target.
+	BucketID chain.BucketID `json:"bucket_id"`
+	Created  time.Time      `json:"created"`
+	// Revision grows whenever everything must be compared again.
+	Revision uint64 `json:"revision"`
+	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
+	History string `json:"history,omitempty"`
+}
+
+// Target is a bucket at another store.
+type Target struct {
+	// Endpoint has a scheme, a host, and a port unless that is the default.
+	Endpoint  string `json:"endpoint"`
+	Bucket    string `json:"bucket"`
+	Region    string `json:"region,omitempty"`
+	AccessKey string `json:"access_key"`
+	// CA has certificates in PEM that are trusted besides those of the system.
+	CA string `json:"ca,omitempty"`
+
+	// IsCatena and Features are the results of the probe.
+	IsCatena bool     `json:"catena,omitempty"`
+	Features Features `json:"features,omitzero"`
+}
+
+// EncryptsByDefault is the value of Features.Encryption for a bucket that needs no header.
+const EncryptsByDefault = "default"
+
+// Features is what a store other than Catena has done with the objects of the probe.
+type Features struct {
+	// Encryption is the value of the header that makes the store encrypt, or EncryptsByDefault, or empty if it cannot.
+	Encryption string `json:"encryption,omitempty"`
+	HasTags    bool   `json:"tags,omitempty"`
+	// CountsTags is set if the response to a HEAD has the number of tags.
+	CountsTags bool `json:"counts_tags,omitempty"`
+	HasMD5     bool `json:"md5,omitempty"`
+	// HasVersions is set if the bucket had versioning. It gets that again if it must be created.
+	HasVersions bool `json:"versions,omitempty"`
+	// Headers has the content headers that the store keeps.
+	Headers []string `json:"headers,omitempty"`
+}
+
+// URL returns the address of the bucket.
+func (t *Target) URL() string { return t.Endpoint + "/" + t.Bucket }
+
+// ARN returns the name of the target in MinIO's rules.
+func (r *Replication) ARN() string {
+	return "arn:minio:replication:" + r.Target.Region + ":" + r.ID + ":" + r.Target.Bucket
+}
+
+// ParseURL splits an address such as https://host:9000/bucket. The bucket may be empty. Errors do not quote the text, which may
+// have a secret.
+func ParseURL(text string) (endpoint, bucket string, err error) {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+		return "", "", errors.New("the target is not a URL such as https://host:9000/bucket")
+	case u.User != nil:
+		return "", "", errors.New("the target's URL has keys; pass them separately")
+	case u.RawQuery != "", u.Fragment != "":
+		return "", "", errors.New("the target's URL has a query or a fragment")
+	}
+	bucket = strings.Trim(u.Path, "/")
+	if strings.Contains(bucket, "/") {
+		return "", "", errors.New("the target's URL has more than a bucket; objects keep their keys")
+	}
+	host, err := canonicalHost(u)
+	if err != nil {
+		return "", "", err
+	}
+	return u.Scheme + "://" + host, bucket, nil
+}
+
+func canonicalHost(u *url.URL) (string, error) {
+	defaultPort := map[string]string{"http": "80", "https": "443"}[u.Scheme]
+	port := defaultPort
+	if u.Port() != "" {
+		n, err := strconv.ParseUint(u.Port(), 10, 16)
+		if err != nil || n == 0 {
+			return "", errors.New("the target's port is not a number from 1 to 65535")
+		}
+		port = strconv.FormatUint(n, 10)
+	}
+	name := strings.ToLower(u.Hostname())
+	if net.ParseIP(name) == nil && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
+		return "", errors.New("the target's host is neither a name nor an IP address")
+	}
+	return strings.TrimSuffix(net.JoinHostPort(name, port), ":"+defaultPort), nil
+}
+
+// Normalize checks what an operator has entered, and fills in the defaults.
+func (r *Replication) Normalize() error {
+	t := &r.Target
+	endpoint, bucket, err := ParseURL(t.Endpoint)
+	if err != nil {
+		return err
+	}
+	t.Endpoint = endpoint
+	if t.Bucket == "" {
+		t.Bucket = bucket
+	}
+	if t.Bucket == "" {
+		t.Bucket = r.Bucket
+	}
+	switch {
+	case !isWord(t.Bucket, 255) || strings.Trim(t.Bucket, ".") == "":
+		return fmt.Errorf("%.80q is not the name of a bucket", t.Bucket)
+	case t.Region != "" && !isWord(t.Region, 64):
+		return fmt.Errorf("%.80q is not the name of a region", t.Region)
+	case t.AccessKey == "":
+		return errors.New("the target's access key is missing")
+	case len(t.AccessKey) > 256 || strings.ContainsFunc(t.AccessKey, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return errors.New("the target's access key is too long, or has spaces or characters outside ASCII")
+	case r.Bandwidth != 0 && r.Bandwidth < MinBandwidth:
+		return errors.New("the bandwidth must be at least 64 KiB a second")
+	}
+	return r.Rules.Check()
+}
+
+func isWord(text string, limit int) bool {
+	return text != "" && len(text) <= limit && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
+}
