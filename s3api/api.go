@@ -122,6 +122,9 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.TagResource:                a.tagResource,
 		route.UntagResource:              a.untagResource,
 
+		route.ListenBucketNotification: refuseListener,
+		route.ListenNotification:       refuseListener,
+
 		route.QueryAPI:                      a.callQuery,
 		route.GetBucketAcl:                  a.getAccess(a.showACL),
 		route.PutBucketAcl:                  a.putBucketACL,

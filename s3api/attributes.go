@@ -73,6 +73,7 @@ func (a *API) getAttributes(ctx context.Context, req *edge.Request) (*edge.Respo
 		return nil, err
 	}
 	setReadVersion(r, req, &info)
+	a.noteRead(req, &info)
 	return r.SetTime("Last-Modified", info.Modified), nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"catena/s3api/access"
+	"catena/s3api/edge"
 	"catena/s3api/iam"
 	"catena/s3api/iam/webid"
 	"catena/s3api/kms"
@@ -48,6 +49,10 @@ type Config struct {
 
 	// Capacity returns the space of the store for Veeam's capacity.xml. Without it there is no such object.
 	Capacity func(context.Context) (Capacity, error)
+
+	// OnRead is called when a request is allowed to read an object, its attributes or its lock, and has found them.
+	// It is optional, and must not block.
+	OnRead func(*edge.Request, objects.Info)
 
 	// MaxListRounds is the maximum number of Backend pages for one listing, and MaxListTime the
 	// maximum duration. After that the page ends early and is truncated. Defaults 64 and 10 s.

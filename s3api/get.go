@@ -26,6 +26,7 @@ func (a *API) headObject(ctx context.Context, req *edge.Request) (*edge.Response
 		return r, err
 	}
 	r.Length = s.n
+	a.noteRead(req, &info)
 	return a.setExpiration(r, req, &info), nil
 }
 
@@ -86,6 +87,7 @@ func (a *API) getObject(ctx context.Context, req *edge.Request) (*edge.Response,
 	end() // the list of parts is no longer needed
 	if err == nil && r.Status != 304 {
 		a.setExpiration(r, req, &info)
+		a.noteRead(req, &info)
 	}
 	if err != nil || r.Status == 304 || s.n == 0 {
 		obj.Close()

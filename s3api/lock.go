@@ -125,6 +125,7 @@ func (a *API) getRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 	if r.Mode == objects.NoRetention {
 		return nil, a.missingLockError(ctx, req)
 	}
+	a.noteRead(req, &info)
 	return a.encode(s3xml.Retention{Mode: r.Mode.String(), Until: r.Until}), nil
 }
 
@@ -157,6 +158,7 @@ func (a *API) getLegalHold(ctx context.Context, req *edge.Request) (*edge.Respon
 	if info.Meta.Lock.Hold == objects.HoldUnset {
 		return nil, a.missingLockError(ctx, req)
 	}
+	a.noteRead(req, &info)
 	return a.encode(s3xml.LegalHold{Status: info.Meta.Lock.Hold.String()}), nil
 }
 

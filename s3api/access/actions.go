@@ -24,6 +24,8 @@ type action struct {
 	onUpload bool
 	// isImplied is set if the action needs no Allow of its own. A Deny still applies.
 	isImplied bool
+	// needsIdentity is set if a bucket's policy cannot allow the action.
+	needsIdentity bool
 }
 
 // Actions that several operations need.
@@ -74,6 +76,9 @@ var actions = withSettings(map[route.Operation]action{
 	route.PutObjectRetention:  {name: "s3:PutObjectRetention"},
 	route.GetObjectLegalHold:  {name: "s3:GetObjectLegalHold"},
 	route.PutObjectLegalHold:  {name: "s3:PutObjectLegalHold"},
+
+	route.ListenBucketNotification: listenToBucket,
+	route.ListenNotification:       listenToAccount,
 
 	route.GetBucketLocation:     {name: "s3:GetBucketLocation"},
 	route.GetBucketPolicyStatus: {name: "s3:GetBucketPolicyStatus"},
@@ -146,6 +151,8 @@ func extraActions(req *edge.Request, acl ACL) (extra []action) {
 		addIf(comparesObject(req), getObject)
 	case op == route.GetObjectAttributes:
 		return []action{getAttributes}
+	case op.IsListen():
+		return listenActions(req)
 	case op == route.CreateBucket:
 		addIf(shares, actions[route.PutBucketAcl])
 		addIf(h.Has("x-amz-object-ownership"), actions[route.PutBucketOwnershipControls])

@@ -81,7 +81,7 @@ func (e *evaluation) s3Values(name string) []string {
 // parameterValues returns the values of a key that is a header or a query parameter.
 func parameterValues(name string, req *edge.Request) []string {
 	op := req.Op
-	isListing := op == route.ListObjects || op == route.ListObjectsV2 || op == route.ListObjectVersions || op == route.ListMultipartUploads
+	isListing := op == route.ListObjects || op == route.ListObjectsV2 || op == route.ListObjectVersions || op == route.ListMultipartUploads || op.IsListen()
 	completes := op == route.PutObject || op == route.PostObject || op == route.CopyObject || op == route.CompleteMultipartUpload
 	header := req.Header.Get(name)
 	hasHeader := header != "" // handlers treat an empty header as absent

@@ -94,6 +94,8 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "the operation needs a signature"}, nil
 	case p.req.Principal.Anonymous && c.action == actions[route.PutBucketAcl]: // only the grant WRITE_ACP allows it
 		e.set.ResourceOnlyDenies = true
+	case c.action.needsIdentity:
+		e.set.ResourceOnlyDenies = true
 	case !isOwner:
 		e.set.ResourceOnlyDenies = b.hasPublicPolicy && b.Blocks().RestrictPublicBuckets
 	}

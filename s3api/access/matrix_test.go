@@ -35,6 +35,10 @@ var entries = map[route.Operation]entry{
 	route.ListObjectVersions:   {"s3:ListBucketVersions", "200", ""},
 	route.ListMultipartUploads: {"s3:ListBucketMultipartUploads", "200", ""},
 
+	// The live stream is not a part of the API. Its absence shows only after authorization.
+	route.ListenBucketNotification: {"s3:ListenBucketNotification", "501 NotImplemented", ""},
+	route.ListenNotification:       {"s3:ListenNotification", "501 NotImplemented", ""},
+
 	route.PutObject:               {"s3:PutObject", "200", "x"},
 	route.PostObject:              {"s3:PutObject", "204", ""},
 	route.CopyObject:              {"s3:PutObject", "200", ""},
@@ -106,9 +110,10 @@ var entries = map[route.Operation]entry{
 
 // exceptions has the answers that differ from the usual one for a kind of caller.
 var exceptions = map[route.Operation]map[string]string{
-	route.ListBuckets:   {"other account": "200"},
-	route.CreateBucket:  {"other account": "409 BucketAlreadyExists"},
-	route.DeleteObjects: {"other account": "200 AccessDenied", "user without rights": "200 AccessDenied"},
+	route.ListBuckets:        {"other account": "200"},
+	route.ListenNotification: {"other account": "501 NotImplemented"},
+	route.CreateBucket:       {"other account": "409 BucketAlreadyExists"},
+	route.DeleteObjects:      {"other account": "200 AccessDenied", "user without rights": "200 AccessDenied"},
 	route.QueryAPI: {
 		"unknown key": "403 InvalidClientTokenId", "revoked key": "403 InvalidClientTokenId",
 		"expired session": "403 ExpiredToken", "other account": "200",
@@ -129,6 +134,7 @@ func samples() map[route.Operation]sample {
 		route.GetObjectAttributes: {"GET /the-bucket/key?attributes", []string{"x-amz-object-attributes", "ETag"}},
 	}
 	targets := []string{"/", "/the-bucket", "/the-bucket?list-type=2", "/the-bucket/key", "/the-bucket/key?uploadId=UPLOAD", "/the-bucket/key?partNumber=1&uploadId=UPLOAD"}
+	targets = append(targets, "/?events=s3%3AObjectCreated%3APut", "/the-bucket?events=s3%3AObjectCreated%3APut")
 	for _, name := range route.Subresources() {
 		targets = append(targets, "/the-bucket?"+name, "/the-bucket?id=1&"+name, "/the-bucket/key?"+name)
 	}

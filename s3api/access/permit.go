@@ -163,7 +163,7 @@ func (p *Permit) resources(yield func(*resource) bool) {
 
 // loadBuckets loads the settings of the request's buckets, and reports whether they changed since the last call.
 func (p *Permit) loadBuckets(ctx context.Context) (changed bool, err error) {
-	if op := p.req.Op; p.target.bucket == nil && (op == route.CreateBucket || op == route.ListBuckets) {
+	if op := p.req.Op; p.target.bucket == nil && (op == route.CreateBucket || op == route.ListBuckets || op.IsListen() && p.req.Bucket == "") {
 		p.target.bucket = missingBucket(&p.identity.Principal)
 		return true, nil
 	}

@@ -59,7 +59,7 @@
 //     of one that holds less, can take its slot or memory (budget.mayEnd).
 //   - A request that waits for other requests (Semaphore) loses its slot too. It gets SlowDown. For the
 //     first two seconds, a write does not lose it to a similar one of the same client (writeKind).
-//   - A request that waits for something to report, such as a long poll, has no slot meanwhile (Request.Idle).
+//   - A request that waits for something to report, such as a long poll, has no slot meanwhile (Request.Idle, Endless).
 //   - A request is cancelled soon after its client has disconnected (disconnectWatch).
 //   - Documents share memory, for which networks take turns. A request waits without a slot. A request that waits
 //     for a slow client, or for long, is ended when another one needs the memory (budget).

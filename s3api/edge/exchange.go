@@ -59,6 +59,7 @@ type exchange struct {
 	err        error // the cause, for logging
 	sent       int64
 	firstByte  time.Duration
+	isEndless  bool          // set once an Endless stream has begun
 	idle       time.Duration // the time in Request.Idle
 	abort      abort
 	stages     stage.Times
@@ -413,6 +414,9 @@ func (ex *exchange) end() {
 	ev := Event{
 		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent, Abort: ex.abort.reason, AbortCode: string(ex.abort.code),
 		FirstByte: ex.firstByte, Total: time.Since(ex.start) - ex.idle, Stages: ex.stages,
+	}
+	if ex.isEndless {
+		ev.Total = ev.FirstByte
 	}
 	if ex.route != nil {
 		ev.Op = ex.route.Op

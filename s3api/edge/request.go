@@ -106,6 +106,14 @@ func RequestID(ctx context.Context) string {
 	return ""
 }
 
+// RequestOf returns the authenticated request that ctx belongs to, or nil.
+func RequestOf(ctx context.Context) *Request {
+	if ex, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
+		return ex.req
+	}
+	return nil
+}
+
 // requestOf returns the request that ctx belongs to. It is empty if there is none, or before authentication.
 func requestOf(ctx context.Context) *Request {
 	ex, _ := ctx.Value(exchangeKey{}).(*exchange)

@@ -132,6 +132,7 @@ func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *fram
 			stream.release()
 		}
 	case stream != nil:
+		out.ImmediateHeaderFlush = resp.Length == Endless
 		out.SetBodyStream(stream, int(resp.Length))
 	default:
 		ex.sent = int64(len(resp.Body))
@@ -145,7 +146,7 @@ func (ex *exchange) setBody(out *fasthttp.Response, resp *Response, stream *fram
 // announce whether it will be.
 func (ex *exchange) mustClose(resp *Response) bool {
 	w := ex.c.wire
-	return resp.Close || !ex.h.KeepAlive || ex.c.headErr != nil || ex.srv.stopping.Load() ||
+	return resp.Close || resp.Length == Endless || !ex.h.KeepAlive || ex.c.headErr != nil || ex.srv.stopping.Load() ||
 		(w.err != nil && w.err != io.EOF) || // the end of the body is unknown
 		(ex.h.Expect100 && !ex.expectSent && w.unread() != 0) || // the client may or may not send the body
 		ex.pipelines() && (ex.code != "" || ex.c.pipelined >= maxPipelined) ||
@@ -175,7 +176,7 @@ func badHeader(resp *Response) string {
 // response and not a broken one.
 func (ex *exchange) openStream(resp *Response) (_ *frames, err error) {
 	f := &frames{ex: ex, s: resp.Stream, length: resp.Length}
-	if ex.h.Method == "HEAD" {
+	if ex.h.Method == "HEAD" || f.length == Endless {
 		return f, nil
 	}
 	f.first, err = f.next()
@@ -221,6 +222,9 @@ func (f *frames) WriteTo(w io.Writer) (n int64, err error) {
 			f.ex.streamFailed(err) // conn has already recorded a failed write
 		}
 	}()
+	if f.length == Endless {
+		return f.writeEndless(w)
+	}
 	frame := f.first
 	f.first = nil // so that a client that stops reading holds only the current frame
 	for {

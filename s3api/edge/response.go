@@ -23,7 +23,7 @@ type Response struct {
 	Header []Header
 	Body   []byte
 	Stream Stream
-	// Length is the exact length of Stream, or of the body that a response to HEAD omits.
+	// Length is the exact length of Stream, or Endless, or the length of the body that a response to HEAD omits.
 	Length int64
 	// Close closes the connection after the response.
 	Close bool

@@ -138,6 +138,10 @@ const (
 	RenameObject
 	UpdateObjectEncryption
 
+	// MinIO's live streams of events, for a bucket and for all buckets of the caller's account.
+	ListenBucketNotification
+	ListenNotification
+
 	endOfOperations
 )
 
@@ -163,7 +167,7 @@ func Operations() []Operation {
 func (op Operation) Support() Support {
 	const firstNotSet, firstUnimplemented = GetBucketReplication, PutBucketReplication
 	switch op {
-	case Extension, QueueAPI, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
+	case Extension, ListenBucketNotification, ListenNotification, QueueAPI, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
 		return Implemented
 	}
 	switch {
@@ -173,6 +177,11 @@ func (op Operation) Support() Support {
 		return NotSet
 	}
 	return Implemented
+}
+
+// IsListen reports whether the operation is a live stream of events.
+func (op Operation) IsListen() bool {
+	return op == ListenBucketNotification || op == ListenNotification
 }
 
 // String returns Amazon's name of the operation, or "None" for the zero value.
@@ -299,6 +308,8 @@ var operationNames = [endOfOperations]string{
 	UpdateObjectEncryption:                          "UpdateObjectEncryption",
 	PostObject:                                      "PostObject",
 	OptionsPreflight:                                "OptionsPreflight",
+	ListenBucketNotification:                        "ListenBucketNotification",
+	ListenNotification:                              "ListenNotification",
 	ListTagsForResource:                             "ListTagsForResource",
 	TagResource:                                     "TagResource",
 	UntagResource:                                   "UntagResource",

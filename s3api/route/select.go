@@ -91,6 +91,8 @@ func (r *Request) selectOperation(in Input) error {
 		err = r.selectBySubresource(name, in)
 	case r.Bucket == "" && (r.Method == "POST" && in.URLEncoded || (r.Method == "GET" || r.Method == "POST") && r.Query.Has("Action")):
 		r.Op = QueryAPI
+	case r.Key == "" && r.Method == "GET" && r.Query.Has("events"):
+		r.selectListen()
 	case r.Bucket == "":
 		err = r.selectOnService()
 	case r.Key == "":
@@ -237,6 +239,14 @@ func (r *Request) selectOnService() error {
 		}
 	}
 	return nil
+}
+
+// selectListen selects MinIO's listen call. Its parameter "events" is no subresource, because it is repeated.
+func (r *Request) selectListen() {
+	r.Op = ListenBucketNotification
+	if r.Bucket == "" {
+		r.Op = ListenNotification
+	}
 }
 
 func (r *Request) selectOnBucket(in Input) error {
