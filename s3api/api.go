@@ -145,6 +145,9 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.PutBucketEncryption:    a.putBucketEncryption,
 		route.DeleteBucketEncryption: a.deleteAccess(func(s *access.Settings) { s.Encryption = s3xml.BucketEncryption{} }),
 
+		route.GetBucketNotificationConfiguration: a.getNotification,
+		route.PutBucketNotificationConfiguration: a.putNotification,
+
 		route.GetBucketLifecycleConfiguration: a.getLifecycle,
 		route.PutBucketLifecycleConfiguration: a.putLifecycle,
 		route.DeleteBucketLifecycle:           a.deleteLifecycle,

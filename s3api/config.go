@@ -37,6 +37,8 @@ type Config struct {
 	EncryptAll bool
 	// Keys is optional. PutBucketEncryption uses it to refuse a missing or disabled key.
 	Keys *kms.Keyring
+	// Notifications is optional. Without it, no bucket can have rules for events.
+	Notifications Notifications
 	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
 	Grace time.Duration
 	// ReleaseGrace is how long deleted chunks keep their space. Quotas limit what is written within that time. The default is no limit.
@@ -75,6 +77,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Clock == nil {
 		c.Clock = time.Now
+	}
+	if c.Notifications == nil {
+		c.Notifications = noTargets{}
 	}
 	if c.Region == "" {
 		c.Region = defaultRegion

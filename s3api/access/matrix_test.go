@@ -104,6 +104,7 @@ var entries = map[route.Operation]entry{
 	route.GetBucketWebsite:                   {"s3:GetBucketWebsite", "404 NoSuchWebsiteConfiguration", ""},
 	route.GetBucketLogging:                   {"s3:GetBucketLogging", "200", ""},
 	route.GetBucketNotificationConfiguration: {"s3:GetBucketNotification", "200", ""},
+	route.PutBucketNotificationConfiguration: {"s3:PutBucketNotification", "200", "<NotificationConfiguration/>"},
 	route.GetBucketAccelerateConfiguration:   {"s3:GetAccelerateConfiguration", "200", ""},
 	route.GetBucketRequestPayment:            {"s3:GetBucketRequestPayment", "200", ""},
 }

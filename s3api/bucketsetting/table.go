@@ -9,8 +9,8 @@ import (
 
 // All has every setting, each after those that it needs. It and its rows are read-only.
 var All = []*Setting{
-	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL,
-	notifications, replication, website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
+	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL, Notifications,
+	replication, website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
 }
 
 // The settings that Catena has.
@@ -63,14 +63,15 @@ var (
 		GetAction: "s3:GetBucketAcl", PutAction: "s3:PutBucketAcl",
 		Needs: []*Setting{AccessBlock, Policy},
 	}
+	Notifications = &Setting{
+		Name: "notifications", Query: "notification", Root: "Notification", Default: s3xml.AppendEmpty(nil, "NotificationConfiguration"),
+		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification", IsAtMinIO: true,
+		Recode: recode(s3xml.DecodeNotification),
+	}
 )
 
 // The settings that Catena lacks. A migration lists those that its source uses.
 var (
-	notifications = &Setting{
-		Name: "notifications", Query: "notification", Root: "Notification", Default: s3xml.AppendEmpty(nil, "NotificationConfiguration"),
-		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification", IsAtMinIO: true,
-	}
 	replication = &Setting{
 		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
 		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration", IsAtMinIO: true,

@@ -30,7 +30,7 @@ func TestEveryRowIsKnownToTheRouterAndToPolicies(t *testing.T) {
 }
 
 func TestASettingWithoutDeleteIsRemovedByItsDefault(t *testing.T) {
-	method, body := notifications.Request(nil)
-	require.Equal(t, route.PutBucketNotificationConfiguration, notifications.Op(method))
+	method, body := Notifications.Request(nil)
+	require.Equal(t, route.PutBucketNotificationConfiguration, Notifications.Op(method))
 	require.Contains(t, string(body), "<NotificationConfiguration")
 }

@@ -169,6 +169,8 @@ func (op Operation) Support() Support {
 	switch op {
 	case Extension, ListenBucketNotification, ListenNotification, QueueAPI, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
 		return Implemented
+	case GetBucketNotificationConfiguration, PutBucketNotificationConfiguration:
+		return Implemented
 	}
 	switch {
 	case op == None || op >= firstUnimplemented:

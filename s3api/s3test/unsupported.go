@@ -47,8 +47,7 @@ func testUnimplemented(t *testing.T, s *suite) {
 	b := s.bucket(t)
 	s.put(t, b, "k", "stays")
 	body := []byte("<Configuration/>")
-	for _, sub := range []string{"replication", "website", "logging",
-		"notification", "accelerate", "requestPayment"} {
+	for _, sub := range []string{"replication", "website", "logging", "accelerate", "requestPayment"} {
 		s.fails(t, call{method: "PUT", bucket: b, query: sub, body: body}, 501, "NotImplemented")
 	}
 	for _, sub := range []string{"replication", "website"} {

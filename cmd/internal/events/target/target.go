@@ -73,6 +73,8 @@ type Target struct {
 	// Accounts has the accounts whose buckets may send to the target. If it is empty, only those of the first account may.
 	Accounts []string          `json:"accounts,omitempty"`
 	Options  map[string]string `json:"options,omitempty"`
+	// Created is set when the target is first stored. Normalize and Equal ignore it.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // ID returns the target's ID.

@@ -127,7 +127,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		}
 	}
 	for _, s := range bucketsetting.All {
-		if s.IsSupported() {
+		if isCarried(s) {
 			continue
 		}
 		if v := r.source[s]; v.problem() != "" {
