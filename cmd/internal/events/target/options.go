@@ -59,25 +59,26 @@ var options = map[Kind][]Option{
 
 	Kafka: slices.Concat([]Option{
 		{Name: "brokers", Type: Addresses, IsRequired: true, Usage: "HOST:PORT of brokers, with commas"},
-		{Name: "topic", Type: Text, IsRequired: true, Usage: "topic of the messages"},
+		{Name: "topic", Type: Text, IsRequired: true, Usage: "topic of the messages; a broker that creates topics on demand creates it"},
 		{Name: "sasl", Type: Bool, Usage: "authenticate with SASL"},
 		{Name: "sasl_username", Type: Text, Usage: "user for SASL"},
 		{Name: "sasl_password", Type: Text, IsSecret: true, Usage: "password for SASL"},
-		{Name: "sasl_mechanism", Type: Choice, Choices: []string{"plain", "sha256", "sha512"}, Default: "plain", Usage: "mechanism of SASL"},
+		{Name: "sasl_mechanism", Type: Choice, Choices: []string{"plain", "sha256", "sha512"}, Default: "plain", Usage: "mechanism of SASL: PLAIN, or SCRAM with one of the hashes"},
 		useTLS,
 	}, tlsOptions("client_tls_cert", "client_tls_key"), common,
-		ignored("version", "tls_client_auth", "compression_codec", "compression_level", "batch_size", "batch_commit_timeout")),
+		ignored("version", "tls_client_auth", "compression_codec", "compression_level", "producer_compression_codec", "producer_compression_level",
+			"batch_size", "batch_commit_timeout")),
 
 	AMQP: slices.Concat([]Option{
 		{Name: "url", Type: URL, Choices: []string{"amqp", "amqps"}, IsRequired: true, Usage: "URL of the broker, with user, password and virtual host"},
-		{Name: "exchange", Type: Text, Usage: "exchange of the messages"},
-		{Name: "exchange_type", Type: Text, Default: "direct", Usage: "type of the exchange, if it must be declared"},
+		{Name: "exchange", Type: Text, Usage: "exchange of the messages, which is declared if it is missing; without one, routing_key names a queue"},
+		{Name: "exchange_type", Type: Text, Default: "direct", Usage: "type of the exchange, such as fanout, topic or headers"},
 		{Name: "routing_key", Type: Text, Usage: "routing key of the messages"},
 		{Name: "durable", Type: Bool, Usage: "declare the exchange as durable"},
 		{Name: "auto_deleted", Type: Bool, Usage: "declare the exchange as deleted with its last binding"},
 		{Name: "internal", Type: Bool, Usage: "declare the exchange as internal"},
-		{Name: "mandatory", Type: Bool, Usage: "keep a message until a queue is bound for it"},
-		{Name: "delivery_mode", Type: Choice, Choices: []string{"0", "1", "2"}, Default: "2", Usage: "1 for transient messages, 2 for persistent ones"},
+		{Name: "mandatory", Type: Bool, Default: "on", Usage: "keep a message until a queue is bound for it"},
+		{Name: "delivery_mode", Type: Choice, Choices: []string{"0", "1", "2"}, Default: "2", Usage: "1 for transient messages; the others are persistent"},
 	}, tlsOptions("client_cert", "client_key"), common, ignored("no_wait", "immediate", "publisher_confirms", "publishing_confirms")),
 
 	NATS: slices.Concat([]Option{
@@ -89,8 +90,11 @@ var options = map[Kind][]Option{
 		{Name: "token", Type: Text, IsSecret: true, Usage: "token"},
 		{Name: "user_credentials", Type: File, Usage: "file with a JWT and its seed"},
 		{Name: "nkey_seed", Type: File, Usage: "file with the seed of an NKey"},
+		{Name: "streaming", Type: Bool, Usage: "must be off, because NATS Streaming is not supported"},
 		useTLS,
-	}, tlsOptions("client_cert", "client_key"), common, ignored("ping_interval")),
+		{Name: "tls_handshake_first", Type: Bool, Usage: "begin TLS before the server's greeting"},
+	}, tlsOptions("client_cert", "client_key"), common,
+		ignored("ping_interval", "streaming_async", "streaming_cluster_id", "streaming_max_pub_acks_in_flight")),
 
 	Redis: slices.Concat([]Option{
 		{Name: "address", Type: Address, IsRequired: true, Usage: "HOST:PORT of the server"},
@@ -113,7 +117,7 @@ var common = slices.Concat([]Option{
 	{Name: "comment", Type: Text, Usage: "note for operators"},
 }, ignored("queue_dir", "queue_limit"))
 
-var useTLS = Option{Name: "tls", Type: Bool, Usage: "connect with TLS"}
+var useTLS = Option{Name: "tls", Type: Bool, Usage: "connect with TLS; a CA or a client certificate implies it"}
 
 func tlsOptions(cert, key string) []Option {
 	return []Option{
@@ -150,5 +154,5 @@ func (t Target) checkTogether() error {
 	case t.Kind == Queue && (len(t.Accounts) > 1 || slices.Contains(t.Accounts, AllAccounts)):
 		return &InvalidError{Reason: "a queue belongs to one account"}
 	}
-	return nil
+	return t.checkBroker()
 }
