@@ -84,6 +84,7 @@ func (f *Flags) Adapter(environ input.Env) config.Adapter {
 			t.applyEquivalents()
 			t.applyStorageClass()
 			t.applyRootKey()
+			t.applyEventTargets()
 			hasKeys := t.applyKeys()
 			if hasKeys || t.wantsDefaults() || t.isService() {
 				t.applyDefaults()

@@ -67,7 +67,7 @@ func advice(name string) string {
 	case isIn(name, "PROMETHEUS_"):
 		return "the admin listener serves /metrics"
 	case isIn(name, "NOTIFY_"):
-		return "Catena sends no event notifications"
+		return "a target needs MINIO_NOTIFY_KIND_ENABLE=on with the same ending, a supported kind, and an option that `catena events options` lists"
 	case isIn(name, "AUDIT_"):
 		return "use --audit-log"
 	case isIn(name, "STORAGE_CLASS_", "ERASURE_"):

@@ -124,6 +124,8 @@ type Config struct {
 	DefaultPair keys.Pair
 	// FolderWatch is how long after the start a new empty folder in a data directory still becomes a bucket. It is not a setting.
 	FolderWatch time.Duration
+	// EventTargets has the targets of events that this gateway has besides the stored ones. It is not a setting.
+	EventTargets []EventTarget
 	// DebugLifecycleDay is the length of a day of lifecycle rules. Only tests shorten it.
 	DebugLifecycleDay time.Duration
 
