@@ -122,8 +122,8 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.TagResource:                a.tagResource,
 		route.UntagResource:              a.untagResource,
 
-		route.ListenBucketNotification: refuseListener,
-		route.ListenNotification:       refuseListener,
+		route.ListenBucketNotification: a.listen,
+		route.ListenNotification:       a.listen,
 
 		route.QueryAPI:                      a.callQuery,
 		route.GetBucketAcl:                  a.getAccess(a.showACL),

@@ -52,6 +52,8 @@ type Config struct {
 	// Capacity returns the space of the store for Veeam's capacity.xml. Without it there is no such object.
 	Capacity func(context.Context) (Capacity, error)
 
+	// Listen serves the listen calls that are allowed. It is optional.
+	Listen edge.Handler
 	// OnRead is called when a request is allowed to read an object, its attributes or its lock, and has found them.
 	// It is optional, and must not block.
 	OnRead func(*edge.Request, objects.Info)

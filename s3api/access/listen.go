@@ -27,19 +27,19 @@ func listenActions(req *edge.Request) []action {
 	return implied
 }
 
-// AuthorizeListener decides anew whether a listen request may see the events of a bucket. It returns the id of the bucket, which is
-// zero if there is none. The name is empty for the request of an account itself.
-func (a *Authorizer) AuthorizeListener(ctx context.Context, req *edge.Request, bucket string) (objects.BucketID, error) {
-	if !req.Op.IsListen() {
+// AuthorizeListener decides anew whether a listen request may see the events of a bucket, or of its account if the name is empty.
+// It returns the id of the bucket, which is zero if there is none.
+func (p *Permit) AuthorizeListener(ctx context.Context, bucket string) (objects.BucketID, error) {
+	if !p.req.Op.IsListen() {
 		return objects.BucketID{}, errOtherBucket
 	}
-	onBucket := *req
-	onBucket.Request = &route.Request{Method: req.Method, Op: req.Op, Bucket: bucket, Query: req.Query}
-	p, err := a.Authorize(ctx, &onBucket)
+	req := *p.req
+	req.Request = &route.Request{Method: req.Method, Op: req.Op, Bucket: bucket, Query: req.Query}
+	current, err := p.a.Authorize(ctx, &req)
 	if err != nil {
 		return objects.BucketID{}, err
 	}
-	return p.Bucket().ID(), nil
+	return current.Bucket().ID(), nil
 }
 
 // ID returns the id of the bucket. It is zero for the stand-in of a bucket that does not exist.
