@@ -10,6 +10,8 @@ import (
 const (
 	// RunHeader marks each request of a migration. Its value is the number of the run, or 0.
 	RunHeader = "x-amz-catena-migration"
+	// ReplicaHeader marks the run as that of a replica. The request then needs catena:Replicate, and can only change versions.
+	ReplicaHeader = "x-amz-catena-replica"
 	// VersionParam is the query parameter of a PutObject that has the Version.
 	VersionParam = "x-catena-version"
 	// CallTarget is followed by an Op. A POST to it has a Call, and returns a Reply.

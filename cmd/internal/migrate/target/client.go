@@ -35,6 +35,8 @@ type Client struct {
 	Transport http.RoundTripper
 	// OwnerOf is optional. It returns the account that a bucket is to belong to, or zero for the default.
 	OwnerOf func(ctx context.Context, bucket string) (protocol.Account, error)
+	// IsReplication marks all requests with protocol.ReplicaHeader.
+	IsReplication bool
 }
 
 // Migrations returns all migrations, including finished ones, sorted by bucket.
@@ -58,7 +60,12 @@ func (c *Client) Begin(ctx context.Context, bucket, source string, created time.
 	if err != nil {
 		return nil, err
 	}
-	return &Run{client: c, bucket: bucket, number: reply.Run, signsBodies: reply.SignBodies}, nil
+	return c.Join(bucket, reply.Run, reply.SignBodies), nil
+}
+
+// Join returns a run that the server has begun.
+func (c *Client) Join(bucket string, number uint64, signsBodies bool) *Run {
+	return &Run{client: c, bucket: bucket, number: number, signsBodies: signsBodies}
 }
 
 // Abandon deletes an unfinished copy with its bucket and its locked versions. It succeeds if there is no such bucket.
@@ -92,14 +99,35 @@ func (c *Client) call(ctx context.Context, run uint64, op protocol.Op, call prot
 
 // send sends a request without object data.
 func (c *Client) send(ctx context.Context, run uint64, method, path string, h http.Header, body []byte) (http.Header, []byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.url(path), bytes.NewReader(body))
+	req, err := c.newRequest(ctx, run, method, path, h, body)
 	if err != nil {
 		return nil, nil, err
+	}
+	return c.do(req)
+}
+
+// Post sends a request that belongs to no run. It returns the body of a successful response, which the caller must close.
+func (c *Client) Post(ctx context.Context, path string, body []byte) (io.ReadCloser, error) {
+	req, err := c.newRequest(ctx, 0, http.MethodPost, path, http.Header{}, body)
+	if err != nil {
+		return nil, err
+	}
+	res, err := c.roundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	return res.Body, nil
+}
+
+func (c *Client) newRequest(ctx context.Context, run uint64, method, path string, h http.Header, body []byte) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.url(path), bytes.NewReader(body))
+	if err != nil {
+		return nil, err
 	}
 	req.Header = h
 	sum := sha256.Sum256(body)
 	c.sign(req, run, hex.EncodeToString(sum[:]))
-	return c.do(req)
+	return req, nil
 }
 
 func (c *Client) url(path string) string { return strings.TrimSuffix(c.Endpoint, "/") + path }
@@ -107,6 +135,9 @@ func (c *Client) url(path string) string { return strings.TrimSuffix(c.Endpoint,
 // sign marks a request as part of a run, and signs it.
 func (c *Client) sign(req *http.Request, run uint64, payload string) *sigv4.ChunkSigner {
 	req.Header.Set(protocol.RunHeader, strconv.FormatUint(run, 10))
+	if c.IsReplication {
+		req.Header.Set(protocol.ReplicaHeader, "1")
+	}
 	unsigned := sigv4.Unsigned{Method: req.Method, Target: req.URL.RequestURI(), Host: req.Host}
 	for name := range req.Header {
 		unsigned.Fields = append(unsigned.Fields, head.Field{Name: strings.ToLower(name), Value: req.Header.Get(name)})
@@ -118,20 +149,30 @@ func (c *Client) sign(req *http.Request, run uint64, payload string) *sigv4.Chun
 	return chunks
 }
 
-// do returns the headers and the body of a successful response.
-func (c *Client) do(req *http.Request) (http.Header, []byte, error) {
+// roundTrip returns a successful response.
+func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	transport := c.Transport
 	if transport == nil {
 		transport = http.DefaultTransport
 	}
 	res, err := transport.RoundTrip(req)
 	if err != nil {
-		return nil, nil, connectionError(req, err)
+		return nil, connectionError(req, err)
+	}
+	if res.StatusCode >= 300 {
+		defer res.Body.Close()
+		return nil, refusalOf(res)
+	}
+	return res, nil
+}
+
+// do returns the headers and the body of a successful response.
+func (c *Client) do(req *http.Request) (http.Header, []byte, error) {
+	res, err := c.roundTrip(req)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer res.Body.Close()
-	if res.StatusCode >= 300 {
-		return nil, nil, refusalOf(res)
-	}
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
 		return nil, nil, connectionError(req, err)

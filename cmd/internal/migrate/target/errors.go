@@ -3,6 +3,7 @@ package target
 import (
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -28,12 +29,20 @@ var (
 	ErrAbandoned    = errors.New("the migration was abandoned")
 	ErrSuperseded   = errors.New("a newer run has taken over")
 	ErrNotMigrating = errors.New("the bucket has no migration")
+
+	// ErrPromoted means that the operator of a replica has made it writable. It accepts no more copies.
+	ErrPromoted = errors.New("the replica has been promoted")
+	// ErrBehind means that a replica does not have a bucket, a setting or a key that the request needs yet.
+	ErrBehind = fmt.Errorf("%w: the replica is behind", ErrRetry)
+	// ErrNotReplicator means that a Catena does not allow the keys to replicate.
+	ErrNotReplicator = errors.New("the keys may not replicate")
 )
 
 // kinds maps error codes to kinds. It is read-only.
 var kinds = map[string]error{
 	"MigrationOtherData": ErrOtherData, "MigrationOtherSource": ErrOtherSource, "MigrationFinished": ErrFinished,
 	"MigrationAbandoned": ErrAbandoned, "MigrationSuperseded": ErrSuperseded, "NoSuchMigration": ErrNotMigrating,
+	"ReplicaPromoted": ErrPromoted, "ReplicaBehind": ErrBehind, "ReplicationDenied": ErrNotReplicator,
 	"VersionLocked": ErrLocked, "BadDigest": ErrMismatch, "InvalidBucketState": ErrUnacceptable, "InsufficientStorage": ErrFull,
 	"NoSuchBucket": ErrNotFound, "NoSuchKey": ErrNotFound, "NoSuchVersion": ErrNotFound, "NoSuchUpload": ErrNotFound,
 	"RequestTimeout": ErrRetry, "IncompleteBody": ErrRetry, "OperationAborted": ErrRetry, "ConditionalRequestConflict": ErrRetry,
@@ -58,6 +67,14 @@ func (e *refusal) Unwrap() error {
 		return ErrUnacceptable
 	}
 	return nil
+}
+
+// CodeOf returns the error code of a response, or "" if err is no response.
+func CodeOf(err error) string {
+	if e, ok := errors.AsType[*refusal](err); ok {
+		return e.Code
+	}
+	return ""
 }
 
 func refusalOf(res *http.Response) error {

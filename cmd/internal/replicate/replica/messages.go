@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"time"
+
+	"catena/cmd/internal/migrate/protocol"
+	"catena/s3api/objects"
+)
+
+// CallTarget is followed by an Op.
+const CallTarget = "/?catena-replica="
+
+// Op is an operation.
+type Op string
+
+// The operations. Only the credential of a pairing may use the last four.
+const (
+	OpProbe Op = "Probe"
+	OpCheck Op = "Check"
+	OpOpen  Op = "Open"
+	OpList  Op = "List"
+	// OpGet returns the bytes of a version instead of a Reply.
+	OpGet Op = "Get"
+
+	OpDigests  Op = "Digests"
+	OpUpdate   Op = "Update"
+	OpApply    Op = "Apply"
+	OpProgress Op = "Progress"
+)
+
+// Peer describes the Catena that has answered.
+type Peer struct {
+	// Site identifies its cluster.
+	Site      string `json:"site"`
+	IsStandby bool   `json:"standby,omitempty"`
+}
+
+// Bucket describes the source of a replica.
+type Bucket struct {
+	// Name is that of the replica.
+	Name string `json:"name"`
+	// Source identifies the bucket that it copies. It is stored and shown, so it must hold no secret.
+	Source     string             `json:"source,omitempty"`
+	Created    time.Time          `json:"created,omitzero"`
+	Versioning objects.Versioning `json:"versioning,omitempty"`
+	Lock       objects.BucketLock `json:"lock,omitzero"`
+}
+
+// Progress is what a source claims about the copy at its standby.
+type Progress struct {
+	// CompleteUpTo is read from the source's clock. It is zero until the first copy has ended.
+	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
+	// IsFinal means that the source accepts no more writes, and that all of them have arrived.
+	IsFinal bool `json:"final,omitempty"`
+}
+
+// Call has the arguments of all operations.
+type Call struct {
+	Bucket Bucket          `json:"bucket,omitzero"`
+	Prefix string          `json:"prefix,omitempty"`
+	After  protocol.Cursor `json:"after,omitzero"`
+	// Key limits OpList to one key. With Version, it names the version of OpGet.
+	Key     string `json:"key,omitempty"`
+	Version string `json:"version,omitempty"`
+	// Items has the changed items of a catalog by name, as JSON that is sealed with the caller's secret. Null removes one.
+	Items []byte `json:"items,omitempty"`
+	// Digest is that of the source's whole catalog. OpApply fails with ErrBehind unless the standby has the same.
+	Digest   string   `json:"digest,omitempty"`
+	Progress Progress `json:"progress,omitzero"`
+}
+
+// Reply has the results of all operations.
+type Reply struct {
+	Peer Peer   `json:"peer"`
+	Run  uint64 `json:"run,omitempty,string"`
+	// SignBodies reports that the gateway refuses unsigned bodies.
+	SignBodies bool               `json:"sign_bodies,omitempty"`
+	Versions   []protocol.Version `json:"versions,omitempty"`
+	Next       protocol.Cursor    `json:"next,omitzero"`
+	// Digests has the digest of each item in the standby's catalog.
+	Digests map[string]string `json:"digests,omitempty"`
+	// Problems describes the items that OpApply could not put into effect.
+	Problems []string `json:"problems,omitempty"`
+}
