@@ -29,7 +29,8 @@ const (
 	FeatureImport       = 21 // versions from another server, and buckets that are being migrated
 	FeatureRecovery     = 22 // a server goes on with a minority of its disks, and a cluster outlives lost chains
 	FeatureCapacity     = 23 // three and four parity shards, a lower bound for coded objects, and STANDARD as the coded class
+	FeatureChanges      = 24 // subscribers of buckets and their change rows, for events and replication
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureCapacity
+	NewestFeature = FeatureChanges
 )

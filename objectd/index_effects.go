@@ -137,17 +137,21 @@ func (r *indexReplica) apply(effects ...index.Apply) error {
 		}
 		entries[i] = store.Committed{Entry: e.Entry, Rows: rows, After: e.After}
 	}
+	r.journal.add(entries, r.lease.Load() != nil)
+	defer r.journal.wakeActive()
 	return r.disk.st.Apply(r.key, entries...)
 }
 
 // publish makes the lease visible to readers. A zero Until revokes it.
 func (r *indexReplica) publish(s index.Serve) {
 	r.notes.recordLease(s, r.node.cfg.Clock.Now().Mono)
+	lease := &s
 	if s.Until == 0 {
-		r.lease.Store(nil)
-		return
+		lease = nil
 	}
-	r.lease.Store(&s)
+	if old := r.lease.Swap(lease); old != nil && (lease == nil || lease.Epoch != old.Epoch) {
+		r.journal.wakeAll()
+	}
 }
 
 // readPage reads a snapshot page for a joiner. It runs in the background, because reading
@@ -214,6 +218,7 @@ func omitOvertaken(e *index.InstallPage) error {
 
 // endInstall sets the position of the rows of a snapshot.
 func (r *indexReplica) endInstall(applied index.Applied) {
+	r.journal.reset(applied.Rev)
 	if err := r.disk.st.EndInstall(r.key, applied); err != nil {
 		r.fail(err)
 	}

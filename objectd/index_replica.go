@@ -33,8 +33,9 @@ type indexReplica struct {
 	stats atomic.Pointer[chain.TabletStats]
 
 	// lease is the read lease that core last published.
-	lease atomic.Pointer[index.Serve]
-	notes tailNotes
+	lease   atomic.Pointer[index.Serve]
+	notes   tailNotes
+	journal tailJournal
 
 	malformed malformedRows
 
@@ -113,6 +114,7 @@ func (r *indexReplica) load() (err error) {
 	if r.machine, err = r.loadMachine(r.found.Applied); err != nil {
 		return err
 	}
+	r.journal.reset(r.found.Applied.Rev)
 	core, effects, err := index.New(index.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Machine: reloader{r.machine, r}, Recovered: r.found,
 		TickEvery: int64(r.node.cfg.TickEvery), StartedMs: r.node.cfg.Clock.Now().WallMs, ReadsEntries: true,
@@ -233,6 +235,7 @@ func (r *indexReplica) barrier(p proposal) {
 
 func (r *indexReplica) failPending(why error) {
 	r.lease.Store(nil)
+	r.journal.wakeAll()
 	r.waiting.failAll(why)
 }
 

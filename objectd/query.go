@@ -54,6 +54,9 @@ func (n *Node) Query(ctx context.Context, c chain.ChainID, id chain.ReplicaID, q
 	if isFromClient(q) {
 		defer r.disk.sched.Leave(r.beginRead(0))
 	}
+	if a, ok := q.Ask.(tablet.AskActivity); ok {
+		r.awaitActivity(ctx, a.Since, time.Duration(q.WaitMs())*time.Millisecond)
+	}
 	mine := *q // because the caller may change its query after an early return
 	return await(ctx, &r.actor, func() (tablet.Result, error) { return r.query(mine) })
 }
@@ -83,6 +86,8 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		view.KeepsChunks = r.node.Map().Losses.KeepsChunksOf(q.Owner())
 	case tablet.AskExpired, tablet.AskUnfinished: // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
+	case tablet.AskChanges, tablet.AskActivity:
+		view.Epoch, view.WithJournal = before, r.journal.with
 	}
 	res, err := tablet.Run(&q, view, rowReader{rd, r})
 	r.meter.addRead(&q, &res)

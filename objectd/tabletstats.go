@@ -47,7 +47,8 @@ func (m *requestMeter) sample(bucket chain.BucketID, key string) {
 // isBackgroundQuery reports whether only background workers send queries of this kind.
 func isBackgroundQuery(q *tablet.Query) bool {
 	switch q.Ask.(type) {
-	case tablet.AskReleases, tablet.AskRelease, tablet.AskUnreferenced, tablet.AskExpired, tablet.AskUnconverted:
+	case tablet.AskReleases, tablet.AskRelease, tablet.AskUnreferenced, tablet.AskExpired, tablet.AskUnconverted,
+		tablet.AskChanges, tablet.AskChangeList, tablet.AskActivity, tablet.AskBacklogs:
 		return true
 	}
 	return false
@@ -56,7 +57,7 @@ func isBackgroundQuery(q *tablet.Query) bool {
 // isBackgroundCommand reports whether only background workers send such a command.
 func isBackgroundCommand(c *tablet.Command) bool {
 	switch a := c.Action.(type) {
-	case *tablet.ReleaseDone, *tablet.Convert:
+	case *tablet.ReleaseDone, *tablet.Convert, *tablet.EditChanges:
 		return true
 	case *tablet.DeleteMany:
 		return len(a.Keys) > 0 && a.Keys[0].Expiry != nil

@@ -45,6 +45,8 @@ type Position struct {
 	// if SkewUnknown is set, because no reading has arrived on the present stream.
 	SkewMs      int64
 	SkewUnknown bool
+	// IsFull reports whether a member is known to have no free space.
+	IsFull bool
 }
 
 // Evaluation is the result of evaluating a command.

@@ -50,7 +50,7 @@ func (r *Replica) propose(p *Propose) {
 // nextPosition returns the position of an entry that is created now. It uses the successor's reading and not the skew at that
 // time, because this replica's clock may have jumped since.
 func (r *Replica) nextPosition() Position {
-	at := Position{Epoch: r.state.Config.Epoch, Seq: r.log.last().Seq + 1, WallMs: r.now.WallMs}
+	at := Position{Epoch: r.state.Config.Epoch, Seq: r.log.last().Seq + 1, WallMs: r.now.WallMs, IsFull: r.leastFree() <= 0}
 	switch {
 	case r.isTail():
 	case r.down == nil || r.down.wallMs == 0:

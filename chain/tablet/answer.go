@@ -68,6 +68,8 @@ const (
 	AlreadyImported Status = 34
 	// NoVersioning means that an import has a version id or is a delete marker, but the bucket has never had versioning.
 	NoVersioning Status = 35
+	// Uncopied means that an Expiry has to wait, because a replica may still need the key.
+	Uncopied Status = 36
 )
 
 var statusNames = map[Status]string{
@@ -76,7 +78,7 @@ var statusNames = map[Status]string{
 	PreconditionFailed: "precondition failed", NoSuchUpload: "no such upload", PartChanged: "part changed", NotEmpty: "not empty",
 	NewerBucket: "newer bucket row", CompareFailed: "compare failed", SizeDiffers: "size differs", TooManyUploads: "too many uploads",
 	RefusedEntryFull: "entry full", Locked: "locked", NoObjectLock: "no object lock", IsDeleteMarker: "delete marker", NotDue: "not due",
-	WrongWriter: "wrong writer", AlreadyImported: "already imported", NoVersioning: "no versioning",
+	WrongWriter: "wrong writer", AlreadyImported: "already imported", NoVersioning: "no versioning", Uncopied: "not copied yet",
 }
 
 // String returns a description of the status.
@@ -118,7 +120,7 @@ type Answer struct {
 	Bucket *BucketRow // for RefusedBucket and NewerBucket
 	Record *Record    // for SetRecord and CompareFailed: the current record
 	Part   uint32     // for PartChanged
-	// Keys contains one answer for each key of DeleteMany.
+	// Keys contains one answer for each key of DeleteMany, or for each edit of EditChanges.
 	Keys []KeyAnswer
 	// Detail describes what is malformed, for the log.
 	Detail string

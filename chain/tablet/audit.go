@@ -16,7 +16,7 @@ import (
 //   - A version has its bucket row, and the body, manifest and part rows of its layout. The manifest lists all its parts.
 //   - A noncurrent version has its lookup rows. Unless it is a delete marker, the key has a newer version.
 //   - Every lookup, body, manifest and part row belongs to a version, an upload or a release.
-//   - A usage row equals the sum of the versions it covers.
+//   - A usage row equals the sum of the versions it covers, and a backlog row that of its change rows.
 //
 // It costs one scan and a few point reads per row. Nodes exchange the results as JSON, so the tags must not change.
 
@@ -30,7 +30,7 @@ const (
 	// ExtraRow means that a row belongs to no object, upload or release.
 	ExtraRow     DefectKind = "extra_row"
 	MalformedRow DefectKind = "malformed_row"
-	// WrongUsage means that a usage row differs from the rows that it counts.
+	// WrongUsage means that a usage or backlog row differs from the rows that it counts.
 	WrongUsage DefectKind = "wrong_usage"
 )
 
@@ -65,7 +65,10 @@ type AuditPage struct {
 // a usage row ignores limit and reads all versions of that bucket in the tablet.
 func Audit(r Reader, t *chain.Tablet, from []byte, limit int) (AuditPage, error) {
 	x := &auditor{rowFinder: rowFinder{r: r}, tablet: t, budget: limit}
-	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(kindSetting) + 1}}) {
+	for _, s := range SpansWithin(t, Span{From: from, To: []byte{byte(endOfChanges)}}) {
+		if len(s.From) > 0 && rowKind(s.From[0]) == kindOp {
+			continue
+		}
 		x.scan(s.From, s.To, func(row, value []byte) bool {
 			if x.budget <= 0 {
 				x.page.Next = bytes.Clone(row)
@@ -155,6 +158,8 @@ func (x *auditor) check(value []byte) error {
 	switch k.kind {
 	case kindUsage:
 		return x.checkUsage(value)
+	case kindBacklog:
+		return x.checkBacklog(uint8(k.number), value)
 	case kindCurrent, kindVersion:
 		return x.checkVersion(k, value)
 	case kindLookup:
@@ -265,6 +270,30 @@ func (x *auditor) checkDependents() {
 		x.report(row, ExtraRow, "the %s belongs to no object, part or release", RowKindName(row))
 	}
 	clear(x.dependents)
+}
+
+// checkBacklog checks that a backlog row equals the sum of the change rows it covers.
+func (x *auditor) checkBacklog(slot uint8, value []byte) error {
+	b, err := decBacklogRow(value)
+	if err != nil || !bytes.Equal(x.row, backlogKey(x.tablet, x.bucket, slot)) || !bytes.Equal(b.end, endWithin(x.tablet, x.bucket)) {
+		return err
+	}
+	if s := load(x, bucketKey(x.bucket), decBucketRow).subscriberAt(slot); s == nil || s.ID != b.subscriber {
+		return nil // the rows of a former subscriber are removed without counting
+	}
+	sum := backlogRow{subscriber: b.subscriber, next: b.next}
+	lo, hi := changeSpan(x.tablet, x.bucket, slot)
+	x.scan(lo, hi, func(row, value []byte) bool {
+		x.budget--
+		if c, err := decChangeRow(row, value); err == nil {
+			sum.account(row, value, c, 1)
+		}
+		return true
+	})
+	if sum.Rows != b.Rows || sum.Bytes != b.Bytes || sum.Aside != b.Aside || sum.Oldest < b.Oldest || sum.AsideSince < b.AsideSince {
+		x.report(x.row, WrongUsage, "the backlog row has %+v, but the rows add up to %+v", b.Backlog, sum.Backlog)
+	}
+	return nil
 }
 
 // checkUsage checks that a usage row equals the sum of the versions it covers.

@@ -15,7 +15,7 @@ func (c *Command) check() string {
 	if c.ObservedTime < 0 || c.Stamp < 0 || c.Clock < 0 {
 		return "negative time"
 	}
-	return first(checkLen(c.Account, maxName), c.checkAction(), c.checkImport())
+	return first(checkLen(c.Account, maxName), c.checkAction(), c.checkImport(), c.Origin.check())
 }
 
 func (c *Command) checkAction() string {
@@ -47,6 +47,8 @@ func (c *Command) checkAction() string {
 	case *Complete:
 		return first(c.checkUserKey(), checkID(a.Upload), a.Object.check(), a.check())
 	case *ReleaseDone:
+		return a.check(c)
+	case *EditChanges:
 		return a.check(c)
 	case *Empty, *CountUsage:
 		return checkLen(c.Key, MaxKey)
@@ -288,7 +290,7 @@ func (a *SetRecord) check() string {
 	if r.ID.IsZero() || r.State != RecordActive && r.State != RecordDeleting || r.Generation <= a.Old.Generation || len(r.Settings) > maxBlob {
 		return "invalid record"
 	}
-	return first(checkNames(r.Name, r.Owner, r.Region), r.Lock.check(r.Versioning), r.Coding.check(), r.Migration.check())
+	return first(checkNames(r.Name, r.Owner, r.Region), r.Lock.check(r.Versioning), r.Coding.check(), r.Migration.check(), checkSubscribers(r.Subscribers))
 }
 
 func checkNames(name, owner, region string) string {
@@ -300,5 +302,6 @@ func (a *SetBucket) check(c *Command) string {
 		return "invalid bucket row"
 	}
 	r := &a.Row
-	return first(checkLen(c.Key, MaxKey), checkNames(r.Name, r.Owner, r.Region), r.Lock.check(r.Versioning), r.Coding.check(), r.Migration.check())
+	return first(checkLen(c.Key, MaxKey), checkNames(r.Name, r.Owner, r.Region), r.Lock.check(r.Versioning), r.Coding.check(), r.Migration.check(),
+		checkSubscribers(r.Subscribers))
 }

@@ -26,8 +26,11 @@ const flagImport = 1 << 3
 // flagCapacity is the incompatible flag of a value that needs chain.FeatureCapacity.
 const flagCapacity = 1 << 4
 
+// flagChanges is the incompatible flag of a value that needs chain.FeatureChanges.
+const flagChanges = 1 << 5
+
 // knownIncompatible are the incompatible flags that this release supports.
-const knownIncompatible uint64 = flagVersions | flagCoded | flagEncrypted | flagImport | flagCapacity
+const knownIncompatible uint64 = flagVersions | flagCoded | flagEncrypted | flagImport | flagCapacity | flagChanges
 
 // enc appends the fields of a value.
 type enc struct {

@@ -53,6 +53,8 @@ type Command struct {
 	// VersionID, Modified and lock, and may be a delete marker. UpdateObject also applies an empty Hold and ACL.
 	Run    uint64 `json:",omitempty"`
 	Action Action
+	// Origin goes into the change rows of the command. It is nil if the bucket has no subscribers.
+	Origin *Origin `json:",omitempty"`
 }
 
 // Owner returns the key by which the command is routed.
@@ -96,7 +98,7 @@ const smallAccessSetting = 64 << 10
 // smallACL is the size of the largest ACL that a full store accepts. It must be possible to make an object private.
 const smallACL = 128
 
-// Action is the operation of a command: one of the pointer types below, or in convert.go.
+// Action is the operation of a command: one of the pointer types below, or in convert.go or editchanges.go.
 type Action interface{ isAction() }
 
 // Condition is a precondition, evaluated when the write is ordered. The zero value always holds.

@@ -6,8 +6,8 @@ import (
 	"catena/chain/codec"
 )
 
-// maxEntryRows limits the rows of an entry. DeleteMany creates at most six per key, ReleaseDone
-// two per part.
+// maxEntryRows limits the rows of an entry. DeleteMany creates at most six per key and one for each subscriber. ReleaseDone
+// creates two per part.
 const maxEntryRows = 8 * MaxDeleteKeys
 
 // maxBody limits the size of an entry's body, which contains the rows without the inline payload.
@@ -16,6 +16,9 @@ const maxBody = 8 << 20
 // fullEntry is the size at which a DeleteMany takes no more keys. One key adds less than the rest of maxBody. Without versions,
 // MaxDeleteKeys never reach this size.
 const fullEntry = maxBody / 2
+
+// fullEntryRows is the same for the number of rows. It leaves room for one more key, and for the backlog, usage and op rows.
+const fullEntryRows = maxEntryRows - 4*MaxSubscribers
 
 // encodeRows encodes an entry's body. It has the incompatible flags of its rows, so that a replica need not decode it to see them.
 func encodeRows(r *Rows) []byte {

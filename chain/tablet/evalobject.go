@@ -19,6 +19,7 @@ func (x *eval) putObject(a *PutObject) Answer {
 	ans := x.write(&o, old)
 	if ans.Status == StatusOK {
 		x.writeBytes(&o.Layout, a.Manifest, a.Bytes)
+		x.recordCreation(ChangePut, &o)
 	}
 	return ans
 }
@@ -47,7 +48,7 @@ func (x *eval) deleteMany(a *DeleteMany) Answer {
 		switch {
 		case !x.contains(k.Key):
 			ans.Keys[i].Status = RefusedTablet
-		case full || x.size >= fullEntry:
+		case full || x.size >= fullEntry || len(x.changes) >= fullEntryRows:
 			ans.Keys[i].Status = RefusedEntryFull
 		default:
 			ans.Keys[i] = x.deleteKey(k)
@@ -163,6 +164,7 @@ func (x *eval) complete(a *Complete) Answer {
 	}
 	x.put(manifestKey(x.c.Bucket, x.c.Key, a.Upload), encManifest(manifest))
 	x.delete(uploadKey(x.c.Bucket, x.c.Key, a.Upload))
+	x.recordCreation(ChangeComplete, &o)
 	if len(have) > len(a.Parts) {
 		x.release(x.c.Key, &Release{Layout: o.Layout, KeepListed: true})
 	}

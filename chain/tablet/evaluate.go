@@ -101,6 +101,7 @@ func (m *Machine) nextTime(wallMs int64) int64 {
 // evaluateNew evaluates the action to an entry, or to an answer without one.
 func (m *Machine) evaluateNew(c *Command, read *ReadSet, at index.Position) index.Evaluation {
 	x := &eval{m: m, c: c, read: read, at: at, rev: m.rev + 1, wall: at.WallMs, time: m.nextTime(at.WallMs), newest: maps.Clone(read.newest)}
+	x.backlogs = slices.Clone(read.backlogs)
 	a := x.action()
 	if x.needsClock {
 		return index.Evaluation{NotReady: true}
@@ -152,6 +153,9 @@ type eval struct {
 	usage       *usageRow // nil if the bucket is not being counted
 	usageLoaded bool
 	usageBefore Usage
+
+	backlogs []backlogRow // ReadSet.backlogs with the changes of this evaluation
+	recorded uint16       // the number of changes that have got a sequencer
 }
 
 var errNotGathered = errors.New("a required row was not gathered")
@@ -197,6 +201,8 @@ func (x *eval) action() Answer {
 		return x.restoreRecord(a)
 	case *SetBucket:
 		return x.setBucket(a)
+	case *EditChanges:
+		return x.editChanges(a)
 	}
 	return Answer{Status: StatusOK} // Empty
 }
@@ -205,7 +211,7 @@ func (x *eval) action() Answer {
 // older row, the command is refused too, and the caller must update the row first.
 func (x *eval) checkBucket() (Answer, bool) {
 	switch x.c.Action.(type) {
-	case *SetBucket, *SetRecord, *RestoreRecord, *SetSetting, *SetIdentities, *ReleaseDone, *Empty:
+	case *SetBucket, *SetRecord, *RestoreRecord, *SetSetting, *SetIdentities, *ReleaseDone, *EditChanges, *Empty:
 		return Answer{}, true
 	}
 	row := x.bucketRow()
@@ -303,6 +309,7 @@ func (x *eval) wrote(key []byte) bool {
 // finish moves the changes to x.rows.
 func (x *eval) finish() {
 	x.writeUsage()
+	x.writeBacklogs()
 	x.rows.Puts = make([]Put, 0, typicalRows)
 	for _, c := range x.changes {
 		if c.deletes {

@@ -130,6 +130,7 @@ func (x *eval) makeNewest(id string) Answer {
 		return Answer{Status: NotFound}
 	}
 	x.unlink(x.c.Key, v)
+	x.record(ChangeReorder, x.c.Key, v.Object)
 	return x.linkNewest(v.Object)
 }
 
@@ -161,10 +162,14 @@ func (x *eval) deleteKey(d *DeleteKey) KeyAnswer {
 	if s != StatusOK {
 		return KeyAnswer{Status: s}
 	}
-	if addsMarker {
+	switch {
+	case addsMarker:
 		x.markerID = id
 		marker := &Object{Rev: x.rev, VersionID: id, DeleteMarker: true, Modified: x.creationTime(), Meta: Meta{Owner: x.c.Account}}
 		x.link(d.Key, version{Object: marker})
+		x.record(d.kindOf(ChangeMarker, ChangeExpireMarker), d.Key, marker)
+	case old != nil:
+		x.record(d.kindOf(ChangeDelete, ChangeExpire), d.Key, old)
 	}
 	return KeyAnswer{Status: StatusOK, Existed: old != nil, Marker: addsMarker}
 }
@@ -178,6 +183,7 @@ func (x *eval) deleteVersion(d *DeleteKey) KeyAnswer {
 	if s := x.destroy(d.Key, v, d.Bypass); s != StatusOK {
 		return KeyAnswer{Status: s}
 	}
+	x.record(d.kindOf(ChangeDelete, ChangeExpire), d.Key, v.Object)
 	if x.bucket.Versioning != Unversioned && x.get(currentKey(x.c.Bucket, d.Key)) == nil {
 		x.promote(d.Key)
 	}
@@ -220,6 +226,9 @@ func (x *eval) checkDelete(d *DeleteKey, v version) Status {
 		return PreconditionFailed
 	case x.agreedTime() < d.Expiry.Due:
 		return NotDue
+	case x.read.keysWithRows[d.Key]:
+		x.dependsOn = x.m.lastPending() // the rows may be pending
+		return Uncopied
 	}
 	return StatusOK
 }
@@ -299,5 +308,6 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	}
 	v.Updates++
 	x.put(x.rowOf(x.c.Key, v), encObject(v.Object))
+	x.record(a.changeKind(), x.c.Key, v.Object)
 	return Answer{Status: StatusOK, Rev: v.Rev, Modified: v.Modified, VersionID: v.VersionID, Existed: true}
 }

@@ -10,6 +10,8 @@ import (
 // read it. It reads only the header.
 func NeededFeature(value []byte) uint32 {
 	switch flags := incompatibleFlags(value); {
+	case flags&flagChanges != 0:
+		return chain.FeatureChanges
 	case flags&flagCapacity != 0:
 		return chain.FeatureCapacity
 	case flags&flagImport != 0:
@@ -41,8 +43,13 @@ func (r *Rows) incompatibleFlags() (flags byte) {
 	if slices.ContainsFunc(r.Deletes, isVersionsKind) {
 		flags |= flagVersions
 	}
+	if slices.ContainsFunc(r.Deletes, isChangeRow) {
+		flags |= flagChanges
+	}
 	return flags
 }
+
+func isChangeRow(key []byte) bool { return len(key) > 0 && rowKind(key[0]).isChange() }
 
 // isVersionsKind reports whether a row is of a kind that a release without versions never writes.
 func isVersionsKind(key []byte) bool {

@@ -26,6 +26,18 @@ type ReadSet struct {
 	counted *usageRow
 	// settings has the keys of the settings of a record that the command deletes.
 	settings [][]byte
+	// backlogs has the backlog row of each subscriber for a write, or that of the slot for EditChanges.
+	backlogs []backlogRow
+	// keysWithRows has the keys whose expiry a replica holds back, or that an EditMark need not mark.
+	keysWithRows map[string]bool
+}
+
+// noteKey adds a key to keysWithRows.
+func (r *ReadSet) noteKey(key string) {
+	if r.keysWithRows == nil {
+		r.keysWithRows = map[string]bool{}
+	}
+	r.keysWithRows[key] = true
 }
 
 type gatherer struct {
@@ -89,10 +101,16 @@ func (x *gatherer) get(key []byte) []byte {
 
 // readFor reads the rows that evaluating the command needs.
 func (x *gatherer) readFor(c *Command) {
-	if row := load(x, bucketKey(c.Bucket), decBucketRow); row != nil {
+	row := load(x, bucketKey(c.Bucket), decBucketRow)
+	if row != nil {
 		x.versioning = row.Versioning
+		if len(row.Subscribers) > 0 && RecordsChanges(c.Action) {
+			x.readBacklogs(c, row)
+		}
 	}
 	switch a := c.Action.(type) {
+	case *EditChanges:
+		x.readForEdits(c.Bucket, row, a)
 	case *PutObject:
 		x.readForImport(c, &a.Object)
 		x.readForWrite(c.Bucket, c.Key)

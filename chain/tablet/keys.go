@@ -29,25 +29,38 @@ const (
 	kindManifest rowKind = 0x50 // bucketID, escaped key, uploadID or blobID
 	kindRelease  rowKind = 0x58 // bucketID, escaped key, rev, index
 	kindSetting  rowKind = 0x5C // bucketID 0, escaped system key, name
+	kindBacklog  rowKind = 0x63 // bucketID, escaped first key of the tablet, slot
 	kindOp       rowKind = 0x70 // time, opID
-	// Reserved: intent 0x60, snapshot pin 0x61, time index 0x62, feed 0x63.
+	kindChange   rowKind = 0x80 // plus the slot: bucketID, escaped key, sequencer
+	// Reserved: intent 0x60, snapshot pin 0x61, time index 0x62.
+
+	// endOfChanges follows the kind of the last slot.
+	endOfChanges = kindChange + MaxSubscribers
 )
 
-// kindNames has the name of each kind that this release supports.
+// kindNames has the name of each kind that this release supports, except those of change rows.
 var kindNames = [256]string{
 	kindBucket: "bucket row", kindUsage: "usage row", kindRecord: "record row", kindCurrent: "current row", kindVersion: "version row",
 	kindLookup: "lookup row", kindBody: "body row", kindUpload: "upload row", kindPart: "part row", kindManifest: "manifest row",
-	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row", kindRange: "range row",
+	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row", kindRange: "range row", kindBacklog: "backlog row",
 }
 
-func (k rowKind) String() string { return cmp.Or(kindNames[k], "row of unknown kind") }
+func (k rowKind) String() string {
+	if k.isChange() {
+		return "change row"
+	}
+	return cmp.Or(kindNames[k], "row of unknown kind")
+}
+
+// isChange reports whether the kind is that of the change rows of a slot.
+func (k rowKind) isChange() bool { return k >= kindChange && k < endOfChanges }
 
 // isKnown reports whether this release supports the kind.
-func (k rowKind) isKnown() bool { return kindNames[k] != "" }
+func (k rowKind) isKnown() bool { return kindNames[k] != "" || k.isChange() }
 
 // escaped reports whether keys of this kind contain the user key in escaped form, because something
 // follows it.
-func (k rowKind) escaped() bool { return k >= kindVersion && k <= kindSetting }
+func (k rowKind) escaped() bool { return k >= kindVersion && k <= kindBacklog || k.isChange() }
 
 // appendEscaped appends a user key in an encoding that preserves the order and in which no key is a
 // prefix of another: 0x00 becomes 0x00 0xFF, and 0x00 0x01 terminates the key.
@@ -183,8 +196,8 @@ type rowKey struct {
 	kind   rowKind
 	bucket chain.BucketID
 	key    string
-	id     chain.ID128 // blob, upload or op id
-	number uint32      // part number, or index of a release
+	id     chain.ID128 // blob, upload or op id, or sequencer
+	number uint32      // part number, index of a release, or slot of a backlog row
 	rev    uint64      // of a version or release
 	time   int64       // of an op
 }
@@ -257,6 +270,12 @@ func (k *rowKey) tail(b []byte) bool {
 		return true
 	case kindLookup, kindSetting:
 		return len(b) > 0 && len(b) <= maxName
+	case kindBacklog:
+		if len(b) != 1 {
+			return false
+		}
+		k.number = uint32(b[0])
+		return b[0] < MaxSubscribers
 	case kindRelease:
 		if len(b) != 10 {
 			return false

@@ -101,6 +101,7 @@ func (x *queryRun) buckets(a AskBuckets) {
 	out := &BucketsResult{LacksRecords: x.v.LacksRecords}
 	x.res.Buckets = out
 	var bad error
+	size := 0
 	err := x.r.Scan(append(bucketKey(a.After), 0), []byte{byte(kindBucket) + 1}, func(key, value []byte) bool {
 		var k rowKey
 		if k, bad = parseRowKey(key); bad != nil {
@@ -109,9 +110,10 @@ func (x *queryRun) buckets(a AskBuckets) {
 		if _, hasKeys := x.v.Tablet.FirstKeyOf(k.bucket); !hasKeys {
 			return true
 		}
-		if out.More = len(out.Items) == MaxPage; out.More {
+		if out.More = len(out.Items) == MaxPage || size >= maxPageValues; out.More {
 			return false
 		}
+		size += len(value)
 		var row *BucketRow
 		if row, bad = decBucketRow(value); bad != nil {
 			return false
@@ -139,6 +141,6 @@ func bucketItemSchema(v *codec.Visitor, r *BucketItem) {
 func (r *BucketRow) Record(id chain.BucketID) Record {
 	return Record{
 		ID: id, State: RecordActive, Generation: r.Generation, Name: r.Name, Owner: r.Owner, Created: r.Created, Region: r.Region,
-		Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings, Coding: r.Coding, Migration: r.Migration,
+		Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings, Coding: r.Coding, Migration: r.Migration, Subscribers: r.Subscribers,
 	}
 }

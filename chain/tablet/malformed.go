@@ -49,6 +49,11 @@ func checkRow(row, value []byte) error {
 		_, err = decRelease(value)
 	case kindSetting:
 		_, err = decSetting(value)
+	case kindBacklog:
+		_, err = decBacklogRow(value)
+	}
+	if k.kind.isChange() {
+		_, err = decChange(value)
 	}
 	return err
 }

@@ -42,9 +42,13 @@ type View struct {
 	// AnyBucket ignores the bucket's row, which a damaged replica may lack. Every bucket then counts as open, versioned and
 	// migrated, which hides none of its rows.
 	AnyBucket bool
+	// Epoch is that of the read lease. WithJournal calls use with exclusive access to the replica's journal. If it is nil, readers of
+	// changes scan after each entry.
+	Epoch       chain.Epoch
+	WithJournal func(use func(*Journal))
 }
 
-// Ask is the subject of a query: one of the types below, AskBuckets, AskExpired, AskUnconverted or AskUnfinished.
+// Ask is the subject of a query: one of the types below, AskBuckets, AskExpired, AskUnconverted, AskUnfinished, or one in askchanges.go.
 type Ask interface{ isAsk() }
 
 type (
@@ -217,6 +221,9 @@ type Result struct {
 	Buckets      *BucketsResult
 	Identities   []NamedValue
 	Detail       string
+	Changes      *ChangesResult
+	Activity     *ActivityResult
+	Backlogs     *BacklogsResult
 }
 
 // Marker is a delete marker.
@@ -241,6 +248,8 @@ type ObjectResult struct {
 	Resolved []PartResult
 	// Damaged has chunks of the key that recently had no intact copy. It is a hint from the driver.
 	Damaged []chain.ChunkID
+	// Replication is the state of the version at the replicas of its bucket.
+	Replication Replication
 }
 
 // PartResult is a part, with its bytes or extents if requested.

@@ -33,6 +33,10 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 36, &q.Ask, askUnconvertedSchema)
 	codec.Case(v, 37, &q.Ask, askUnfinishedSchema)
 	codec.Case(v, 38, &q.Ask, askBucketsSchema)
+	codec.Case(v, 39, &q.Ask, askChangesSchema)
+	codec.Case(v, 40, &q.Ask, askChangeListSchema)
+	codec.Case(v, 41, &q.Ask, askActivitySchema)
+	codec.Case(v, 42, &q.Ask, askBacklogsSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {

@@ -30,6 +30,9 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	codec.Optional(v, 24, &r.Unconverted, unconvertedResultSchema)
 	codec.Optional(v, 25, &r.Unfinished, unfinishedResultSchema)
 	codec.Optional(v, 26, &r.Buckets, bucketsResultSchema)
+	codec.Optional(v, 27, &r.Changes, changesResultSchema)
+	codec.Optional(v, 28, &r.Activity, activityResultSchema)
+	codec.Optional(v, 29, &r.Backlogs, backlogsResultSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {
@@ -47,6 +50,7 @@ func objectResultSchema(v *codec.Visitor, r *ObjectResult) {
 	visitExtents(v, 4, &r.Extents)
 	codec.List(v, 5, &r.Resolved, partResultSchema)
 	codec.List(v, 6, &r.Damaged, codec.ChunkID)
+	codec.Uint(v, 7, &r.Replication)
 }
 
 func partResultSchema(v *codec.Visitor, r *PartResult) {

@@ -259,6 +259,8 @@ type BucketRow struct {
 	Settings []byte
 	// Migration has only the state and the run.
 	Migration Migration `json:",omitzero"`
+	// Subscribers stay in a closed row, so that their backlogs are still delivered.
+	Subscribers []Subscriber `json:",omitempty"`
 	// The remaining fields are set only if the record has its Name. No head evaluates them. They bring the record back after
 	// a loss of the system tablet.
 	Name    string       `json:",omitempty"`
@@ -294,13 +296,15 @@ type Record struct {
 	Migration Migration `json:",omitzero"`
 	// Name repeats the name in the record's key. It is empty in generations from before chain.FeatureRecovery.
 	Name string `json:",omitempty"`
+	// Subscribers are copied to the bucket rows. They need chain.FeatureChanges.
+	Subscribers []Subscriber `json:",omitempty"`
 }
 
 // Row returns the bucket row for this record's generation.
 func (r *Record) Row() BucketRow {
 	row := BucketRow{
 		Generation: r.Generation, Closed: r.State == RecordDeleting, Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings,
-		Migration: Migration{State: r.Migration.State, Run: r.Migration.Run},
+		Migration: Migration{State: r.Migration.State, Run: r.Migration.Run}, Subscribers: r.Subscribers,
 	}
 	if r.Name != "" {
 		row.Name, row.Owner, row.Created, row.Region, row.Coding = r.Name, r.Owner, r.Created, r.Region, r.Coding

@@ -210,6 +210,7 @@ func (r *BucketRow) fields(e *enc) {
 	e.Sint(9, r.Created)
 	e.String(10, r.Region)
 	e.bucketCoding(11, r.Coding)
+	e.subscribers(12, r.Subscribers)
 }
 
 func (r *BucketRow) field(f codec.Field) error {
@@ -236,6 +237,8 @@ func (r *BucketRow) field(f codec.Field) error {
 		return f.String(&r.Region, maxName)
 	case 11:
 		return f.Fields(r.Coding.field)
+	case 12:
+		return decSubscriber(&r.Subscribers, f)
 	}
 	return nil
 }
@@ -264,6 +267,7 @@ func (r *Record) fields(e *enc) {
 	e.bucketCoding(10, r.Coding)
 	e.migration(11, &r.Migration)
 	e.String(12, r.Name)
+	e.subscribers(13, r.Subscribers)
 }
 
 func (r *Record) field(f codec.Field) error {
@@ -292,6 +296,8 @@ func (r *Record) field(f codec.Field) error {
 		return f.Fields(r.Migration.field)
 	case 12:
 		return f.String(&r.Name, maxName)
+	case 13:
+		return decSubscriber(&r.Subscribers, f)
 	}
 	return nil
 }

@@ -118,6 +118,14 @@ func (x *queryRun) ask() {
 		x.release(a)
 	case AskUnreferenced:
 		x.unreferenced(a)
+	case AskChanges:
+		x.changes(a)
+	case AskChangeList:
+		x.changeList(a)
+	case AskActivity:
+		x.activity(a)
+	case AskBacklogs:
+		x.backlogs(a)
 	default:
 		x.refuse(fmt.Sprintf("unknown query %T", a))
 	}
@@ -192,7 +200,7 @@ func (x *queryRun) object(a AskObject) {
 	case o.DeleteMarker:
 		x.res.Status, x.res.Marker = NotFound, &Marker{VersionID: o.VersionID, Modified: o.Modified}
 	default:
-		x.res.Object = &ObjectResult{Object: *o}
+		x.res.Object = &ObjectResult{Object: *o, Replication: x.replication(o.VersionID)}
 		if a.Bytes {
 			x.bytes(x.res.Object)
 		}

@@ -26,7 +26,7 @@ type Salvage struct {
 // Correction has the changes to the rows of one owner. Deletes come before Puts.
 type Correction struct {
 	Bucket chain.BucketID
-	// Key is a user key. If Bucket is zero, it is a system key with the name of a setting, or empty for a usage row.
+	// Key is a user key. If Bucket is zero, it is a system key with the name of a setting, or empty for a usage or backlog row.
 	Key string
 	// Name is the name of an identity.
 	Name string
@@ -41,13 +41,16 @@ type Correction struct {
 // objectKinds are the kinds of rows that belong to a user key, in order.
 var objectKinds = []rowKind{kindCurrent, kindVersion, kindLookup, kindBody, kindUpload, kindPart, kindManifest, kindRelease}
 
-// Plan calls visit for each usage row, each uncertain system row, a stale identity sequence number and each user key. Rows must not change meanwhile.
+// Plan calls visit for each usage and backlog row, each uncertain system row, a stale identity sequence number and each user key. Rows must not change meanwhile.
 func (s *Salvage) Plan(visit func(Correction) error) (err error) {
 	x := &rowFinder{r: s.Rows}
 	x.scan([]byte{byte(kindUsage)}, []byte{byte(kindUsage) + 1}, func(row, _ []byte) bool {
 		err = visit(Correction{Row: row, Deletes: [][]byte{row}}) // the bucket is counted again
 		return err == nil
 	})
+	if err == nil {
+		err = s.planBacklogs(x, visit)
+	}
 	if err == nil {
 		err = s.planSystemRows(x, visit)
 	}
@@ -69,6 +72,24 @@ func (s *Salvage) Plan(visit func(Correction) error) (err error) {
 		})
 	}
 	return cmp.Or(err, x.err)
+}
+
+// planBacklogs makes the tablet count its change rows again, and keeps the numbers of dropped changes. All change rows stay:
+// each stands for a write that has happened, and at worst it is delivered again.
+func (s *Salvage) planBacklogs(x *rowFinder, visit func(Correction) error) (err error) {
+	from, to := span(kindBacklog, &s.Tablet, nil, nil)
+	x.scan(from, to, func(row, value []byte) bool {
+		c := Correction{Row: bytes.Clone(row)}
+		if b, bad := decBacklogRow(value); bad != nil {
+			c.Deletes = [][]byte{c.Row}
+		} else {
+			b.restart(b.end)
+			c.Puts = []Put{{Key: c.Row, Value: encBacklogRow(b)}}
+		}
+		err = visit(c)
+		return err == nil
+	})
+	return err
 }
 
 // planSystemRows visits the uncertain buckets, settings and identities.

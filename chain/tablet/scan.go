@@ -246,20 +246,21 @@ func (x *queryRun) records(a AskRecords) {
 	if a.After != "" {
 		from = max(from, BucketRecordPrefix+a.After+"\x00")
 	}
-	left := x.budget(0)
+	left, size := x.budget(0), 0
 	var bad error
 	err := x.r.Scan(recordKey(from), prefixEnd(recordKey(full)), func(key, value []byte) bool {
 		var r *Record
 		if r, bad = decRecord(value); bad != nil {
 			return false
 		}
-		if out.More = len(out.Records) >= limit; out.More {
+		if out.More = len(out.Records) >= limit || size >= maxPageValues; out.More {
 			return false
 		}
 		out.Next = string(key[1+16+len(BucketRecordPrefix):])
 		rev := x.settingRev(BucketRecordPrefix+out.Next, a.Setting)
 		if (a.Owner == "" || r.Owner == a.Owner) && (a.Setting == "" || rev != 0) {
 			out.Records = append(out.Records, NamedRecord{Name: out.Next, Record: *r, SettingRev: rev})
+			size += len(value)
 		}
 		out.More = left.spend()
 		return !out.More

@@ -143,13 +143,20 @@ type Span struct{ From, To []byte }
 // IsDivided reports whether a split assigns a row to one of the two tablets, by its owner. Each tablet has its own copy
 // of the other rows.
 func IsDivided(row []byte) bool {
-	return len(row) > 0 && rowKind(row[0]) >= kindRecord && rowKind(row[0]) < kindOp
+	return len(row) > 0 && rowKind(row[0]).isDivided()
 }
 
+func (k rowKind) isDivided() bool { return k >= kindRecord && k < kindOp || k.isChange() }
+
 // DividedSpans returns the divided rows whose owners are in [start, end), in order. An empty end means no upper bound.
-func DividedSpans(start, end []byte) (spans []Span) {
-	for k := kindRecord; k < kindOp; k++ {
-		if k.isKnown() {
+func DividedSpans(start, end []byte) []Span {
+	return appendDivided(nil, kindRecord, endOfChanges, start, end)
+}
+
+// appendDivided appends the result of DividedSpans for the kinds in [first, last).
+func appendDivided(spans []Span, first, last rowKind, start, end []byte) []Span {
+	for k := first; k < last; k++ {
+		if k.isKnown() && k.isDivided() {
 			from, to := span(k, &chain.Tablet{}, start, end)
 			spans = append(spans, Span{from, to})
 		}
@@ -159,8 +166,11 @@ func DividedSpans(start, end []byte) (spans []Span) {
 
 // Spans is like DividedSpans, but includes the rows that are not divided.
 func Spans(start, end []byte) []Span {
-	spans := append([]Span{{nil, []byte{byte(kindRecord)}}}, DividedSpans(start, end)...)
-	return append(spans, Span{[]byte{byte(kindOp)}, []byte{0xFF}})
+	spans := []Span{{nil, []byte{byte(kindRecord)}}}
+	spans = appendDivided(spans, kindRecord, kindOp, start, end)
+	spans = append(spans, Span{[]byte{byte(kindOp)}, []byte{byte(kindChange)}})
+	spans = appendDivided(spans, kindChange, endOfChanges, start, end)
+	return append(spans, Span{[]byte{byte(endOfChanges)}, []byte{0xFF}})
 }
 
 func rangeKey() []byte { return []byte{byte(kindRange)} }

@@ -57,16 +57,16 @@ func loadUsage(rows rowSource, t *chain.Tablet, bucket chain.BucketID) *usageRow
 	return u
 }
 
-// usageCache has the committed values of the usage rows that a head has read, or nil for those that do not exist. Every write
+// usageCache has the committed values of the usage and backlog rows that a head has read, or nil for those that do not exist. Every write
 // reads one, and reading it from the store took a few percent of a small PUT.
 type usageCache map[string][]byte
 
 // maxCachedUsage is the size at which a usageCache is cleared.
 const maxCachedUsage = 4096
 
-// add caches a committed row if it is a usage row.
+// add caches a committed row if it is a usage or backlog row.
 func (c *usageCache) add(key, value []byte) {
-	if rowKind(key[0]) != kindUsage {
+	if kind := rowKind(key[0]); kind != kindUsage && kind != kindBacklog {
 		return
 	}
 	if *c == nil || len(*c) == maxCachedUsage {

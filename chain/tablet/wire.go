@@ -28,6 +28,7 @@ const (
 	fieldConvert
 	fieldAbortIdle
 	fieldRestoreRecord
+	fieldEditChanges
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -50,6 +51,9 @@ func EncodeCommand(c *Command) []byte {
 	e.Sint(11, c.Clock)
 	e.String(12, c.Account)
 	e.run(13, c.Run)
+	if c.Origin != nil {
+		e.msg(14, c.Origin.fields)
+	}
 	e.action(c.Action)
 	return e.value()
 }
@@ -164,6 +168,8 @@ func newAction(n codec.Number) wireAction {
 		return &SetCode{}
 	case fieldConvert:
 		return &Convert{}
+	case fieldEditChanges:
+		return &EditChanges{}
 	}
 	return nil
 }
@@ -208,6 +214,8 @@ func (e *enc) action(a Action) {
 		e.msg(fieldSetCode, a.fields)
 	case *Convert:
 		e.msg(fieldConvert, a.fields)
+	case *EditChanges:
+		e.msg(fieldEditChanges, a.fields)
 	}
 }
 
@@ -243,6 +251,9 @@ func DecodeCommand(b []byte) (*Command, error) {
 			return f.String(&c.Account, maxName)
 		case 13:
 			return f.Uint(&c.Run)
+		case 14:
+			c.Origin = &Origin{}
+			return f.Fields(c.Origin.field)
 		}
 		return c.decAction(f)
 	})

@@ -38,6 +38,8 @@ func weight(a tablet.Action) int64 {
 		n = completionWeight
 	case *tablet.DeleteMany:
 		n = len(a.Keys) * keyWeight
+	case *tablet.EditChanges:
+		n = len(a.Edits) * keyWeight
 	}
 	return int64(max(n, leastWeight))
 }

@@ -85,7 +85,8 @@ func (c *Client) propose(ctx context.Context, cfg chain.Config, cmd *tablet.Comm
 func (c *Client) Query(ctx context.Context, owner []byte, q tablet.Query) (tablet.Result, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	if _, cfg, err := c.tabletOf(owner); err == nil {
+	// A query that waits must not be the one request that tries a chain which was down: the others would fail meanwhile.
+	if _, cfg, err := c.tabletOf(owner); err == nil && q.WaitMs() == 0 {
 		leave, err := c.enter(service{cfg.Chain, false})
 		if err != nil {
 			return tablet.Result{}, err

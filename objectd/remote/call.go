@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"catena/chain"
 	"catena/chain/transport"
@@ -96,8 +97,8 @@ func (r *Router) end(p *pendingCall) {
 // exchange returns an error if no valid reply arrives in time.
 func (r *Router) exchange(ctx context.Context, node chain.NodeID, service string, p *pendingCall, into []byte) (wire.Reply, error) {
 	timeout := r.cfg.CallTimeout
-	if _, ok := p.Call.(wire.Query); ok {
-		timeout = r.cfg.QueryTimeout
+	if call, ok := p.Call.(wire.Query); ok {
+		timeout = r.cfg.QueryTimeout + time.Duration(call.Query.WaitMs())*time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

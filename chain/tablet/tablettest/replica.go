@@ -22,6 +22,9 @@ type Replica struct {
 	Stop func() bool
 	// CountRows is passed to the machine at the next Restart.
 	CountRows int
+	// IsFull is passed to the machine as in index.Position.
+	IsFull  bool
+	journal tablet.Journal
 }
 
 // NewReplica returns an empty tablet.
@@ -40,6 +43,7 @@ func (r *Replica) Restart() error {
 	if err := r.Machine.Load(r.Rows, r.Applied); err != nil {
 		return err
 	}
+	r.journal.Reset(r.Applied.Rev)
 	for _, e := range r.pending {
 		if err := r.Machine.Append(e); err != nil {
 			return err
@@ -54,7 +58,7 @@ func (r *Replica) Propose(c tablet.Command) (index.Evaluation, error) {
 	if err != nil {
 		return index.Evaluation{}, err
 	}
-	v := r.Machine.Evaluate(&c, g, index.Position{Seq: r.Last() + 1, WallMs: r.WallMs, SkewMs: r.SkewMs, SkewUnknown: r.SkewUnknown})
+	v := r.Machine.Evaluate(&c, g, index.Position{Seq: r.Last() + 1, WallMs: r.WallMs, SkewMs: r.SkewMs, SkewUnknown: r.SkewUnknown, IsFull: r.IsFull})
 	if v.Entry == nil {
 		return v, nil
 	}
@@ -77,6 +81,11 @@ func (r *Replica) Last() uint64 { return r.Applied.Seq + uint64(len(r.pending)) 
 func (r *Replica) Commit(seq uint64) error {
 	for len(r.pending) > 0 && r.pending[0].Seq <= seq {
 		e := r.pending[0]
+		rows, err := tablet.DecodeRows(e.Body)
+		if err != nil {
+			return err
+		}
+		r.journal.Add(e.Rev, &rows)
 		if err := r.Rows.Apply(e.Body, e.Payload); err != nil {
 			return err
 		}
@@ -116,5 +125,7 @@ func (r *Replica) Do(c tablet.Command) (tablet.Answer, error) {
 // Query answers a query from the committed rows.
 func (r *Replica) Query(q tablet.Query) (tablet.Result, error) {
 	keys := r.Machine.Range()
-	return tablet.Run(&q, tablet.View{Tablet: keys.Tablet, Splitting: keys.Child != nil, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}, r.Rows)
+	v := tablet.View{Tablet: keys.Tablet, Splitting: keys.Child != nil, Applied: r.Applied, WallMs: r.WallMs, Stop: r.Stop}
+	v.WithJournal = func(use func(*tablet.Journal)) { use(&r.journal) }
+	return tablet.Run(&q, v, r.Rows)
 }
