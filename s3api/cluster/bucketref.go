@@ -28,13 +28,15 @@ type bucketRef struct {
 	coding        tablet.BucketCoding
 	migration     tablet.Migration
 	// account is the id of the owner's account, to which its named keys belong.
-	account string
+	account        string
+	hasSubscribers bool
 }
 
 func refOf(r *tablet.Record) bucketRef {
 	return bucketRef{
 		id: r.ID, gen: r.Generation, versioned: r.Versioning != tablet.Unversioned, locking: r.Lock.Enabled,
 		keepsVersions: r.Versioning == tablet.VersioningEnabled, coding: r.Coding, migration: r.Migration, account: iam.AccountID(r.Owner),
+		hasSubscribers: len(r.Subscribers) > 0,
 	}
 }
 

@@ -99,6 +99,8 @@ type request struct {
 	// keys belong to the version or upload that it reads or writes. part is the number of the part that it writes, or 0.
 	keys *objectKeys
 	part uint32
+	// isCopy is set if the version that it creates has the content of another one.
+	isCopy bool
 	// addOnly makes its commands fail unless versioning is enabled in the generation that executes them.
 	addOnly bool
 	// reading tracks the read that the method object begins. Its caller must end it.
@@ -134,6 +136,9 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 			return tablet.Answer{}, err
 		}
 		cmd.BucketGen, cmd.Versioned, r.versioned = ref.gen, ref.versioned, ref.versioned
+		if ref.hasSubscribers {
+			cmd.Origin = r.origin(ctx, a)
+		}
 		if ref.locking {
 			cmd.Clock = r.c.cfg.Now().UnixMilli()
 		}

@@ -112,6 +112,7 @@ func mustRestart(err error) bool {
 // Copy implements objects.Backend.
 func (c *Cluster) Copy(ctx context.Context, q objects.Copy) (objects.Info, error) {
 	r := c.request("copy", q.Bucket, q.Key)
+	r.isCopy = true
 	var err error
 	for range maxCopies {
 		var src *source

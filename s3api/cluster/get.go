@@ -30,7 +30,14 @@ func (c *Cluster) Head(ctx context.Context, bucket, key, version string) (object
 	if err != nil {
 		return objects.Info{}, err
 	}
-	return r.info(&res.Object), nil
+	return r.infoOfRead(res), nil
+}
+
+// infoOfRead is like info for the result of a query.
+func (r *request) infoOfRead(res *tablet.ObjectResult) objects.Info {
+	info := r.info(&res.Object)
+	info.Replication = res.Replication
+	return info
 }
 
 // object returns the row of the request's version, whose content r.reading then protects.
@@ -87,7 +94,7 @@ type object struct {
 
 // Info implements objects.Object.
 func (o *object) Info() objects.Info {
-	return o.req.info(&o.row.Object)
+	return o.req.infoOfRead(o.row)
 }
 
 // Parts implements objects.Object.

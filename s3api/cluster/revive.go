@@ -18,7 +18,7 @@ import (
 // same version continues after the finished parts. It keeps the encryption too, and needs no key.
 func (c *Cluster) Revive(ctx context.Context, q objects.Revive) error {
 	r := c.request("revive", cmp.Or(q.Into, q.Bucket), q.Key)
-	r.addOnly = q.Into == ""
+	r.addOnly, r.isCopy = q.Into == "", true
 	var err error
 	for range maxCopies {
 		var src *source

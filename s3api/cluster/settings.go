@@ -60,7 +60,8 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		if err := change(next); err != nil {
 			return err
 		}
-		if next.Versioning != rec.Versioning || next.Lock != rec.Lock || next.Coding != rec.Coding || next.Migration != rec.Migration {
+		if next.Versioning != rec.Versioning || next.Lock != rec.Lock || next.Coding != rec.Coding || next.Migration != rec.Migration ||
+			!tablet.SameSubscribers(next.Subscribers, rec.Subscribers) {
 			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
 				return err
 			}

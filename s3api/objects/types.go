@@ -78,6 +78,8 @@ type Info struct {
 	Parts int
 	// SourceVersion is set by Copy: the id of the source, if its bucket has ever had versioning.
 	SourceVersion string
+	// Replication is set by Get and Head.
+	Replication Replication `json:",omitempty"`
 }
 
 // Condition is a condition on a write. It is evaluated at the point where writes are ordered. The

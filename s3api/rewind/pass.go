@@ -39,6 +39,11 @@ type result struct {
 
 // run processes the keys after the job's cursor and advances the cursor. Unless it fails, it finishes at least one key or the job.
 func (p *pass) run(ctx context.Context) error {
+	origin := objects.Origin{Operation: "RestoreBucket"}
+	if p.job.Into != "" {
+		origin.Operation = "CloneBucket"
+	}
+	ctx = objects.WithOrigin(ctx, origin)
 	j := p.job
 	p.deadline = p.cfg.Now().Add(p.cfg.Step)
 	s := scan{store: p.cfg.Store, at: j.At, list: objects.ListVersions{Bucket: j.Bucket, Prefix: j.Prefix, AfterKey: string(j.After), Max: p.cfg.Page}}
