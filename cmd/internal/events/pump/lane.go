@@ -1,0 +1,301 @@
+package pump
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"catena/chain/tablet"
+)
+
+const (
+	// pageRows is the size of a read. A lane reads while fewer than readAhead keys wait for their first try.
+	pageRows  = 512
+	readAhead = 256
+	// maxLaneRows stops the reads of a lane. So failing keys hold up others only if there are this many.
+	maxLaneRows = 4096
+	// maxLoadedBytes limits the rows of all lanes. Beyond it, each still gets minLaneRows.
+	maxLoadedBytes = 64 << 20
+	minLaneRows    = 64
+	// editDelay is how long a handled row waits for others, so that one entry removes them all.
+	editDelay = 25 * time.Millisecond
+	// lastEditsFor limits the removal of handled rows when a lane ends. It only avoids repeats.
+	lastEditsFor = 2 * time.Second
+	// idleFor is how long a lane without rows keeps its cursor.
+	idleFor = time.Minute
+)
+
+var errResults = errors.New("the handler has returned the wrong number of results")
+
+// lane delivers the rows of one subscriber in one tablet. One goroutine runs it. Its reads are synchronous, so it never learns of
+// a removal between a read and its result.
+type lane struct {
+	pump     *Pump
+	at       tablet.BucketSlot
+	firstKey string
+	signal   *signal
+
+	// feed is nil if the slot is free, or until isKnown is set. isReplaced is set once the slot has another subscriber.
+	feed                *tablet.Feed
+	isKnown, isReplaced bool
+	cursor              tablet.ChangeCursor
+	// hasNews reports that a read may find rows, and needsFeed that feed may be outdated.
+	hasNews, needsFeed bool
+	readAt             time.Time
+	isFailing          bool
+
+	plan *schedule
+	// charged is the part of Pump.loaded that belongs to this lane.
+	charged  int64
+	running  int
+	finished chan *batch
+
+	// editing is the number of edits that are being sent. The next ones are due at editAt.
+	editing int
+	editAt  time.Time
+	edited  chan error
+}
+
+func newLane(p *Pump, at tablet.BucketSlot, firstKey string, s *signal) *lane {
+	return &lane{
+		pump: p, at: at, firstKey: firstKey, signal: s, hasNews: true, needsFeed: true,
+		plan: newSchedule(), finished: make(chan *batch, readAhead), edited: make(chan error, 1),
+	}
+}
+
+// run returns when ctx ends, when the slot has another subscriber, or when the lane is idle.
+func (l *lane) run(outer context.Context) (isIdle bool) {
+	ctx, cancel := context.WithCancel(outer)
+	defer func() { cancel(); l.end(ctx) }()
+	timer := time.NewTimer(idleFor)
+	defer timer.Stop()
+	for {
+		route, hasRoute := l.route()
+		l.read(ctx, route, hasRoute)
+		if l.isReplaced || ctx.Err() != nil {
+			return false
+		}
+		now := time.Now()
+		route, hasRoute = l.route()
+		if hasRoute {
+			l.dispatch(ctx, route, now)
+		}
+		l.sendEdits(ctx, now)
+		l.charge()
+		timer.Reset(l.nextStep(route, hasRoute, now))
+		select {
+		case <-ctx.Done():
+		case <-l.signal.wake:
+			l.hasNews = true
+			l.needsFeed = l.signal.isChanged.Swap(false) || l.needsFeed
+		case b := <-l.finished:
+			l.finish(b)
+		case err := <-l.edited:
+			l.confirm(ctx, err)
+		case <-timer.C:
+			if l.isIdle() && time.Since(now) >= idleFor {
+				return true
+			}
+		}
+		for len(l.finished) > 0 {
+			l.finish(<-l.finished)
+		}
+	}
+}
+
+func (l *lane) route() (Route, bool) {
+	if l.feed == nil {
+		return Route{}, false
+	}
+	r, ok := l.pump.cfg.Route(l.feed)
+	r.BatchSize, r.Parallel = max(r.BatchSize, 1), max(r.Parallel, 1)
+	return r, ok
+}
+
+func (l *lane) feedID() tablet.FeedID {
+	if l.feed == nil {
+		return tablet.FeedID{Bucket: l.at.Bucket, Slot: l.at.Slot}
+	}
+	return l.feed.ID()
+}
+
+func (l *lane) isIdle() bool { return !l.hasNews && !l.needsFeed && l.plan.isEmpty() }
+
+// nextStep returns how long the lane can wait for an event.
+func (l *lane) nextStep(route Route, hasRoute bool, now time.Time) time.Duration {
+	wait := idleFor
+	if l.needsFeed || l.room(route, hasRoute) > 0 && (l.hasNews || l.plan.hasKeyToRead()) {
+		wait = l.readAt.Sub(now)
+	}
+	if len(l.plan.edits) > 0 && l.editing == 0 {
+		wait = min(wait, l.editAt.Sub(now))
+	}
+	if due, ok := l.plan.due(route); ok && hasRoute && l.running < route.Parallel {
+		wait = min(wait, due.Sub(now))
+	}
+	if !l.isIdle() {
+		wait = min(wait, recheckEvery) // the route or the budget may change
+	}
+	return wait
+}
+
+// room returns the number of rows that the lane may read now. A free slot needs no route, because all its rows are stale.
+func (l *lane) room(route Route, hasRoute bool) int {
+	rows := len(l.plan.rows)
+	switch {
+	case !l.isKnown || l.feed != nil && !hasRoute:
+	case rows >= maxLaneRows || len(l.plan.fresh) >= max(readAhead, route.BatchSize*route.Parallel):
+	case l.pump.loaded.Load() < maxLoadedBytes:
+		return pageRows
+	case rows < minLaneRows:
+		return minLaneRows
+	}
+	return 0
+}
+
+// read reads at most one page of a single key, and one with the cursor.
+func (l *lane) read(ctx context.Context, route Route, hasRoute bool) {
+	if time.Now().Before(l.readAt) {
+		return
+	}
+	var err error
+	room := l.room(route, hasRoute)
+	if room > 0 && l.plan.hasKeyToRead() {
+		err = l.readKey(ctx, room)
+	}
+	if err == nil && (l.needsFeed || room > 0 && l.hasNews) {
+		err = l.readPage(ctx, room)
+	}
+	if err != nil {
+		l.readAt = time.Now().Add(errorPause)
+	}
+	l.report(ctx, err)
+}
+
+func (l *lane) readPage(ctx context.Context, room int) error {
+	res, err := l.pump.cfg.Store.ReadChanges(ctx, l.at.Bucket, l.firstKey, tablet.AskChanges{Slot: l.at.Slot, Cursor: l.cursor, Max: room})
+	if err != nil || !l.acceptFeed(res.Feed) {
+		return err
+	}
+	l.cursor, l.needsFeed = res.Cursor, false
+	if room > 0 {
+		l.hasNews = res.More
+	}
+	l.startEditDelay()
+	l.plan.addPage(res)
+	return nil
+}
+
+func (l *lane) readKey(ctx context.Context, room int) error {
+	a := tablet.AskChangeList{Slot: l.at.Slot, After: l.plan.keyToRead(), OneKey: true, Max: min(room, maxKeyRows)}
+	res, err := l.pump.cfg.Store.ScanChanges(ctx, l.at.Bucket, a)
+	if err != nil || !l.acceptFeed(res.Feed) {
+		return err
+	}
+	l.plan.addKeyPage(res)
+	return nil
+}
+
+// acceptFeed notes the feed in a result. It returns false if that has another subscriber.
+func (l *lane) acceptFeed(feed *tablet.Feed) bool {
+	if l.isKnown && (feed == nil) != (l.feed == nil) || feed != nil && l.feed != nil && feed.ID() != l.feed.ID() {
+		l.isReplaced = true
+		return false
+	}
+	l.feed, l.isKnown = feed, true
+	return true
+}
+
+// report logs the first of a series of errors.
+func (l *lane) report(ctx context.Context, err error) {
+	if err != nil && !l.isFailing && ctx.Err() == nil {
+		l.pump.cfg.Logger.Warn("cannot read or remove the changes of a bucket; retrying", "bucket_id", l.at.Bucket.String(), "slot", l.at.Slot, "err", err)
+	}
+	l.isFailing = err != nil
+}
+
+func (l *lane) charge() {
+	l.pump.loaded.Add(l.plan.bytes - l.charged)
+	l.charged = l.plan.bytes
+}
+
+// dispatch starts all batches that are due.
+func (l *lane) dispatch(ctx context.Context, route Route, now time.Time) {
+	for l.running < route.Parallel {
+		b, feed := l.plan.take(route, now), l.feed
+		if b == nil {
+			return
+		}
+		l.running++
+		go func() {
+			b.results = route.Handle(ctx, feed, b.changes)
+			if b.results == nil {
+				b.results = make([]error, len(b.changes))
+			}
+			if len(b.results) != len(b.changes) {
+				b.results = slices.Repeat([]error{errResults}, len(b.changes))
+			}
+			l.finished <- b
+		}()
+	}
+}
+
+func (l *lane) finish(b *batch) {
+	l.running--
+	l.startEditDelay()
+	l.plan.finish(b, time.Now())
+}
+
+// startEditDelay precedes anything that may add the first edit of a batch.
+func (l *lane) startEditDelay() {
+	if len(l.plan.edits) == l.editing {
+		l.editAt = time.Now().Add(editDelay)
+	}
+}
+
+// sendEdits starts to send the next edits if they are due. One command at a time keeps the removals of a key in order.
+func (l *lane) sendEdits(ctx context.Context, now time.Time) {
+	n := min(len(l.plan.edits), tablet.MaxEdits)
+	isFull := n == tablet.MaxEdits && l.editAt.Sub(now) <= editDelay // a longer wait follows an error
+	if n == 0 || l.editing > 0 || now.Before(l.editAt) && !isFull {
+		return
+	}
+	l.editing = n
+	id, edits := l.feedID(), l.plan.edits[:n:n]
+	progress := tablet.Progress{Seen: l.cursor.Seen, Oldest: l.plan.oldestAfter(n, l.cursor.Seen)}
+	go func() { l.edited <- l.pump.cfg.Store.FinishChanges(ctx, id, l.firstKey, edits, progress) }()
+}
+
+// confirm handles the end of sendEdits.
+func (l *lane) confirm(ctx context.Context, err error) {
+	n := l.editing
+	l.editing = 0
+	if err != nil {
+		l.report(ctx, err)
+		l.editAt = time.Now().Add(errorPause)
+		return
+	}
+	if needsScan := l.plan.confirm(n); needsScan {
+		l.cursor.HasGap, l.hasNews = true, true
+	}
+}
+
+// end waits for the lane's goroutines, whose context has ended, and tries to remove the rows that are handled.
+func (l *lane) end(ctx context.Context) {
+	for l.running > 0 {
+		l.finish(<-l.finished)
+	}
+	if l.editing > 0 {
+		l.confirm(ctx, <-l.edited)
+	}
+	l.pump.loaded.Add(-l.charged)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastEditsFor)
+	defer cancel()
+	for edits := range slices.Chunk(l.plan.edits, tablet.MaxEdits) {
+		if err := l.pump.cfg.Store.FinishChanges(ctx, l.feedID(), l.firstKey, edits, tablet.Progress{}); err != nil {
+			l.pump.cfg.Logger.Info("handled changes remain, and will be delivered again", "bucket_id", l.at.Bucket.String(), "err", err)
+			return
+		}
+	}
+}

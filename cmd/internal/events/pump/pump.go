@@ -1,0 +1,94 @@
+package pump
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+)
+
+// Store reads and removes change rows. *cluster.Cluster implements it.
+type Store interface {
+	AwaitChanges(ctx context.Context, start []byte, a tablet.AskActivity) (*tablet.ActivityResult, error)
+	ReadChanges(ctx context.Context, bucket chain.BucketID, key string, a tablet.AskChanges) (*tablet.ChangesResult, error)
+	ScanChanges(ctx context.Context, bucket chain.BucketID, a tablet.AskChangeList) (*tablet.ChangesResult, error)
+	FinishChanges(ctx context.Context, f tablet.FeedID, key string, edits []tablet.Edit, progress tablet.Progress) error
+}
+
+// Config configures a Pump. Only Logger is optional.
+type Config struct {
+	Store Store
+	// Tablets returns the tablets to serve now: see Share. It is called each second.
+	Tablets func() []chain.Tablet
+	// Route returns the route of a feed. It is called concurrently and often, and must not block. If it returns false, the rows stay,
+	// and it is called again each second.
+	Route  func(*tablet.Feed) (Route, bool)
+	Logger *slog.Logger
+}
+
+// Pump delivers the changes of some tablets.
+type Pump struct {
+	cfg Config
+	// loaded is the size of the rows that all lanes have in memory.
+	loaded atomic.Int64
+}
+
+// recheckEvery is the interval between the calls of Config.Tablets, and of a Config.Route that has returned false.
+const recheckEvery = time.Second
+
+// New returns a Pump.
+func New(cfg Config) *Pump {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	return &Pump{cfg: cfg}
+}
+
+// rangeID identifies the range of a tablet. A split ends the lanes of the parent, because they may hold rows of the child.
+type rangeID struct {
+	tablet     chain.TabletID
+	generation uint64
+}
+
+// Run delivers changes until ctx ends. It returns when all handlers have returned.
+func (p *Pump) Run(ctx context.Context) {
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	stops := map[rangeID]context.CancelFunc{}
+	for {
+		wanted := map[rangeID]bool{}
+		for _, t := range p.cfg.Tablets() {
+			id := rangeID{t.ID, t.Generation}
+			wanted[id] = true
+			if stops[id] == nil {
+				own, stop := context.WithCancel(ctx)
+				stops[id] = stop
+				watchers.Go(func() { newWatcher(p, t).run(own) })
+			}
+		}
+		for id, stop := range stops {
+			if !wanted[id] {
+				stop()
+				delete(stops, id)
+			}
+		}
+		if !sleep(ctx, recheckEvery) {
+			return
+		}
+	}
+}
+
+// sleep waits, and reports whether ctx has lasted.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

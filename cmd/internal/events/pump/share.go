@@ -1,0 +1,72 @@
+package pump
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"catena/chain"
+)
+
+// Gateways returns the nodes that are gateways and alive. If isAlive is nil, all count as alive.
+func Gateways(m *chain.Map, isAlive func(chain.NodeID) bool) (ids []chain.NodeID) {
+	for _, n := range m.Nodes {
+		if n.Roles.HasAny(chain.RoleGateway) && (isAlive == nil || isAlive(n.ID)) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// Owner returns the gateway that delivers the changes of a tablet, or zero if there is none or no network. It prefers the node of
+// the tail, which reads without the network. Gateways may disagree for a while, which is safe.
+func Owner(m *chain.Map, t *chain.Tablet, isAlive func(chain.NodeID) bool) chain.NodeID {
+	return ownerAmong(Gateways(m, isAlive), m, t)
+}
+
+func ownerAmong(gateways []chain.NodeID, m *chain.Map, t *chain.Tablet) (owner chain.NodeID) {
+	cfg := m.Chains[t.Chain]
+	if tail := m.NodeOf(cfg.Tail().Store); slices.Contains(gateways, tail) {
+		return tail
+	}
+	// With rendezvous hashing, a gateway that comes or goes moves only its own tablets.
+	var best uint64
+	for _, id := range gateways {
+		if score := xxhash.Sum64(binary.BigEndian.AppendUint64(id[:], uint64(t.ID))); score >= best {
+			owner, best = id, score
+		}
+	}
+	return owner
+}
+
+// Share returns the tablets of which self is the Owner, or all of them without a network. It returns none if m is nil, or
+// before chain.FeatureChanges.
+func Share(m *chain.Map, self chain.NodeID, isAlive func(chain.NodeID) bool) []chain.Tablet {
+	switch {
+	case m == nil || m.Feature < chain.FeatureChanges:
+		return nil
+	case len(m.Nodes) == 0 || self.IsZero():
+		return m.Tablets
+	}
+	gateways := Gateways(m, func(id chain.NodeID) bool { return id == self || isAlive == nil || isAlive(id) })
+	return slices.DeleteFunc(slices.Clone(m.Tablets), func(t chain.Tablet) bool { return ownerAmong(gateways, m, &t) != self })
+}
+
+// History changes whenever a tablet may have gone back to an older state: with a forced start, a recovery or an accepted loss.
+type History struct {
+	Recovery uint32 `json:"recovery"`
+	// Forced is the sum of the epochs in which tablets last had a forced start.
+	Forced uint64 `json:"forced"`
+}
+
+// HistoryOf returns the history of a map.
+func HistoryOf(m *chain.Map) History {
+	h := History{Recovery: chain.RecoveryOf(m.Version)}
+	for id, start := range m.Forced {
+		if m.Chains[id].Kind == chain.KindIndex {
+			h.Forced += start.Epoch.N
+		}
+	}
+	return h
+}
