@@ -38,7 +38,7 @@ func (srv *server) addGateway() {
 	srv.Group.Add(rungroup.Part{Name: "gateway", Start: g.start, Stop: g.stop})
 }
 
-func (g *gateway) start(ctx context.Context) error {
+func (g *gateway) start(ctx context.Context) (err error) {
 	if err := g.srv.awaitKeys(ctx); err != nil {
 		return err
 	}
@@ -56,15 +56,24 @@ func (g *gateway) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := g.startEvents(directory); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			g.srv.StopEvents()
+		}
+	}()
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
+		Notifications: g.srv.Events,
 	})
 	if err != nil {
 		return err
 	}
-	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit})
+	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events})
 	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer()}, front)
 	if g.http, err = edge.New(g.srv.API.Observe(g.srv.requireKeys(front))); err != nil {
@@ -144,6 +153,7 @@ func (g *gateway) close() {
 // stop waits for the requests in progress.
 func (g *gateway) stop(ctx context.Context) error {
 	defer g.stopDirectory()
+	defer g.srv.StopEvents()
 	g.stopProvisioning()
 	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
 }

@@ -149,6 +149,8 @@ func (g *gateway) followKeys(d *iam.Directory) (stop func()) {
 			}
 			return nil
 		},
-		Reseal: func(ctx context.Context) error { return errors.Join(d.Reseal(ctx), g.srv.Keyring.RewrapLocal(ctx)) },
+		Reseal: func(ctx context.Context) error {
+			return errors.Join(d.Reseal(ctx), g.srv.Keyring.RewrapLocal(ctx), g.srv.Registry.Reseal(ctx))
+		},
 	})
 }

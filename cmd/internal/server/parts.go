@@ -219,7 +219,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 	limits.DataChains, limits.SplitBytes, limits.SplitRate = c.DataChains, int64(c.SplitSize), int64(c.SplitRate)
 	cfg := wiring.Config{
 		Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,
-		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure,
+		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure, Secrets: srv.clusterSecrets,
 		Masters: master.Config{
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
 			Witness: srv.Identity, LogFloor: rec.LogFloor, Code: coding.Code, IsStandard: coding.IsStandard, Wish: coding.Wish,

@@ -13,6 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin/listener"
+	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -291,4 +292,6 @@ type Access struct {
 	Authorizer *access.Authorizer
 	// Audit is nil without the setting audit-log.
 	Audit *audit.Log
+	// Events has the targets of events, and the rules of buckets.
+	Events *notify.Service
 }

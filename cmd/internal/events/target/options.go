@@ -55,6 +55,7 @@ var options = map[Kind][]Option{
 		{Name: "endpoint", Type: URL, Choices: []string{"http", "https"}, IsRequired: true, Usage: "URL that gets a POST for each event"},
 		{Name: "auth_token", Type: Text, IsSecret: true, Usage: "bearer token, or the whole Authorization header if it has a space"},
 		{Name: "connections", Type: Number, Default: "16", Usage: "most requests at once from each gateway"},
+		{Name: "timeout", Type: Duration, Default: "1m", Usage: "how long a request may take before it is repeated"},
 	}, tlsOptions("client_cert", "client_key"), common),
 
 	Kafka: slices.Concat([]Option{
@@ -145,6 +146,8 @@ func (t Target) checkTogether() error {
 	switch {
 	case t.Number(MaxBacklog) < 1 || t.Number(MaxBacklog) > 1e9:
 		return &InvalidError{Option: MaxBacklog, Reason: "must be between 1 and 1000000000"}
+	case t.Kind == Webhook && (t.Duration("timeout") < time.Second || t.Duration("timeout") > time.Hour):
+		return &InvalidError{Option: "timeout", Reason: "must be between 1s and 1h"}
 	case t.Kind == Webhook && (t.Number("connections") < 1 || t.Number("connections") > 256):
 		return &InvalidError{Option: "connections", Reason: "must be between 1 and 256"}
 	case t.Kind == Queue && t.Duration("visibility") > 12*time.Hour:

@@ -11,6 +11,8 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/cmd/internal/events/notify"
+	"catena/cmd/internal/events/registry"
 	"catena/master"
 	masterclient "catena/master/client"
 	"catena/master/restore"
@@ -43,6 +45,9 @@ type Config struct {
 	// Admit and ConfirmReads are those of client.Config.
 	Admit        func(ctx context.Context, tablet uint64, weight int64) (end func(), err error)
 	ConfirmReads bool
+
+	// Secrets is that of registry.Config. Only users of System.Registry need it.
+	Secrets func() [][32]byte
 
 	Clock objectd.Clock
 	// QuarantineGrace is how long copies and replicas are kept after their chain no longer needs
@@ -83,6 +88,10 @@ type System struct {
 	marker         *conversion.Marker
 	// Eraser removes the plaintext of encrypted objects from all stores. It exists with Backend.
 	Eraser conversion.Eraser
+	// Registry has the records with sealed secrets. It exists with Backend too.
+	Registry *registry.Registry
+	// Events is nil before StartEvents.
+	Events *notify.Service
 
 	// link and router reach the masters and the stores of other nodes. They are nil without a network.
 	link   *masterclient.Client
@@ -98,11 +107,14 @@ type System struct {
 	restore atomic.Pointer[restore.Job]
 	// offered has the last state.Offer of each store, by id.
 	offered sync.Map
+	// missedPings has the other gateways that do not answer, with the number of pings.
+	missedPings atomic.Pointer[map[chain.NodeID]int]
 
 	cfg         Config
 	stopRestore func()
 	unsubscribe func()
 	stopRemoval func()
+	stopEvents  func()
 }
 
 // replicas reaches all replicas of the cluster.
@@ -191,6 +203,7 @@ func (s *System) StartStores() (err error) {
 	if s.Backend, err = s.newBackend(s.cfg.Backend, inUse); err != nil {
 		return err
 	}
+	s.Registry = registry.New(registry.Config{Records: s.Backend, Secrets: s.cfg.Secrets, Allowed: s.ChangesAllowed})
 	s.Eraser, err = s.newEraser()
 	return err
 }
@@ -295,6 +308,7 @@ func (s *System) StopMasters() error {
 
 // Stop stops all parts that have started.
 func (s *System) Stop() error {
+	s.StopEvents()
 	s.StopRemoval()
 	return errors.Join(s.StopStores(), s.StopMasters())
 }

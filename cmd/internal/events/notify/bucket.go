@@ -1,0 +1,138 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/events/rules"
+	"catena/cmd/internal/events/sink"
+	"catena/cmd/internal/events/target"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+	"catena/s3api/s3err"
+	"catena/s3api/s3xml"
+)
+
+func (s *Service) subscribers(ctx context.Context, bucket string) (subs []tablet.Subscriber, _ error) {
+	feeds, err := s.cfg.Store.Subscribers(ctx, bucket)
+	for _, f := range feeds {
+		subs = append(subs, f.Subscriber)
+	}
+	return subs, err
+}
+
+// Rules implements s3api.Notifications. Each later write is recorded for the rules that it returns.
+func (s *Service) Rules(ctx context.Context, bucket string) (s3xml.Notification, error) {
+	subs, err := s.subscribers(ctx, bucket)
+	return rules.Document(subs), err
+}
+
+// PutRules implements s3api.Notifications.
+func (s *Service) PutRules(ctx context.Context, b objects.Bucket, n s3xml.Notification, skipTest bool) error {
+	change, err := s.newChange(ctx, b)
+	if err != nil {
+		return err
+	}
+	change.Document = n
+	if !skipTest && s.cfg.Allowed() {
+		if err := s.testAdded(ctx, b.Name, change); err != nil {
+			return err
+		}
+	}
+	return s.changeRules(ctx, b, change, func(doc *s3xml.Notification) error { *doc = n; return nil })
+}
+
+// EditRules atomically changes the rules of a bucket with edit, which may run several times. It validates like PutRules, but sends
+// no test message, and accepts rules that send one event to several targets.
+func (s *Service) EditRules(ctx context.Context, bucket string, edit func(*s3xml.Notification) error) error {
+	b, err := s.cfg.Store.Bucket(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	change, err := s.newChange(ctx, b)
+	if err != nil {
+		return err
+	}
+	change.AllowsFanOut = true
+	return s.changeRules(ctx, b, change, edit)
+}
+
+// newChange returns a change without a document.
+func (s *Service) newChange(ctx context.Context, b objects.Bucket) (rules.Change, error) {
+	set, err := s.outlets.get(ctx, 0)
+	change := rules.Change{Nonce: rand.Uint64()>>12 | 1}
+	for _, o := range set {
+		if o.problem == "" && s.maySend(b.Owner, o.Target) {
+			change.Targets = append(change.Targets, o.Target)
+		}
+	}
+	return change, err
+}
+
+func (s *Service) changeRules(ctx context.Context, b objects.Bucket, change rules.Change, edit func(*s3xml.Notification) error) error {
+	defer s.backlogs.invalidate()
+	var subs []tablet.Subscriber
+	err := s.cfg.Store.ChangeSubscribers(ctx, b.Name, func(old []tablet.Subscriber) (_ []tablet.Subscriber, err error) {
+		change.Document = rules.Document(old)
+		if err := edit(&change.Document); err != nil {
+			return nil, err
+		}
+		if len(change.Document.Rules) > 0 && !s.cfg.Allowed() {
+			return nil, &objects.Error{Kind: objects.KindNeedsUpgrade, Op: "put notification rules", Bucket: b.Name}
+		}
+		subs, _, err = change.Apply(old)
+		return slices.Clone(subs), err
+	})
+	switch {
+	case errors.Is(err, cluster.ErrSubscribers):
+		return s3err.NewMessage(s3err.InvalidArgument, fmt.Sprintf("The rules are too large, or name too many targets. A bucket can have %d targets, "+
+			"including those of replication and those that still get the backlog of a removed rule, with %d KiB of rules.",
+			tablet.MaxSubscribers, tablet.MaxSubscriberBytes>>10))
+	case err != nil:
+		return err
+	}
+	s.reads.set(b.Name, b.Owner, subs)
+	return nil
+}
+
+// testAdded validates a change, and sends the test message to the targets in Amazon's form that it adds. A target that has rules
+// already is not tested, so that they can be changed while it is away.
+func (s *Service) testAdded(ctx context.Context, bucket string, change rules.Change) error {
+	old, err := s.subscribers(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	_, added, err := change.Apply(old)
+	if err != nil {
+		return err
+	}
+	var tests errgroup.Group
+	for _, t := range added {
+		if t.Form == target.Amazon {
+			tests.Go(func() error { return s.testForRule(ctx, bucket, t) })
+		}
+	}
+	return tests.Wait()
+}
+
+// testForRule logs the reason of a failure, because that may have the target's address, which only operators may see.
+func (s *Service) testForRule(ctx context.Context, bucket string, t target.Target) error {
+	err := s.try(ctx, t, func(ctx context.Context, to sink.Sink) error {
+		if err := s.sendTest(ctx, to, bucket); !sink.IsRefused(err) { // many receivers understand only real events
+			return err
+		}
+		return nil
+	})
+	if err == nil {
+		return nil
+	}
+	s.log.Warn("refused notification rules because a target failed its test", "bucket", bucket, "target", t.ID(), "err", err)
+	return s3err.InvalidArg("Destination", t.Name, "Unable to validate the following destination configurations: the target "+t.Name+
+		" did not accept the test message. An operator sees the reason with `catena events test`. The header x-amz-skip-destination-validation skips the test.")
+}

@@ -1,0 +1,207 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/events/target"
+	"catena/s3api/cluster"
+)
+
+// failureAge is how long a gateway's last failure counts if it has not tried again. It may have lost its tablets to another.
+const failureAge = 5 * time.Minute
+
+// Report describes all targets of the cluster. It is read-only.
+type Report struct {
+	At time.Time
+	// Targets is sorted by ID.
+	Targets []TargetReport
+	// Silent has the gateways that did not answer.
+	Silent []string
+	// Problem is why the targets or their counts could not be read. The report then has the last known ones.
+	Problem string
+}
+
+// TargetReport describes one target.
+type TargetReport struct {
+	Info
+	// Buckets has those with rules for the target.
+	Buckets               []string
+	Backlog, BacklogBytes uint64
+	// Fill is the part of its bound that the fullest backlog has reached, from 0 to 1.
+	Fill float64
+	// Oldest is the time of the oldest event in the backlog, or zero.
+	Oldest time.Time
+	// Dropped counts since the last acknowledgement, and Delivered since the start of each gateway.
+	Dropped, SetAside, Delivered uint64
+	// IsFailing is set if events wait, and the last attempt of a gateway has failed. LastError stays after a success.
+	IsFailing   bool
+	LastError   string
+	LastErrorAt time.Time
+	// MissingAt has the gateways whose environment lacks the target. The events of their tablets wait.
+	MissingAt []string
+	// IsUnknown is set if rules name the target, but no gateway that has answered knows it. Info then has only its name and kind.
+	IsUnknown bool
+}
+
+// State is what one gateway knows about the targets. It has no secrets, and travels as JSON.
+type State struct {
+	Targets []TargetState `json:"targets"`
+}
+
+// TargetState is the part of a State for one target.
+type TargetState struct {
+	Info        Info      `json:"info"`
+	Delivered   uint64    `json:"delivered"`
+	IsFailing   bool      `json:"failing"`
+	LastError   string    `json:"last_error"`
+	LastErrorAt time.Time `json:"last_error_at"`
+}
+
+// Peer is the answer of a gateway. State is nil if it did not answer.
+type Peer struct {
+	Host  string
+	State *State
+}
+
+// State returns the state of this gateway without blocking.
+func (s *Service) State() (state State) {
+	set := s.outlets.peek()
+	if set == nil { // it has not read the registry yet, but must not seem to lack these
+		for _, t := range s.environment {
+			state.Targets = append(state.Targets, TargetState{Info: s.infoOf(definition{Target: t, isFromEnvironment: true})})
+		}
+	}
+	for _, o := range set.sorted() {
+		h := o.health
+		h.mu.Lock()
+		state.Targets = append(state.Targets, TargetState{
+			Info: s.infoOf(o.definition), Delivered: h.delivered.Load(),
+			IsFailing: h.isFailing && time.Since(h.lastErrorAt) < failureAge+o.timeout, LastError: h.lastError, LastErrorAt: h.lastErrorAt,
+		})
+		h.mu.Unlock()
+	}
+	return state
+}
+
+// Report returns a new report. A tablet or gateway that does not answer is no error, and shows in the report.
+func (s *Service) Report(ctx context.Context) (Report, error) {
+	r := s.refreshReport(ctx)
+	return *r, ctx.Err()
+}
+
+// LastReport returns the last report without blocking. It is a few seconds old.
+func (s *Service) LastReport() Report { return *s.report.Load() }
+
+func (s *Service) refreshReport(caller context.Context) *Report {
+	ctx, cancel := context.WithTimeout(caller, surveyEvery)
+	defer cancel()
+	r := &Report{At: time.Now()}
+	peers := make(chan []Peer, 1)
+	go func() { peers <- s.askPeers(ctx) }()
+	set, targetsErr := s.outlets.get(ctx, 0)
+	feeds, feedsErr := s.backlogs.get(ctx, 0)
+	r.Problem = phrase.FirstLine(errors.Join(targetsErr, feedsErr))
+	r.merge(append([]Peer{{Host: s.cfg.Host, State: new(s.State())}}, <-peers...), feeds)
+
+	var unnamed []*Info
+	for i := range r.Targets {
+		t := &r.Targets[i]
+		unnamed = append(unnamed, &t.Info)
+		if o := set[t.ID()]; o != nil && t.Problem == "" {
+			t.Problem = s.checkRights(o.Target, feeds)
+		}
+	}
+	s.nameAccounts(ctx, unnamed...)
+	for last := s.report.Load(); caller.Err() == nil && !last.At.After(r.At) && !s.report.CompareAndSwap(last, r); {
+		last = s.report.Load()
+	}
+	return r
+}
+
+func (s *Service) askPeers(ctx context.Context) []Peer {
+	if s.cfg.Peers == nil || !s.cfg.Allowed() {
+		return nil
+	}
+	return s.cfg.Peers(ctx)
+}
+
+// checkRights returns a problem if route holds back a feed.
+func (s *Service) checkRights(t target.Target, feeds []cluster.FeedBacklog) string {
+	for i := range feeds {
+		if b := &feeds[i]; targetOf(b) == t.ID() && (hasRules(b) || b.Rows > 0) && !s.maySend(b.Owner, t) {
+			return "the account of bucket " + b.BucketName + " may not send to it, so its events wait"
+		}
+	}
+	return ""
+}
+
+// merge sets Targets and Silent. The first gateway that knows a target describes it.
+func (r *Report) merge(gateways []Peer, feeds []cluster.FeedBacklog) {
+	all := map[target.ID]*TargetReport{}
+	for _, g := range gateways {
+		if g.State == nil {
+			r.Silent = append(r.Silent, g.Host)
+			continue
+		}
+		for _, state := range g.State.Targets {
+			// A stored target that this gateway has just found to be removed stays in the others for a moment.
+			if id := state.Info.ID(); all[id] == nil && (g.State == gateways[0].State || state.Info.FromEnvironment) {
+				all[id] = &TargetReport{Info: state.Info}
+			}
+		}
+	}
+	for i := range feeds {
+		b := &feeds[i]
+		if id := targetOf(b); all[id] == nil && !isDrained(b) {
+			all[id] = &TargetReport{Info: Info{Target: target.Target{Name: id.Name(), Kind: id.Kind()}}, IsUnknown: true}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		t := all[id]
+		t.addFeeds(selectFeeds(feeds, id))
+		for _, g := range gateways {
+			if g.State != nil {
+				t.addGateway(g)
+			}
+		}
+		r.Targets = append(r.Targets, *t)
+	}
+}
+
+func (t *TargetReport) addFeeds(feeds []cluster.FeedBacklog) {
+	use := useOf(feeds)
+	t.Buckets, t.Backlog, t.SetAside = use.Buckets, use.Backlog, use.SetAside
+	for i := range feeds {
+		b := &feeds[i]
+		t.BacklogBytes += uint64(b.Bytes)
+		t.Dropped += droppedOf(b)
+		t.Fill = max(t.Fill, min(1, b.Fill))
+		if oldest := time.UnixMilli(b.Oldest); b.Rows > 0 && b.Oldest != 0 && (t.Oldest.IsZero() || oldest.Before(t.Oldest)) {
+			t.Oldest = oldest
+		}
+	}
+}
+
+// addGateway follows addFeeds.
+func (t *TargetReport) addGateway(g Peer) {
+	i := slices.IndexFunc(g.State.Targets, func(state TargetState) bool { return state.Info.ID() == t.ID() })
+	if i < 0 {
+		if t.FromEnvironment || t.IsUnknown {
+			t.MissingAt = append(t.MissingAt, g.Host)
+		}
+		return
+	}
+	state := g.State.Targets[i]
+	t.Delivered += state.Delivered
+	t.Problem = cmp.Or(t.Problem, state.Info.Problem)
+	t.IsFailing = t.IsFailing || state.IsFailing && t.Backlog > 0
+	if state.LastErrorAt.After(t.LastErrorAt) {
+		t.LastError, t.LastErrorAt = state.LastError, state.LastErrorAt
+	}
+}
