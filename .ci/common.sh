@@ -38,7 +38,7 @@ need() {
 # Usage: need_deb PACKAGE [OTHER_PROGRAM]...
 need_deb() {
   local dir=${XDG_CACHE_HOME:-$HOME/.cache}/catena-debs/$1
-  PATH=$PATH:$dir/usr/bin
+  PATH=$PATH:$dir/usr/bin:$dir/usr/sbin
   if ! hash "$@" 2>/dev/null; then
     mkdir -p "$dir"
     apt-get update -qq

@@ -160,6 +160,15 @@ func TestNATS(t *testing.T) {
 		failsToSend(t, n.open(t, forbidden.with(options{"jetstream": "off"})), "Permissions Violation")
 	})
 	n.run(t, "Core", n.testCore)
+	n.run(t, "CoreWarning", func(t *testing.T) {
+		c := startCatena(t, nil)
+		add := []string{"events", "add", "core", "nats", "address=" + n.address, "subject=core", "username=" + user, "password=" + password}
+		for _, args := range [][]string{add, {"events", "test", "core"}} {
+			out, err := c.Operator(t.Context(), args...).CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			require.Contains(t, string(out), "without JetStream stores nothing")
+		}
+	})
 	n.run(t, "NKey", func(t *testing.T) {
 		o := n.create(t, "nkey").options.with(options{"username": "", "password": ""})
 		n.works(t, o.with(options{"nkey_seed": n.seed, "address": freeAddress(t) + "," + n.address}))

@@ -106,6 +106,7 @@ func TestRedis(t *testing.T) {
 		require.Equal(t, []arrival{{Envelope: "photos/" + oddKey + " [Records]", Key: oddKey, Name: string(message.Put), Sequencer: sequencer(1)}}, d.read(t))
 		r.fails(t, d.options.with(options{"format": "access"}), "it is a hash|WRONGTYPE")
 	})
+	r.run(t, "NamespaceAsAtMinIO", func(t *testing.T) { r.compareWithMinIO(t, r.createHash, 6, 1) })
 	r.run(t, "Rights", func(t *testing.T) {
 		d := r.create(t, "narrow")
 		r.works(t, d.options.with(options{"user": "narrow"}))

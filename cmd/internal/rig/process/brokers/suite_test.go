@@ -221,6 +221,8 @@ func (b *broker) runSuite(t *testing.T) {
 	b.run(t, "TooLarge", b.testTooLarge)
 	b.run(t, "Frozen", b.testFrozen)
 	b.run(t, "Killed", b.testKilled)
+	b.run(t, "Server", b.testServer)
+	b.run(t, "AsAtMinIO", func(t *testing.T) { b.compareWithMinIO(t, b.create, 8, 2) })
 }
 
 // sendRounds sends an event for each key in each round, from several senders. Each ends when isLast reports true for its round.
