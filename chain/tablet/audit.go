@@ -13,7 +13,7 @@ import (
 // Audit checks these invariants in one snapshot:
 //
 //   - Every row can be decoded.
-//   - A version has its bucket row, and the body, manifest and part rows of its layout. The manifest lists all its parts.
+//   - A version, also a kept one, has its bucket row, and the body, manifest and part rows of its layout. The manifest lists all its parts.
 //   - A noncurrent version has its lookup rows. Unless it is a delete marker, the key has a newer version.
 //   - Every lookup, body, manifest and part row belongs to a version, an upload or a release.
 //   - A usage row equals the sum of the versions it covers, and a backlog row that of its change rows.
@@ -160,7 +160,7 @@ func (x *auditor) check(value []byte) error {
 		return x.checkUsage(value)
 	case kindBacklog:
 		return x.checkBacklog(uint8(k.number), value)
-	case kindCurrent, kindVersion:
+	case kindCurrent, kindVersion, kindKept:
 		return x.checkVersion(k, value)
 	case kindLookup:
 		return x.checkLookup(value)
@@ -177,13 +177,15 @@ func (x *auditor) checkVersion(k rowKey, value []byte) error {
 	if err != nil {
 		return err
 	}
-	x.page.Usage.Add(usageOf(version{o, k.kind == kindCurrent}, 1))
+	if k.kind != kindKept {
+		x.page.Usage.Add(usageOf(version{o, k.kind == kindCurrent}, 1))
+	}
 	x.requireBucket()
 	x.checkLayout(&o.Layout, o.Size)
 	if o.Layout.Kind == LayoutUpload {
 		x.checkParts(o)
 	}
-	if k.kind == kindCurrent {
+	if k.kind != kindVersion {
 		return nil
 	}
 	for _, name := range o.lookupNames() {

@@ -30,6 +30,10 @@ func (c *Command) checkAction() string {
 		return first(c.checkUserKey(), checkVersionID(a.Version))
 	case *UpdateObject:
 		return first(c.checkUserKey(), a.check())
+	case *Reinstate:
+		return first(c.checkUserKey(), a.check())
+	case *DropKept:
+		return c.checkUserKey()
 	case *SetCode:
 		return first(c.checkUserKey(), checkVersionID(a.Version), checkCode(a.Code), checkBound(a.MinCoded))
 	case *Convert:
@@ -284,6 +288,9 @@ func (c *Command) checkSystemKey() string {
 
 func (a *SetRecord) check() string {
 	r := a.New
+	if a.MoveTo != "" && (r == nil || !r.Migration.IsReplica() || r.ID != a.Old.ID || a.MoveTo != BucketRecordPrefix+r.Name) {
+		return "invalid move of a record"
+	}
 	if r == nil {
 		return ""
 	}

@@ -103,7 +103,7 @@ func (x *rowFinder) scan(from, to []byte, fn func(row, value []byte) bool) {
 func (x *rowFinder) eachLayout(fn func(rowKey, *Layout) bool) {
 	o := load(x, currentKey(x.bucket, x.key), decObject)
 	more := o == nil || fn(rowKey{kind: kindCurrent}, &o.Layout)
-	for _, kind := range []rowKind{kindVersion, kindRelease, kindPart} {
+	for _, kind := range []rowKind{kindVersion, kindKept, kindRelease, kindPart} {
 		more = more && x.eachLayoutOf(kind, fn)
 	}
 }
@@ -145,7 +145,7 @@ func (x *rowFinder) extents(l *Layout) []Extent {
 // claimOf returns the claim of a row to the extents of its layout.
 func (x *rowFinder) claimOf(k rowKey) Claim {
 	switch k.kind {
-	case kindCurrent, kindVersion:
+	case kindCurrent, kindVersion, kindKept:
 		return ClaimLive
 	case kindRelease:
 		return ClaimReleased
@@ -164,7 +164,7 @@ func (x *rowFinder) claimOf(k rowKey) Claim {
 
 func (x *rowFinder) readUpload(id chain.ID128) *uploadState {
 	u := &uploadState{id: id, isOpen: x.has(uploadKey(x.bucket, x.key, id))}
-	if findVersion(x, x.bucket, x.key, uploadName(id)).Object != nil {
+	if findVersion(x, x.bucket, x.key, uploadName(id)).Object != nil || !u.isOpen && x.keepsUpload(id) {
 		u.completed = load(x, manifestKey(x.bucket, x.key, id), decManifest)
 	}
 	u.isReleased = !x.eachLayoutOf(kindRelease, func(_ rowKey, l *Layout) bool { return l.Upload != id })

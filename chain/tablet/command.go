@@ -55,6 +55,8 @@ type Command struct {
 	Action Action
 	// Origin goes into the change rows of the command. It is nil if the bucket has no subscribers.
 	Origin *Origin `json:",omitempty"`
+	// IsKept reports that the source of a standby sends the command, so that even a removal adds a row. Only Creates uses it.
+	IsKept bool `json:",omitempty"`
 }
 
 // Owner returns the key by which the command is routed.
@@ -69,11 +71,11 @@ func (c *Command) Creates() bool {
 	case *SetRecord:
 		return a.New != nil && a.Old == RecordVersion{}
 	case *DeleteObject:
-		return c.Versioned && a.Version == ""
+		return c.IsKept || c.Versioned && a.Version == ""
 	case *DeleteMany:
-		return c.Versioned && slices.ContainsFunc(a.Keys, func(d DeleteKey) bool { return d.Version == "" })
+		return c.IsKept || c.Versioned && slices.ContainsFunc(a.Keys, func(d DeleteKey) bool { return d.Version == "" })
 	case *UpdateObject:
-		return len(a.Tags) > 0 || len(a.ACL) > smallACL
+		return c.IsKept || len(a.Tags) > 0 || len(a.ACL) > smallACL
 	case *SetSetting:
 		if a.Name == AccessSetting {
 			return len(a.Value) > smallAccessSetting
@@ -98,7 +100,7 @@ const smallAccessSetting = 64 << 10
 // smallACL is the size of the largest ACL that a full store accepts. It must be possible to make an object private.
 const smallACL = 128
 
-// Action is the operation of a command: one of the pointer types below, or in convert.go or editchanges.go.
+// Action is the operation of a command: one of the pointer types below, or in convert.go, editchanges.go or kept.go.
 type Action interface{ isAction() }
 
 // Condition is a precondition, evaluated when the write is ordered. The zero value always holds.
@@ -198,6 +200,9 @@ type (
 	SetRecord struct {
 		Old RecordVersion
 		New *Record
+		// MoveTo is the system key at which a replica's record continues, without its settings. The status is PreconditionFailed if
+		// that is taken.
+		MoveTo string `json:",omitempty"`
 	}
 	// SetSetting writes a setting of the record Command.Key, or deletes it if Value is empty. The status is NotFound unless the
 	// record belongs to Bucket. If Compare is set, the setting must have the rev IfRev, which is 0 if it is not set.

@@ -9,16 +9,17 @@ func (x *eval) setRecord(a *SetRecord) Answer {
 		return Answer{Status: CompareFailed, Record: cur}
 	}
 	if a.New == nil {
-		if cur != nil {
-			x.delete(key)
-		}
-		for _, row := range x.read.settings {
-			x.delete(row)
-		}
+		x.deleteRecord(cur)
 		return Answer{Status: StatusOK}
 	}
 	if cur != nil && !cur.mayBecome(a.New) {
 		return Answer{Status: Locked}
+	}
+	if a.MoveTo != "" {
+		if key = recordKey(a.MoveTo); !x.contains(a.MoveTo) || x.get(key) != nil {
+			return Answer{Status: PreconditionFailed}
+		}
+		x.deleteRecord(cur)
 	}
 	r := *a.New
 	if r.Created == 0 {
@@ -28,9 +29,21 @@ func (x *eval) setRecord(a *SetRecord) Answer {
 	return Answer{Status: StatusOK, Record: &r}
 }
 
-// mayBecome reports whether next keeps what cannot be turned off: versions, object lock and the end of a migration.
+// deleteRecord deletes the command's record, which may be nil, and its settings.
+func (x *eval) deleteRecord(cur *Record) {
+	if cur != nil {
+		x.delete(recordKey(x.c.Key))
+	}
+	for _, row := range x.read.settings {
+		x.delete(row)
+	}
+}
+
+// mayBecome reports whether next keeps what cannot be turned off: versions, object lock and the end of a migration. A rewind may
+// return to a time without the first two.
 func (r *Record) mayBecome(next *Record) bool {
-	return (r.Versioning == Unversioned || next.Versioning != Unversioned) && (!r.Lock.Enabled || next.Lock.Enabled) && r.Migration.mayBecome(next.Migration)
+	keepsAll := (r.Versioning == Unversioned || next.Versioning != Unversioned) && (!r.Lock.Enabled || next.Lock.Enabled)
+	return (keepsAll || r.Migration.State == ReplicaRewinding) && r.Migration.mayBecome(next.Migration)
 }
 
 func (x *eval) setSetting(a *SetSetting) Answer {
@@ -76,7 +89,7 @@ func (x *eval) setBucket(a *SetBucket) Answer {
 }
 
 // contentKinds are the kinds of rows that keep a bucket from being closed.
-var contentKinds = []rowKind{kindCurrent, kindVersion, kindUpload}
+var contentKinds = []rowKind{kindCurrent, kindVersion, kindKept, kindUpload}
 
 // hasContent reports whether the tablet contains an object, version or upload of the bucket, taking
 // pending puts and deletes into account.

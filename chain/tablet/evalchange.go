@@ -21,7 +21,7 @@ const maxRowsForExpiry = 10_000
 // RecordsChanges reports whether an action can add change rows.
 func RecordsChanges(a Action) bool {
 	switch a.(type) {
-	case *PutObject, *Complete, *DeleteObject, *DeleteMany, *UpdateObject:
+	case *PutObject, *Complete, *DeleteObject, *DeleteMany, *UpdateObject, *Reinstate:
 		return true
 	}
 	return false

@@ -171,6 +171,10 @@ func (x *eval) action() Answer {
 		return x.deleteObject(a)
 	case *UpdateObject:
 		return x.updateObject(a)
+	case *Reinstate:
+		return x.reinstate(a)
+	case *DropKept:
+		return x.dropKept(a)
 	case *SetCode:
 		return x.setCode(a)
 	case *Convert:

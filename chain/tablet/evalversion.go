@@ -47,13 +47,17 @@ func (x *eval) unlink(key string, v version) {
 	}
 }
 
-// destroy removes a version with its bytes, unless it is protected. All removals of versions go through it.
+// destroy removes a version with its bytes, unless it is protected or must be kept. All removals of versions go through it.
 func (x *eval) destroy(key string, v version, bypass bool) Status {
 	if x.lockOf(v, bypass).Protects(x.timeFor(v.Meta.Lock.Retention), bypass) {
 		return Locked
 	}
 	x.unlink(key, v)
-	x.drop(key, &v.Layout)
+	if x.mustKeep(v.Object) {
+		x.keep(key, *v.Object)
+	} else {
+		x.drop(key, &v.Layout)
+	}
 	return StatusOK
 }
 
@@ -88,6 +92,7 @@ func (x *eval) write(o *Object, old *Object) Answer {
 	if o.Meta.Lock != (Lock{}) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
+	x.traceNew(o)
 	if x.c.Run != 0 {
 		return x.importVersion(o)
 	}
@@ -130,6 +135,7 @@ func (x *eval) makeNewest(id string) Answer {
 		return Answer{Status: NotFound}
 	}
 	x.unlink(x.c.Key, v)
+	x.traceChange(v.Object)
 	x.record(ChangeReorder, x.c.Key, v.Object)
 	return x.linkNewest(v.Object)
 }
@@ -166,6 +172,7 @@ func (x *eval) deleteKey(d *DeleteKey) KeyAnswer {
 	case addsMarker:
 		x.markerID = id
 		marker := &Object{Rev: x.rev, VersionID: id, DeleteMarker: true, Modified: x.creationTime(), Meta: Meta{Owner: x.c.Account}}
+		x.traceNew(marker)
 		x.link(d.Key, version{Object: marker})
 		x.record(d.kindOf(ChangeMarker, ChangeExpireMarker), d.Key, marker)
 	case old != nil:
@@ -294,7 +301,9 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 		return Answer{Status: Locked}
 	case a.ACL != "" && v.Meta.Owner != a.IfOwner:
 		return Answer{Status: CompareFailed}
-	case a.ACL != "" || replacesAll:
+	}
+	x.traceChange(v.Object)
+	if a.ACL != "" || replacesAll {
 		v.Meta.ACL = a.ACL
 	}
 	if a.SetTags {

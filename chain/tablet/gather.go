@@ -120,6 +120,10 @@ func (x *gatherer) readFor(c *Command) {
 		x.readForDeletes(c.Bucket, a.Keys)
 	case *UpdateObject:
 		x.readForUpdate(c, a.Version)
+	case *Reinstate:
+		x.readForReinstate(c, a)
+	case *DropKept:
+		x.get(keptKey(c.Bucket, c.Key, a.ID))
 	case *SetCode:
 		x.readForUpdate(c, a.Version)
 	case *Convert:
@@ -145,8 +149,11 @@ func (x *gatherer) readFor(c *Command) {
 		x.readRelease(c, a)
 	case *SetRecord:
 		x.get(recordKey(c.Key))
-		if a.New == nil {
+		if a.New == nil || a.MoveTo != "" {
 			x.readSettings(c.Key)
+		}
+		if a.MoveTo != "" {
+			x.get(recordKey(a.MoveTo))
 		}
 	case *RestoreRecord:
 		x.get(recordKey(c.Key))

@@ -22,6 +22,7 @@ const (
 	kindRecord   rowKind = 0x18 // bucketID 0, system key
 	kindCurrent  rowKind = 0x20 // bucketID, key (unescaped, so that LIST is a plain scan)
 	kindVersion  rowKind = 0x28 // bucketID, escaped key, ^rev
+	kindKept     rowKind = 0x2A // bucketID, escaped key, rev, updates
 	kindLookup   rowKind = 0x2C // bucketID, escaped key, name
 	kindBody     rowKind = 0x30 // bucketID, escaped key, blobID
 	kindUpload   rowKind = 0x40 // bucketID, escaped key, uploadID
@@ -43,6 +44,7 @@ var kindNames = [256]string{
 	kindBucket: "bucket row", kindUsage: "usage row", kindRecord: "record row", kindCurrent: "current row", kindVersion: "version row",
 	kindLookup: "lookup row", kindBody: "body row", kindUpload: "upload row", kindPart: "part row", kindManifest: "manifest row",
 	kindRelease: "release row", kindSetting: "setting row", kindOp: "op row", kindRange: "range row", kindBacklog: "backlog row",
+	kindKept: "kept row",
 }
 
 func (k rowKind) String() string {

@@ -35,7 +35,7 @@ func checkRow(row, value []byte) error {
 		_, err = decUsageRow(value)
 	case kindRecord:
 		_, err = decRecord(value)
-	case kindCurrent, kindVersion:
+	case kindCurrent, kindVersion, kindKept:
 		_, err = decObject(value)
 	case kindLookup:
 		_, err = decLookup(value)

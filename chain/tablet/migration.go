@@ -19,10 +19,16 @@ const (
 	MigrationStarting MigrationState = 1
 	// MigrationRunning accepts only the writes of the newest run.
 	MigrationRunning MigrationState = 2
-	// MigrationFinished accepts only ordinary writers. It is final.
+	// MigrationFinished accepts only ordinary writers. No migration follows it.
 	MigrationFinished MigrationState = 3
 	// MigrationAbandoned accepts only the removals of the newest run. It is final.
 	MigrationAbandoned MigrationState = 4
+	// ReplicaFollowing accepts only the writes of its run. It ends as MigrationFinished, like the next two.
+	ReplicaFollowing MigrationState = 5
+	// ReplicaRewinding accepts only the writes of a promotion, which no lock binds.
+	ReplicaRewinding MigrationState = 6
+	// ReplicaDeleted is a bucket that the source of a standby no longer has. Clients cannot see it, and its run only removes.
+	ReplicaDeleted MigrationState = 7
 )
 
 // Migration is the part of a bucket's record that says who may write.
@@ -30,9 +36,27 @@ type Migration struct {
 	State MigrationState
 	// Run is the random number of the newest run.
 	Run uint64
-	// Source, Began and Finished only inform. The times are in milliseconds since 1970.
+	// No head evaluates Source and Began. The times are in milliseconds since 1970.
 	Source          string
 	Began, Finished int64
+
+	// IsReplication is set if the bucket is or was a replica. It needs chain.FeatureChanges, like the following fields.
+	IsReplication bool `json:",omitempty"`
+	// Keep is how many milliseconds the bucket keeps what is replaced or removed. It does so until Keep after Finished.
+	Keep int64 `json:",omitempty"`
+	// Shared is the time up to which the source has had the writes of this site's own clients.
+	Shared int64 `json:",omitempty"`
+}
+
+// IsReplica reports whether only replication or a promotion may write to the bucket.
+func (m Migration) IsReplica() bool { return m.State >= ReplicaFollowing }
+
+// forRow returns the part of m that is in a bucket row.
+func (m Migration) forRow() Migration {
+	if m.IsReplication {
+		return m
+	}
+	return Migration{State: m.State, Run: m.Run}
 }
 
 // IsUnfinished reports whether the bucket refuses ordinary writers.
@@ -43,16 +67,16 @@ func (m Migration) Admits(run uint64) bool {
 	if run == 0 {
 		return !m.IsUnfinished()
 	}
-	return m.State == MigrationRunning && m.Run == run
+	return m.Run == run && (m.State == MigrationRunning || m.State == ReplicaFollowing || m.State == ReplicaRewinding)
 }
 
 // admitsCommand reports whether the command's sender may use its action. Anybody may change how versions are stored.
 func (m Migration) admitsCommand(c *Command) bool {
 	switch c.Action.(type) {
-	case *CountUsage, *SetCode, *Convert:
+	case *CountUsage, *SetCode, *Convert, *DropKept:
 		return true
 	case *DeleteObject, *DeleteMany, *Abort:
-		return m.Admits(c.Run) || m.State == MigrationAbandoned && m.Run == c.Run
+		return m.Admits(c.Run) || m.Run == c.Run && (m.State == MigrationAbandoned || m.State == ReplicaDeleted)
 	}
 	return m.Admits(c.Run)
 }
@@ -60,6 +84,9 @@ func (m Migration) admitsCommand(c *Command) bool {
 // mayBecome reports whether an existing bucket may enter a state. An abandoned bucket loses its locks, so a bucket
 // that ordinary writers have filled must never get there.
 func (m Migration) mayBecome(next Migration) bool {
+	if m.IsReplication || next.IsReplication {
+		return next.IsReplication && (m.IsReplication || !m.IsUnfinished())
+	}
 	switch m.State {
 	case NoMigration:
 		return next.State <= MigrationStarting
@@ -72,8 +99,12 @@ func (m Migration) mayBecome(next Migration) bool {
 }
 
 func (m Migration) check() string {
-	if m.State > MigrationAbandoned || (m.State == NoMigration) != (m.Run == 0) {
+	switch {
+	case m.State > ReplicaDeleted, (m.State == NoMigration) != (m.Run == 0):
 		return "invalid migration"
+	case m.IsReplication && (!m.IsReplica() && m.State != MigrationFinished || m.Keep < 0),
+		!m.IsReplication && (m.IsReplica() || m.Keep != 0 || m.Shared != 0):
+		return "invalid replica"
 	}
 	return checkLen(m.Source, maxName)
 }
@@ -132,10 +163,10 @@ func isSameImport(a, b *Object) bool {
 }
 
 // lockOf returns the part of a version's lock that binds the command. A migration follows its source, where a legal hold can be
-// lifted before a delete. An abandoned copy has never been the original.
+// lifted before a delete. An abandoned copy has never been the original. A rewind only undoes what has arrived, and keeps it.
 func (x *eval) lockOf(v version, bypass bool) Lock {
 	switch {
-	case x.bucket.Migration.State == MigrationAbandoned:
+	case x.bucket.Migration.State == MigrationAbandoned, x.bucket.Migration.State == ReplicaRewinding && x.isTracing():
 		return Lock{}
 	case x.c.Run != 0 && bypass:
 		return Lock{Retention: v.Meta.Lock.Retention}

@@ -13,6 +13,12 @@ func (e *enc) migration(n codec.Number, m *Migration) {
 		e.String(3, m.Source)
 		e.Sint(4, m.Began)
 		e.Sint(5, m.Finished)
+		if m.IsReplication {
+			e.require(flagChanges)
+		}
+		e.Bool(6, m.IsReplication)
+		e.Sint(7, m.Keep)
+		e.Sint(8, m.Shared)
 	})
 }
 
@@ -28,6 +34,12 @@ func (m *Migration) field(f codec.Field) error {
 		return f.Sint(&m.Began)
 	case 5:
 		return f.Sint(&m.Finished)
+	case 6:
+		return f.Bool(&m.IsReplication)
+	case 7:
+		return f.Sint(&m.Keep)
+	case 8:
+		return f.Sint(&m.Shared)
 	}
 	return nil
 }

@@ -202,7 +202,7 @@ type Result struct {
 	Upload       *Upload
 	Parts        []PartResult
 	Start        int64 // for AskParts
-	More         bool  // for AskUpload and AskIdentities: there is another page
+	More         bool  // for AskUpload, AskIdentities and AskKept: there is another page
 	PartList     *PartList
 	List         *ListResult
 	Uploads      *UploadsResult
@@ -220,6 +220,7 @@ type Result struct {
 	Unfinished   *UnfinishedResult
 	Buckets      *BucketsResult
 	Identities   []NamedValue
+	Kept         []KeptItem `json:",omitempty"`
 	Detail       string
 	Changes      *ChangesResult
 	Activity     *ActivityResult

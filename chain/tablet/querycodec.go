@@ -37,6 +37,7 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 40, &q.Ask, askChangeListSchema)
 	codec.Case(v, 41, &q.Ask, askActivitySchema)
 	codec.Case(v, 42, &q.Ask, askBacklogsSchema)
+	codec.Case(v, 43, &q.Ask, askKeptSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {

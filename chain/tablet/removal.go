@@ -133,7 +133,7 @@ func (x *queryRun) unreferenced(a AskUnreferenced) {
 	}
 }
 
-// removeReferenced removes every chunk that a row of the key refers to. Current, version, part,
+// removeReferenced removes every chunk that a row of the key refers to. Current, version, kept, part,
 // manifest and release rows all count.
 func (x *queryRun) removeReferenced(left map[chain.ChunkID]bool) {
 	b, key := x.q.Bucket, x.q.Key
@@ -149,7 +149,7 @@ func (x *queryRun) removeReferenced(left map[chain.ChunkID]bool) {
 	if o := load(x, currentKey(b, key), decObject); o != nil {
 		use(currentKey(b, key), &o.Layout, o.Size)
 	}
-	for _, kind := range []rowKind{kindVersion, kindPart, kindManifest, kindRelease} {
+	for _, kind := range []rowKind{kindVersion, kindKept, kindPart, kindManifest, kindRelease} {
 		if x.err != nil || len(left) == 0 {
 			return
 		}
@@ -172,10 +172,10 @@ func (x *queryRun) removeReferenced(left map[chain.ChunkID]bool) {
 // unknownSize is the size of a release's layout.
 const unknownSize = -1
 
-// layoutOf returns the layout of a version, part or release row, and its size.
+// layoutOf returns the layout of a version, kept, part or release row, and its size.
 func layoutOf(kind rowKind, value []byte) (l *Layout, size int64, err error) {
 	switch kind {
-	case kindVersion:
+	case kindVersion, kindKept:
 		o, err := decObject(value)
 		return &o.Layout, o.Size, err
 	case kindPart:

@@ -33,6 +33,7 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	codec.Optional(v, 27, &r.Changes, changesResultSchema)
 	codec.Optional(v, 28, &r.Activity, activityResultSchema)
 	codec.Optional(v, 29, &r.Backlogs, backlogsResultSchema)
+	codec.List(v, 30, &r.Kept, keptItemSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {

@@ -199,6 +199,8 @@ type Object struct {
 	// Origin is reserved.
 	Origin  []byte
 	Foreign Foreign `json:",omitzero"`
+	// The head sets Trace.
+	Trace Trace `json:",omitzero"`
 }
 
 // Upload is the row of a multipart upload that has not been completed.
@@ -257,7 +259,7 @@ type BucketRow struct {
 	Lock       BucketLock
 	// Settings is reserved for the quota share, and preserved unchanged.
 	Settings []byte
-	// Migration has only the state and the run.
+	// Migration has only what a head evaluates, and the source of a replica.
 	Migration Migration `json:",omitzero"`
 	// Subscribers stay in a closed row, so that their backlogs are still delivered.
 	Subscribers []Subscriber `json:",omitempty"`
@@ -304,7 +306,7 @@ type Record struct {
 func (r *Record) Row() BucketRow {
 	row := BucketRow{
 		Generation: r.Generation, Closed: r.State == RecordDeleting, Versioning: r.Versioning, Lock: r.Lock, Settings: r.Settings,
-		Migration: Migration{State: r.Migration.State, Run: r.Migration.Run}, Subscribers: r.Subscribers,
+		Migration: r.Migration.forRow(), Subscribers: r.Subscribers,
 	}
 	if r.Name != "" {
 		row.Name, row.Owner, row.Created, row.Region, row.Coding = r.Name, r.Owner, r.Created, r.Region, r.Coding

@@ -31,6 +31,7 @@ func (o *Object) fields(e *enc) {
 	e.requireCodedIf(o.Unconverted != 0)
 	e.Sint(15, o.Unconverted)
 	e.foreign(16, &o.Foreign)
+	e.trace(17, &o.Trace)
 }
 
 func (o *Object) field(f codec.Field) error {
@@ -67,6 +68,8 @@ func (o *Object) field(f codec.Field) error {
 		return f.Size(&o.Unconverted)
 	case 16:
 		return f.Fields(o.Foreign.field)
+	case 17:
+		return f.Fields(o.Trace.field)
 	}
 	return nil
 }

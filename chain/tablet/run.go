@@ -51,7 +51,7 @@ type queryRun struct {
 // queries of gateways about keys.
 func (x *queryRun) needsBucket() bool {
 	switch x.q.Ask.(type) {
-	case AskObject, AskParts, AskPartList, AskUpload, AskList, AskVersions, AskUploads, AskUsage, AskUnconverted:
+	case AskObject, AskParts, AskPartList, AskUpload, AskList, AskVersions, AskUploads, AskUsage, AskUnconverted, AskKept:
 		return true
 	}
 	return false
@@ -93,6 +93,8 @@ func (x *queryRun) ask() {
 		x.list(a)
 	case AskVersions:
 		x.versions(a)
+	case AskKept:
+		x.kept(a)
 	case AskExpired:
 		x.expired(a)
 	case AskUnfinished:
@@ -209,6 +211,9 @@ func (x *queryRun) object(a AskObject) {
 
 // version returns the version that a query names, or nil.
 func (x *queryRun) version(a AskObject) *Object {
+	if o := x.keptVersion(a.Version); o != nil {
+		return o
+	}
 	switch {
 	case a.Version != "":
 		return findVersion(x, x.q.Bucket, x.q.Key, a.Version).Object

@@ -39,7 +39,7 @@ type Correction struct {
 }
 
 // objectKinds are the kinds of rows that belong to a user key, in order.
-var objectKinds = []rowKind{kindCurrent, kindVersion, kindLookup, kindBody, kindUpload, kindPart, kindManifest, kindRelease}
+var objectKinds = []rowKind{kindCurrent, kindVersion, kindKept, kindLookup, kindBody, kindUpload, kindPart, kindManifest, kindRelease}
 
 // Plan calls visit for each usage and backlog row, each uncertain system row, a stale identity sequence number and each user key. Rows must not change meanwhile.
 func (s *Salvage) Plan(visit func(Correction) error) (err error) {
@@ -170,7 +170,7 @@ func CountVersions(r Reader, t *chain.Tablet) (n int, err error) {
 // VersionOwner returns the owner key of a row that holds a version, or nil for any other row.
 func VersionOwner(row []byte) []byte {
 	k, key, ok := splitRowKey(row)
-	if !ok || k.kind != kindCurrent && k.kind != kindVersion {
+	if !ok || k.kind != kindCurrent && k.kind != kindVersion && k.kind != kindKept {
 		return nil
 	}
 	return chain.OwnerKey(k.bucket, string(key))

@@ -29,6 +29,8 @@ const (
 	fieldAbortIdle
 	fieldRestoreRecord
 	fieldEditChanges
+	fieldReinstate
+	fieldDropKept
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -54,6 +56,7 @@ func EncodeCommand(c *Command) []byte {
 	if c.Origin != nil {
 		e.msg(14, c.Origin.fields)
 	}
+	e.Bool(15, c.IsKept)
 	e.action(c.Action)
 	return e.value()
 }
@@ -170,6 +173,10 @@ func newAction(n codec.Number) wireAction {
 		return &Convert{}
 	case fieldEditChanges:
 		return &EditChanges{}
+	case fieldReinstate:
+		return &Reinstate{}
+	case fieldDropKept:
+		return &DropKept{}
 	}
 	return nil
 }
@@ -216,6 +223,10 @@ func (e *enc) action(a Action) {
 		e.msg(fieldConvert, a.fields)
 	case *EditChanges:
 		e.msg(fieldEditChanges, a.fields)
+	case *Reinstate:
+		e.msg(fieldReinstate, a.fields)
+	case *DropKept:
+		e.msg(fieldDropKept, a.fields)
 	}
 }
 
@@ -254,6 +265,8 @@ func DecodeCommand(b []byte) (*Command, error) {
 		case 14:
 			c.Origin = &Origin{}
 			return f.Fields(c.Origin.field)
+		case 15:
+			return f.Bool(&c.IsKept)
 		}
 		return c.decAction(f)
 	})
@@ -444,6 +457,7 @@ func (a *SetRecord) fields(e *enc) {
 	if a.New != nil {
 		e.msg(4, a.New.fields)
 	}
+	e.String(5, a.MoveTo)
 }
 
 func (a *SetRecord) field(f codec.Field) error {
@@ -457,6 +471,8 @@ func (a *SetRecord) field(f codec.Field) error {
 	case 4:
 		a.New = &Record{}
 		return f.Fields(a.New.field)
+	case 5:
+		return f.String(&a.MoveTo, maxName)
 	}
 	return nil
 }

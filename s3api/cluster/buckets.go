@@ -226,6 +226,9 @@ func (c *Cluster) DeleteBucket(ctx context.Context, name string) error {
 			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
 				return err
 			}
+			if err := r.requireNothingKept(ctx, rec); err != nil {
+				return err
+			}
 			if err := r.abortUploads(ctx); err != nil {
 				return err
 			}
@@ -277,7 +280,9 @@ func (c *Cluster) ListBuckets(ctx context.Context, l objects.ListBuckets) (objec
 		}
 		for i := range res.Records.Records {
 			rec := &res.Records.Records[i]
-			page.Buckets = append(page.Buckets, bucketOf(rec.Name, &rec.Record))
+			if rec.Record.Migration.State != tablet.ReplicaDeleted {
+				page.Buckets = append(page.Buckets, bucketOf(rec.Name, &rec.Record))
+			}
 		}
 		if n := len(page.Buckets); n > l.Max {
 			page.Buckets = page.Buckets[:l.Max]

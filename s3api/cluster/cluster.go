@@ -139,6 +139,7 @@ func (r *request) command(ctx context.Context, ref bucketRef, stamp int64, a tab
 		if ref.hasSubscribers {
 			cmd.Origin = r.origin(ctx, a)
 		}
+		cmd.IsKept = ref.migration.State == tablet.ReplicaFollowing && ref.migration.Keep > 0
 		if ref.locking {
 			cmd.Clock = r.c.cfg.Now().UnixMilli()
 		}

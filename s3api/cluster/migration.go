@@ -42,6 +42,9 @@ func (r *request) conflict(code s3err.Code, predicate string) error {
 
 // wrongWriter returns the error for a run that m does not admit.
 func (r *request) wrongWriter(m tablet.Migration, run uint64) error {
+	if run == 0 && m.IsReplica() {
+		return r.conflict("BucketIsReplica", "is a replica, or this site has handed over to its standby, so it is read-only. See `catena replicate site`")
+	}
 	if run == 0 {
 		return r.conflict("BucketMigrating", "is being copied from another store, and is read-only until `catena migrate finish`")
 	}
@@ -49,6 +52,9 @@ func (r *request) wrongWriter(m tablet.Migration, run uint64) error {
 }
 
 func (r *request) runEnded(m tablet.Migration) error {
+	if m.IsReplication {
+		return r.replicaEnded(m)
+	}
 	switch m.State {
 	case tablet.NoMigration:
 		return r.conflict("NoSuchMigration", "has no migration")
@@ -63,8 +69,8 @@ func (r *request) runEnded(m tablet.Migration) error {
 // migratedRecord returns the record of a bucket that has or had a migration.
 func (r *request) migratedRecord(ctx context.Context) (*tablet.Record, error) {
 	rec, err := r.activeRecord(ctx)
-	if err == nil && rec.Migration.State == tablet.NoMigration {
-		err = r.runEnded(rec.Migration)
+	if err == nil && (rec.Migration.State == tablet.NoMigration || rec.Migration.IsReplication) {
+		err = r.runEnded(tablet.Migration{})
 	}
 	return rec, err
 }
@@ -80,7 +86,7 @@ func (c *Cluster) Migrations(ctx context.Context, since time.Time) (all []Migrat
 	}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		m := records[name].Migration
-		if m.State == tablet.NoMigration || m.State == tablet.MigrationFinished && millis(m.Finished).Before(since) {
+		if m.State == tablet.NoMigration || m.IsReplication || m.State == tablet.MigrationFinished && millis(m.Finished).Before(since) {
 			continue
 		}
 		switch s, err := c.Setting(ctx, name, progressSetting); {
@@ -115,6 +121,8 @@ func (r *request) checkBegin(ctx context.Context, rec *tablet.Record, q NewMigra
 		return r.conflict("MigrationOtherData", "belongs to another account")
 	case m.State == tablet.NoMigration:
 		return r.requireUnused(ctx)
+	case m.IsReplication:
+		return r.conflict("MigrationOtherData", "is or was a replica")
 	case m.Source != q.Source:
 		return r.conflict("MigrationOtherSource", "has the source "+m.Source)
 	case m.State > tablet.MigrationRunning:
@@ -284,6 +292,8 @@ func (c *Cluster) AbandonMigration(ctx context.Context, bucket, afterKey, afterV
 func (r *request) markAbandoned(ctx context.Context) (run uint64, err error) {
 	err = r.changeRecord(ctx, func(rec *tablet.Record) (err error) {
 		switch m := &rec.Migration; m.State {
+		case tablet.ReplicaFollowing, tablet.ReplicaRewinding, tablet.ReplicaDeleted:
+			return r.runEnded(tablet.Migration{})
 		case tablet.NoMigration, tablet.MigrationFinished:
 			return r.runEnded(*m)
 		case tablet.MigrationStarting:
@@ -301,7 +311,7 @@ func (r *request) markAbandoned(ctx context.Context) (run uint64, err error) {
 // checkDeleter returns an error unless the request may delete the bucket. Only AbandonMigration deletes an unfinished copy.
 func (r *request) checkDeleter(ctx context.Context, m tablet.Migration) error {
 	run := objects.ImportOf(ctx).Run
-	if run == 0 && !m.IsUnfinished() || run == m.Run && m.State == tablet.MigrationAbandoned {
+	if run == 0 && !m.IsUnfinished() || run == m.Run && (m.State == tablet.MigrationAbandoned || m.State == tablet.ReplicaDeleted) {
 		return nil
 	}
 	return r.wrongWriter(m, run)

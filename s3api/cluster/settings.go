@@ -61,7 +61,7 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 			return err
 		}
 		if next.Versioning != rec.Versioning || next.Lock != rec.Lock || next.Coding != rec.Coding || next.Migration != rec.Migration ||
-			!tablet.SameSubscribers(next.Subscribers, rec.Subscribers) {
+			next.Owner != rec.Owner || next.Created != rec.Created || !tablet.SameSubscribers(next.Subscribers, rec.Subscribers) {
 			if err := r.probeTablets(ctx, refOf(rec)); err != nil {
 				return err
 			}
@@ -164,7 +164,7 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 	if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
 		return err
 	}
-	a, err := r.send(ctx, tablet.Command{Key: recordName(p.Bucket), Action: &tablet.SetSetting{
+	a, err := r.send(ctx, tablet.Command{Key: recordName(p.Bucket), Run: objects.ImportOf(ctx).Run, Action: &tablet.SetSetting{
 		Bucket: rec.ID, Name: p.Name, Value: p.Value, Compare: p.Compare, IfRev: p.IfRev,
 	}})
 	switch {
@@ -172,6 +172,8 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 		return err
 	case a.Status == tablet.NotFound:
 		return r.fail(objects.KindNoSuchBucket, "", nil)
+	case a.Status == tablet.WrongWriter:
+		return r.runEnded(rec.Migration)
 	case a.Status == tablet.CompareFailed:
 		return r.fail(objects.KindConflict, "the setting has changed", nil)
 	}

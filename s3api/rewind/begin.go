@@ -88,7 +88,7 @@ func (r *Runner) sourceBucket(ctx context.Context, q Request) (objects.Bucket, e
 	case err != nil:
 		return b, err
 	case b.IsMigrating:
-		return b, refuse("bucket %s is being migrated, so its history is incomplete: run `catena migrate finish` first", q.Bucket)
+		return b, refuse("bucket %s is being migrated or is a replica, so its history may be incomplete: run `catena migrate finish` or `catena replicate promote` first", q.Bucket)
 	case b.Versioning == objects.Unversioned:
 		return b, refuse("bucket %s has never had versioning, so it has no earlier states", q.Bucket)
 	case b.Versioning == objects.VersioningSuspended && q.Into == "":
