@@ -18,7 +18,17 @@ const (
 	TraceRequests ClusterAction = "catena:TraceRequests"
 	// Migrate imports versions with their ids, dates and ETags. No wildcard allows it.
 	Migrate ClusterAction = "catena:Migrate"
+	// Replicate makes replicas of missing or empty buckets, and writes to them. No wildcard allows it.
+	Replicate ClusterAction = "catena:Replicate"
 )
+
+// ImportAction returns the action that an import needs.
+func ImportAction(isReplication bool) ClusterAction {
+	if isReplication {
+		return Replicate
+	}
+	return Migrate
+}
 
 // DecideCluster decides an action on the cluster. Only the first account can grant one, with an Allow that names the service
 // "catena". Conditions see RemoteIP, TLS and Header of req; its other fields may be zero.
@@ -33,9 +43,11 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 		return policy.Decision{Reason: "only the first account has access to the cluster"}
 	case id.Session != nil && id.Entity.Kind != iam.KindRole:
 		return policy.Decision{Reason: "temporary credentials have access to the cluster only through a role"}
+	case action != Replicate && a.cfg.Directory.Site().IsStandby && !a.cfg.Directory.UsesConfiguredKey(id):
+		return policy.Decision{Reason: "only its own admin credentials have access to a standby's cluster"}
 	}
 	evaluate := policy.EvaluateExplicit
-	if action == Migrate {
+	if action == Migrate || action == Replicate {
 		evaluate = policy.EvaluateLiteral
 	}
 	return evaluate(&policy.Request{
@@ -44,7 +56,7 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 	}, id.PolicySet())
 }
 
-// IsImport reports whether the request has an objects.Import. It then needs only Migrate, because the bucket's policy was written
+// IsImport reports whether the request has an objects.Import. It then needs only Migrate or Replicate, because the bucket's policy was written
 // for the clients of its source.
 func (p *Permit) IsImport() bool { return p.isImport }
 

@@ -80,8 +80,8 @@ func (p *Permit) evaluate(ctx context.Context, c check) (policy.Decision, error)
 	}
 	b, caller := e.bucket, &p.identity.Principal
 	switch isOwner := caller.Canonical == b.Owner; {
-	case p.isImport && c.action.name == string(Migrate):
-		return p.a.DecideCluster(e.identity, Migrate, p.req), nil
+	case p.isImport && c.action.name == string(p.importAction):
+		return p.a.DecideCluster(e.identity, p.importAction, p.req), nil
 	case c.action.onPolicy && !isOwner:
 		return policy.Decision{Reason: "only the owner's account can manage a bucket's policy"}, nil
 	case c.action.onPolicy && e.identity.IsUnrestrictedRoot():

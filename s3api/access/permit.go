@@ -29,6 +29,8 @@ type Permit struct {
 	// start is the time that conditions see. So reauthorization does not fail an upload merely because it is slow.
 	start    time.Time
 	isImport bool
+	// importAction is what an import needs.
+	importAction ClusterAction
 
 	mu       sync.Mutex
 	identity *iam.Identity
@@ -79,7 +81,8 @@ type outcome struct {
 // Backend.
 func (a *Authorizer) Authorize(ctx context.Context, req *edge.Request) (p *Permit, err error) {
 	p = a.newPermit(req)
-	p.isImport = objects.ImportOf(ctx).Run != 0
+	i := objects.ImportOf(ctx)
+	p.isImport, p.importAction = i.Run != 0, ImportAction(i.IsReplication)
 	if err := p.identify(ctx); err != nil {
 		return p, err
 	}
@@ -125,7 +128,7 @@ func (p *Permit) addChecks() (err error) {
 		}
 	}
 	if p.isImport {
-		p.require(&p.target, action{name: string(Migrate)})
+		p.require(&p.target, action{name: string(p.importAction)})
 		return nil
 	}
 	// The source comes first. Otherwise a condition on the copy's tags would reveal those of a forbidden source.

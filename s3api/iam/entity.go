@@ -78,6 +78,9 @@ type Entity struct {
 	SpaceQuota   int64            `json:"space_quota,omitempty"`
 	BucketQuotas map[string]int64 `json:"bucket_quotas,omitempty"`
 
+	// Only the first account has a Site.
+	Site Site `json:"site,omitzero"`
+
 	// Users, groups and roles have policy documents by name, and ids of managed policies.
 	Inline   map[string]string `json:"inline,omitempty"`
 	Attached []string          `json:"attached,omitempty"`

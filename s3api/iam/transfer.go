@@ -52,7 +52,7 @@ func (s *Snapshot) export(e *Entity) Portable {
 	if e.Kind == KindRole && e.Generation != generation {
 		p.Entity.Trust = TrustNobody
 	}
-	p.Entity.Generation, p.Entity.BucketQuotas = "", nil
+	p.Entity.Generation, p.Entity.BucketQuotas, p.Entity.Site = "", nil, Site{}
 	for i, k := range e.Keys {
 		secret, _, err := s.dir.openSecret(e, &k)
 		if err == nil {
@@ -121,7 +121,7 @@ func (tx *Tx) Import(p Portable) error {
 	}
 	e := p.Entity.Clone()
 	e.Kind, e.Account, e.ID = p.Kind, p.Account, p.ID
-	e.Generation, e.BucketQuotas = "", old.BucketQuotas
+	e.Generation, e.BucketQuotas, e.Site = "", old.BucketQuotas, old.Site
 	if e.Kind == KindAccount || e.Kind == KindRole {
 		e.Generation = tx.Generation(e.Account)
 	}

@@ -65,6 +65,9 @@ func (u *update) run(ctx context.Context, f func(*Tx) error) error {
 		if err != nil {
 			return storeError(err)
 		}
+		if err := base.Site().CheckWrite(); err != nil && u.caller != nil {
+			return err
+		}
 		tx := &Tx{Snapshot: base.clone()}
 		if err := f(tx); err != nil || len(tx.changes) == 0 {
 			return err

@@ -16,6 +16,8 @@ type Import struct {
 	Run uint64
 	// Version is required by Put and Complete.
 	Version *ImportedVersion
+	// IsReplication is set if the run is that of a replica.
+	IsReplication bool
 }
 
 // ImportedVersion has the properties of a version that replace those of its upload.

@@ -85,6 +85,9 @@ func (r *request) verifyWebToken() (*iam.Entity, *oidc.IDToken, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if site := r.snapshot.Site(); site.IsStandby { // the source has chosen the provider's address
+		return nil, nil, site.CheckWrite()
+	}
 	verified, err := r.verifier.Verify(r.ctx, r.issuer(provider), token, r.call.Turn)
 	switch {
 	case s3err.Is(err, s3err.SlowDown):

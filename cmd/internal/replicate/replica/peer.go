@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/remote"
+	"catena/s3api/objects"
+)
+
+// Dial implements remote.Dial.
+func Dial(a remote.Access) remote.Peer {
+	t := &a.Replication.Target
+	return &peer{client: NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport), bucket: t.Bucket}
+}
+
+// peer is a replica. Its errors are those of classify.
+type peer struct {
+	client *Client
+	bucket string
+	// run is nil before Prepare has succeeded.
+	run atomic.Pointer[target.Run]
+}
+
+// classify adds the kinds of package remote to an error.
+func classify(err error) error {
+	switch {
+	case errors.Is(err, ErrNotCatena):
+		return fmt.Errorf("%w: %w", remote.ErrNotCatena, err)
+	case errors.Is(err, ErrPromoted), errors.Is(err, target.ErrOtherSource), errors.Is(err, target.ErrOtherData):
+		return fmt.Errorf("%w: %w", remote.ErrFenced, err)
+	case errors.Is(err, target.ErrSuperseded), errors.Is(err, target.ErrNotMigrating): // the next Prepare finds the reason
+		return fmt.Errorf("%w: %w", target.ErrRetry, err)
+	}
+	return err
+}
+
+// Prepare implements remote.Peer. The name and the date identify the source, so a new rule for it continues the same replica.
+func (p *peer) Prepare(ctx context.Context, source objects.Bucket, isDryRun bool) (notes []string, err error) {
+	b := Bucket{
+		Name: p.bucket, Source: fmt.Sprintf("%s/%d", source.Name, source.Created.UnixMilli()),
+		Created: source.Created, Versioning: source.Versioning, Lock: source.Lock,
+	}
+	if isDryRun || p.run.Load() == nil {
+		if _, err := p.client.Probe(ctx); err != nil {
+			return nil, classify(err)
+		}
+	}
+	if isDryRun {
+		return nil, classify(p.client.Check(ctx, b))
+	}
+	run, err := p.client.Open(ctx, b)
+	if err != nil {
+		return nil, classify(err)
+	}
+	p.run.Store(run)
+	return nil, nil
+}
+
+// write calls f with the run.
+func (p *peer) write(f func(*target.Run) error) error {
+	run := p.run.Load()
+	if run == nil {
+		return ErrBehind
+	}
+	return classify(f(run))
+}
+
+// List implements remote.Peer.
+func (p *peer) List(ctx context.Context, prefix string, after protocol.Cursor) ([]protocol.Version, protocol.Cursor, error) {
+	page, next, err := p.client.List(ctx, p.bucket, prefix, after)
+	return page, next, classify(err)
+}
+
+// Versions implements remote.Peer.
+func (p *peer) Versions(ctx context.Context, key string) ([]protocol.Version, error) {
+	all, err := p.client.ListKey(ctx, p.bucket, key)
+	return all, classify(err)
+}
+
+// Open implements remote.Peer.
+func (p *peer) Open(ctx context.Context, v protocol.Version) (io.ReadCloser, error) {
+	body, err := p.client.Get(ctx, p.bucket, v.Key, v.ID)
+	return body, classify(err)
+}
+
+// Put implements remote.Peer.
+func (p *peer) Put(ctx context.Context, v protocol.Version, body io.Reader) error {
+	return p.write(func(r *target.Run) error { return r.Put(ctx, v, body) })
+}
+
+// SetAttributes implements remote.Peer.
+func (p *peer) SetAttributes(ctx context.Context, v protocol.Version) error {
+	return p.write(func(r *target.Run) error { return r.SetAttributes(ctx, v) })
+}
+
+// MakeNewest implements remote.Peer.
+func (p *peer) MakeNewest(ctx context.Context, key, id string) error {
+	return p.write(func(r *target.Run) error { return r.MakeNewest(ctx, key, id) })
+}
+
+// Remove implements remote.Peer.
+func (p *peer) Remove(ctx context.Context, key, id string) error {
+	return p.write(func(r *target.Run) error { return r.Remove(ctx, key, id) })
+}
+
+// CreateUpload implements remote.Peer.
+func (p *peer) CreateUpload(ctx context.Context, v protocol.Version) (remote.Upload, error) {
+	var u upload
+	err := p.write(func(r *target.Run) (err error) {
+		u.Upload, err = r.CreateUpload(ctx, v)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// upload classifies the errors of an upload.
+type upload struct{ *target.Upload }
+
+// PutPart implements remote.Upload.
+func (u upload) PutPart(ctx context.Context, number int, size int64, body io.Reader) error {
+	return classify(u.Upload.PutPart(ctx, number, size, body))
+}
+
+// Complete implements remote.Upload.
+func (u upload) Complete(ctx context.Context) error { return classify(u.Upload.Complete(ctx)) }
