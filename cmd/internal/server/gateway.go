@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/events/queue"
 	"catena/cmd/internal/migrate/importer"
 	"catena/cmd/internal/minio/mc"
 	"catena/cmd/internal/secrets/keys"
@@ -24,10 +25,11 @@ import (
 
 // gateway serves S3.
 type gateway struct {
-	srv   *server
-	http  *edge.Server
-	lns   []net.Listener
-	audit *audit.Log
+	srv    *server
+	http   *edge.Server
+	lns    []net.Listener
+	audit  *audit.Log
+	queues *queue.Service
 
 	stopDirectory, stopProvisioning func()
 }
@@ -76,6 +78,15 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events})
 	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer()}, front)
+	if err := g.startQueues(directory, api.Authorizer()); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			g.queues.Close()
+		}
+	}()
+	front = g.queues.Attach(front)
 	if g.http, err = edge.New(g.srv.API.Observe(g.srv.requireKeys(front))); err != nil {
 		return err
 	}
@@ -154,6 +165,7 @@ func (g *gateway) close() {
 func (g *gateway) stop(ctx context.Context) error {
 	defer g.stopDirectory()
 	defer g.srv.StopEvents()
+	defer g.queues.Close()
 	g.stopProvisioning()
 	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
 }
@@ -163,7 +175,7 @@ func (g *gateway) edgeConfig() edge.Config {
 	return edge.Config{
 		Logger: g.srv.Log, Audit: g.audit, Region: c.Region, CORSOrigins: c.CORSOrigins,
 		Domains: c.Domains, TrustedProxies: c.TrustedProxies, RequireSignedPayload: c.RequireSignedPayload, RefuseSigV2: c.RefuseSigV2,
-		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout,
+		MaxConns: c.MaxConnections, MaxRequests: c.MaxRequests, BodyTimeout: c.BodyTimeout, HasQueues: true,
 		Health: &edge.Health{Ready: g.srv.Readiness.ask, Read: g.availability(false), Write: g.availability(true)},
 	}
 }

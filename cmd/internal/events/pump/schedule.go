@@ -113,7 +113,10 @@ func (s *schedule) add(c *tablet.Change) {
 		s.keys[c.Key], s.fresh = k, append(s.fresh, k)
 	}
 	if c.Sequencer.Compare(k.last) > 0 { // an older row was set aside and is sent again
-		if k.isCut = k.isCut || k.backoff > 0 || len(k.waiting) >= maxKeyRows; k.isCut {
+		// Rows that wait behind slow calls must not fill the lane, or other keys would not be read.
+		isCrowded := len(k.waiting) > 0 && len(s.rows) >= maxLaneRows/2
+		k.isCut = k.isCut || k.backoff > 0 || len(k.waiting) >= maxKeyRows || isCrowded
+		if k.isCut {
 			return
 		}
 		k.last = c.Sequencer
