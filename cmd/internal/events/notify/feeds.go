@@ -76,6 +76,8 @@ func (s *Service) Subscriptions(ctx context.Context, id target.ID) (feeds []tabl
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, surveyEvery)
+	defer cancel()
 	all, err := s.backlogs.get(ctx, cacheTime)
 	if err != nil && all == nil { // otherwise the last answer serves the tablets that are up
 		return nil, err

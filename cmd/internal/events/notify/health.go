@@ -13,11 +13,11 @@ import (
 const (
 	// refusalsNeeded is how often a message is refused before it is set aside, so that a short mishap sets none aside.
 	refusalsNeeded = 3
-	// maxAsideInARow bounds the messages that are set aside while the target accepts none. A receiver that refuses everything is
-	// misconfigured, and its backlog must stay in order.
+	// maxAsideInARow bounds the messages that are set aside although the target has accepted none since their first refusal.
+	// A receiver that refuses everything is misconfigured, and its backlog must stay in order.
 	maxAsideInARow = 10
 	// maxSuspects bounds the messages whose refusals are counted.
-	maxSuspects = 10_000
+	maxSuspects = 50_000
 	logEvery    = time.Minute
 )
 
@@ -56,10 +56,12 @@ const (
 // health has what this gateway has seen of a target, and tells a bad message from a bad target. It outlasts changes of the target.
 type health struct {
 	delivered, failures, droppedReads atomic.Uint64
+	// successes counts only the events of writes, and changes under mu.
+	successes atomic.Uint64
 
 	mu sync.Mutex
-	// refusals counts by the id of a message.
-	refusals map[string]int
+	// suspects has the refused messages by their ids.
+	suspects map[string]suspect
 	// asideInARow counts since the last success.
 	asideInARow int
 	isFailing   bool
@@ -74,18 +76,26 @@ func (h *health) succeed(id string) (hasRecovered bool) {
 	h.delivered.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.refusals, id)
+	delete(h.suspects, id)
+	h.successes.Add(1)
 	hasRecovered = h.isLogged
 	h.asideInARow, h.isFailing, h.isLogged = 0, false, false
 	return hasRecovered
 }
 
+// attempt is one try of a message.
+type attempt struct {
+	id string
+	// successes is health.successes before the try. A later success proves nothing, because the target may just have been repaired.
+	successes uint64
+}
+
 // fail records a failure. isNews reports whether it should be logged.
-func (h *health) fail(id string, f failure, reason string, now time.Time) (next reaction, isNews bool) {
+func (h *health) fail(a attempt, f failure, reason string, now time.Time) (next reaction, isNews bool) {
 	h.failures.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	next = h.decide(id, f)
+	next = h.decide(a, f)
 	h.isFailing, h.lastError, h.lastErrorAt = next != setAside, reason, now
 	if isNews = now.Sub(h.loggedAt) >= logEvery; isNews {
 		h.loggedAt, h.isLogged = now, h.isFailing
@@ -93,22 +103,54 @@ func (h *health) fail(id string, f failure, reason string, now time.Time) (next 
 	return next, isNews
 }
 
-func (h *health) decide(id string, f failure) reaction {
-	if f == noConnection {
+func (h *health) decide(a attempt, f failure) reaction {
+	switch {
+	case f == noConnection:
 		return pauseTarget
-	}
-	if f == refusal && h.countRefusal(id) >= refusalsNeeded && h.asideInARow < maxAsideInARow {
-		delete(h.refusals, id)
-		h.asideInARow++
+	case f == refusal && h.countRefusal(a):
+		delete(h.suspects, a.id)
 		return setAside
 	}
 	return retryKey // even a 503 may concern one key, and the pump slows down if all keys fail
 }
 
-func (h *health) countRefusal(id string) int {
-	if h.refusals == nil || len(h.refusals) >= maxSuspects {
-		h.refusals = map[string]int{}
+// suspect is a message that the target has refused.
+type suspect struct {
+	refusals int
+	// successes is health.successes at the first refusal.
+	successes uint64
+}
+
+// countRefusal reports whether the message should be set aside now.
+func (h *health) countRefusal(a attempt) bool {
+	s, isKnown := h.suspects[a.id]
+	if !isKnown {
+		s.successes = h.successes.Load()
+		h.makeRoom()
 	}
-	h.refusals[id]++
-	return h.refusals[id]
+	s.refusals++
+	h.suspects[a.id] = s
+	switch {
+	case s.refusals < refusalsNeeded:
+		return false
+	case a.successes > s.successes:
+		return true
+	case a.successes == h.successes.Load() && h.asideInARow < maxAsideInARow:
+		h.asideInARow++
+		return true
+	}
+	return false
+}
+
+// makeRoom forgets a random suspect if there are too many. That only delays its verdict.
+func (h *health) makeRoom() {
+	if h.suspects == nil {
+		h.suspects = map[string]suspect{}
+	}
+	for id := range h.suspects {
+		if len(h.suspects) < maxSuspects {
+			return
+		}
+		delete(h.suspects, id)
+	}
 }

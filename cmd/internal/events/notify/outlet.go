@@ -144,6 +144,7 @@ func (o *outlet) deliver(ctx context.Context, f *tablet.Feed, changes []tablet.C
 	for i := range changes {
 		batch[i] = o.s.Message(o.Form, f, &changes[i])
 	}
+	successes := o.health.successes.Load()
 	results, err := o.send(ctx, batch)
 	if err != nil {
 		results = sink.FailAll(len(batch), unreachable{err})
@@ -158,16 +159,16 @@ func (o *outlet) deliver(ctx context.Context, f *tablet.Feed, changes []tablet.C
 		case isInterrupted:
 			results[i] = errClosed
 		default:
-			results[i] = o.fail(&batch[i], err)
+			results[i] = o.fail(&batch[i], attempt{id: batch[i].ID, successes: successes}, err)
 		}
 	}
 	return results
 }
 
 // fail records a failure, and returns the result for the pump.
-func (o *outlet) fail(m *sink.Message, cause error) error {
+func (o *outlet) fail(m *sink.Message, a attempt, cause error) error {
 	err := errors.New(describe(o.Target, cause))
-	next, isNews := o.health.fail(m.ID, classify(cause), err.Error(), time.Now())
+	next, isNews := o.health.fail(a, classify(cause), err.Error(), time.Now())
 	switch {
 	case isNews && next == setAside:
 		o.s.log.Warn("target refuses a message, which is set aside", "target", o.ID(), "bucket", m.Bucket, "key", m.Key, "err", err)

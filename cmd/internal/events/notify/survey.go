@@ -14,17 +14,21 @@ import (
 
 // survey refreshes the report, and completes the changes that were left to it. Several gateways may do that at once.
 func (s *Service) survey(ctx context.Context) {
-	last := s.report.Load()
-	isIdle := len(last.Targets) == 0 && last.Problem == "" && len(s.outlets.peek()) == 0
-	if isIdle && time.Since(last.At) < idleSurveyEvery {
-		return
-	}
-	if s.refreshReport(ctx).Problem != "" {
+	if s.isIdle(ctx) || s.refreshReport(ctx).Problem != "" {
 		return
 	}
 	if err := errors.Join(s.removeDrained(ctx), s.followTargets(ctx)); err != nil && ctx.Err() == nil {
 		s.log.Debug("cannot update the subscribers of buckets; retrying", "err", err)
 	}
+}
+
+// isIdle reports whether a recent report has found nothing, and no gateway has got a target since.
+func (s *Service) isIdle(ctx context.Context) bool {
+	last := s.report.Load()
+	if len(last.Targets) > 0 || last.Problem != "" || time.Since(last.At) >= idleSurveyEvery || len(s.outlets.peek()) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(s.askPeers(ctx), func(p Peer) bool { return p.State != nil && len(p.State.Targets) > 0 })
 }
 
 func isDrained(b *cluster.FeedBacklog) bool {

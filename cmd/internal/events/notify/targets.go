@@ -238,6 +238,7 @@ func (s *Service) Remove(ctx context.Context, name string, force bool) (Use, err
 	if !use.isEmpty() && !force {
 		return use, &InUseError{use}
 	}
+	defer s.refreshReport(ctx)
 	if err := s.unsubscribe(ctx, feeds, force); err != nil {
 		return use, err
 	}
