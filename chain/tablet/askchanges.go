@@ -263,6 +263,7 @@ func (p *changePage) addRecent(c *ChangeCursor) bool {
 	if c.HasGap = c.HasGap || !isKnown; c.HasGap {
 		return true
 	}
+	_, end := changeSpan(&x.v.Tablet, x.q.Bucket, p.slot) // the range may be newer than the rows
 	for _, r := range recent {
 		if r.rev > x.v.Applied.Rev {
 			break
@@ -271,7 +272,7 @@ func (p *changePage) addRecent(c *ChangeCursor) bool {
 			return false
 		}
 		c.At.Rev = r.rev
-		if c.IsScanning && bytes.Compare(r.row, c.After) > 0 {
+		if c.IsScanning && bytes.Compare(r.row, c.After) > 0 || bytes.Compare(r.row, end) >= 0 {
 			continue
 		}
 		if value := x.get(r.row); value != nil {

@@ -35,7 +35,7 @@ const (
 	ChangeACL
 	// ChangeReorder means that a migration has made a version the newest of its key.
 	ChangeReorder
-	// ChangeMarked stands for no write: see EditMark.
+	// ChangeMarked asks a replica to look at a key: see EditMark. The encryption of an existing version causes one too.
 	ChangeMarked
 
 	// Creations add a version with content, and Removals remove a version for good.

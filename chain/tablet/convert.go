@@ -153,6 +153,9 @@ func (x *eval) convert(a *Convert) Answer {
 	}
 	*left -= a.Size
 	x.changeStorage(v, &next)
+	if a.Envelope != nil && *left == 0 { // the copies at replicas must be encrypted too
+		x.record(ChangeMarked, x.c.Key, &next)
+	}
 	return Answer{Status: StatusOK}
 }
 

@@ -20,9 +20,11 @@ const maxRowsForExpiry = 10_000
 
 // RecordsChanges reports whether an action can add change rows.
 func RecordsChanges(a Action) bool {
-	switch a.(type) {
+	switch a := a.(type) {
 	case *PutObject, *Complete, *DeleteObject, *DeleteMany, *UpdateObject, *Reinstate:
 		return true
+	case *Convert:
+		return a.Envelope != nil
 	}
 	return false
 }
@@ -108,7 +110,8 @@ func (x *eval) record(kind ChangeKind, key string, o *Object) {
 	for i := range x.bucket.Subscribers {
 		s, b, c := &x.bucket.Subscribers[i], &x.backlogs[i], common
 		filter := s.match(kind, key)
-		if filter == nil || c.IsImport && !s.IsReplica {
+		isEvent := !c.IsImport && kind != ChangeMarked
+		if filter == nil || !isEvent && !s.IsReplica {
 			continue
 		}
 		if !x.hasRoom(s, b, kind) {

@@ -155,7 +155,7 @@ func goldens() (out []goldenLine) {
 	add("lookup key", lookupKey(tid(5), key, NullVersion))
 	add("usage key", usageKey(tid(5)))
 	add("setting key", settingKey("bucket/name", "tags"))
-	return slices.Concat(out, flaggedGoldens(), codedGoldens(), encryptedGoldens(), importGoldens(), lossGoldens(), boundGoldens())
+	return slices.Concat(out, flaggedGoldens(), codedGoldens(), encryptedGoldens(), importGoldens(), lossGoldens(), boundGoldens(), changeGoldens())
 }
 
 // codedGoldens returns a sample of each value that a release without erasure coding must refuse. Each has one reason for that.
@@ -280,7 +280,7 @@ func TestValuesNeedOnlyTheFeaturesThatTheyUse(t *testing.T) {
 	needed := map[string]uint32{}
 	for level, samples := range map[uint32][]goldenLine{
 		chain.FeatureVersions: flaggedGoldens(), chain.FeatureCoding: codedGoldens(), chain.FeatureEncryption: encryptedGoldens(),
-		chain.FeatureImport: importGoldens(), chain.FeatureCapacity: boundGoldens(),
+		chain.FeatureImport: importGoldens(), chain.FeatureCapacity: boundGoldens(), chain.FeatureChanges: changeGoldens(),
 	} {
 		for _, g := range samples {
 			needed[g.name] = level
@@ -475,6 +475,8 @@ func decodeAll(b []byte) {
 	decRelease(b)
 	decBucketRow(b)
 	decRecord(b)
+	decChange(b)
+	decBacklogRow(b)
 }
 
 // FuzzCheckedCommandsMakeReadableRows checks that a valid command never creates an entry that a
