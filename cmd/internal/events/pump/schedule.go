@@ -113,10 +113,7 @@ func (s *schedule) add(c *tablet.Change) {
 		s.keys[c.Key], s.fresh = k, append(s.fresh, k)
 	}
 	if c.Sequencer.Compare(k.last) > 0 { // an older row was set aside and is sent again
-		// Rows that wait behind slow calls must not fill the lane, or other keys would not be read.
-		isCrowded := len(k.waiting) > 0 && len(s.rows) >= maxLaneRows/2
-		k.isCut = k.isCut || k.backoff > 0 || len(k.waiting) >= maxKeyRows || isCrowded
-		if k.isCut {
+		if k.isCut = k.isCut || !s.hasRoom(k); k.isCut {
 			return
 		}
 		k.last = c.Sequencer
@@ -126,6 +123,15 @@ func (s *schedule) add(c *tablet.Change) {
 	size := sizeOf(c)
 	s.rows[c.ChangeID] = rowState{size: size}
 	s.bytes += size
+}
+
+// hasRoom reports whether a key may have another row in memory. Half of a lane is kept for the first rows of keys, so that
+// a few busy ones with slow handlers cannot fill it.
+func (s *schedule) hasRoom(k *keyState) bool {
+	if k.backoff > 0 {
+		return false
+	}
+	return len(k.waiting) == 0 || len(k.waiting) < maxKeyRows && len(s.rows) < maxLaneRows/2
 }
 
 func (s *schedule) hasKeyToRead() bool { return len(s.drained) > 0 }
