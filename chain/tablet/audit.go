@@ -292,7 +292,8 @@ func (x *auditor) checkBacklog(slot uint8, value []byte) error {
 		}
 		return true
 	})
-	if sum.Rows != b.Rows || sum.Bytes != b.Bytes || sum.Aside != b.Aside || sum.Oldest < b.Oldest || sum.AsideSince < b.AsideSince {
+	hasCounts := sum.Rows == b.Rows && sum.Bytes == b.Bytes && sum.Aside == b.Aside && sum.AsideBytes == b.AsideBytes
+	if !hasCounts || sum.Oldest < b.Oldest || sum.AsideSince < b.AsideSince {
 		x.report(x.row, WrongUsage, "the backlog row has %+v, but the rows add up to %+v", b.Backlog, sum.Backlog)
 	}
 	return nil

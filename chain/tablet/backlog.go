@@ -10,8 +10,8 @@ import (
 type Backlog struct {
 	// Rows and Bytes count the pending rows. Oldest is the time of the oldest one.
 	Rows, Bytes, Oldest int64
-	// Aside counts the rows that are set aside. AsideSince is the time of the oldest change among them.
-	Aside, AsideSince int64
+	// Aside and AsideBytes count the rows that are set aside. AsideSince is the time of the oldest change among them.
+	Aside, AsideBytes, AsideSince int64
 	// Dropped counts all changes that a bound has ever excluded, and Acknowledged those of them that were dealt with.
 	// DroppedSince is the time of the first of the others.
 	Dropped, Acknowledged, DroppedSince int64
@@ -22,6 +22,7 @@ func (b *Backlog) Add(o Backlog) {
 	b.Rows += o.Rows
 	b.Bytes += o.Bytes
 	b.Aside += o.Aside
+	b.AsideBytes += o.AsideBytes
 	b.Dropped += o.Dropped
 	b.Acknowledged += o.Acknowledged
 	b.Oldest = earlier(b.Oldest, o.Oldest)
@@ -45,7 +46,7 @@ func earlier(a, b int64) int64 {
 // backlogRow is a tablet's count for one slot of a bucket. Its owner is the tablet's first key of the bucket. So after a split, exactly one
 // tablet has it, and no dropped change is forgotten or counted twice.
 //
-// Invariant: Rows, Bytes and Aside count the subscriber's rows below next, in the range that ends at end.
+// Invariant: Rows, Bytes, Aside and AsideBytes count the subscriber's rows below next, in the range that ends at end.
 type backlogRow struct {
 	Backlog
 	subscriber uint64
@@ -77,7 +78,7 @@ func endWithin(t *chain.Tablet, bucket chain.BucketID) []byte {
 
 // restart discards the counts that follow from the rows.
 func (b *backlogRow) restart(end []byte) {
-	b.Rows, b.Bytes, b.Oldest, b.Aside, b.AsideSince = 0, 0, 0, 0, 0
+	b.Backlog = Backlog{Dropped: b.Dropped, Acknowledged: b.Acknowledged, DroppedSince: b.DroppedSince}
 	b.end, b.next = end, []byte{0}
 }
 
@@ -86,12 +87,12 @@ func (b *backlogRow) account(row, value []byte, c *Change, n int64) {
 	if c.Subscriber != b.subscriber || b.next != nil && bytes.Compare(row, b.next) >= 0 {
 		return
 	}
-	count, since := &b.Aside, &b.AsideSince
-	if c.AsideAt == 0 {
-		count, since = &b.Rows, &b.Oldest
-		b.Bytes += n * int64(len(row)+len(value))
+	count, size, since := &b.Rows, &b.Bytes, &b.Oldest
+	if c.AsideAt != 0 {
+		count, size, since = &b.Aside, &b.AsideBytes, &b.AsideSince
 	}
 	*count += n
+	*size += n * int64(len(row)+len(value))
 	switch {
 	case *count == 0:
 		*since = 0

@@ -199,17 +199,18 @@ func TestAFullStoreDropsOnlyForAStalledSubscriber(t *testing.T) {
 	require.False(t, (&Command{Action: &EditChanges{}}).Creates())
 }
 
-func TestRowsThatAreSetAsideAreBounded(t *testing.T) {
-	w := subscribedWorld(t, BucketRow{Versioning: VersioningEnabled}, subscriber(0))
-	for n := 0; n <= MaxAside; n += 500 {
-		a := &DeleteMany{}
-		for i := range 500 {
-			a.Keys = append(a.Keys, DeleteKey{Key: fmt.Sprintf("%05d", n+i)})
-		}
-		w.mustOK(w.cmd(a.Keys[0].Key, a))
-		w.edit(EditSetAside, w.ask("", AskChangeList{After: ChangeID{Key: a.Keys[0].Key}, Max: MaxEdits}).Changes.Changes...)
+func TestRowsThatAreSetAsideHaveABoundOfTheirOwn(t *testing.T) {
+	s := subscriber(0)
+	s.MaxRows = 3
+	w := subscribedWorld(t, BucketRow{}, s)
+	for range 2 {
+		w.putKeys(3)
+		require.Len(t, w.changes(0, false), 3)
+		w.edit(EditSetAside, w.changes(0, false)...)
 	}
-	require.Equal(t, Backlog{Aside: MaxAside, AsideSince: t0, Dropped: 500, DroppedSince: t0}, w.backlog())
+	b := w.backlog()
+	require.Positive(t, b.AsideBytes)
+	require.Equal(t, Backlog{Aside: 3, AsideBytes: b.AsideBytes, AsideSince: t0, Dropped: 3, DroppedSince: t0}, b)
 }
 
 func TestExpiryWaitsForReplicas(t *testing.T) {

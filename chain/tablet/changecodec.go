@@ -186,8 +186,8 @@ func decChange(b []byte) (*Change, error) {
 }
 
 // counts returns the fields in the order of their numbers, from 1.
-func (b *Backlog) counts() [8]*int64 {
-	return [...]*int64{&b.Rows, &b.Bytes, &b.Oldest, &b.Aside, &b.AsideSince, &b.Dropped, &b.Acknowledged, &b.DroppedSince}
+func (b *Backlog) counts() [9]*int64 {
+	return [...]*int64{&b.Rows, &b.Bytes, &b.Oldest, &b.Aside, &b.AsideSince, &b.Dropped, &b.Acknowledged, &b.DroppedSince, &b.AsideBytes}
 }
 
 func (b *Backlog) fields(e *enc) {

@@ -30,7 +30,7 @@ func sampleChange() Change {
 
 func sampleBacklogRow() backlogRow {
 	return backlogRow{
-		Backlog:    Backlog{Rows: 1, Bytes: 2, Oldest: 3, Aside: 4, AsideSince: 5, Dropped: 6, Acknowledged: 7, DroppedSince: 8},
+		Backlog:    Backlog{Rows: 1, Bytes: 2, Oldest: 3, Aside: 4, AsideSince: 5, Dropped: 6, Acknowledged: 7, DroppedSince: 8, AsideBytes: 11},
 		subscriber: 0x1234, end: []byte("e"), next: []byte("n"), movedAt: 9, resentAt: 10,
 	}
 }

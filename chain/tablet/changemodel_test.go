@@ -152,6 +152,9 @@ func (m *changeModel) editSome() {
 		case !exists:
 		case e.Verb == EditRemove, e.Verb == EditDiscard && r.isAside:
 			delete(next.rows, e.ChangeID)
+		case e.Verb == EditSetAside && !r.isAside && int64(len(next.rows))-next.pending() >= m.bound:
+			delete(next.rows, e.ChangeID)
+			next.dropped++
 		case e.Verb == EditSetAside:
 			next.rows[e.ChangeID] = ledgerRow{kind: r.kind, isAside: true}
 		case e.Verb == EditResend && r.isAside:

@@ -45,7 +45,7 @@ type EditVerb uint8
 const (
 	// EditRemove removes a row.
 	EditRemove EditVerb = 1
-	// EditSetAside hides a pending row from readers. Beyond MaxAside, it drops the row instead.
+	// EditSetAside hides a pending row from readers. Past the bound, it drops the row instead.
 	EditSetAside EditVerb = 2
 	// EditResend makes a row that is set aside pending again, and EditDiscard removes it.
 	EditResend  EditVerb = 3
@@ -153,17 +153,13 @@ func (f *feedEditor) remove(row []byte, c *Change) {
 	}
 }
 
-// setAside writes a row again with its reason, if there is room. The removals of a replica have as much as its pending rows.
+// setAside writes a row again with its reason, if there is room.
 func (f *feedEditor) setAside(c *Change, reason string) {
 	s := f.subscriber
 	if s == nil || s.ID != c.Subscriber {
 		return
 	}
-	limit := int64(MaxAside)
-	if maxRows, _ := s.Bound(); s.IsReplica && c.Kind&Removals != 0 {
-		limit = max(limit, maxRows)
-	}
-	if f.backlog.Aside >= limit {
+	if !f.hasRoom(s, c.Kind, f.backlog, f.backlog.Aside, f.backlog.AsideBytes) {
 		f.backlog.drop(c.Sequencer.Time())
 		return
 	}

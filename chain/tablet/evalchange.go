@@ -114,7 +114,7 @@ func (x *eval) record(kind ChangeKind, key string, o *Object) {
 		if filter == nil || !isEvent && !s.IsReplica {
 			continue
 		}
-		if !x.hasRoom(s, b, kind) {
+		if !x.hasRoom(s, kind, b, b.Rows, b.Bytes) {
 			b.drop(x.time)
 			continue
 		}
@@ -149,9 +149,9 @@ func (x *eval) describe(c *Change, m *Meta) {
 	}
 }
 
-// hasRoom reports whether a subscriber's bound admits another row. A comparison cannot tell a replica what was deleted, so
-// its removals have twice the room.
-func (x *eval) hasRoom(s *Subscriber, b *backlogRow, kind ChangeKind) bool {
+// hasRoom reports whether a subscriber's bound admits another row beside those that are counted. A comparison cannot tell
+// a replica what was deleted, so its removals have twice the room.
+func (x *eval) hasRoom(s *Subscriber, kind ChangeKind, b *backlogRow, rows, bytes int64) bool {
 	maxRows, maxBytes := s.Bound()
 	switch {
 	case x.at.IsFull && x.time-b.movedAt > stalledAfter:
@@ -160,9 +160,9 @@ func (x *eval) hasRoom(s *Subscriber, b *backlogRow, kind ChangeKind) bool {
 		maxBytes = min(maxBytes, maxBytesIfFull)
 	}
 	if s.IsReplica && kind&Removals != 0 {
-		return b.Rows/2 < maxRows && b.Bytes/2 < maxBytes
+		return rows/2 < maxRows && bytes/2 < maxBytes
 	}
-	return b.Rows < maxRows && b.Bytes < maxBytes
+	return rows < maxRows && bytes < maxBytes
 }
 
 // putChange writes a change row and counts it.

@@ -18,8 +18,6 @@ const (
 	// DefaultMaxChanges and DefaultMaxChangeBytes are the default bounds of a subscriber's backlog in one tablet.
 	DefaultMaxChanges     = 2_000_000
 	DefaultMaxChangeBytes = 1 << 30
-	// MaxAside limits the rows of a subscriber that are set aside in one tablet.
-	MaxAside = 10_000
 )
 
 // Subscriber gets a change row for each write to its bucket that matches one of its filters.
@@ -30,7 +28,7 @@ type Subscriber struct {
 	// Name names the target. No two subscribers of a bucket have the same Name and IsReplica.
 	Name    string
 	Filters []Filter
-	// MaxRows and MaxBytes bound the backlog in each tablet. 0 stands for the default.
+	// MaxRows and MaxBytes bound the pending rows in each tablet, and separately those that are set aside. 0 stands for the default.
 	MaxRows, MaxBytes int64
 	// IsReplica makes the subscriber get imports too, and holds back the expiry of keys that it has not handled. Its rows have
 	// neither an origin nor metadata.

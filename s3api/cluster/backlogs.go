@@ -14,7 +14,7 @@ import (
 type FeedBacklog struct {
 	tablet.Feed
 	tablet.Backlog
-	// Fill is the used share of the bound in the fullest tablet.
+	// Fill is the used share of the bound in the fullest tablet, by pending rows or by those that are set aside.
 	Fill float64
 	// CompleteUntil is a time before which all changes are handled. Rows that are set aside and unacknowledged drops hold it back.
 	CompleteUntil time.Time
@@ -103,7 +103,7 @@ func (s *backlogSums) add(res *tablet.Result) {
 		b := &it.Backlog
 		sum.Add(*b)
 		maxRows, maxBytes := it.Feed.Subscriber.Bound()
-		sum.Fill = max(sum.Fill, float64(b.Rows)/float64(maxRows), float64(b.Bytes)/float64(maxBytes))
+		sum.Fill = max(sum.Fill, float64(max(b.Rows, b.Aside))/float64(maxRows), float64(max(b.Bytes, b.AsideBytes))/float64(maxBytes))
 		if since := b.UnhandledSince(); since != 0 && millis(since).Before(sum.CompleteUntil) {
 			sum.CompleteUntil = millis(since)
 		}

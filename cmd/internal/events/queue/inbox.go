@@ -21,7 +21,7 @@ type limits struct {
 	// remembered is the number of messages whose state is kept while the pump does not offer them.
 	remembered int
 	// asideCredit is how many messages are set aside while none is deleted. If consumers fail at all messages, the rest must stay
-	// in the backlog, because a tablet drops what exceeds tablet.MaxAside.
+	// in the backlog, because a tablet drops the rows that are set aside past the subscriber's bound.
 	asideCredit int
 }
 
