@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
 	"catena/cmd/internal/node/config"
@@ -26,6 +27,9 @@ const (
 func readProvision(c config.Config) (f provision.File, err error) {
 	if c.Provision != "" && c.Roles.HasAny(chain.RoleGateway) {
 		if f, err = provision.Read(c.Provision, os.Environ()); err != nil {
+			return f, fmt.Errorf("provision: %w", err)
+		}
+		if err := f.CheckTargets(eventadmin.CheckSpec); err != nil {
 			return f, fmt.Errorf("provision: %w", err)
 		}
 	}

@@ -25,6 +25,8 @@ type Editor struct {
 	// Quota returns 0 for a bucket without a quota.
 	Quota    func(ctx context.Context, bucket string) (int64, error)
 	SetQuota func(ctx context.Context, bucket string, limit int64) error
+	// SetEvents replaces the rules for events that an earlier spec has declared, and reports whether they differ.
+	SetEvents func(ctx context.Context, bucket string, rules []bucketspec.EventRule, isDryRun bool) (bool, error)
 	// Exists, unless it is nil, says whether the bucket must exist or must be new.
 	Exists *bool
 	DryRun bool
@@ -46,8 +48,8 @@ type edit struct {
 // Apply creates the bucket of a valid spec, and changes the settings that differ. Errors are *s3err.Error, or come from the Backend.
 func (e Editor) Apply(ctx context.Context, s bucketspec.Spec) (bucketspec.Result, error) {
 	x := &edit{Editor: e, spec: s}
-	// Versioning precedes rules that expire objects, and the quota precedes public uploads.
-	steps := []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota}
+	// Versioning precedes rules that expire objects, and the quota and the rules for events precede public uploads.
+	steps := []func(context.Context) error{x.create, x.setEncryption, x.createKey, x.setVersioning, x.setQuota, x.setEvents}
 	for _, d := range s.Documents() {
 		steps = append(steps, func(ctx context.Context) error { return x.setDocument(ctx, d) })
 	}
@@ -126,6 +128,17 @@ func (x *edit) setQuota(ctx context.Context) error {
 		return err
 	}
 	return x.change("set the quota to "+phrase.FormatSize(x.spec.Quota), func() error { return x.SetQuota(ctx, x.spec.Name, x.spec.Quota) })
+}
+
+func (x *edit) setEvents(ctx context.Context) (err error) {
+	differs := len(x.spec.Events) > 0
+	if x.spec.Events != nil && !x.isMissing {
+		differs, err = x.SetEvents(ctx, x.spec.Name, x.spec.Events, x.DryRun)
+	}
+	if differs && err == nil {
+		x.Changes = append(x.Changes, "set the rules for events")
+	}
+	return err
 }
 
 func (x *edit) setDocument(ctx context.Context, d bucketspec.Document) (err error) {

@@ -53,7 +53,7 @@ func (o *Operator) ApplyBucket(ctx context.Context, in adminapi.ApplyBucketReque
 func (a accessAdmin) bucketEditor(account iam.Account, in adminapi.ApplyBucketRequest) bucketedit.Editor {
 	return bucketedit.Editor{
 		Backend: a.srv.Backend, Authorizer: a.Authorizer, Owner: account.Canonical, Ownership: access.Ownership(a.srv.Config.ObjectOwnership),
-		Keys: a.srv.Keyring, Exists: in.Exists, DryRun: in.DryRun,
+		Keys: a.srv.Keyring, Exists: in.Exists, DryRun: in.DryRun, SetEvents: a.events().Declare,
 		Quota: func(ctx context.Context, bucket string) (int64, error) {
 			all, err := a.listQuotas(ctx)
 			for _, q := range all {

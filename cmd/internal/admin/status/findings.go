@@ -114,7 +114,7 @@ func Problems(st adminapi.Status) []Finding {
 	if st.Leader == "" {
 		masters = Danger
 	}
-	out := slices.Concat(section(printBrokenLinks).findings(st, Danger), section(printMasterProblems).findings(st, masters), Advice(st.Stores))
+	out := slices.Concat(section(printBrokenLinks).findings(st, Danger), section(printMasterProblems).findings(st, masters), Advice(st.Stores), TargetFindings(st.Events))
 	for _, s := range problemSections {
 		out = append(out, s.write.findings(st, s.level)...)
 	}

@@ -56,6 +56,7 @@ func printSections(b *strings.Builder, st adminapi.Status, all bool) {
 	printUploads(b, st)
 	printUploadError(b, st)
 	printMigrations(b, st)
+	printEvents(b, st)
 	printPlan(b, st)
 	if st.Paused && CopiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(PausedNote)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
@@ -15,9 +16,9 @@ import (
 // ApplyCommand returns `catena apply`.
 func ApplyCommand(env cli.Env) *cobra.Command {
 	return changeCommand(env, &cobra.Command{
-		Use: "apply FILE", Short: "Create the buckets, policies, users and keys that a YAML file declares", Args: cli.WantArgs(1, 1),
+		Use: "apply FILE", Short: "Create the buckets, policies, users, keys and targets that a YAML file declares", Args: cli.WantArgs(1, 1),
 		Long: "Create what FILE declares, and change the settings that differ from it. The command can be repeated. It deletes no bucket,\n" +
-			"user, key or policy, and never enables a disabled key. `catena server --provision FILE` does the same at each start.\n\n" +
+			"user, key, policy or target, and never enables a disabled key. `catena server --provision FILE` does the same at each start.\n\n" +
 			"If the file exceeds a limit on users, keys or policies, nothing is applied. If the server refuses an entry for another reason,\n" +
 			"the command applies the others. In both cases the exit code is 1. docs/provisioning.md has all fields.",
 		Example: "  cat >store.yaml <<'END'\n" +
@@ -31,6 +32,9 @@ func ApplyCommand(env cli.Env) *cobra.Command {
 		}
 		f, err := provision.Read(path, env.Environ)
 		if err != nil {
+			return cli.Usage(err)
+		}
+		if err := f.CheckTargets(eventadmin.CheckSpec); err != nil {
 			return cli.Usage(err)
 		}
 		if err := a.Check(ctx, f); err != nil {

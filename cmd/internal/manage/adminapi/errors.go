@@ -11,7 +11,7 @@ var ErrRemoved = errors.New("this node was removed from the cluster: ask another
 // Refusal is the error for a valid request that the cluster refuses.
 type Refusal struct {
 	Reason string
-	// Cause is optional, and is for programs: an error code of IAM, or CauseUnfinishedRestore.
+	// Cause is optional, and is for programs: an error code of IAM, CauseUnfinishedRestore or CauseNeedsForce.
 	Cause string
 }
 
@@ -38,5 +38,5 @@ func (e unknownPathError) Error() string { return string(e) }
 type Problem struct {
 	Code    string `json:"code"`            // one of the [codes](#errors)
 	Message string `json:"message"`         // for people
-	Cause   string `json:"cause,omitempty"` // the cause of a refusal, for programs: an error code of IAM, or `UnfinishedRestore`
+	Cause   string `json:"cause,omitempty"` // the cause of a refusal, for programs: an error code of IAM, `UnfinishedRestore` or `NeedsForce`
 }

@@ -96,6 +96,8 @@ type Status struct {
 	UploadExpiryError string      `json:"upload_expiry_error,omitempty"` // why a node has just failed to abort idle uploads. It is retried
 	// Migrations has the unfinished ones, and those that finished within a day. Only a gateway reports them, while all chains accept writes.
 	Migrations []Migration `json:"migrations,omitempty"`
+	// Events is omitted if there is no target. Only a gateway reports it, and its counts are some seconds old.
+	Events *Events `json:"events,omitempty"`
 	// CopySeconds is the estimated time until all planned copies are complete: repairs, drains and moves for balance. Omitted if there are none,
 	// and if they are stalled.
 	CopySeconds int64    `json:"copy_seconds_left,omitempty"`

@@ -21,9 +21,10 @@ type Spec struct {
 	Quota     int64 `json:"quota_bytes,omitempty"`
 	// Encryption also creates the key that it names.
 	Encryption Encryption `json:"encryption,omitempty"`
-	// Lifecycle and CORS replace the rules of earlier specs, unless they are nil. Rules that clients have added stay.
+	// Lifecycle, CORS and Events replace the rules of earlier specs, unless they are nil. Rules that clients have added stay.
 	Lifecycle []LifecycleRule `json:"lifecycle,omitzero"`
 	CORS      []CORSRule      `json:"cors,omitzero"`
+	Events    []EventRule     `json:"events,omitzero"`
 }
 
 // Result is the outcome of applying a spec.
@@ -64,6 +65,11 @@ func (s Spec) Validate() error {
 	}
 	if s.Quota < 0 || s.Quota > quota.Max {
 		return errors.New("a quota must be between 1 byte and 1 EiB")
+	}
+	for _, r := range s.Events {
+		if err := r.Validate(); err != nil {
+			return err
+		}
 	}
 	for _, d := range s.Documents() {
 		if _, err := d.Merge(nil); err != nil {

@@ -28,7 +28,7 @@ type Applier struct {
 
 // Change describes a write. It has no secret.
 type Change struct {
-	// Kind is bucket, policy, user or key.
+	// Kind is target, bucket, policy, user or key.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Action string `json:"action"`
@@ -43,6 +43,9 @@ func (a Applier) Apply(ctx context.Context, f File) error {
 		a.Warn(w)
 	}
 	pass := reconcile.NewAddition(a.config())
+	for _, t := range f.targets {
+		pass.Try("target", t.Name, func() error { return a.target(ctx, t) })
+	}
 	for _, b := range f.buckets {
 		pass.Try("bucket", b.Name, func() error { return a.Bucket(ctx, b, nil) })
 	}
@@ -50,8 +53,11 @@ func (a Applier) Apply(ctx context.Context, f File) error {
 	return pass.Err()
 }
 
-// Check returns an error if IAM would refuse a write of Apply, as it does above its limits. It changes nothing.
+// Check returns an error if a rule lacks its target, or if IAM would refuse a write of Apply, as it does above its limits. It changes nothing.
 func (a Applier) Check(ctx context.Context, f File) error {
+	if err := a.checkRules(ctx, f); err != nil {
+		return err
+	}
 	refused, err := reconcile.RehearseAddition(ctx, a.config(), f.identities, func(writes *iamclient.Rehearsal) {
 		for _, b := range f.buckets {
 			if b.Quota != 0 {

@@ -18,6 +18,7 @@ import (
 
 // File is what a file declares. It has secret keys.
 type File struct {
+	targets    []target
 	buckets    []bucketspec.Spec
 	identities reconcile.State
 	// warnings are about likely mistakes.
@@ -41,6 +42,7 @@ func decode(path, text string, env input.Env) (f File, err error) {
 		d.warnings = append(d.warnings, path+" is empty")
 	} else if len(d.errs) == 0 {
 		d.read(root, fields{
+			"targets": list(d, &f.targets, d.target),
 			"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.identities.Policies, d.policy), "users": list(d, &f.identities.Users, d.user),
 		})
 	}
@@ -86,6 +88,7 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 		"encryption": scalar(d, &b.Encryption, bucketspec.ParseEncryption),
 		"lifecycle":  list(d, &b.Lifecycle, d.lifecycleRule),
 		"cors":       list(d, &b.CORS, d.corsRule),
+		"events":     list(d, &b.Events, d.eventRule),
 	}, "name")
 	if ok && d.check(n, b.Validate()) {
 		d.declare(n, "bucket", b.Name)

@@ -79,7 +79,7 @@ const (
 )
 
 var mistakes = map[string]string{
-	"bucket: [site]":                                                `f:1: unknown field "bucket"; want one of buckets, policies, users`,
+	"bucket: [site]":                                                `f:1: unknown field "bucket"; want one of buckets, policies, targets, users`,
 	"hush":                                                          "want lines of the form",
 	"buckets: [My_Site]":                                            "invalid bucket name",
 	"buckets:\n- site\n- site":                                      "f:3: this bucket is already declared in line 2",

@@ -94,10 +94,12 @@ func parsePresetBucket(text string) (string, error) {
 	return text, adminapi.CheckBucketNames(text)
 }
 
+var errForeignPlaceholder = errors.New("this is a placeholder that nothing has replaced: write ${NAME} for an environment variable")
+
 func parseSecretKey(text string) (string, error) {
 	switch {
 	case input.IsForeignPlaceholder(text):
-		return "", errors.New("this is a placeholder that nothing has replaced: write ${NAME} for an environment variable")
+		return "", errForeignPlaceholder
 	case input.OddCharacter(text) != "":
 		return "", errors.New("the key has " + input.OddCharacter(text))
 	}

@@ -1,0 +1,170 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+const (
+	// A backlog needs attention from fillWarning of its bound on, and is urgent from fillDanger on. The alerts use the same figures.
+	fillWarning = 0.25
+	fillDanger  = 0.75
+	// lateSeconds is the age from which a backlog needs attention, even if its target reports no error.
+	lateSeconds = 60 * 60
+)
+
+// TargetCondition returns the urgency of a target's state, and a word or two for it.
+func TargetCondition(t adminapi.Target) (Level, string) {
+	switch {
+	case t.Dropped > 0:
+		return Danger, "lost events"
+	case t.Fill >= fillDanger:
+		return Danger, "nearly full"
+	case t.Unknown, len(t.MissingAt) > 0:
+		return Warning, "missing"
+	case t.Problem != "":
+		return Warning, "unusable"
+	case t.Failing:
+		return Warning, "failing"
+	case isBehind(t):
+		return Warning, "behind"
+	case t.SetAside > 0:
+		return Warning, "refused events"
+	case len(t.Buckets) == 0:
+		return Notice, "no rules"
+	}
+	return Good, "ok"
+}
+
+func isBehind(t adminapi.Target) bool { return t.Fill >= fillWarning || t.AgeSeconds >= lateSeconds }
+
+// TargetFindings returns a paragraph for each target that needs attention, and one if the counts are incomplete.
+func TargetFindings(e *adminapi.Events) (out []Finding) {
+	if e == nil {
+		return nil
+	}
+	for _, t := range e.Targets {
+		if level, _ := TargetCondition(t); level >= Warning {
+			facts := targetFacts(t)
+			out = append(out, Finding{Level: level, Title: "target " + t.ID + " " + facts[0], Lines: append(facts[1:], "next: "+targetStep(t))})
+		}
+	}
+	if e.Problem != "" {
+		out = append(out, Finding{Level: Warning, Title: "some events were not counted: " + e.Problem})
+	}
+	if len(e.Silent) > 0 {
+		out = append(out, Finding{Level: Notice, Title: "errors of targets may be missing, because these gateways did not answer: " + strings.Join(e.Silent, ", ")})
+	}
+	return out
+}
+
+// targetFacts returns what is wrong with a target that needs attention, the worst first. The first phrase continues its name.
+func targetFacts(t adminapi.Target) (facts []string) {
+	add := func(applies bool, format string, args ...any) {
+		if !applies {
+			return
+		}
+		if len(facts) > 0 {
+			format = "it " + format
+		}
+		facts = append(facts, fmt.Sprintf(format, args...))
+	}
+	add(t.Dropped > 0, "has lost %s, because its backlog reached the bound", countEvents(t.Dropped))
+	add(t.Unknown, "is defined at no gateway, but has rules in %s", strings.Join(t.Buckets, ", "))
+	add(!t.Unknown && len(t.MissingAt) > 0, "is not defined at the gateway of %s, where its events wait", strings.Join(t.MissingAt, ", "))
+	add(t.Problem != "", "cannot be used: %s", t.Problem)
+	add(t.Failing, "fails: %s (at %s)", t.LastError, t.LastErrorAt.UTC().Format(time.RFC3339))
+	add(t.Backlog > 0 || isBehind(t), "has %s waiting, for up to %s%s", countEvents(t.Backlog), phrase.AboutTime(t.AgeSeconds), boundText(t.Fill))
+	add(t.SetAside > 0, "has refused %s for good. Such events are set aside, and block no others", countEvents(t.SetAside))
+	return facts
+}
+
+func countEvents(n int64) string { return phrase.CountText(n, "event", "events") }
+
+func boundText(fill float64) string {
+	switch {
+	case fill >= 1:
+		return ". The backlog is at its bound: NEW EVENTS ARE LOST"
+	case fill >= 0.01:
+		return fmt.Sprintf(". The backlog is at %d%% of its bound, past which new events are lost", int(100*fill))
+	}
+	return ""
+}
+
+// targetStep returns the one thing to do next. It removes the cause before it clears the traces.
+func targetStep(t adminapi.Target) string {
+	raise := fmt.Sprintf("`catena events set %s max_backlog=N` raises the bound", t.ID)
+	if t.FromEnvironment {
+		raise = "the option max_backlog raises the bound"
+	}
+	switch {
+	case t.Unknown:
+		return fmt.Sprintf("restore its variables, or add it with `catena events add`. If it is gone for good, run `catena events remove %s`", t.ID)
+	case len(t.MissingAt) > 0:
+		return "start these gateways with the same MINIO_NOTIFY variables as the others"
+	case t.Problem != "":
+		return "correct it with `catena events set` or `catena events add --replace`. Its rules and its backlog stay"
+	case t.Failing && t.Fill >= fillWarning:
+		return "bring the target back. If that takes long, " + raise
+	case t.Failing:
+		return fmt.Sprintf("bring the target back, and check it with `catena events test %s`. Delivery then resumes by itself", t.ID)
+	case isBehind(t) && t.Kind == "queue":
+		return "start a consumer of the queue, or more of them. If that takes long, " + raise
+	case isBehind(t) && t.LastError != "":
+		return "if its last error repeats, fix that: an event that fails holds back its key. If the backlog keeps growing, " + raise
+	case isBehind(t):
+		return "make the target take events faster. If the backlog keeps growing, " + raise
+	case t.SetAside > 0:
+		return fmt.Sprintf("`catena events set-aside %s` shows the reasons, and how to send or discard these events", t.ID)
+	}
+	return fmt.Sprintf("let its consumer catch up from a listing of the buckets, and then run `catena events acknowledge %s`", t.ID)
+}
+
+// TargetsText returns a table of the targets, and their findings. wide adds their definitions.
+func TargetsText(e *adminapi.Events, indent string, wide bool) string {
+	rows := [][]string{{"TARGET", "STATE", "ADDRESS", "ACCOUNTS", "BUCKETS", "BACKLOG", "OLDEST", "SET ASIDE", "DROPPED", "ARN"}}
+	for _, t := range e.Targets {
+		_, condition := TargetCondition(t)
+		var address, accounts, oldest, arn string
+		if wide {
+			address, accounts, arn = t.Address, strings.Join(t.Accounts, ","), t.ARN
+		}
+		if t.Backlog > 0 {
+			oldest = phrase.AboutTime(t.AgeSeconds)
+		}
+		rows = append(rows, []string{
+			t.ID, condition, address, accounts, bucketsText(t.Buckets), fmt.Sprint(t.Backlog), oldest, fmt.Sprint(t.SetAside), fmt.Sprint(t.Dropped), arn,
+		})
+	}
+	text := phrase.FormatTable(indent, rows)
+	for _, t := range e.Targets {
+		if t.LastError != "" && !t.Failing {
+			text += fmt.Sprintf("%sthe last error of %s was at %s: %s\n", indent, t.ID, t.LastErrorAt.UTC().Format(time.RFC3339), phrase.Printable(t.LastError, ""))
+		}
+	}
+	for _, f := range TargetFindings(e) {
+		text += indent + phrase.Printable(f.Title, "") + "\n"
+		for _, line := range f.Lines {
+			text += indent + "  " + phrase.Printable(line, "") + "\n"
+		}
+	}
+	return text
+}
+
+func bucketsText(names []string) string {
+	if len(names) > 2 {
+		return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
+	}
+	return strings.Join(names, ",")
+}
+
+// printEvents prints nothing for a cluster without targets.
+func printEvents(b *strings.Builder, st adminapi.Status) {
+	if e := st.Events; e != nil && len(e.Targets) > 0 {
+		fmt.Fprintf(b, "events: %s\n%s", phrase.CountOf(len(e.Targets), "target"), TargetsText(e, "  ", false))
+	}
+}
