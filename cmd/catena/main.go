@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/cli/benchmark"
 	"catena/cmd/internal/cli/buckets"
 	"catena/cmd/internal/cli/check"
+	"catena/cmd/internal/cli/events"
 	"catena/cmd/internal/cli/grow"
 	"catena/cmd/internal/cli/identities"
 	"catena/cmd/internal/cli/mcclient"
@@ -53,6 +54,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Grow and shrink a cluster:", grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
 	addGroup(root, "Recover from a loss:", rescue.RecoverCommand(env), rescue.BackupCommand(env), rescue.RestoreCommand(env))
 	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env), mcclient.Command(env))
+	addGroup(root, "Follow changes:", events.Command(env), events.WatchCommand(env))
 	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.KMSCommand(env), secrets.Command(env))
 	root.AddCommand(benchmark.BenchCommand(env), serve.VersionCommand(env), serve.ProbeCommand(), cli.ManCommand())
 	return root

@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -195,19 +194,10 @@ func dryRunText(lacking error) string {
 
 // confirm asks the operator, unless the command line has --yes.
 func (r *recoverRequest) confirm(env cli.Env) error {
-	if r.yes {
+	if r.yes || env.Confirm() {
 		return nil
 	}
-	fmt.Fprint(env.Stderr, "\nGo on? Type yes: ")
-	answer := ""
-	if env.Stdin != nil {
-		answer, _ = bufio.NewReader(env.Stdin).ReadString('\n') // the end of the input is no answer
-	}
-	if word := strings.ToLower(strings.TrimSpace(answer)); word != "yes" && word != "y" {
-		fmt.Fprintln(env.Stderr)
-		return errors.New("the plan was not confirmed: answer yes, or add --yes")
-	}
-	return nil
+	return errors.New("the plan was not confirmed: answer yes, or add --yes")
 }
 
 // write prepares the directories, so that their next start carries out the plan.
