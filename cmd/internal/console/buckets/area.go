@@ -9,6 +9,7 @@ import (
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/bucketspec"
 )
 
 //go:embed all:templates static
@@ -31,6 +32,7 @@ type card struct {
 var cards = []card{
 	{Page: "lifecycle", form: lifecycleForm, save: saveLifecycle, remove: deleteLifecycle},
 	{Page: "cors", form: corsForm, save: saveCORS, remove: deleteCORS},
+	{Page: "notification", form: eventsForm, save: saveEventRule, remove: deleteEventRule},
 }
 
 // Area returns the pages about buckets.
@@ -42,6 +44,8 @@ func Area(api *listener.API, usage UsageFunc) web.Area {
 		{Pattern: "POST /bucket-create", Handle: create, Form: a.list},
 		{Pattern: "POST /bucket-open", Handle: open, Form: a.list},
 		{Pattern: "GET /bucket", Handle: settings},
+		{Pattern: "GET /changes", Handle: a.inBucket(showChanges)},
+		{Pattern: "POST /changes", Handle: a.inBucket(streamChanges), Stream: true},
 		{Pattern: "GET /restore", Handle: a.inBucket(restoreForm)},
 		{Pattern: "POST /restore", Handle: a.inBucket(audited(restore)), Form: a.inBucket(restoreForm)},
 	}
@@ -67,6 +71,7 @@ func Area(api *listener.API, usage UsageFunc) web.Area {
 		Routes: append(routes, web.Route{Pattern: "GET /connect", Nav: "connect", Handle: connect}),
 		Funcs: template.FuncMap{
 			"join": strings.Join, "ruleID": ruleID, "ruleScope": ruleScope, "ruleEffects": ruleEffects, "isDenied": web.IsDenied,
+			"eventWords": bucketspec.EventWords, "targetName": targetName,
 		},
 		Nav: []web.Link{
 			{Group: "Storage", Label: "Buckets", Page: "buckets", Icon: "bucket"},

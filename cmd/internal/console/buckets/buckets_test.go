@@ -16,6 +16,7 @@ import (
 
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/s3api/bucketsetting"
 )
@@ -48,7 +49,7 @@ func counted(b *consoletest.Browser, page string) string {
 // anyForm is valid for every action.
 var anyForm = []string{
 	"confirmed", "", "name", "other", "level", "read", "block", "acls", "status", "Enabled", "limit", "1GiB", "class", "replicated",
-	"days", "1", "origins", "*", "method", "GET", "at", "0s",
+	"days", "1", "origins", "*", "method", "GET", "at", "0s", "target", "arn:minio:sqs::jobs:queue", "event", "s3:ObjectCreated:*",
 }
 
 func TestEveryStoredSettingHasACard(t *testing.T) {
@@ -64,7 +65,8 @@ func TestEveryStoredSettingHasACard(t *testing.T) {
 func TestEachActionNeedsItsPermission(t *testing.T) {
 	s, root := start(t, "data")
 	targets := map[string]string{}
-	for _, kind := range []string{"lifecycle", "cors"} {
+	addTarget(t, s, adminapi.TargetSpec{Name: "jobs", Kind: "queue"})
+	for _, kind := range []string{"lifecycle", "cors", "notification"} {
 		targets[kind+"-delete"] = link(t, root.Post(kind+"?bucket=data", anyForm...), kind+"-delete")
 	}
 	before := counted(root, "bucket?bucket=data")

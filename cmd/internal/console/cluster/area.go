@@ -40,6 +40,7 @@ func (p Pages) Area() web.Area {
 			{Group: "Cluster", Label: "Health", Page: "cluster", Icon: "server"},
 			{Group: "Cluster", Label: "Graphs", Page: "graphs", Icon: "chart"},
 			{Group: "Cluster", Label: "Live requests", Page: "trace", Icon: "activity", Show: func(r *web.Request) bool { return r.May(access.TraceRequests) }},
+			{Group: "Cluster", Label: "Event targets", Page: "targets", Icon: "globe"},
 			{Group: "Cluster", Label: "Encryption", Page: "encryption", Icon: "lock"},
 			{Group: "Cluster", Label: "Migration", Page: "migration", Icon: "download"},
 		},
@@ -52,6 +53,9 @@ func (p Pages) Area() web.Area {
 			view("copies", showCopies), change("copies", verifyCopies, showCopies),
 			under("encryption", view("encryption", showEncryption)), under("encryption", change("encryption", changeKey, showEncryption)),
 			under("encryption", change("encryption-create", changeKey, showEncryption)), // its errors belong in the dialog
+			under("targets", view("targets", showTargets)),
+			under("targets", view("target", showTarget)), under("targets", change("target", actOnTarget, showTarget)),
+			under("targets", view("target-add", showTargetForm)), under("targets", change("target-add", addTarget, showTargetForm)),
 			under("migration", view("migration", showMigration)),
 			{Pattern: "GET /graphs", Nav: "graphs", Audience: web.Operators, Handle: p.showGraphs},
 			{Pattern: "GET /trace", Nav: "trace", Handle: showTrace},

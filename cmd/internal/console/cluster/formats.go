@@ -10,7 +10,7 @@ import (
 )
 
 var formats = template.FuncMap{
-	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency,
+	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency, "aboutTime": phrase.AboutTime,
 	"diskOf": diskOf, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel, "encryptionText": status.EncryptionText,
 	"tone": func(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] },
 	"sign": func(l status.Level) string { return [...]string{"check", "info", "alert", "alert"}[l] },

@@ -27,7 +27,7 @@ func isOperator(r *Request) bool { return r.May(access.ViewCluster) }
 // auditedFields are the fields of all forms that Audit records.
 var auditedFields = []string{
 	"action", "store", "node", "host", "dir", "hours", "accept-host-risk", "accept-outage", "bucket", "key", "user", "status",
-	"limit", "class", "at", "prefix", "into", "restart", "job", "account",
+	"limit", "class", "at", "prefix", "into", "restart", "job", "account", "target",
 }
 
 // Audit records an attempt at an action on the cluster, which does not pass through the gateway.

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"catena/cmd/internal/admin/eventadmin"
+	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// shownTarget is a target of events with its condition.
+type shownTarget struct {
+	adminapi.Target
+	Level     status.Level
+	Condition string
+}
+
+func (r request) targets() (*adminapi.Events, []shownTarget, error) {
+	all, err := adminapi.OpListTargets.Call(r.Context(), r.admin, adminapi.ListTargetsRequest{})
+	var shown []shownTarget
+	for _, t := range all.Targets {
+		level, condition := status.TargetCondition(t)
+		shown = append(shown, shownTarget{Target: t, Level: level, Condition: condition})
+	}
+	return &all, shown, err
+}
+
+func showTargets(r request) error {
+	all, shown, err := r.targets()
+	if err != nil {
+		return err
+	}
+	return r.render("targets", fields{"Targets": shown, "Problems": status.TargetFindings(all)})
+}
+
+func showTarget(r request) error {
+	_, shown, err := r.targets()
+	if err != nil {
+		return err
+	}
+	for _, t := range shown {
+		if t.ID != r.FormValue("target") {
+			continue
+		}
+		data := fields{"Target": t, "Problems": status.TargetFindings(&adminapi.Events{Targets: []adminapi.Target{t.Target}})}
+		if t.SetAside > 0 {
+			data["SetAside"], data["SetAsideErr"] = adminapi.OpActOnTarget.Call(r.Context(), r.admin, adminapi.TargetRequest{Action: adminapi.ListSetAside, Target: t.ID})
+		}
+		return r.render("target", data)
+	}
+	return web.Errorf(http.StatusNotFound, "The cluster has no target %.100q.", r.FormValue("target"))
+}
+
+func actOnTarget(r request) error {
+	in := adminapi.TargetRequest{Action: r.FormValue("action"), Target: r.FormValue("target"), Force: r.Confirmed()}
+	back := web.URL("target", "target", in.Target)
+	out, err := adminapi.OpActOnTarget.Call(r.Context(), r.admin, in)
+	if reason, ok := adminapi.NeedsForce(err); ok {
+		ask := web.Confirmation{Title: "Discard these events?", Text: "This cannot be undone.", Lost: []string{sentence(reason)}, Action: "Discard events", Back: back}
+		if in.Action == adminapi.RemoveTarget {
+			ask.Title, ask.Action = "Remove "+in.Target+"?", "Remove target"
+		}
+		return r.Confirm(ask)
+	}
+	if err != nil {
+		return err
+	}
+	if in.Action == adminapi.RemoveTarget {
+		back = "targets"
+	}
+	return r.Done(back, sentence(out.Summary))
+}
+
+// sentence formats a line of the commands' output that begins with a word.
+func sentence(line string) string { return strings.ToUpper(line[:1]) + line[1:] + "." }
+
+func showTargetForm(r request) error {
+	all, _ := eventadmin.Kinds() // only a name can be wrong
+	chosen, err := eventadmin.Kinds(cmp.Or(r.FormValue("kind"), all[0].Name))
+	if err != nil {
+		return err
+	}
+	return r.render("target-add", fields{"Kinds": all, "Kind": chosen[0]})
+}
+
+func addTarget(r request) error {
+	in := adminapi.AddTargetRequest{SkipTest: r.FormValue("skip-test") != "", TargetSpec: adminapi.TargetSpec{
+		Name: strings.TrimSpace(r.FormValue("target")), Kind: r.FormValue("kind"), Form: r.FormValue("form"),
+		Accounts: strings.Fields(strings.ReplaceAll(r.FormValue("account"), ",", " ")), Options: map[string]string{},
+	}}
+	for field := range r.PostForm {
+		if name, ok := strings.CutPrefix(field, "option-"); ok {
+			in.Options[name] = strings.TrimSpace(r.PostForm.Get(field))
+		}
+	}
+	added, err := adminapi.OpAddTarget.Call(r.Context(), r.admin, in)
+	if err != nil {
+		return err
+	}
+	return r.Done(web.URL("target", "target", added.Target.ID), "Added the target. Choose it in a bucket's settings.")
+}
