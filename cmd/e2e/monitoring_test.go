@@ -116,6 +116,8 @@ func TestPrometheusSeesALostDisk(t *testing.T) {
 	a.await(isHealthy)
 	s := startScraper(t, a.Admin, b.Admin, c.Admin)
 	a.console().run("bucket create photos")
+	a.console().run("events add jobs queue")
+	a.console().run("events subscribe photos jobs")
 	for _, key := range []string{"one", "two"} { // a rate needs a scrape between two requests
 		_, err := clientOf(t, a.Server).PutObject(t.Context(), "photos", key, bytes.NewReader(make([]byte, 1<<20)), 1<<20, minio.PutObjectOptions{})
 		require.NoError(t, err)

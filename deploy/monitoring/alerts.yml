@@ -235,6 +235,53 @@ groups:
         annotations:
           summary: 'Tablets will soon stop splitting.'
           runbook_url: docs/reference/alerts.md#space-runs-out
+  # Every gateway exports the figures of the whole cluster. `catena status` has the same thresholds.
+  - name: "Catena: events wait or are lost"
+    rules:
+      - alert: CatenaEventsDropped
+        expr: max by (job, namespace, target) (catena_s3_events_dropped) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'Target {{ $labels.target }} has lost {{ $value }} events.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventBacklogNearlyFull
+        expr: max by (job, namespace, target) (catena_s3_events_backlog_fill_ratio) >= 0.75
+        labels: {severity: critical}
+        annotations:
+          summary: 'Target {{ $labels.target }} is about to lose events.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventBacklogFills
+        expr: max by (job, namespace, target) (catena_s3_events_backlog_fill_ratio) >= 0.25
+        labels: {severity: warning}
+        annotations:
+          summary: 'The backlog of target {{ $labels.target }} is at {{ $value | humanizePercentage }} of its bound.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventsLate
+        expr: max by (job, namespace, target) (catena_s3_events_backlog_age_seconds) >= 3600
+        labels: {severity: warning}
+        annotations:
+          summary: 'Events have waited for target {{ $labels.target }} for {{ $value | humanizeDuration }}.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventTargetFails
+        expr: max by (job, namespace, target) (catena_s3_events_target_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Target {{ $labels.target }} takes no events.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventTargetMissing
+        expr: max by (job, namespace, target) (catena_s3_events_target_missing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A gateway lacks the target {{ $labels.target }}.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventsSetAside
+        expr: max by (job, namespace, target) (catena_s3_events_set_aside) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Target {{ $labels.target }} has refused {{ $value }} events.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
   - name: "Catena: the process needs attention"
     rules:
       - alert: CatenaTLSCertificateExpires

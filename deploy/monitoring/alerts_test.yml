@@ -85,6 +85,18 @@ tests:
       - {series: 'catena_node_kms_key_file_missing{job="catena-bad"}', values: 1+0x130}
       - {series: 'catena_node_kms_token_ending{job="catena-good"}', values: 0+0x130}
       - {series: 'catena_node_kms_token_ending{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_events_dropped{job="catena-good", target="hook:webhook"}', values: 0+0x130}
+      - {series: 'catena_s3_events_dropped{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
+      - {series: 'catena_s3_events_backlog_fill_ratio{job="catena-good", target="hook:webhook"}', values: 0.2+0x130}
+      - {series: 'catena_s3_events_backlog_fill_ratio{job="catena-bad", target="hook:webhook"}', values: 0.8+0x130}
+      - {series: 'catena_s3_events_backlog_age_seconds{job="catena-good", target="hook:webhook"}', values: 600+0x130}
+      - {series: 'catena_s3_events_backlog_age_seconds{job="catena-bad", target="hook:webhook"}', values: 0+60x130}
+      - {series: 'catena_s3_events_target_failing{job="catena-good", target="hook:webhook"}', values: 0+0x127 1+0x2}
+      - {series: 'catena_s3_events_target_failing{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
+      - {series: 'catena_s3_events_target_missing{job="catena-good", target="hook:webhook"}', values: 0+0x127 1+0x2}
+      - {series: 'catena_s3_events_target_missing{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
+      - {series: 'catena_s3_events_set_aside{job="catena-good", target="hook:webhook"}', values: 0+0x130}
+      - {series: 'catena_s3_events_set_aside{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
       - {series: 'catena_s3_provision_incomplete{job="catena-good"}', values: 0+0x130}
       - {series: 'catena_s3_provision_incomplete{job="catena-bad"}', values: 1+0x130}
       - {series: 'catena_node_file_descriptor_waits_total{job="catena-good"}', values: 5+0x130}
@@ -141,6 +153,13 @@ tests:
           - {labels: '{alertname="CatenaExpiryLate", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaExpiryFails", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaTabletsNearLimit", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventsDropped", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventBacklogNearlyFull", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventBacklogFills", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventsLate", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventTargetFails", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventTargetMissing", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventsSetAside", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaTLSCertificateExpires", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEncryptionKeyUnavailable", job="catena-bad"}', value: 1}
@@ -189,3 +208,18 @@ tests:
             exp_annotations:
               summary: Prometheus cannot scrape any node.
               runbook_url: docs/reference/alerts.md#requests-fail
+
+  - name: a filling backlog raises one warning for all gateways, long before events are lost
+    interval: 1m
+    input_series:
+      - {series: 'catena_s3_events_backlog_fill_ratio{instance="h1:9001", target="hook:webhook"}', values: 0.1 0.3}
+      - {series: 'catena_s3_events_backlog_fill_ratio{instance="h2:9001", target="hook:webhook"}', values: 0.1 0.29}
+    alert_rule_test:
+      - alertname: CatenaEventBacklogFills
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, target: "hook:webhook"}
+            exp_annotations:
+              summary: The backlog of target hook:webhook is at 30% of its bound.
+              runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - {alertname: CatenaEventBacklogNearlyFull, eval_time: 1m, exp_alerts: []}
