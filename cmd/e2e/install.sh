@@ -123,6 +123,8 @@ if [[ ${2:-} != @(gate|encryption) ]]; then
   conda caddy caddy 2.11.2
   pypi libcloud apache-libcloud==3.9.1
   node_with aws-sdk 2.1693.0
+  node_with sqs-consumer 12.0.0
+  pypi boto3-query boto3==1.26.165 # it still uses the query protocol for SQS
   hadoop 3.4.2
 fi
 if [ "${2:-}" = all ]; then

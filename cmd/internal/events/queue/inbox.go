@@ -20,8 +20,8 @@ type limits struct {
 	offered, prefetch int
 	// remembered is the number of messages whose state is kept while the pump does not offer them.
 	remembered int
-	// asideCredit is how many messages are set aside while none is deleted. If consumers fail at all messages, the rest must stay
-	// in the backlog, because a tablet drops the rows that are set aside past the subscriber's bound.
+	// asideCredit is how many messages are set aside while none is deleted. If consumers fail at all messages, the rest stay
+	// in the backlog, so that the queue resumes without an operator.
 	asideCredit int
 }
 
