@@ -42,7 +42,7 @@ arn = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attri
 
 
 def receive(using=sqs, **params):
-    params = {"MaxNumberOfMessages": 10, "VisibilityTimeout": 600, "AttributeNames": ["All"], **params}
+    params = {"MaxNumberOfMessages": 10, "VisibilityTimeout": 600, "WaitTimeSeconds": 20, "AttributeNames": ["All"], **params}
     return using.receive_message(QueueUrl=url, **params).get("Messages", [])
 
 
@@ -55,17 +55,17 @@ rule = {"QueueArn": arn, "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
 for bucket in ("inbox", "outbox"):
     s3.create_bucket(Bucket=bucket)
     s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule]})
-assert receive() == []
+assert receive(WaitTimeSeconds=0) == []
 
 # A long poll gets the first event of a key. The second follows only after a delete.
 odd = "a b+c/<\u00e9&>.txt"
 with ThreadPoolExecutor() as pool:
-    waiting = pool.submit(receive, WaitTimeSeconds=20)
+    waiting = pool.submit(receive)
     s3.put_object(Bucket="inbox", Key=odd, Body=b"x")
     s3.delete_object(Bucket="inbox", Key=odd)
     (first,) = waiting.result()
 assert event(first) == ("ObjectCreated:Put", odd)
-assert receive() == [] and depths() == (1, 1)
+assert receive(WaitTimeSeconds=0) == [] and depths() == (1, 1)
 
 sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=0)
 (again,) = receive()
