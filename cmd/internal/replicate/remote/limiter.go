@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,9 @@ const (
 	burst = 100 * time.Millisecond
 	// stepsPerSecond keeps each turn short, so that no connection is idle for long.
 	stepsPerSecond = 64
+	// A body above shortBody waits until it can have minRate, because targets end slower ones as stalled.
+	shortBody = 16 << 10
+	minRate   = 64 << 10
 )
 
 // Limiter shares a rate between requests. The zero value has no limit.
@@ -23,6 +27,9 @@ type Limiter struct {
 	mu sync.Mutex
 	// free is when all reserved bytes have been sent.
 	free time.Time
+	// bodies counts those that are admitted. Each of the waiting ones is closed in turn.
+	bodies  int64
+	waiting []chan struct{}
 }
 
 // SetRate sets the bytes a second. 0 means no limit.
@@ -33,6 +40,44 @@ func (l *Limiter) IsBusy(since time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.free.After(since)
+}
+
+// admit returns once a body of the given size may start. The caller calls end afterwards.
+func (l *Limiter) admit(ctx context.Context, size int64) (end func(), err error) {
+	if size <= shortBody || l.rate.Load() == 0 {
+		return func() {}, nil
+	}
+	turn := make(chan struct{})
+	l.changeQueue(func() { l.waiting = append(l.waiting, turn) })
+	end = func() {
+		l.changeQueue(func() {
+			if i := slices.Index(l.waiting, turn); i >= 0 {
+				l.waiting = slices.Delete(l.waiting, i, i+1)
+			} else {
+				l.bodies--
+			}
+		})
+	}
+	select {
+	case <-turn:
+		return end, nil
+	case <-ctx.Done():
+		end()
+		return nil, context.Cause(ctx)
+	}
+}
+
+// changeQueue calls change with the lock held, and then admits the bodies that have room.
+func (l *Limiter) changeQueue(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+	rate := l.rate.Load()
+	for len(l.waiting) > 0 && (rate == 0 || l.bodies < max(rate/minRate, 1)) {
+		close(l.waiting[0])
+		l.waiting = l.waiting[1:]
+		l.bodies++
+	}
 }
 
 // step returns how many of n bytes to send in one turn.

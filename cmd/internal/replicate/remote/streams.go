@@ -26,22 +26,33 @@ const (
 func isTemporary(err error) bool { return errors.Is(err, target.ErrRetry) }
 
 // Streams bounds the large bodies that are on their way to one server.
-type Streams chan struct{}
+type Streams struct {
+	slots chan struct{}
+	// Limiter is that of the transport. A body waits for it before its request is signed, because signatures expire.
+	Limiter *Limiter
+}
 
-// NewStreams returns streams that are all free.
-func NewStreams() Streams { return make(Streams, maxStreams) }
+// NewStreams returns streams that are all free, without a limit. Copies share the streams.
+func NewStreams() Streams {
+	return Streams{slots: make(chan struct{}, maxStreams), Limiter: &Limiter{}}
+}
 
 // Do calls send once a body of the given size may start.
 func (s Streams) Do(ctx context.Context, size int64, send func() error) error {
+	end, err := s.Limiter.admit(ctx, size)
+	if err != nil {
+		return err
+	}
+	defer end()
 	if size <= SmallBody {
 		return send()
 	}
 	select {
-	case s <- struct{}{}:
+	case s.slots <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer func() { <-s }()
+	defer func() { <-s.slots }()
 	return send()
 }
 

@@ -33,8 +33,9 @@ type Replication struct {
 	// The service sets the other fields.
 
 	// BucketID keeps a later bucket of the same name out of the target.
-	BucketID chain.BucketID `json:"bucket_id"`
-	Created  time.Time      `json:"created"`
+	BucketID      chain.BucketID `json:"bucket_id"`
+	BucketCreated time.Time      `json:"bucket_created"`
+	Created       time.Time      `json:"created"`
 	// Revision grows whenever everything must be compared again.
 	Revision uint64 `json:"revision"`
 	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
@@ -152,4 +153,10 @@ func (r *Replication) Normalize() error {
 
 func isWord(text string, limit int) bool {
 	return text != "" && len(text) <= limit && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
+}
+
+// IsInTheClear reports whether requests cross a network without TLS.
+func (t *Target) IsInTheClear() bool {
+	u, err := url.Parse(t.Endpoint)
+	return err == nil && u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }

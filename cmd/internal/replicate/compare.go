@@ -1,0 +1,319 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/remote"
+)
+
+const (
+	// A window ends after windowKeys keys, or after windowMarks that need work. Its position is then saved.
+	windowKeys, windowMarks = 10_000, 2_000
+	// maxMarked is the backlog above which a comparison waits. New writes then never wait behind a whole first copy.
+	maxMarked = 4_000
+	// parallelChecks is the number of keys that are asked for at once.
+	parallelChecks = 16
+	// idleRatio is how much longer than it has worked a routine comparison rests.
+	idleRatio = 4
+	// clockSlack is the largest difference between the clocks of a gateway and a tablet that the report allows for.
+	clockSlack = 2 * time.Second
+)
+
+// errOvertaken means that another gateway or a new gap has changed the comparison.
+var errOvertaken = errors.New("the comparison has been taken over")
+
+// pairs merges the listings of both sides after a key. plan.Pair.Here has the versions at the target.
+func (c *copier) pairs(ctx context.Context, after string) iter.Seq2[plan.Pair, error] {
+	prefix := c.Rules.Prefix()
+	return plan.Merge(c.source.List(ctx, prefix, after), c.store.List(ctx, prefix, after))
+}
+
+// finding is the result of examining a key.
+type finding struct {
+	// difference is empty if both sides agree.
+	difference string
+	state      keyState
+}
+
+// isLoss reports whether the key differs, and no change row accounts for that.
+func (f finding) isLoss() bool { return f.difference != "" && f.state == keySettled }
+
+// examine compares a key as it is now. A write makes the sides differ for a moment, so a difference must be seen twice without a row.
+func (c *copier) examine(ctx context.Context, feed tablet.FeedID, key string) (f finding, err error) {
+	for range 2 {
+		versions, err := c.versions(ctx, key)
+		if err != nil {
+			return f, err
+		}
+		if f.difference, err = c.store.Inspect(ctx, key, versions); err == nil && f.difference == "" {
+			return f, nil
+		}
+		state, reason, stateErr := c.service.stateOf(ctx, feed, key)
+		switch {
+		case stateErr != nil:
+			return f, local.Error{Cause: stateErr}
+		case state == keyFailed:
+			return finding{difference: reason, state: state}, nil
+		case err != nil:
+			return f, err
+		case state == keyPending:
+			return finding{difference: f.difference, state: state}, nil
+		}
+	}
+	return f, nil
+}
+
+// concernsKey reports whether a failure to examine a key leaves hope for the others.
+func (c *copier) concernsKey(ctx context.Context, err error) bool {
+	_, isLocal := errors.AsType[local.Error](err)
+	return !isLocal && ctx.Err() == nil && c.prepare(ctx, recheckAfter) == nil
+}
+
+// compare starts or resumes a comparison, and marks the keys that differ.
+func (c *copier) compare(ctx context.Context, feed tablet.FeedID) error {
+	s := c.service
+	if c.Revision > 1 { // a gateway with older rules may still drop rows, which would count as pending
+		if err := retry.Sleep(ctx, time.Until(c.started.Add(staleAfter))); err != nil {
+			return err
+		}
+	}
+	p, err := c.beginPass(ctx, feed)
+	hadGap := p.Gap != ""
+	for err == nil && p.Pass != nil && c.isActive() && s.isInCharge(c.BucketID) {
+		c.observe(&p)
+		w := &window{copier: c, feed: feed, from: p, pass: *p.Pass}
+		began := time.Now()
+		p, err = w.run(ctx)
+		hadGap = hadGap || w.hasLoss
+		if err != nil || p.Pass == nil {
+			break
+		}
+		if len(w.marks) > 0 {
+			err = c.awaitRoom(ctx, p.MarkedAt)
+		} else if !p.Pass.IsUrgent && p.Gap == "" {
+			err = retry.Sleep(ctx, idleRatio*time.Since(began))
+		}
+	}
+	if errors.Is(err, errOvertaken) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("compare both sides: %w", err)
+	}
+	c.observe(&p)
+	if hadGap && p.Gap == "" { // all that is missing has a row now, so expiry can go on
+		return s.subscribe(ctx, c.source, c.ID)
+	}
+	return nil
+}
+
+// beginPass returns the progress with a comparison. All later writes are recorded by then.
+func (c *copier) beginPass(ctx context.Context, feed tablet.FeedID) (progress, error) {
+	if current, err := c.feed(ctx); err != nil || current != feed {
+		return progress{}, errors.Join(err, errOvertaken)
+	}
+	isEmpty := true
+	for _, err := range c.store.List(ctx, c.Rules.Prefix(), "") {
+		if err != nil {
+			return progress{}, err
+		}
+		isEmpty = false
+		break
+	}
+	return c.service.changeProgress(ctx, c.ID, func(p *progress) error {
+		if p.Subscriber != feed.Subscriber || p.Revision != c.Revision {
+			return errOvertaken
+		}
+		if p.Pass == nil {
+			started := adminapi.Comparison{Started: time.Now().UTC()}
+			p.Pass = &pass{Comparison: started, Request: p.Requests, IsDeep: p.WantsDeep, IsUrgent: p.isRequested(), WasEmpty: isEmpty}
+			p.WantsDeep = false
+		}
+		return nil
+	})
+}
+
+// awaitRoom returns once the backlog is short, or has only rows that came after the last marks.
+func (c *copier) awaitRoom(ctx context.Context, markedAt time.Time) error {
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, c.service.cfg.CheckEvery/10) {
+		b, err := c.backlog(ctx)
+		if err != nil || b == nil || b.Rows < maxMarked || time.UnixMilli(b.Oldest).After(markedAt) {
+			return err
+		}
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// window is one step of a comparison. It can be repeated.
+type window struct {
+	*copier
+	feed tablet.FeedID
+	// from is the progress before it, and pass the comparison after it.
+	from progress
+	pass pass
+	// suspects need a closer look, and surplus has versions to prune.
+	suspects []string
+	surplus  []remote.Task
+
+	marking sync.Mutex
+	marks   []string
+	hasLoss bool
+}
+
+func (w *window) run(ctx context.Context) (progress, error) {
+	isLast, err := w.scan(ctx)
+	if err != nil {
+		return progress{}, err
+	}
+	if err := w.examineAll(ctx); err != nil {
+		return progress{}, err
+	}
+	if w.hasLoss && w.from.Gap == "" {
+		if err := w.openGap(ctx); err != nil {
+			return progress{}, err
+		}
+	}
+	if err := w.service.cfg.Backend.MarkChanged(ctx, w.feed, w.marks); err != nil {
+		return progress{}, err
+	}
+	return w.change(ctx, func(p *progress) {
+		p.Pass = new(w.pass)
+		if len(w.marks) > 0 {
+			p.MarkedAt = time.Now().UTC()
+		}
+		if isLast {
+			p.IsPruned = w.Prune
+			p.finish(time.Now().UTC())
+		}
+	})
+}
+
+// change changes the progress if the comparison is still where the window began.
+func (w *window) change(ctx context.Context, change func(*progress)) (progress, error) {
+	from := w.from.Pass
+	return w.service.changeProgress(ctx, w.ID, func(p *progress) error {
+		if p.Pass == nil || !p.Pass.Started.Equal(from.Started) || p.Pass.After != from.After {
+			return errOvertaken
+		}
+		change(p)
+		return nil
+	})
+}
+
+// openGap records that the copy is not complete. The rest of this comparison closes the gap.
+func (w *window) openGap(ctx context.Context) error {
+	_, err := w.change(ctx, func(p *progress) {
+		p.Gap, p.GapRequest = gapLost, max(p.GapRequest, p.Pass.Request)
+	})
+	if err != nil {
+		return err
+	}
+	return w.reportLoss(ctx)
+}
+
+// scan reads the listings, and reports whether they have ended.
+func (w *window) scan(ctx context.Context) (isLast bool, err error) {
+	select {
+	case w.link.comparing <- struct{}{}:
+		defer func() { <-w.link.comparing }()
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	}
+	scrutiny := remote.Scrutiny{IsDeep: w.pass.IsDeep}
+	if last := w.from.Last; last != nil {
+		scrutiny.CheckedUpTo = last.Started
+	}
+	keys := 0
+	for pair, err := range w.pairs(ctx, w.pass.After) {
+		if err != nil {
+			return false, err
+		}
+		if keys == windowKeys || len(w.marks)+len(w.suspects)+len(w.surplus) >= windowMarks {
+			return false, nil
+		}
+		keys++
+		w.pass.After = pair.Key
+		if w.Rules.Covers(pair.Key) {
+			w.add(pair, scrutiny)
+		}
+	}
+	return true, nil
+}
+
+func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
+	w.pass.Keys++
+	if w.Prune && !w.from.IsPruned && w.Target.IsCatena {
+		if t := surplusOf(pair); len(t.Removed) > 0 {
+			w.surplus = append(w.surplus, t)
+		}
+	}
+	if len(pair.Source) == 0 {
+		w.pass.OnlyThere++
+		return
+	}
+	if copies := w.store.Copies(pair.Source); len(copies) > 0 && (w.pass.Sample == "" || copies[0].Modified.Before(w.pass.SampleDate)) {
+		w.pass.Sample, w.pass.SampleDate = pair.Key, copies[0].Modified
+	}
+	switch {
+	case !w.store.Screen(pair, scrutiny):
+	case len(pair.Here) == 0 && w.from.Gap != "": // the copy counts as incomplete anyway, so a needless mark does no harm
+		w.marks = append(w.marks, pair.Key)
+		w.pass.Differences++
+	default:
+		w.suspects = append(w.suspects, pair.Key)
+	}
+}
+
+func surplusOf(pair plan.Pair) remote.Task {
+	t := remote.Task{Key: pair.Key}
+	for _, v := range plan.NewHistory(pair).Unlisted() {
+		t.Removed = append(t.Removed, v.ID)
+	}
+	return t
+}
+
+func (w *window) examineAll(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelChecks)
+	for _, key := range w.suspects {
+		g.Go(func() error {
+			f, err := w.examine(ctx, w.feed, key)
+			if err != nil && !w.concernsKey(ctx, err) {
+				return err
+			}
+			w.marking.Lock()
+			defer w.marking.Unlock()
+			if err != nil || f.isLoss() { // the copier reports a key that cannot be checked
+				w.marks = append(w.marks, key)
+			}
+			if err == nil && f.isLoss() {
+				w.hasLoss = true
+				w.pass.Differences++
+			}
+			return nil
+		})
+	}
+	for _, t := range w.surplus {
+		g.Go(func() error {
+			if err := w.sync(ctx, t); !isLasting(err) { // what the target has locked stays
+				return err
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}

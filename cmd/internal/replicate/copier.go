@@ -1,0 +1,319 @@
+package replicate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/events/pump"
+	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/foreign"
+	"catena/cmd/internal/replicate/history"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/remote"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/objects"
+)
+
+const (
+	// maxFailures is how often a key may fail while others succeed. It is then set aside, so that the report lists it.
+	maxFailures = 8
+	// recheckAfter bounds how often failures lead to a check of the whole target.
+	recheckAfter = time.Second
+)
+
+// copier does this gateway's work for one state of a replication's record.
+type copier struct {
+	record
+	*ledger
+	service *Service
+	// history is that of the cluster at the copier's start.
+	history string
+	started time.Time
+	ctx     context.Context
+	stop    context.CancelFunc
+
+	source local.Bucket
+	// store is nil if err is set.
+	store remote.Store
+	link  link
+	pacer *pacer
+
+	// checking is full while the target is checked. checked is the last result.
+	checking chan struct{}
+	checked  atomic.Pointer[check]
+	// emptyUntil is the time in ms up to which keys were marked for a target that was empty.
+	emptyUntil atomic.Int64
+
+	troubles struct {
+		sync.Mutex
+		byKind [troubleKinds]*trouble
+		// key is the one that has the keyTrouble.
+		key    string
+		logged time.Time
+	}
+}
+
+// check is the result of preparing the target. It is immutable.
+type check struct {
+	at     time.Time
+	bucket objects.Bucket
+	err    error
+}
+
+// startCopier returns the copier for a record. previous is the one that it replaces, or nil.
+func (s *Service) startCopier(r record, history string, previous *copier) *copier {
+	c := &copier{
+		record: r, ledger: newLedger(), service: s, history: history, started: time.Now(),
+		source: s.bucketOf(&r.Replication), pacer: newPacer(), checking: make(chan struct{}, 1),
+	}
+	if previous != nil && previous.Created.Equal(r.Created) && previous.history == history {
+		c.ledger = previous.ledger
+	}
+	c.ctx, c.stop = context.WithCancel(s.ctx)
+	c.checked.Store(&check{})
+	if c.err == nil {
+		c.err = c.connect()
+	}
+	switch {
+	case c.err != nil:
+		s.cfg.Logger.Error("cannot use the record of a replication", "id", r.ID, "bucket", r.Bucket, "err", c.err)
+	case c.History != history:
+		s.cfg.Logger.Warn("replication is paused after a recovery; see `catena replicate status`", "bucket", r.Bucket, "target", r.Target.URL())
+	}
+	if c.err == nil {
+		s.spawn(func() { (&watcher{copier: c}).run(c.ctx) })
+	}
+	return c
+}
+
+func (c *copier) connect() error {
+	a, err := c.service.access(c.Replication, c.secret())
+	if err != nil {
+		return err
+	}
+	c.link = a.link
+	a.streams.Limiter.SetRate(c.Bandwidth)
+	dial := c.service.cfg.DialPeer
+	switch {
+	case !c.Target.IsCatena:
+		c.store, err = foreign.New(a.Access, c.source, a.streams)
+	case dial == nil:
+		err = errors.New("this server cannot replicate to a Catena")
+	default:
+		c.store = &history.Store{Peer: dial(a.Access), Source: c.source, Rules: c.Rules, Streams: a.streams, CopiesACLs: c.Site != ""}
+	}
+	return err
+}
+
+func (c *copier) isOf(e registry.Entry) bool {
+	return bytes.Equal(e.Public, c.entry.Public) && bytes.Equal(e.Secret, c.entry.Secret) && (e.Err == nil) == (c.entry.Err == nil)
+}
+
+// isActive reports whether the copier may write to the target. It does not wait for the next refresh to notice a recovery.
+func (c *copier) isActive() bool {
+	hasRules := slices.ContainsFunc(c.Rules, func(r rule.Rule) bool { return !r.IsDisabled })
+	return c.err == nil && !c.IsPaused && hasRules && c.ctx.Err() == nil && !c.service.isHeld(&c.Replication)
+}
+
+// prepare returns the result of a check of the target that is at most maxAge old. A failure is checked again sooner.
+func (c *copier) prepare(ctx context.Context, maxAge time.Duration) error {
+	oldest := time.Now().Add(-maxAge)
+	isValid := func(k *check) bool { return k.at.After(oldest) && (k.err == nil || time.Since(k.at) < recheckAfter) }
+	if last := c.checked.Load(); isValid(last) {
+		return last.err
+	}
+	select {
+	case c.checking <- struct{}{}:
+		defer func() { <-c.checking }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	last := c.checked.Load()
+	if isValid(last) {
+		return last.err
+	}
+	bounded, cancel := context.WithTimeout(ctx, c.service.timeout())
+	defer cancel()
+	bucket, err := c.source.Describe(bounded)
+	if errors.Is(err, local.ErrGone) { // its last deletions are still followed
+		bucket, err = last.bucket, nil
+		bucket.Name, bucket.ID, bucket.Created = c.Bucket, c.BucketID, c.BucketCreated
+	}
+	if err != nil {
+		return err
+	}
+	err = c.store.Prepare(bounded, bucket)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	c.checked.Store(&check{at: time.Now(), bucket: bucket, err: err})
+	c.setTrouble(targetTrouble, "", err)
+	if err != nil {
+		c.with(func() { c.wantsComparison = true }) // it may come back with less
+	}
+	return err
+}
+
+// handle implements pump.Handler for the rows of one key.
+func (c *copier) handle(ctx context.Context, _ *tablet.Feed, changes []tablet.Change) []error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	err := c.copyKey(ctx, c.taskOf(changes))
+	if err == nil {
+		err = c.ctx.Err() // newer rules may want more
+	}
+	if err == nil {
+		return nil
+	}
+	return slices.Repeat([]error{err}, len(changes))
+}
+
+func (c *copier) taskOf(changes []tablet.Change) remote.Task {
+	t := remote.Task{Key: changes[0].Key, IsNew: !c.hasDoubt(changes[0].Key)}
+	for i := range changes {
+		change := &changes[i]
+		if change.Kind&tablet.Removals != 0 {
+			t.Removed = append(t.Removed, change.VersionID)
+		}
+		isMissing := change.Kind == tablet.ChangeMarked && change.Time <= c.emptyUntil.Load()
+		t.IsNew = t.IsNew && (isMissing || change.Kind&tablet.Creations != 0 && !change.IsImport)
+	}
+	return t
+}
+
+// copyKey returns a result for the pump.
+func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
+	if !c.Rules.Covers(t.Key) {
+		return nil
+	}
+	if err := c.prepare(ctx, 2*c.service.cfg.CheckEvery); err != nil {
+		return pump.Away(err)
+	}
+	if err := c.pacer.wait(ctx); err != nil {
+		return err
+	}
+	started := time.Now()
+	err := c.sync(ctx, t)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		c.service.metrics.countFailure(&c.Replication)
+		return c.classify(ctx, t.Key, started, err)
+	}
+	c.countSuccess(t.Key)
+	c.setTrouble(keyTrouble, t.Key, nil)
+	return nil
+}
+
+// classify decides whether a failure concerns the key for good, the key for now, or the whole target.
+func (c *copier) classify(ctx context.Context, key string, started time.Time, err error) error {
+	setAside := func() error {
+		c.setTrouble(keyTrouble, key, nil)
+		return pump.SetAside(errors.New(scrub(err, c.secret())))
+	}
+	if isLasting(err) {
+		return setAside()
+	}
+	if _, isLocal := errors.AsType[local.Error](err); !isLocal {
+		if err := c.prepare(ctx, recheckAfter); err != nil {
+			return pump.Away(err)
+		}
+		if !isAny(err, target.ErrRetry, target.ErrFull, target.ErrNotFound, target.ErrMismatch, target.ErrSuperseded, target.ErrNotMigrating, remote.ErrFenced) {
+			return setAside() // the target works, and denies this key
+		}
+		c.pacer.slowDown(started)
+	}
+	if c.countFailure(key) >= maxFailures {
+		return setAside()
+	}
+	c.setTrouble(keyTrouble, key, fmt.Errorf("%q: %w", key, err))
+	return err
+}
+
+// isLasting reports whether an error concerns one key, and repeating does not help.
+func isLasting(err error) bool {
+	return isAny(err, local.ErrUnreadable, target.ErrUnacceptable, target.ErrLocked)
+}
+
+func isAny(err error, kinds ...error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+}
+
+// scrub returns the text of an error without a secret that a target may have echoed.
+func scrub(err error, secret string) string {
+	if len(secret) < 8 { // it would match ordinary words
+		return err.Error()
+	}
+	return strings.ReplaceAll(err.Error(), secret, "***")
+}
+
+func (c *copier) versions(ctx context.Context, key string) ([]plan.Version, error) {
+	return c.source.Versions(ctx, key, !c.Target.IsCatena && !c.Rules.HasTags())
+}
+
+// sync makes the target agree with the versions that a key has now.
+func (c *copier) sync(ctx context.Context, t remote.Task) error {
+	unlock, err := c.lock(ctx, t.Key)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if t.Versions, err = c.versions(ctx, t.Key); err != nil {
+		return err
+	}
+	if !c.isActive() { // the versions may be those after a recovery
+		return local.Error{Cause: errors.New("the replication is paused")}
+	}
+	if c.hasOutgrown(t.Versions) {
+		if err := c.prepare(ctx, 0); err != nil {
+			return err
+		}
+	}
+	work, err := c.store.Sync(ctx, t)
+	c.count(work)
+	every := c.service.cfg.CheckEvery
+	switch {
+	case isLasting(err):
+	case err != nil: // a request that has timed out may still land
+		c.addDoubt(t.Key, t.Versions, 3*every, 30*every)
+	case work.HasWritten:
+		c.pacer.speedUp()
+		// Another gateway may have sent a newer state, which this write has then replaced.
+		if now, err := c.versions(ctx, t.Key); err != nil || !slices.EqualFunc(now, t.Versions, isSameVersion) {
+			c.addDoubt(t.Key, t.Versions, every/5)
+		}
+	}
+	return err
+}
+
+func isSameVersion(a, b plan.Version) bool {
+	return a.ID == b.ID && plan.Difference(a, b) == "" && a.Attributes.Equal(b.Attributes)
+}
+
+// hasOutgrown reports whether versions need versioning or object lock, which the bucket lacked when the target was prepared.
+func (c *copier) hasOutgrown(versions []plan.Version) bool {
+	b := &c.checked.Load().bucket
+	return slices.ContainsFunc(versions, func(v plan.Version) bool {
+		return b.Versioning == objects.Unversioned && (v.Marker || v.ID != plan.NullID) || !b.Lock.Enabled && (v.Hold || v.LockMode != "")
+	})
+}
+
+func (c *copier) count(work remote.Work) {
+	if work.Objects > 0 {
+		c.with(func() { c.copied.Add(adminapi.Tally{Objects: work.Objects, Bytes: work.Bytes}) })
+		c.service.metrics.countCopied(&c.Replication, work)
+	}
+}

@@ -1,0 +1,112 @@
+package foreign
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/local"
+)
+
+// maxResponse bounds the documents that are not listings.
+const maxResponse = 1 << 20
+
+// fullCodes are those with which stores refuse a write for lack of space. It is read-only.
+var fullCodes = []string{
+	"InsufficientStorage", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "QuotaExceeded", "BucketQuotaExceeded", "cap_exceeded",
+}
+
+// failure is an error of the target with its kind from package target.
+type failure struct{ cause, kind error }
+
+func (f failure) Error() string   { return f.cause.Error() }
+func (f failure) Unwrap() []error { return []error{f.cause, f.kind} }
+
+// classify adds its kind to an error of the client. A refusal of the keys has none.
+func classify(err error) error {
+	_, isLocal := errors.AsType[local.Error](err)
+	_, isUnmovable := errors.AsType[source.Unmovable](err)
+	switch e := source.AsError(err); {
+	case err == nil, isLocal:
+		return err
+	case e.Status/100 == 3:
+		return fmt.Errorf("the target redirects the request (%d), and no redirect is followed; use the address of the bucket's region", e.Status)
+	case e.Status == http.StatusInsufficientStorage, slices.Contains(fullCodes, e.Code):
+		return failure{err, target.ErrFull}
+	case e.Status == http.StatusNotFound, errors.Is(err, source.ErrChanged):
+		return failure{err, target.ErrNotFound}
+	case e.Code == "BadDigest":
+		return failure{err, target.ErrMismatch}
+	case isUnmovable:
+		return failure{err, target.ErrUnacceptable}
+	case source.IsTemporary(err), e.Status == http.StatusConflict, e.Code == "IncompleteBody", e.Code == "RequestTimeTooSkewed":
+		return failure{err, target.ErrRetry}
+	case e.Status == http.StatusForbidden, e.Status == http.StatusUnauthorized:
+		return err
+	}
+	return failure{err, target.ErrUnacceptable}
+}
+
+// isRefusal reports whether the target has understood a request, and will not do it.
+func isRefusal(err error) bool {
+	e := source.AsError(err)
+	return e.Status >= 400 && !errors.Is(err, target.ErrRetry) && !errors.Is(err, target.ErrFull)
+}
+
+// send makes a request to the bucket, and decodes the response into document unless that is nil.
+func (s *Store) send(ctx context.Context, r source.Request, document any) (http.Header, error) {
+	r.Bucket = s.target.Bucket
+	if r.Header == nil {
+		r.Header = http.Header{}
+	}
+	r.Header.Set("User-Agent", "catena-replicate")
+	if len(r.Body) > 0 {
+		sum := md5.Sum(r.Body)
+		setMD5(r.Header, sum[:])
+	}
+	res, err := s.client.Send(ctx, r)
+	if e := source.AsError(err); e.Status/100 == 2 {
+		return e.Header, nil
+	}
+	if err != nil {
+		return source.AsError(err).Header, classify(err)
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
+	if err != nil || document == nil {
+		return res.Header, classify(err)
+	}
+	// The completion of an upload can fail after the status has been sent.
+	var late struct {
+		XMLName       xml.Name `xml:"Error"`
+		Code, Message string
+	}
+	if xml.Unmarshal(text, &late) == nil {
+		return res.Header, classify(&source.Error{Status: http.StatusInternalServerError, Code: late.Code, Message: late.Message})
+	}
+	if err := xml.Unmarshal(text, document); err != nil {
+		return res.Header, classify(fmt.Errorf("not a valid response of S3: %w", err))
+	}
+	return res.Header, nil
+}
+
+// putDocument replaces a subresource of a key, or of the bucket if the key is empty.
+func (s *Store) putDocument(ctx context.Context, key, subresource string, document any) error {
+	body, err := xml.Marshal(document)
+	if err != nil {
+		return err
+	}
+	_, err = s.send(ctx, source.Request{Method: http.MethodPut, Key: key, Query: url.Values{subresource: {""}}, Body: body}, nil)
+	return err
+}
+
+func setMD5(h http.Header, sum []byte) { h.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum)) }

@@ -1,0 +1,301 @@
+package foreign
+
+import (
+	"context"
+	"crypto/md5"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/objects"
+)
+
+const (
+	probeText = "Catena has written this object to test what the store can keep. You can delete it.\n"
+	// probeRetention overrides the default retention of the bucket, so that the probe can remove its objects.
+	probeRetention = 3 * time.Second
+	// redirectHeader is tried alone, because some stores refuse it.
+	redirectHeader = "x-amz-website-redirect-location"
+)
+
+// probeHeaders is read-only.
+var probeHeaders = map[string]string{
+	"cache-control": "max-age=1", "content-disposition": "inline", "content-encoding": "br", "content-language": "en",
+	"content-type": "text/x-probe", "expires": "Wed, 21 Oct 2065 07:28:00 GMT",
+}
+
+// ErrLoop means that what is written to the target arrives in the source.
+var ErrLoop = errors.New("the target is the bucket itself, so each copy would be copied again")
+
+// Findings is the result of Probe.
+type Findings struct {
+	Features rule.Features
+	// Notes has a sentence for each thing that the target cannot keep, and for what the probe has done.
+	Notes []string
+}
+
+// probe writes objects under one key of its own, and removes them again.
+type probe struct {
+	*Store
+	Findings
+	key string
+	// written has the version ids of its objects. An id is empty without versioning.
+	written []string
+	// retainedUntil is when all of them can be removed.
+	retainedUntil time.Time
+}
+
+// Probe tries all that replication needs. It creates a missing bucket, and fails if the keys lack a right.
+func (s *Store) Probe(ctx context.Context, from objects.Bucket) (Findings, error) {
+	p := &probe{Store: s, key: s.rules.Prefix() + ".catena-probe-" + rand.Text()}
+	if enabled := s.rules.Enabled(); len(enabled) > 0 { // the keys may be limited to the prefixes of the rules
+		p.key = enabled[0].Prefix[:min(len(enabled[0].Prefix), 900)] + ".catena-probe-" + rand.Text()
+	}
+	if err := p.prepare(ctx, from); err != nil {
+		return Findings{}, err
+	}
+	err := p.run(ctx, from)
+	p.cleanUp(ctx)
+	return p.Findings, err
+}
+
+func (p *probe) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+func (p *probe) prepare(ctx context.Context, from objects.Bucket) error {
+	err := p.readState(ctx, from)
+	if errors.Is(err, target.ErrNotFound) {
+		p.note("The bucket %s did not exist at the target, and was created.", p.target.Bucket)
+		err = p.Prepare(ctx, from)
+	}
+	if err != nil {
+		return err
+	}
+	if !from.Lock.Enabled { // the target may have a default retention all the same
+		from.Lock.Enabled = true
+		_ = p.readState(ctx, from) // the keys need no right for this
+	}
+	for _, err := range p.List(ctx, p.key, "") {
+		if err != nil {
+			return fmt.Errorf("%w (s3:ListBucket)", err)
+		}
+	}
+	return nil
+}
+
+func (p *probe) run(ctx context.Context, from objects.Bucket) error {
+	p.Features.HasVersions = p.state.Load().hasVersions
+	for _, step := range []func(context.Context, objects.Bucket) error{p.tryHeaders, p.tryLoop, p.tryTags, p.tryEncryption, p.tryLock, p.tryDelete} {
+		if err := step(ctx, from); err != nil {
+			return err
+		}
+	}
+	p.note("The target is not a Catena that accepts replicas. It gets the current version of each key, with its own dates and version ids.")
+	return nil
+}
+
+// put writes an object, and returns what the target then has.
+func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Version, http.Header, error) {
+	h := http.Header{}
+	for name, value := range headers {
+		h.Set(name, value)
+	}
+	r := source.Request{Method: http.MethodPut, Key: p.key, Header: h.Clone(), Body: []byte(probeText)}
+	if state := p.state.Load(); state.hasLock {
+		p.retainedUntil = time.Now().Add(probeRetention + 2*time.Second)
+		setRetention(r.Header, objects.Governance.String(), time.Now().Add(state.offset+probeRetention))
+	}
+	response, err := p.send(ctx, r, nil)
+	if p.HasLock() && isRefusal(err) { // tryLock reports a missing right if it matters
+		r.Header = h
+		response, err = p.send(ctx, r, nil)
+	}
+	if err != nil {
+		return plan.Version{}, nil, fmt.Errorf("write an object (s3:PutObject): %w", err)
+	}
+	p.written = append(p.written, response.Get("X-Amz-Version-Id"))
+	v, response, err := p.bucket.Head(ctx, p.key)
+	if err != nil {
+		return v, nil, fmt.Errorf("read an object (s3:GetObject): %w", classify(err))
+	}
+	return v, response, nil
+}
+
+func (p *probe) tryHeaders(ctx context.Context, _ objects.Bucket) error {
+	sent := maps.Clone(probeHeaders)
+	sent[stampHeader], sent[redirectHeader] = "probe", "/probe"
+	v, _, err := p.put(ctx, sent)
+	if isRefusal(err) {
+		delete(sent, redirectHeader)
+		v, _, err = p.put(ctx, sent)
+	}
+	if isRefusal(err) { // a policy may demand encryption
+		return p.explainRefusal(ctx, err)
+	}
+	if err != nil {
+		return err
+	}
+	if v.Headers[stampHeader] != sent[stampHeader] {
+		return errors.New("the target does not keep the metadata of objects")
+	}
+	sum := md5.Sum([]byte(probeText))
+	p.Features.HasMD5 = v.ETag == hex.EncodeToString(sum[:])
+	if v.Encryption != "" {
+		p.Features.Encryption = rule.EncryptsByDefault
+	}
+	var lost []string
+	for _, name := range append(slices.Sorted(maps.Keys(probeHeaders)), redirectHeader) {
+		if v.Headers[name] == sent[name] && sent[name] != "" {
+			p.Features.Headers = append(p.Features.Headers, name)
+		} else {
+			lost = append(lost, name)
+		}
+	}
+	if len(lost) > 0 {
+		p.note("The target does not keep these headers: %s.", strings.Join(lost, ", "))
+	}
+	return nil
+}
+
+func (p *probe) explainRefusal(ctx context.Context, refusal error) error {
+	if _, _, err := p.put(ctx, map[string]string{encryptionHeader: "AES256"}); err == nil {
+		return fmt.Errorf("%w; if the bucket's policy demands the header for encryption, use its default encryption instead", refusal)
+	}
+	return refusal
+}
+
+func (p *probe) tryLoop(ctx context.Context, from objects.Bucket) error {
+	versions, err := p.source.Versions(ctx, p.key, true)
+	if err != nil {
+		return err
+	}
+	if len(versions) > 0 {
+		return ErrLoop
+	}
+	var config struct {
+		Buckets []string `xml:"Rule>Destination>Bucket"`
+	}
+	_, _ = p.send(ctx, source.Request{Query: url.Values{"replication": {""}}}, &config) // few stores have it
+	if slices.ContainsFunc(config.Buckets, func(arn string) bool { return strings.HasSuffix(arn, ":"+from.Name) }) {
+		return fmt.Errorf("the target replicates to a bucket named %s, and two-way replication is not supported; remove that rule there", from.Name)
+	}
+	return nil
+}
+
+func (p *probe) tryTags(ctx context.Context, _ objects.Bucket) error {
+	v, response, err := p.put(ctx, map[string]string{"X-Amz-Tagging": "probe=1"})
+	if err == nil {
+		err = classify(p.bucket.ReadTags(ctx, v))
+	}
+	switch {
+	case err != nil && !isRefusal(err):
+		return err
+	case source.AsError(err).Status == http.StatusForbidden:
+		p.note("Tags are not copied, because the keys lack s3:PutObjectTagging or s3:GetObjectTagging.")
+	case err != nil || v.Tags["probe"] != "1":
+		p.note("Tags are not copied, because the target does not keep them.")
+	default:
+		p.Features.HasTags, p.Features.CountsTags = true, countsTags(response)
+	}
+	return nil
+}
+
+func (p *probe) tryEncryption(ctx context.Context, _ objects.Bucket) error {
+	for _, algorithm := range []string{"AES256", "aws:kms"} {
+		if p.Features.Encryption != "" {
+			return nil
+		}
+		v, _, err := p.put(ctx, map[string]string{encryptionHeader: algorithm})
+		if err != nil && source.AsError(err).Status == 0 { // stores without a KMS use all kinds of status
+			return err
+		}
+		if err == nil && v.Encryption != "" {
+			p.Features.Encryption = algorithm
+		}
+	}
+	if p.Features.Encryption == "" {
+		p.note("The target cannot encrypt. Objects that are encrypted here are not copied, and are listed as failed.")
+	}
+	return nil
+}
+
+func (p *probe) tryLock(ctx context.Context, from objects.Bucket) error {
+	if !from.Lock.Enabled {
+		return nil
+	}
+	if !p.HasLock() {
+		p.note("The target's bucket has no object lock, so the copies have no retention and no legal hold.")
+		return nil
+	}
+	there, _, err := p.put(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if there.LockMode == "" || time.Until(there.RetainUntil) > time.Hour {
+		return errors.New("the bucket has object lock, and the keys lack s3:PutObjectRetention or s3:GetObjectRetention at the target")
+	}
+	if err := p.putHold(ctx, p.key, false); err != nil {
+		return fmt.Errorf("set a legal hold (s3:PutObjectLegalHold): %w", err)
+	}
+	if _, err := p.send(ctx, source.Request{Key: p.key, Query: url.Values{"legal-hold": {""}}}, nil); err != nil {
+		return fmt.Errorf("read a legal hold (s3:GetObjectLegalHold): %w", err)
+	}
+	return nil
+}
+
+func (p *probe) tryDelete(ctx context.Context, from objects.Bucket) error {
+	hasVersions := p.Features.HasVersions
+	followsMarkers := from.Versioning != objects.Unversioned && slices.ContainsFunc(p.rules.Enabled(), func(r rule.Rule) bool { return !r.SkipMarkers })
+	response, err := p.send(ctx, source.Request{Method: http.MethodDelete, Key: p.key}, nil)
+	switch {
+	case err != nil && (!isRefusal(err) || p.rules.HasDeletes() || followsMarkers && hasVersions):
+		return fmt.Errorf("delete an object (s3:DeleteObject), which the rule needs to follow deletions or delete markers: %w", err)
+	case err == nil:
+		p.written = append(p.written, response.Get("X-Amz-Version-Id"))
+	}
+	switch {
+	case hasVersions && p.rules.HasDeletes():
+		p.note("The target's bucket has versioning, so a deletion only adds a marker there. Its lifecycle rules must remove old versions.")
+	case !hasVersions && followsMarkers && !p.rules.HasDeletes():
+		p.note("The target's bucket has no versioning, so an overwrite replaces the copy, and delete markers are not followed.")
+	case !hasVersions:
+		p.note("The target's bucket has no versioning, so an overwrite replaces the copy.")
+	}
+	return nil
+}
+
+func (p *probe) cleanUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*probeRetention)
+	defer cancel()
+	if len(p.written) == 0 || retry.Sleep(ctx, time.Until(p.retainedUntil)) != nil {
+		return
+	}
+	var failed error
+	for _, id := range slices.Compact(p.written) {
+		r := source.Request{Method: http.MethodDelete, Key: p.key, Query: url.Values{}}
+		if id != "" {
+			r.Query.Set("versionId", id)
+		} else if p.Features.HasVersions {
+			continue
+		}
+		if _, err := p.send(ctx, r, nil); err != nil && !errors.Is(err, target.ErrNotFound) {
+			failed = err
+		}
+	}
+	if failed != nil {
+		p.note("The probe could not remove its object %s: %v.", p.key, failed)
+	}
+}

@@ -1,0 +1,207 @@
+package foreign
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/remote"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/objects"
+)
+
+const enabled = "Enabled"
+
+// Store implements remote.Store.
+type Store struct {
+	source  local.Bucket
+	target  rule.Target
+	rules   rule.Rules
+	streams remote.Streams
+	client  *source.Client
+	bucket  *source.Bucket
+	state   atomic.Pointer[bucketState]
+	// hasOtherETags is set once the target has returned another ETag than the version has here.
+	hasOtherETags atomic.Bool
+	// hasStoredPlaintext is set once the target has ignored a request to encrypt.
+	hasStoredPlaintext atomic.Bool
+}
+
+// bucketState is what Prepare has last seen. It is immutable.
+type bucketState struct {
+	hasVersions, hasLock bool
+	// offset is how far the target's clock is ahead.
+	offset time.Duration
+}
+
+// New returns a store. It sends no request.
+func New(a remote.Access, from local.Bucket, streams remote.Streams) (*Store, error) {
+	t := a.Replication.Target
+	endpoint, err := url.Parse(t.Endpoint)
+	if err != nil {
+		return nil, err
+	}
+	client := source.New(source.Config{URL: endpoint, Access: t.AccessKey, Secret: a.Secret, Region: t.Region, Transport: a.Transport, Role: "target"})
+	s := &Store{source: from, target: t, rules: a.Replication.Rules, streams: streams, client: client, bucket: client.Current(t.Bucket)}
+	s.state.Store(&bucketState{})
+	return s, nil
+}
+
+// HasLock reports whether the bucket had object lock at the last Prepare.
+func (s *Store) HasLock() bool { return s.state.Load().hasLock }
+
+type versioning struct {
+	XMLName xml.Name `xml:"VersioningConfiguration"`
+	Status  string
+}
+
+// Prepare implements remote.Store.
+func (s *Store) Prepare(ctx context.Context, from objects.Bucket) error {
+	err := s.readState(ctx, from)
+	if !errors.Is(err, target.ErrNotFound) {
+		return err
+	}
+	if err := s.create(ctx, from); err != nil {
+		return fmt.Errorf("create the bucket %s: %w", s.target.Bucket, err)
+	}
+	return s.readState(ctx, from)
+}
+
+// readState returns target.ErrNotFound if the bucket is missing. A setting that the target does not reveal counts as off.
+func (s *Store) readState(ctx context.Context, from objects.Bucket) error {
+	var versions versioning
+	header, err := s.send(ctx, source.Request{Query: url.Values{"versioning": {""}}}, &versions)
+	if isRefusal(err) { // only a listing tells wrong keys from a missing right or feature
+		header, err = s.send(ctx, source.Request{Query: url.Values{"list-type": {"2"}, "max-keys": {"1"}, "prefix": {s.rules.Prefix()}}}, nil)
+	}
+	if err != nil {
+		return err
+	}
+	state := &bucketState{hasVersions: versions.Status == enabled}
+	if date, err := http.ParseTime(header.Get("Date")); err == nil {
+		state.offset = time.Until(date)
+	}
+	if from.Lock.Enabled {
+		var lock struct{ ObjectLockEnabled string }
+		_, err := s.send(ctx, source.Request{Query: url.Values{"object-lock": {""}}}, &lock)
+		if source.AsError(err).Status == http.StatusForbidden {
+			return fmt.Errorf("read whether the bucket has object lock (s3:GetBucketObjectLockConfiguration): %w", err)
+		}
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+		state.hasLock = lock.ObjectLockEnabled == enabled
+	}
+	s.state.Store(state)
+	return nil
+}
+
+// create creates the bucket with the versioning and the object lock of the source, as far as the target has them.
+func (s *Store) create(ctx context.Context, from objects.Bucket) error {
+	r := source.Request{Method: http.MethodPut, Header: http.Header{}}
+	if region := s.client.Region; region != "us-east-1" {
+		r.Body = []byte("<CreateBucketConfiguration><LocationConstraint>" + region + "</LocationConstraint></CreateBucketConfiguration>")
+	}
+	if from.Lock.Enabled {
+		r.Header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+	}
+	_, err := s.send(ctx, r, nil)
+	if from.Lock.Enabled && source.AsError(err).Status == http.StatusNotImplemented {
+		r.Header = nil
+		_, err = s.send(ctx, r, nil)
+	}
+	if err != nil && source.AsError(err).Code != "BucketAlreadyOwnedByYou" {
+		return err
+	}
+	if from.Versioning != objects.VersioningEnabled && !s.target.Features.HasVersions {
+		return nil
+	}
+	if err := s.putDocument(ctx, "", "versioning", versioning{Status: enabled}); !isRefusal(err) {
+		return err
+	}
+	return nil
+}
+
+// List implements remote.Store.
+func (s *Store) List(ctx context.Context, prefix, after string) plan.Listing {
+	return func(yield func(plan.Version, error) bool) {
+		for v, err := range s.bucket.ListCurrent(ctx, prefix, after) {
+			v.Modified = v.Modified.Add(-s.state.Load().offset) // dates are compared by the clock here
+			if !yield(v, classify(err)) {
+				return
+			}
+		}
+	}
+}
+
+// Copies implements remote.Store.
+func (s *Store) Copies(versions []plan.Version) []plan.Version {
+	if v, r := s.current(versions); r != nil && !v.Marker {
+		return []plan.Version{v}
+	}
+	return nil
+}
+
+// current returns the newest version, and its rule if the target follows it.
+func (s *Store) current(versions []plan.Version) (plan.Version, *rule.Rule) {
+	if len(versions) == 0 {
+		return plan.Version{}, nil
+	}
+	last := len(versions) - 1
+	v, r := versions[last], s.rules.Of(versions)[last]
+	if r != nil && v.Marker && !r.Deletes && !s.state.Load().hasVersions { // a deletion there would destroy the copy
+		return v, nil
+	}
+	return v, r
+}
+
+// Open implements remote.Store. It opens the current version of the key.
+func (s *Store) Open(ctx context.Context, v plan.Version) (plan.Version, io.ReadCloser, error) {
+	there, err := s.head(ctx, v.Key, true)
+	if err != nil {
+		return v, nil, err
+	}
+	if there == nil {
+		return v, nil, fmt.Errorf("the target lacks it: %w", target.ErrNotFound)
+	}
+	delete(there.Headers, stampHeader)
+	return *there, body{s.bucket.Range(ctx, *there, 0, there.Size)}, nil
+}
+
+type body struct{ *source.Body }
+
+func (b body) Close() error {
+	b.Body.Close()
+	return nil
+}
+
+// head returns the current version at the target, or nil.
+func (s *Store) head(ctx context.Context, key string, expectsTags bool) (*plan.Version, error) {
+	v, header, err := s.bucket.Head(ctx, key)
+	if e := source.AsError(err); e.Status == http.StatusNotFound || e.Header.Get("X-Amz-Delete-Marker") == "true" {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, classify(err)
+	}
+	f := &s.target.Features
+	if f.HasTags && (expectsTags || !f.CountsTags || countsTags(header)) {
+		err = s.bucket.ReadTags(ctx, v)
+	}
+	return &v, classify(err)
+}
+
+func countsTags(h http.Header) bool {
+	count := h.Get("X-Amz-Tagging-Count")
+	return count != "" && count != "0"
+}

@@ -1,0 +1,135 @@
+package foreign
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/remote"
+	"catena/s3api/objects"
+)
+
+// Sync implements remote.Store.
+func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
+	v, r := s.current(t.Versions)
+	switch {
+	case len(t.Versions) == 0 && len(t.Removed) > 0 && s.rules.HasDeletes():
+		return s.remove(ctx, t.Key, func(there *plan.Version) bool {
+			r := s.rules.Match(t.Key, there.Tags)
+			return r != nil && r.Deletes
+		})
+	case r == nil:
+		return remote.Work{}, nil
+	case v.Marker:
+		return s.remove(ctx, t.Key, func(*plan.Version) bool { return true })
+	}
+	// A second upload of a locked version could not be removed, so that is worth a question.
+	isBlind := t.IsNew && v.Size <= remote.SmallBody && !v.Hold && !s.isRetained(v)
+	if !isBlind && len(t.Damaged) == 0 {
+		there, err := s.head(ctx, t.Key, len(v.Tags) > 0)
+		if err != nil && !isRefusal(err) { // only the response to the upload tells the reason for a refusal
+			return remote.Work{}, err
+		}
+		if err == nil && there != nil && s.contentDifference(v, *there) == "" {
+			return s.setAttributes(ctx, v, *there)
+		}
+	}
+	work, err := s.upload(ctx, v, r.StorageClass)
+	if errors.Is(err, local.ErrGone) { // its deletion is a later change
+		err = nil
+	}
+	return work, err
+}
+
+// remove deletes a key if the target has it. A repetition would add a second marker.
+func (s *Store) remove(ctx context.Context, key string, isFollowed func(*plan.Version) bool) (remote.Work, error) {
+	there, err := s.head(ctx, key, false)
+	if source.AsError(err).Status == http.StatusBadRequest { // the target cannot have such a key
+		return remote.Work{}, nil
+	}
+	if err != nil || there == nil || !isFollowed(there) {
+		return remote.Work{}, err
+	}
+	_, err = s.send(ctx, source.Request{Method: http.MethodDelete, Key: key}, nil)
+	if err != nil {
+		err = fmt.Errorf("delete it: %w", err)
+	}
+	return remote.Work{HasWritten: true}, err
+}
+
+func (s *Store) setAttributes(ctx context.Context, v, there plan.Version) (work remote.Work, err error) {
+	if s.needsRetention(v, there) {
+		work.HasWritten = true
+		if err := s.putRetention(ctx, v, there); err != nil {
+			return work, fmt.Errorf("set its retention: %w", err)
+		}
+	}
+	if s.needsHold(v, there) {
+		work.HasWritten = true
+		if err := s.putHold(ctx, v.Key, v.Hold); err != nil {
+			return work, fmt.Errorf("set its legal hold: %w", err)
+		}
+	}
+	if s.needsTags(v, there) {
+		work.HasWritten = true
+		if err := s.putTags(ctx, v.Key, v.Tags); err != nil {
+			return work, fmt.Errorf("set its tags: %w", err)
+		}
+	}
+	return work, nil
+}
+
+// putRetention sets the stricter mode and the later date of both sides.
+func (s *Store) putRetention(ctx context.Context, v, there plan.Version) error {
+	mode, until := v.LockMode, v.RetainUntil
+	if there.RetainUntil.After(until) {
+		until = there.RetainUntil
+	}
+	if there.LockMode == objects.Compliance.String() {
+		mode = there.LockMode
+	}
+	return s.putDocument(ctx, v.Key, "retention", struct {
+		XMLName               xml.Name `xml:"Retention"`
+		Mode, RetainUntilDate string
+	}{Mode: mode, RetainUntilDate: formatRetention(until)})
+}
+
+// formatRetention rounds up, because some stores keep only seconds.
+func formatRetention(until time.Time) string {
+	return until.Add(time.Second - 1).UTC().Format(time.RFC3339)
+}
+
+func (s *Store) putHold(ctx context.Context, key string, isOn bool) error {
+	status := objects.HoldOff
+	if isOn {
+		status = objects.HoldOn
+	}
+	return s.putDocument(ctx, key, "legal-hold", struct {
+		XMLName xml.Name `xml:"LegalHold"`
+		Status  string
+	}{Status: status.String()})
+}
+
+func (s *Store) putTags(ctx context.Context, key string, tags map[string]string) error {
+	if len(tags) == 0 {
+		_, err := s.send(ctx, source.Request{Method: http.MethodDelete, Key: key, Query: url.Values{"tagging": {""}}}, nil)
+		return err
+	}
+	var document struct {
+		XMLName xml.Name      `xml:"Tagging"`
+		Tags    []objects.Tag `xml:"TagSet>Tag"`
+	}
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		document.Tags = append(document.Tags, objects.Tag{Key: name, Value: tags[name]})
+	}
+	return s.putDocument(ctx, key, "tagging", document)
+}

@@ -1,0 +1,268 @@
+package foreign
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/remote"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/objects"
+)
+
+const (
+	encryptionHeader = "X-Amz-Server-Side-Encryption"
+	// The limits of S3.
+	minPart, maxParts = 5 << 20, 10000
+	// cutPart is the size of the parts for an object whose own ones S3 does not allow.
+	cutPart = 64 << 20
+	// abortTime bounds the attempt to clean up after a failure.
+	abortTime = 5 * time.Second
+)
+
+var (
+	errNoEncryption = failure{
+		cause: errors.New("it is encrypted here, and the target cannot encrypt; enable that there, and run `catena replicate resync`"),
+		kind:  target.ErrUnacceptable,
+	}
+	errPlaintext = failure{
+		cause: errors.New("the target no longer encrypts, and has stored it as plaintext; enable that there, and run `catena replicate resync`"),
+		kind:  target.ErrUnacceptable,
+	}
+)
+
+// upload is the sending of one version.
+type upload struct {
+	*Store
+	object *local.Object
+	v      plan.Version
+	class  string
+	// parts is nil for a single body.
+	parts []plan.Part
+}
+
+func (s *Store) upload(ctx context.Context, listed plan.Version, class string) (remote.Work, error) {
+	o, err := s.source.Open(ctx, listed)
+	if err != nil {
+		return remote.Work{}, err
+	}
+	defer o.Close()
+	u := &upload{Store: s, object: o, v: protocol.ToPlan(o.Version), class: class}
+	if u.v.Encryption != "" && (s.target.Features.Encryption == "" || s.hasStoredPlaintext.Load()) {
+		return remote.Work{}, errNoEncryption
+	}
+	keepsParts, err := u.chooseParts(ctx)
+	if err != nil {
+		return remote.Work{}, err
+	}
+	keepsETag := keepsParts && s.target.Features.HasMD5 && u.v.Encryption == "" && !s.hasOtherETags.Load()
+	etag, err := u.attempt(ctx, !keepsETag)
+	if err == nil && keepsETag && etag != u.v.ETag { // without a stamp, nothing would prove this copy
+		s.hasOtherETags.Store(true)
+		_, err = u.attempt(ctx, true)
+	}
+	if err != nil {
+		return remote.Work{HasWritten: true}, err
+	}
+	return remote.Work{HasWritten: true, Objects: 1, Bytes: u.v.Size}, nil
+}
+
+// chooseParts reports whether the copy has the parts from which the ETag was computed.
+func (u *upload) chooseParts(ctx context.Context) (keepsParts bool, err error) {
+	if u.parts, err = u.object.Parts(ctx); err != nil {
+		return false, err
+	}
+	isTooLarge := u.parts == nil && u.v.Size > target.MaxBody
+	hasSmallParts := len(u.parts) > 1 && slices.ContainsFunc(u.parts[:len(u.parts)-1], func(p plan.Part) bool { return p.Size < minPart })
+	if isTooLarge || hasSmallParts {
+		u.parts = remote.Cut(u.v.Size, max(cutPart, u.v.Size/maxParts+1))
+		return false, nil
+	}
+	return len(u.parts) == u.v.PartCount(), nil
+}
+
+// attempt uploads the version, and returns the ETag of the copy.
+func (u *upload) attempt(ctx context.Context, isStamped bool) (etag string, err error) {
+	header := u.header(isStamped)
+	var response http.Header
+	if u.parts == nil {
+		err = u.streams.Do(ctx, u.v.Size, func() (err error) {
+			response, err = u.sendWhole(ctx, header)
+			return err
+		})
+		etag = response.Get("Etag")
+	} else {
+		response, etag, err = u.sendParts(ctx, header)
+	}
+	if err == nil && u.v.Encryption != "" && response.Get(encryptionHeader) == "" {
+		err = u.requireEncrypted(ctx)
+	}
+	return strings.Trim(etag, `"`), err
+}
+
+// requireEncrypted asks for the copy, because some stores confirm their encryption only then.
+func (u *upload) requireEncrypted(ctx context.Context) error {
+	there, _, err := u.bucket.Head(ctx, u.v.Key)
+	if err != nil || there.Encryption != "" {
+		return classify(err)
+	}
+	u.hasStoredPlaintext.Store(true)
+	return errPlaintext
+}
+
+func (u *upload) header(isStamped bool) http.Header {
+	v, f, h := u.v, &u.target.Features, http.Header{}
+	for name, value := range v.Headers {
+		if name != stampHeader && (strings.HasPrefix(name, protocol.MetaPrefix) || slices.Contains(f.Headers, name)) {
+			h.Set(name, value)
+		}
+	}
+	if _, err := http.ParseTime(h.Get("Expires")); err != nil {
+		h.Del("Expires") // some stores refuse what is no date
+	}
+	if isStamped && hasRoomForStamp(v) {
+		h.Set(stampHeader, v.ETag)
+	}
+	if f.HasTags && len(v.Tags) > 0 {
+		tags := url.Values{}
+		for name, value := range v.Tags {
+			tags.Set(name, value)
+		}
+		h.Set("X-Amz-Tagging", s3utils.QueryEncode(tags))
+	}
+	if v.Encryption != "" && f.Encryption != rule.EncryptsByDefault {
+		h.Set(encryptionHeader, f.Encryption)
+	}
+	if u.isRetained(v) {
+		setRetention(h, v.LockMode, v.RetainUntil)
+	}
+	if v.Hold && u.HasLock() {
+		h.Set("X-Amz-Object-Lock-Legal-Hold", objects.HoldOn.String())
+	}
+	if u.class != "" {
+		h.Set("X-Amz-Storage-Class", u.class)
+	}
+	return h
+}
+
+func setRetention(h http.Header, mode string, until time.Time) {
+	h.Set("X-Amz-Object-Lock-Mode", mode)
+	h.Set("X-Amz-Object-Lock-Retain-Until-Date", formatRetention(until))
+}
+
+// sendWhole tries the ETag as the digest, which saves reading the bytes twice. That of an imported version may be something else.
+func (u *upload) sendWhole(ctx context.Context, header http.Header) (http.Header, error) {
+	r := source.Request{Method: http.MethodPut, Key: u.v.Key, Header: header}
+	if sum, err := hex.DecodeString(u.v.ETag); err == nil && len(sum) == md5.Size && u.v.Encryption != "aws:kms" {
+		response, err := u.sendRange(ctx, r, 0, u.v.Size, sum)
+		if !errors.Is(err, target.ErrMismatch) {
+			return response, err
+		}
+	}
+	return u.sendRange(ctx, r, 0, u.v.Size, nil)
+}
+
+// sendRange sends bytes with their MD5, which it computes if sum is nil. S3 requires it for a locked version.
+func (u *upload) sendRange(ctx context.Context, r source.Request, offset, size int64, sum []byte) (_ http.Header, err error) {
+	if sum == nil {
+		if sum, err = u.object.MD5(ctx, offset, size); err != nil {
+			return nil, err
+		}
+	}
+	setMD5(r.Header, sum)
+	if size > 0 {
+		r.Open = func() (io.ReadCloser, int64, error) {
+			body, err := u.object.Range(ctx, offset, size)
+			return body, size, err
+		}
+	}
+	return u.send(ctx, r, nil)
+}
+
+type completedPart struct {
+	PartNumber int
+	ETag       string
+}
+
+func (u *upload) sendParts(ctx context.Context, header http.Header) (_ http.Header, etag string, err error) {
+	u.abortEarlier(ctx)
+	var created struct {
+		ID string `xml:"UploadId"`
+	}
+	if _, err := u.send(ctx, source.Request{Method: http.MethodPost, Key: u.v.Key, Query: url.Values{"uploads": {""}}, Header: header}, &created); err != nil {
+		return nil, "", err
+	}
+	if created.ID == "" {
+		return nil, "", errors.New("the target's response has no upload id")
+	}
+	defer func() {
+		if err != nil {
+			u.abort(ctx, created.ID)
+		}
+	}()
+	completed := make([]completedPart, len(u.parts))
+	err = u.streams.EachPart(ctx, u.parts, func(ctx context.Context, i int, offset int64) error {
+		query := url.Values{"uploadId": {created.ID}, "partNumber": {strconv.Itoa(i + 1)}}
+		r := source.Request{Method: http.MethodPut, Key: u.v.Key, Query: query, Header: http.Header{}}
+		response, err := u.sendRange(ctx, r, offset, u.parts[i].Size, nil)
+		completed[i] = completedPart{PartNumber: i + 1, ETag: response.Get("Etag")}
+		return err
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	return u.complete(ctx, created.ID, completed)
+}
+
+func (u *upload) complete(ctx context.Context, id string, parts []completedPart) (_ http.Header, etag string, err error) {
+	body, err := xml.Marshal(struct {
+		XMLName xml.Name `xml:"CompleteMultipartUpload"`
+		Part    []completedPart
+	}{Part: parts})
+	if err != nil {
+		return nil, "", err
+	}
+	var result struct {
+		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
+		ETag    string
+	}
+	response, err := u.send(ctx, source.Request{Method: http.MethodPost, Key: u.v.Key, Query: url.Values{"uploadId": {id}}, Body: body}, &result)
+	if err != nil {
+		return nil, "", fmt.Errorf("complete its upload: %w", err)
+	}
+	return response, result.ETag, nil
+}
+
+// abortEarlier releases the parts that an interrupted attempt has left. It also keeps that attempt from completing late.
+func (u *upload) abortEarlier(ctx context.Context) {
+	var page struct{ Upload []source.Upload }
+	_, _ = u.send(ctx, source.Request{Query: url.Values{"uploads": {""}, "prefix": {u.v.Key}, "max-uploads": {"20"}}}, &page) // the keys may lack the right
+	for _, earlier := range page.Upload {
+		if earlier.Key == u.v.Key {
+			u.abort(ctx, earlier.ID)
+		}
+	}
+}
+
+func (u *upload) abort(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
+	defer cancel()
+	_, _ = u.send(ctx, source.Request{Method: http.MethodDelete, Key: u.v.Key, Query: url.Values{"uploadId": {id}}}, nil) // the next attempt tries again
+}

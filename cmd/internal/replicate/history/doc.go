@@ -1,0 +1,2 @@
+// Package history keeps all versions of a bucket at another Catena, with their ids, dates, ETags and parts.
+package history

@@ -1,0 +1,2 @@
+// Package local reads the bucket that is replicated, through the backend of this gateway.
+package local

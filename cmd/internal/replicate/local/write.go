@@ -1,0 +1,90 @@
+package local
+
+import (
+	"context"
+	"crypto/md5"
+	"errors"
+	"hash"
+	"io"
+
+	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/migrate/protocol"
+	"catena/s3api/checksum"
+	"catena/s3api/objects"
+)
+
+// partSize is the size of the parts of a large object that is written back. 10,000 of them hold the largest object.
+const partSize = 5 << 30
+
+// Write stores a version from the target as a new version of its key, like a client. It fails if the current version is no longer
+// the given one, which is nil for a key without one.
+func (b Bucket) Write(ctx context.Context, v plan.Version, data io.Reader, current *plan.Version) error {
+	record, err := b.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	wanted := protocol.FromPlan(v)
+	meta := objects.Meta{Headers: wanted.Headers, User: wanted.User, Tags: wanted.Tags, Owner: record.Owner}
+	if record.Lock.Enabled {
+		meta.Lock = wanted.Lock
+	}
+	if v.Encryption != "" {
+		meta.Encryption.Mode = objects.SSES3
+	}
+	condition := objects.Condition{IfNoneMatch: "*"}
+	if current != nil {
+		condition = objects.Condition{IfMatch: current.ETag}
+	}
+	if v.Size > partSize {
+		return b.writeParts(ctx, v, data, meta, condition)
+	}
+	_, err = b.Backend.Put(ctx, objects.Put{Bucket: b.Name, Key: v.Key, Meta: meta, If: condition}, newBody(data, v.Size))
+	return err
+}
+
+func (b Bucket) writeParts(ctx context.Context, v plan.Version, data io.Reader, meta objects.Meta, condition objects.Condition) (err error) {
+	upload, err := b.Backend.CreateUpload(ctx, objects.CreateUpload{Bucket: b.Name, Key: v.Key, Meta: meta})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, b.Backend.Abort(context.WithoutCancel(ctx), b.Name, v.Key, upload.ID))
+		}
+	}()
+	complete := objects.Complete{Bucket: b.Name, Key: v.Key, UploadID: upload.ID, If: condition, Size: v.Size}
+	for left := v.Size; left > 0; left -= partSize {
+		request := objects.PutPart{Bucket: b.Name, Key: v.Key, UploadID: upload.ID, Number: len(complete.Parts) + 1}
+		part, err := b.Backend.PutPart(ctx, request, newBody(data, min(left, partSize)))
+		if err != nil {
+			return err
+		}
+		complete.Parts = append(complete.Parts, objects.CompletePart{Number: part.Number, ETag: part.ETag})
+	}
+	_, err = b.Backend.Complete(ctx, complete)
+	return err
+}
+
+// body implements objects.Body for the next bytes of a reader.
+type body struct {
+	io.Reader
+	size int64
+	rest *io.LimitedReader
+	md5  hash.Hash
+	sum  *checksum.Hasher
+}
+
+func newBody(data io.Reader, size int64) *body {
+	b := &body{size: size, rest: &io.LimitedReader{R: data, N: size}, md5: md5.New(), sum: checksum.NewHasher(checksum.CRC64NVME)}
+	b.Reader = io.TeeReader(b.rest, io.MultiWriter(b.md5, b.sum))
+	return b
+}
+
+func (b *body) Size() int64 { return b.size }
+
+func (b *body) Finish() (objects.Digests, error) {
+	if b.rest.N > 0 {
+		return objects.Digests{}, io.ErrUnexpectedEOF
+	}
+	return objects.Digests{Size: b.size, MD5: [md5.Size]byte(b.md5.Sum(nil)), Checksum: b.sum.Value()}, nil
+}

@@ -1,0 +1,262 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/cmd/internal/events/pump"
+	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/replicate/remote"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/cluster"
+)
+
+const (
+	// refreshEvery is how often a gateway reads the replications. It stops copying once they are older than staleAfter.
+	refreshEvery = time.Second
+	staleAfter   = 3 * time.Second
+	// parallelKeys covers the round trips of small objects on a long link.
+	parallelKeys = 128
+)
+
+// Config configures a Service. Fields are required unless a default is given.
+type Config struct {
+	Backend  *cluster.Cluster
+	Registry *registry.Registry
+	// Allowed reports whether the cluster's feature level allows replication.
+	Allowed func() bool
+	// Tablets returns those whose changes this gateway copies.
+	Tablets func() []chain.Tablet
+	// History identifies the recoveries that the cluster has come through.
+	History func() string
+	// HasGoneBack is set if this process has started from an older state, which History cannot show.
+	HasGoneBack bool
+	// DialPeer reaches another Catena. Without it, that is treated like any S3 store.
+	DialPeer remote.Dial
+	// Connect opens connections. The default is the network.
+	Connect remote.Connect
+	// CheckEvery is how often a target is checked; the default is 10 s. The other intervals of the background work are multiples of it.
+	CheckEvery time.Duration
+	// Logger and Registerer may be nil.
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Service manages the replications of a cluster, and does this gateway's share of their work. It is safe for concurrent use.
+type Service struct {
+	cfg Config
+	// self tells this gateway from others in the shared progress.
+	self string
+	// ctx ends with Run. workers has all goroutines that use it.
+	ctx     context.Context
+	stop    context.CancelFunc
+	workers sync.WaitGroup
+	metrics *metrics
+
+	// isReady is set once the replications are held, if they must be.
+	isReady atomic.Bool
+	// refreshing serializes the changes of view.
+	refreshing sync.Mutex
+	view       atomic.Pointer[view]
+	reports    atomic.Pointer[[]adminapi.ReplicationStatus]
+	// sweptAt belongs to survey.
+	sweptAt time.Time
+
+	mu       sync.Mutex
+	links    map[linkID]*link
+	limiters map[string]*remote.Limiter
+	jobs     map[string]*job
+}
+
+// view is what this gateway has last read. It is immutable.
+type view struct {
+	at      time.Time
+	copiers map[string]*copier
+}
+
+// linkID identifies a server.
+type linkID struct{ endpoint, ca string }
+
+// link is what the replications to one server share.
+type link struct {
+	pool    *http.Transport
+	streams remote.Streams
+	// comparing bounds the comparisons that list at once.
+	comparing chan struct{}
+}
+
+// access is a link with the keys and the limit of one replication.
+type access struct {
+	remote.Access
+	link
+}
+
+// New returns a Service. It copies nothing before Run.
+func New(cfg Config) (*Service, error) {
+	cfg.CheckEvery = cmp.Or(cfg.CheckEvery, 10*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	s := &Service{
+		cfg: cfg, self: rand.Text()[:8],
+		links: map[linkID]*link{}, limiters: map[string]*remote.Limiter{}, jobs: map[string]*job{},
+	}
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.view.Store(&view{})
+	s.metrics = newMetrics(s.LastReports)
+	if cfg.Registerer == nil {
+		return s, nil
+	}
+	return s, cfg.Registerer.Register(s.metrics)
+}
+
+// Run does the work until ctx ends. It is called once.
+func (s *Service) Run(ctx context.Context) {
+	p := pump.New(pump.Config{Store: s.cfg.Backend, Tablets: s.tablets, Route: s.route, Logger: s.cfg.Logger})
+	var loops sync.WaitGroup
+	loops.Go(func() { p.Run(ctx) })
+	loops.Go(func() { repeat(ctx, refreshEvery, s.keepCurrent) })
+	loops.Go(func() { repeat(ctx, s.cfg.CheckEvery/2, s.survey) })
+	loops.Wait()
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.workers.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.links {
+		l.pool.CloseIdleConnections()
+	}
+}
+
+func repeat(ctx context.Context, every time.Duration, work func(context.Context)) {
+	for work(ctx); retry.Sleep(ctx, every) == nil; {
+		work(ctx)
+	}
+}
+
+// spawn starts a goroutine that Run waits for, and reports whether the service still runs.
+func (s *Service) spawn(work func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		return false
+	}
+	s.workers.Go(work)
+	return true
+}
+
+// tablets spares a cluster without replications the queries of the pump.
+func (s *Service) tablets() []chain.Tablet {
+	if len(s.view.Load().copiers) == 0 {
+		return nil
+	}
+	return s.cfg.Tablets()
+}
+
+// isInCharge reports whether this gateway compares a bucket. It is the one that serves the bucket's first tablet.
+func (s *Service) isInCharge(bucket chain.BucketID) bool {
+	for _, t := range s.cfg.Tablets() {
+		if t.Contains(bucket[:]) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepCurrent ignores failures, since the status reports the tablets that are down.
+func (s *Service) keepCurrent(ctx context.Context) {
+	if !s.cfg.Allowed() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
+	defer cancel()
+	if !s.isReady.Load() && s.cfg.HasGoneBack && s.holdAll(ctx) != nil {
+		return
+	}
+	s.isReady.Store(true)
+	s.refresh(ctx)
+}
+
+// timeout bounds a step of the background work that moves no object data.
+func (s *Service) timeout() time.Duration { return max(s.cfg.CheckEvery, 15*time.Second) }
+
+// refresh starts a copier for each replication that is new or has changed, and stops the others.
+func (s *Service) refresh(ctx context.Context) {
+	s.refreshing.Lock()
+	defer s.refreshing.Unlock()
+	next := &view{at: time.Now(), copiers: map[string]*copier{}}
+	entries, err := s.cfg.Registry.List(ctx, recordSpace)
+	if err != nil || !s.isReady.Load() {
+		return
+	}
+	old, history := s.view.Load(), s.cfg.History()
+	for _, e := range entries {
+		c := old.copiers[e.Name]
+		if c == nil || !c.isOf(e) || c.history != history {
+			c = s.startCopier(decodeRecord(e), history, c)
+		}
+		next.copiers[e.Name] = c
+	}
+	for id, c := range old.copiers {
+		if next.copiers[id] != c {
+			c.stop()
+		}
+	}
+	s.view.Store(next)
+}
+
+// route implements pump.Config.Route.
+func (s *Service) route(feed *tablet.Feed) (pump.Route, bool) {
+	v := s.view.Load()
+	if !feed.Subscriber.IsReplica || time.Since(v.at) > staleAfter {
+		return pump.Route{}, false
+	}
+	c := v.copiers[feed.Subscriber.Name]
+	if c == nil || !c.isActive() {
+		return pump.Route{}, false
+	}
+	return pump.Route{Handle: c.handle, BatchSize: 1, Parallel: parallelKeys, WholeKeys: true}, true
+}
+
+// access returns the means to reach the target of a replication.
+func (s *Service) access(r rule.Replication, secret string) (access, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := linkID{r.Target.Endpoint, r.Target.CA}
+	l := s.links[id]
+	if l == nil {
+		pool, err := remote.NewPool(id.ca, s.cfg.Connect)
+		if err != nil {
+			return access{}, err
+		}
+		l = &link{pool: pool, streams: remote.NewStreams(), comparing: make(chan struct{}, 4)}
+		s.links[id] = l
+	}
+	group := bandwidthGroup(&r)
+	if s.limiters[group] == nil {
+		s.limiters[group] = &remote.Limiter{}
+	}
+	a := access{link: *l}
+	a.streams.Limiter = s.limiters[group]
+	a.Access = remote.Access{Replication: r, Secret: secret, Transport: remote.Transport{Pool: l.pool, Limiter: a.streams.Limiter}}
+	return a, nil
+}
+
+// bandwidthGroup names the replications that share a limit.
+func bandwidthGroup(r *rule.Replication) string {
+	if r.Site != "" {
+		return "site " + r.Site
+	}
+	return r.ID
+}

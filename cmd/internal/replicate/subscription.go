@@ -1,0 +1,115 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/cmd/internal/replicate/local"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/cluster"
+)
+
+// maxFilters keeps the bucket's row small. With more prefixes, the copier drops the rows that no rule covers.
+const maxFilters = 8
+
+// subscriberFor returns the subscriber that a replication needs in place of old, which is zero if there is none.
+func subscriberFor(r *rule.Replication, p progress, old tablet.Subscriber) tablet.Subscriber {
+	var prefixes []string
+	for _, enabled := range r.Rules.Enabled() {
+		prefixes = append(prefixes, enabled.Prefix)
+	}
+	slices.Sort(prefixes)
+	if prefixes = slices.Compact(prefixes); len(prefixes) > maxFilters {
+		prefixes = []string{r.Rules.Prefix()}
+	}
+	next := old
+	next.Name, next.IsReplica, next.Filters = r.ID, true, nil
+	for _, prefix := range prefixes {
+		next.Filters = append(next.Filters, tablet.Filter{Kinds: tablet.AllChanges, Prefix: prefix})
+	}
+	p.adapt(r, old.ID)
+	next.IsIncomplete = old.ID == 0 || p.Gap != ""
+	return next
+}
+
+// subscribe makes the subscriber of a replication agree with its stored record, or removes it. It reads the record within the
+// change of the bucket, so a gateway with an older view does no harm.
+func (s *Service) subscribe(ctx context.Context, bucket local.Bucket, id string) error {
+	if _, err := bucket.Describe(ctx); errors.Is(err, local.ErrGone) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return s.cfg.Backend.ChangeSubscribers(ctx, bucket.Name, func(all []tablet.Subscriber) ([]tablet.Subscriber, error) {
+		r, err := s.readRecord(ctx, id)
+		if err != nil || r != nil && r.err != nil { // the changes are still recorded for a record that cannot be opened
+			return all, err
+		}
+		isOwn := func(sub tablet.Subscriber) bool { return sub.IsReplica && sub.Name == id }
+		if r == nil || len(r.Rules.Enabled()) == 0 {
+			return slices.DeleteFunc(all, isOwn), nil
+		}
+		p, err := s.readProgress(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(all, isOwn); i >= 0 {
+			all[i] = subscriberFor(&r.Replication, p, all[i])
+			return all, nil
+		}
+		return append(all, subscriberFor(&r.Replication, p, tablet.Subscriber{})), nil
+	})
+}
+
+// backlogOf returns the backlog of a replication, or nil if it has no subscriber.
+func backlogOf(backlogs []cluster.FeedBacklog, bucket chain.BucketID, id string) *cluster.FeedBacklog {
+	for i := range backlogs {
+		if b := &backlogs[i]; b.Bucket == bucket && b.Subscriber.IsReplica && b.Subscriber.Name == id {
+			return b
+		}
+	}
+	return nil
+}
+
+// dropOrphan removes a subscriber whose replication is gone, or discards its rows if the bucket is gone too.
+func (s *Service) dropOrphan(ctx context.Context, feed *tablet.Feed) error {
+	bucket := local.Bucket{Backend: s.cfg.Backend, Name: feed.BucketName, ID: feed.Bucket}
+	if !feed.IsDeleted {
+		return s.subscribe(ctx, bucket, feed.Subscriber.Name)
+	}
+	if r, err := s.readRecord(ctx, feed.Subscriber.Name); err != nil || r != nil {
+		return err
+	}
+	if _, err := s.cfg.Backend.EditAllChanges(ctx, feed.ID(), tablet.EditDiscard); err != nil {
+		return err
+	}
+	_, err := s.cfg.Backend.EditAllChanges(ctx, feed.ID(), tablet.EditRemove)
+	return err
+}
+
+// keyState is whether a key has change rows.
+type keyState int
+
+const (
+	keySettled keyState = iota
+	keyPending
+	keyFailed
+)
+
+// stateOf returns the state of a key, and the reason if it has failed.
+func (s *Service) stateOf(ctx context.Context, feed tablet.FeedID, key string) (keyState, string, error) {
+	for _, state := range []keyState{keyPending, keyFailed} {
+		ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, Max: 1}
+		res, err := s.cfg.Backend.ScanChanges(ctx, feed.Bucket, ask)
+		if err != nil {
+			return keySettled, "", err
+		}
+		if len(res.Changes) > 0 && res.Changes[0].Key == key {
+			return state, res.Changes[0].Reason, nil
+		}
+	}
+	return keySettled, "", nil
+}

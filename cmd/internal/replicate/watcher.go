@@ -1,0 +1,319 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/replicate/local"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// The intervals of the background work, in multiples of Config.CheckEvery.
+const (
+	// What has failed is tried again with a backoff between these.
+	firstResend, maxResend = 3, 90
+	// The pause between comparisons grows with the keys, so that a target gets about one listing for two checks.
+	minComparisonPause, maxComparisonPause, keysPerCheck = 6, 8640, 500
+)
+
+// watcher does the background work of a copier. On each gateway it looks at doubts, and shares what the gateway knows. On the one
+// in charge it also checks the target, and starts comparisons.
+type watcher struct {
+	*copier
+	checkedAt, sharedAt time.Time
+	// shared is the trouble that this gateway has last written.
+	shared *trouble
+	// resentAt and resendPause are the backoff of the rows that are set aside.
+	resentAt    time.Time
+	resendPause time.Duration
+
+	helpers                  sync.WaitGroup
+	isComparing, isResolving atomic.Bool
+}
+
+func (w *watcher) run(ctx context.Context) {
+	defer w.helpers.Wait()
+	every := w.service.cfg.CheckEvery
+	w.sharedAt = time.Now()
+	repeat(ctx, every/10, func(ctx context.Context) {
+		if !w.isActive() {
+			return
+		}
+		if len(w.dueDoubts(time.Now())) > 0 {
+			w.startOnce(&w.isResolving, func() { w.resolveDoubts(ctx) })
+		}
+		isBack := false
+		w.with(func() { isBack = w.wantsComparison && w.checked.Load().err == nil })
+		isDue := time.Since(w.checkedAt) >= every || isBack && time.Since(w.checkedAt) >= every/5
+		if isDue && w.service.isInCharge(w.BucketID) {
+			w.checkedAt = time.Now()
+			if err := w.check(ctx); err != nil && ctx.Err() == nil && w.checked.Load().err == nil {
+				w.setTrouble(comparisonTrouble, "", err)
+			}
+		}
+		if time.Since(w.sharedAt) >= every || (w.trouble() == nil) != (w.shared == nil) {
+			w.share(ctx)
+		}
+	})
+}
+
+// startOnce starts a helper unless the same one runs.
+func (w *watcher) startOnce(isRunning *atomic.Bool, work func()) {
+	if isRunning.CompareAndSwap(false, true) {
+		w.helpers.Go(func() {
+			defer isRunning.Store(false)
+			work()
+		})
+	}
+}
+
+// resolveDoubts syncs the keys for which a late write may have landed. The versions of such a write count as deleted if they are
+// gone here, since this gateway has seen them exist.
+func (w *watcher) resolveDoubts(ctx context.Context) {
+	if w.prepare(ctx, 2*w.service.cfg.CheckEvery) != nil {
+		_ = retry.Sleep(ctx, w.service.cfg.CheckEvery) // the caller stops with ctx
+		return
+	}
+	var g errgroup.Group
+	g.SetLimit(parallelChecks)
+	now := time.Now()
+	for _, t := range w.dueDoubts(now) {
+		g.Go(func() error {
+			if w.isSettled(ctx, t.Key) {
+				_ = w.sync(ctx, t) // a failure renews the doubt
+			} else {
+				w.addDoubt(t.Key, nil, 3*w.service.cfg.CheckEvery)
+			}
+			w.resolveDoubt(t.Key, now)
+			return nil
+		})
+	}
+	_ = g.Wait() // no task fails
+}
+
+// isSettled reports whether a key is known to have no change row, so that the pump leaves it alone.
+func (w *watcher) isSettled(ctx context.Context, key string) bool {
+	feed, err := w.feed(ctx)
+	if err != nil {
+		return errors.Is(err, local.ErrGone)
+	}
+	state, _, err := w.service.stateOf(ctx, feed, key)
+	return err == nil && state == keySettled
+}
+
+// feed returns the replication's feed, once all tablets record for it.
+func (c *copier) feed(ctx context.Context) (tablet.FeedID, error) {
+	feeds, err := c.service.cfg.Backend.Subscribers(ctx, c.Bucket)
+	if err != nil {
+		return tablet.FeedID{}, local.Error{Cause: err}
+	}
+	for _, f := range feeds {
+		if f.Bucket == c.BucketID && f.Subscriber.IsReplica && f.Subscriber.Name == c.ID {
+			return f.ID(), nil
+		}
+	}
+	return tablet.FeedID{}, local.Error{Cause: local.ErrGone}
+}
+
+// backlog returns nil if the replication has no subscriber, or the bucket is gone.
+func (c *copier) backlog(ctx context.Context) (*cluster.FeedBacklog, error) {
+	backlogs, err := c.service.cfg.Backend.Backlogs(ctx, c.Bucket)
+	if objects.KindOf(err) == objects.KindNoSuchBucket {
+		return nil, nil
+	}
+	return backlogOf(backlogs, c.BucketID, c.ID), err
+}
+
+// check brings the subscriber and the progress up to date, checks the target, and starts a comparison if one is due.
+func (w *watcher) check(parent context.Context) error {
+	s := w.service
+	ctx, cancel := context.WithTimeout(parent, 3*s.timeout())
+	defer cancel()
+	b, err := w.backlog(ctx)
+	if err != nil {
+		return err
+	}
+	if b == nil {
+		return s.subscribe(ctx, w.source, w.ID)
+	}
+	p, err := w.noteGaps(ctx, b)
+	if err != nil {
+		return err
+	}
+	if err := w.prepare(ctx, s.cfg.CheckEvery/2); err != nil {
+		return err
+	}
+	if p, err = w.noteLosses(ctx, b, p); err != nil {
+		return err
+	}
+	if err := w.resend(ctx, b); err != nil {
+		return err
+	}
+	if !w.isComparisonDue(&p, b) {
+		w.setTrouble(comparisonTrouble, "", nil)
+		return nil
+	}
+	w.startOnce(&w.isComparing, func() {
+		if err := w.compare(parent, b.ID()); parent.Err() == nil {
+			w.setTrouble(comparisonTrouble, "", err)
+		}
+	})
+	return nil
+}
+
+// noteGaps records the gaps that follow from a new subscriber, new rules, or dropped changes. It needs no target.
+func (w *watcher) noteGaps(ctx context.Context, b *cluster.FeedBacklog) (progress, error) {
+	s := w.service
+	p, err := s.readProgress(ctx, w.ID)
+	if err != nil {
+		return p, err
+	}
+	hasDrops := b.Dropped > b.Acknowledged
+	if hasDrops || !p.Created.Equal(w.Created) || p.Subscriber != b.Subscriber.ID || p.Revision < w.Revision {
+		p, err = s.changeProgress(ctx, w.ID, func(p *progress) error {
+			p.adapt(&w.Replication, b.Subscriber.ID)
+			if hasDrops {
+				p.addGap(gapDropped, true)
+			}
+			return nil
+		})
+		if err != nil {
+			return p, err
+		}
+	}
+	wanted := subscriberFor(&w.Replication, p, b.Subscriber)
+	if !tablet.SameSubscribers([]tablet.Subscriber{wanted}, []tablet.Subscriber{b.Subscriber}) {
+		if err := s.subscribe(ctx, w.source, w.ID); err != nil {
+			return p, err
+		}
+	}
+	// Drops hold back expiry until they are acknowledged. From here on, the incomplete subscriber does.
+	return p, s.cfg.Backend.AcknowledgeDrops(ctx, b)
+}
+
+// noteLosses requests a comparison after an outage, and records a gap if the target lacks the sample.
+func (w *watcher) noteLosses(ctx context.Context, b *cluster.FeedBacklog, p progress) (progress, error) {
+	wantsComparison, isLost := false, false
+	w.with(func() { wantsComparison, w.wantsComparison = w.wantsComparison, false })
+	if p.Gap == "" && p.Last != nil && p.Last.Sample != "" {
+		f, err := w.examine(ctx, b.ID(), p.Last.Sample)
+		isLost = err == nil && f.isLoss() // the comparison deals with a key that cannot be checked
+	}
+	if wantsComparison {
+		w.resentAt, w.resendPause = time.Time{}, 0
+	}
+	isFirstAhead := p.Pass == nil && p.isRequested()
+	if !isLost && (!wantsComparison || isFirstAhead) {
+		return p, nil
+	}
+	p, err := w.service.changeProgress(ctx, w.ID, func(p *progress) error {
+		if isLost {
+			p.restart(gapLost, false)
+		} else {
+			p.Requests++
+		}
+		return nil
+	})
+	if err != nil {
+		w.with(func() { w.wantsComparison = true })
+		return p, err
+	}
+	if isLost {
+		err = w.reportLoss(ctx)
+	}
+	return p, err
+}
+
+// reportLoss logs a gap that has been recorded, and holds back expiry.
+func (c *copier) reportLoss(ctx context.Context) error {
+	c.service.cfg.Logger.Warn("the target of a replication has lost or changed objects; copying them again", "bucket", c.Bucket, "target", c.Target.URL())
+	return c.service.subscribe(ctx, c.source, c.ID)
+}
+
+// resend makes the rows that are set aside pending again, with backoff.
+func (w *watcher) resend(ctx context.Context, b *cluster.FeedBacklog) error {
+	every := w.service.cfg.CheckEvery
+	if b.Aside == 0 && b.Rows == 0 {
+		w.resentAt, w.resendPause = time.Now(), firstResend*every
+	}
+	if b.Aside == 0 || time.Since(w.resentAt) < w.resendPause {
+		return nil
+	}
+	w.resentAt, w.resendPause = time.Now(), min(max(2*w.resendPause, firstResend*every), maxResend*every)
+	_, err := w.service.cfg.Backend.EditAllChanges(ctx, b.ID(), tablet.EditResend)
+	return err
+}
+
+func (w *watcher) isComparisonDue(p *progress, b *cluster.FeedBacklog) bool {
+	if p.Pass != nil || p.Last == nil {
+		return true
+	}
+	// Beyond MaxAside, each comparison ends in drops, which request the next one.
+	if p.isRequested() && (p.Gap != gapDropped || b.Aside < tablet.MaxAside) {
+		return true
+	}
+	checks := min(max(p.Last.Keys/keysPerCheck, minComparisonPause), maxComparisonPause)
+	return time.Since(p.Last.Finished) >= time.Duration(checks)*w.service.cfg.CheckEvery
+}
+
+// share adds this gateway's counts and trouble to the progress.
+func (w *watcher) share(ctx context.Context) {
+	s := w.service
+	ctx, cancel := context.WithTimeout(ctx, s.timeout())
+	defer cancel()
+	if w.checked.Load().err != nil && !s.isInCharge(w.BucketID) {
+		_ = w.prepare(ctx, s.cfg.CheckEvery) // without rows, nothing else would end the trouble
+	}
+	var copied adminapi.Tally
+	w.with(func() { copied, w.copied = w.copied, adminapi.Tally{} })
+	own, isSending := w.trouble(), w.Bandwidth > 0 && w.link.streams.Limiter.IsBusy(w.sharedAt)
+	w.sharedAt = time.Now()
+	if copied.Objects == 0 && own == nil && w.shared == nil && !isSending {
+		return
+	}
+	_, err := s.changeProgress(ctx, w.ID, func(p *progress) error {
+		p.Copied.Add(copied)
+		p.Trouble = mergeTrouble(p.Trouble, own, s.self)
+		p.Senders = s.activeSenders(p)
+		if isSending {
+			p.Senders[s.self] = time.Now().UTC()
+		}
+		return nil
+	})
+	if err != nil {
+		w.with(func() { w.copied.Add(copied) })
+		return
+	}
+	w.shared = own
+}
+
+// activeSenders returns the gateways that use the limited bandwidth now.
+func (s *Service) activeSenders(p *progress) map[string]time.Time {
+	active := map[string]time.Time{}
+	maps.Copy(active, p.Senders)
+	maps.DeleteFunc(active, func(_ string, at time.Time) bool { return time.Since(at) > 3*s.cfg.CheckEvery })
+	return active
+}
+
+// observe lets the copier skip its questions for the keys that were marked for an empty target.
+func (c *copier) observe(p *progress) {
+	switch {
+	case p.Pass != nil && p.Pass.WasEmpty:
+		c.emptyUntil.Store(math.MaxInt64)
+	case p.Pass == nil && p.Last != nil && p.Last.WasEmpty:
+		c.emptyUntil.Store(p.Last.Finished.UnixMilli())
+	default:
+		c.emptyUntil.Store(0)
+	}
+}
