@@ -47,7 +47,6 @@ type copier struct {
 	// store is nil if err is set.
 	store remote.Store
 	link  link
-	pacer *pacer
 
 	// checking is full while the target is checked. checked is the last result.
 	checking chan struct{}
@@ -75,7 +74,7 @@ type check struct {
 func (s *Service) startCopier(r record, history string, previous *copier) *copier {
 	c := &copier{
 		record: r, ledger: newLedger(), service: s, history: history, started: time.Now(),
-		source: s.bucketOf(&r.Replication), pacer: newPacer(), checking: make(chan struct{}, 1),
+		source: s.bucketOf(&r.Replication), checking: make(chan struct{}, 1),
 	}
 	if previous != nil && previous.Created.Equal(r.Created) && previous.history == history {
 		c.ledger = previous.ledger
@@ -187,7 +186,7 @@ func (c *copier) taskOf(changes []tablet.Change) remote.Task {
 		if change.Kind&tablet.Removals != 0 {
 			t.Removed = append(t.Removed, change.VersionID)
 		}
-		isMissing := change.Kind == tablet.ChangeMarked && change.Time <= c.emptyUntil.Load()
+		isMissing := change.Kind == tablet.ChangeMarked && change.VersionID == "" && change.Time <= c.emptyUntil.Load()
 		t.IsNew = t.IsNew && (isMissing || change.Kind&tablet.Creations != 0 && !change.IsImport)
 	}
 	return t
@@ -201,17 +200,13 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
 	if err := c.prepare(ctx, 2*c.service.cfg.CheckEvery); err != nil {
 		return pump.Away(err)
 	}
-	if err := c.pacer.wait(ctx); err != nil {
-		return err
-	}
-	started := time.Now()
 	err := c.sync(ctx, t)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err != nil {
 		c.service.metrics.countFailure(&c.Replication)
-		return c.classify(ctx, t.Key, started, err)
+		return c.classify(ctx, t.Key, err)
 	}
 	c.countSuccess(t.Key)
 	c.setTrouble(keyTrouble, t.Key, nil)
@@ -219,7 +214,7 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
 }
 
 // classify decides whether a failure concerns the key for good, the key for now, or the whole target.
-func (c *copier) classify(ctx context.Context, key string, started time.Time, err error) error {
+func (c *copier) classify(ctx context.Context, key string, err error) error {
 	setAside := func() error {
 		c.setTrouble(keyTrouble, key, nil)
 		return pump.SetAside(errors.New(scrub(err, c.secret())))
@@ -227,19 +222,23 @@ func (c *copier) classify(ctx context.Context, key string, started time.Time, er
 	if isLasting(err) {
 		return setAside()
 	}
-	if _, isLocal := errors.AsType[local.Error](err); !isLocal {
+	_, isLocal := errors.AsType[local.Error](err)
+	if !isLocal {
 		if err := c.prepare(ctx, recheckAfter); err != nil {
 			return pump.Away(err)
 		}
-		if !isAny(err, target.ErrRetry, target.ErrFull, target.ErrNotFound, target.ErrMismatch, target.ErrSuperseded, target.ErrNotMigrating, remote.ErrFenced) {
+		if !isAny(err, target.ErrRetry, target.ErrFull, target.ErrNotFound, target.ErrMismatch, remote.ErrFenced) {
 			return setAside() // the target works, and denies this key
 		}
-		c.pacer.slowDown(started)
 	}
-	if c.countFailure(key) >= maxFailures {
+	failures := c.countFailure(key)
+	if failures >= maxFailures {
 		return setAside()
 	}
 	c.setTrouble(keyTrouble, key, fmt.Errorf("%q: %w", key, err))
+	if failures == 0 && !isLocal { // no other key has succeeded since, so the target may be full or busy
+		return pump.Away(err)
+	}
 	return err
 }
 
@@ -290,7 +289,6 @@ func (c *copier) sync(ctx context.Context, t remote.Task) error {
 	case err != nil: // a request that has timed out may still land
 		c.addDoubt(t.Key, t.Versions, 3*every, 30*every)
 	case work.HasWritten:
-		c.pacer.speedUp()
 		// Another gateway may have sent a newer state, which this write has then replaced.
 		if now, err := c.versions(ctx, t.Key); err != nil || !slices.EqualFunc(now, t.Versions, isSameVersion) {
 			c.addDoubt(t.Key, t.Versions, every/5)

@@ -55,10 +55,31 @@ func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there 
 	}
 	// Another store dates a copy by its arrival, which can be after the next write here.
 	isEarlier := func(v plan.Version) bool { return !v.Marker && v.ETag == there.ETag }
-	if there.Modified.After(here.Modified) && (j.Target.IsCatena || !slices.ContainsFunc(versions, isEarlier)) {
-		return "it is older here", nil
+	if !there.Modified.After(here.Modified) || !j.Target.IsCatena && slices.ContainsFunc(versions, isEarlier) {
+		return "", nil
 	}
-	return "", nil
+	if !j.Target.IsCatena && !here.Marker && here.ID == plan.NullID {
+		if err := j.requireCopied(ctx, here.Key); err != nil {
+			return "", err
+		}
+	}
+	return "it is older here", nil
+}
+
+// requireCopied keeps an object that has not reached the target from being overwritten by what may be its predecessor.
+func (j *job) requireCopied(ctx context.Context, key string) error {
+	feed, err := j.feed(ctx)
+	if err != nil {
+		return err
+	}
+	state, _, err := j.service.stateOf(ctx, feed, key)
+	if err != nil {
+		return local.Error{Cause: err}
+	}
+	if state != keySettled {
+		return errors.New("it differs, and its last change here was not copied, so either side may be newer; compare them with a client")
+	}
+	return nil
 }
 
 // checkReadable finds a version whose row has survived, but whose data was given up. Opening a range checks all its chunks for that.

@@ -24,7 +24,9 @@ type doubt struct {
 	ids []string
 	// due has the times at which to look at the key again, in order.
 	due []time.Time
-	// failures counts the failed attempts in a row. successes is ledger.successes at the first one.
+	// hasFailed is set if the last attempt has failed, when ledger.successes was successes. failures counts those in a row that
+	// came after the success of another key.
+	hasFailed bool
 	failures  int
 	successes uint64
 }
@@ -134,7 +136,7 @@ func (l *ledger) resolveDoubt(key string, since time.Time) {
 	}
 }
 
-// countFailure returns how often in a row a doubted key has failed, or 0 unless other keys have succeeded meanwhile.
+// countFailure returns how often a doubted key has failed alone, or 0 if no other key has succeeded since its last failure.
 func (l *ledger) countFailure(key string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,12 +144,12 @@ func (l *ledger) countFailure(key string) int {
 	if d == nil {
 		return 0
 	}
-	if d.failures++; d.failures == 1 {
-		d.successes = l.successes
-	}
-	if d.successes == l.successes {
+	hasOthersSucceeded := d.hasFailed && d.successes != l.successes
+	d.hasFailed, d.successes = true, l.successes
+	if !hasOthersSucceeded {
 		return 0
 	}
+	d.failures++
 	return d.failures
 }
 
@@ -156,6 +158,6 @@ func (l *ledger) countSuccess(key string) {
 	defer l.mu.Unlock()
 	l.successes++
 	if d := l.doubts[key]; d != nil {
-		d.failures = 0
+		d.hasFailed, d.failures = false, 0
 	}
 }

@@ -102,7 +102,7 @@ const (
 // stateOf returns the state of a key, and the reason if it has failed.
 func (s *Service) stateOf(ctx context.Context, feed tablet.FeedID, key string) (keyState, string, error) {
 	for _, state := range []keyState{keyPending, keyFailed} {
-		ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, Max: 1}
+		ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, OneKey: true, Max: 1}
 		res, err := s.cfg.Backend.ScanChanges(ctx, feed.Bucket, ask)
 		if err != nil {
 			return keySettled, "", err

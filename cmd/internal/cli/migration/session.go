@@ -136,35 +136,16 @@ func (s *session) parse(buckets []string) (err error) {
 const tokenVariable = "CATENA_SOURCE_SESSION_TOKEN"
 
 func (s *session) readKeys() (keys protocol.Keys, err error) {
-	keys.Access, err = s.readKey("CATENA_SOURCE_ACCESS_KEY")
+	keys.Access, err = s.env.ReadKey("CATENA_SOURCE_ACCESS_KEY", "source")
 	if err != nil {
 		return keys, err
 	}
-	keys.Secret, err = s.readKey("CATENA_SOURCE_SECRET_KEY")
+	keys.Secret, err = s.env.ReadKey("CATENA_SOURCE_SECRET_KEY", "source")
 	if err != nil || s.env.Environ.Get(tokenVariable) == "" && s.env.Environ.Get(tokenVariable+"_FILE") == "" {
 		return keys, err
 	}
-	keys.Token, err = s.readKey(tokenVariable)
+	keys.Token, err = s.env.ReadKey(tokenVariable, "source")
 	return keys, err
-}
-
-func (s *session) readKey(variable string) (key string, err error) {
-	key = s.env.Environ.Get(variable)
-	if file := s.env.Environ.Get(variable + "_FILE"); file != "" {
-		if key != "" {
-			return "", fmt.Errorf("both %s and %[1]s_FILE are set", variable)
-		}
-		if file, err = s.env.Path(file); err == nil {
-			key, err = input.ReadText(file)
-		}
-		if err != nil {
-			return "", fmt.Errorf("%s_FILE: %w", variable, err)
-		}
-	}
-	if key = strings.TrimSpace(key); key == "" {
-		return "", fmt.Errorf("no keys for the source: set %s or %[1]s_FILE", variable)
-	}
-	return key, nil
 }
 
 // inherit takes the source, the buckets and the choices from the migrations that the command continues.

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,8 @@ import (
 
 // MinBandwidth is the lowest limit in bytes a second. Below it, targets end the requests that wait for their turn.
 const MinBandwidth = 64 << 10
+
+const maxCA = 16 << 10
 
 // Replication is the copying of one bucket to one target. Without an enabled rule it only registers the target.
 type Replication struct {
@@ -148,6 +151,11 @@ func (r *Replication) Normalize() error {
 	case r.Bandwidth != 0 && r.Bandwidth < MinBandwidth:
 		return errors.New("the bandwidth must be at least 64 KiB a second")
 	}
+	if t.CA != "" {
+		if t.CA, err = Certificates(t.CA); err != nil {
+			return err
+		}
+	}
 	return r.Rules.Check()
 }
 
@@ -159,4 +167,18 @@ func isWord(text string, limit int) bool {
 func (t *Target) IsInTheClear() bool {
 	u, err := url.Parse(t.Endpoint)
 	return err == nil && u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
+}
+
+// Certificates returns only the certificates of a text in PEM. A file may also have a private key, which must not be stored.
+func Certificates(text string) (string, error) {
+	var certificates []byte
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		}
+	}
+	if len(certificates) == 0 || len(certificates) > maxCA {
+		return "", errors.New("the target's CA has no certificate in PEM, or more than 16 KiB of them")
+	}
+	return string(certificates), nil
 }

@@ -1,0 +1,106 @@
+package operator
+
+import (
+	"context"
+	"errors"
+
+	"catena/cmd/internal/admin/listener"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/replicate"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/audit"
+	"catena/s3api/policy"
+	"catena/s3api/route"
+	"catena/s3api/s3err"
+)
+
+func init() {
+	bind(adminapi.OpAddReplication, (*Operator).AddReplication)
+	bind(adminapi.OpReplications, (*Operator).Replications)
+	bind(adminapi.OpChangeReplication, (*Operator).ChangeReplication)
+	bind(adminapi.OpReplicationJob, (*Operator).ReplicationJob)
+}
+
+// AddReplication handles adminapi.OpAddReplication.
+func (o *Operator) AddReplication(ctx context.Context, in adminapi.AddReplication) (adminapi.AddedReplication, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return adminapi.AddedReplication{}, err
+	}
+	wanted := rule.Replication{
+		Bucket: in.Bucket, Bandwidth: in.Bandwidth, Target: rule.Target{Endpoint: in.To, Region: in.Region, AccessKey: in.AccessKey, CA: in.CA},
+	}
+	for _, r := range in.Rules {
+		wanted.Rules = append(wanted.Rules, rule.Rule(r))
+	}
+	out, err := a.Replication.Put(ctx, wanted, in.SecretKey, replicate.PutOptions{})
+	r := &out.Replication
+	added := adminapi.AddedReplication{ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Notes: out.Notes}
+	return added, a.finishReplication(ctx, "add", in.Bucket, added.Target, err)
+}
+
+// Replications handles adminapi.OpReplications.
+func (o *Operator) Replications(ctx context.Context, in adminapi.ReplicationsRequest) (adminapi.Replications, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return adminapi.Replications{}, err
+	}
+	reports, err := a.Replication.Reports(ctx, in.Bucket)
+	return adminapi.Replications{Replications: reports}, bucketError(err)
+}
+
+// ChangeReplication handles adminapi.OpChangeReplication.
+func (o *Operator) ChangeReplication(ctx context.Context, in adminapi.ChangeReplication) (adminapi.ChangedReplication, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return adminapi.ChangedReplication{}, err
+	}
+	r, err := a.Replication.Find(ctx, in.Bucket, in.Target)
+	if err != nil {
+		return adminapi.ChangedReplication{}, bucketError(err)
+	}
+	var outcome replicate.Outcome
+	switch {
+	case in.Action == adminapi.ResyncReplication:
+		outcome, err = a.Replication.Resync(ctx, in.Bucket, r.ID)
+	case in.Action == adminapi.RemoveReplication:
+		err = a.Replication.RemoveOwn(ctx, in.Bucket, r.ID)
+	case in.Action == adminapi.ResumeReplication && in.Overwrite:
+		err = a.Replication.Release(ctx, in.Bucket, r.ID)
+	default:
+		err = a.Replication.SetPaused(ctx, in.Bucket, r.ID, in.Action == adminapi.PauseReplication)
+	}
+	out := adminapi.ChangedReplication{ID: r.ID, Target: r.Target.URL(), Notes: outcome.Notes}
+	return out, a.finishReplication(ctx, in.Action, in.Bucket, out.Target, err)
+}
+
+// ReplicationJob handles adminapi.OpReplicationJob.
+func (o *Operator) ReplicationJob(ctx context.Context, in adminapi.ReplicationJobRequest) (adminapi.ReplicationJob, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return adminapi.ReplicationJob{}, err
+	}
+	job, err := a.Replication.Job(ctx, in)
+	if in.Action == adminapi.CopyBack && !in.DryRun {
+		return job, a.finishReplication(ctx, in.Action, in.Bucket, job.Target, err)
+	}
+	return job, bucketError(err)
+}
+
+// finishReplication writes a change to the audit log and the server's log, and returns its error for the caller.
+func (a accessAdmin) finishReplication(ctx context.Context, action, bucket, target string, err error) error {
+	call := listener.CallOf(ctx)
+	e := a.newEntry(call.Caller, "AdminReplication")
+	e.Verdict = audit.NewVerdict("replication:"+action, route.ARN(bucket, ""), policy.Decision{Effect: policy.Allow, Reason: "the first root manages replication"})
+	if err == nil {
+		call.Info("replication changed", "action", action, "bucket", bucket, "target", target)
+		return a.finish(e, nil)
+	}
+	err = bucketError(err)
+	code := s3err.ServiceUnavailable
+	if _, isRefused := errors.AsType[*adminapi.Refusal](err); isRefused {
+		code = s3err.InvalidRequest
+	}
+	_ = a.finish(e, s3err.New(code)) // err has the better text
+	return err
+}

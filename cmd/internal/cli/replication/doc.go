@@ -1,0 +1,2 @@
+// Package replication has the commands that keep copies of buckets at other sites.
+package replication

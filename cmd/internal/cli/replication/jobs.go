@@ -1,0 +1,104 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+const jobHelp = "--json prints the last response to POST /v1/replication/job."
+
+func verifyCommand(env cli.Env) *cobra.Command {
+	in := &adminapi.ReplicationJobRequest{Action: adminapi.VerifyReplication}
+	c := jobCommand(env, in, summarizeVerification)
+	c.Use, c.Short = "verify BUCKET", "Compare a bucket with its copy now"
+	c.Long = "Compare each key of a bucket with its copy: size, ETag, metadata, tags, lock and encryption, and at a Catena all versions. What\n" +
+		"differs is listed, and the server copies it again. The exit code is 1 if a key differs or has failed. A key whose change still\n" +
+		"waits is only counted.\n\n" + jobHelp + cli.AdminHelp
+	c.Flags().BoolVar(&in.Data, "data", false, "also read all bytes on both sides")
+	return c
+}
+
+func copyBackCommand(env cli.Env) *cobra.Command {
+	in := &adminapi.ReplicationJobRequest{Action: adminapi.CopyBack}
+	c := jobCommand(env, in, summarizeCopyBack)
+	c.Use, c.Short = "copy-back BUCKET", "Fetch from the target what was lost here"
+	c.Long = "Fetch the current version of each key that is missing, older or lost here. Each becomes a new version, with a new id and date.\n" +
+		"Encrypted objects get SSE-S3. Objects that were deleted here on purpose come back too, if the target still has them, so look at\n" +
+		"--dry-run first.\n\n" + jobHelp + cli.AdminHelp
+	c.Flags().BoolVar(&in.DryRun, "dry-run", false, "only list what would be fetched")
+	return c
+}
+
+// summarizer returns the last line for a job that has seen all keys, and an error if its result is bad.
+type summarizer func(*adminapi.ReplicationJobRequest, *adminapi.ReplicationJob) (string, error)
+
+func jobCommand(env cli.Env, in *adminapi.ReplicationJobRequest, summarize summarizer) *cobra.Command {
+	c := &cobra.Command{Args: cli.WantArgs(1, 1)}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	addTargetFlag(c, &in.Target)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		in.Bucket = args[0]
+		job, err := followJob(c.Context(), flags, *in)
+		if err != nil {
+			return err
+		}
+		text := formatFindings("", job.Findings)
+		if omitted := job.Found + job.Failed - int64(len(job.Findings)); omitted > 0 {
+			text += fmt.Sprintf("and %d more\n", omitted)
+		}
+		if job.Error != "" {
+			return errors.Join(out.Print(job, text), fmt.Errorf("stopped after %s: %s", phrase.CountText(job.Keys, "key", "keys"), job.Error))
+		}
+		summary, verdict := summarize(in, &job)
+		return errors.Join(out.Print(job, text+summary+"\n"), verdict)
+	}
+	return c
+}
+
+func followJob(ctx context.Context, flags *cli.AdminFlags, in adminapi.ReplicationJobRequest) (adminapi.ReplicationJob, error) {
+	progress := cli.NewProgress(flags.Env)
+	defer progress.Clear()
+	for {
+		job, err := call(ctx, flags, adminapi.OpReplicationJob, in)
+		if err != nil || job.IsDone {
+			return job, err
+		}
+		progress.Show(fmt.Sprintf("%s, %s read", phrase.CountText(job.Keys, "key", "keys"), phrase.FormatSize(job.Bytes)))
+		in.Action, in.Job = adminapi.FollowJob, job.Job
+	}
+}
+
+func summarizeVerification(in *adminapi.ReplicationJobRequest, job *adminapi.ReplicationJob) (string, error) {
+	text := "Compared " + phrase.CountText(job.Keys, "key", "keys")
+	if in.Data {
+		text += " and " + phrase.FormatSize(job.Bytes)
+	}
+	equal := job.Keys - job.Found - job.Failed - job.Pending - job.OnlyThere
+	text += fmt.Sprintf(" with %s: %d equal, %d different, %d failed, %d pending, %d only at the target.",
+		job.Target, equal, job.Found, job.Failed, job.Pending, job.OnlyThere)
+	switch {
+	case job.Found > 0:
+		return text, errors.New("the copy differs; the server repairs it, unless the replication is paused")
+	case job.Failed > 0:
+		return text, errors.New("some keys could not be copied or checked")
+	}
+	return text, nil
+}
+
+func summarizeCopyBack(in *adminapi.ReplicationJobRequest, job *adminapi.ReplicationJob) (string, error) {
+	text := fmt.Sprintf("Fetched %s with %s from %s.", phrase.CountText(job.Found, "object", "objects"), phrase.FormatSize(job.Bytes), job.Target)
+	if in.DryRun {
+		text = fmt.Sprintf("Would fetch %s from %s.", phrase.CountText(job.Found, "object", "objects"), job.Target)
+	}
+	if job.Failed > 0 {
+		return text, fmt.Errorf("%s could not be checked or fetched", phrase.CountText(job.Failed, "key", "keys"))
+	}
+	return text, nil
+}

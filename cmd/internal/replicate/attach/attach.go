@@ -1,0 +1,32 @@
+package attach
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"catena/cmd/internal/events/pump"
+	"catena/cmd/internal/node/wiring"
+	"catena/cmd/internal/replicate"
+)
+
+// Start runs replication on a gateway until stop is called. It follows StartEvents, which finds the gateways that are alive.
+// The configuration needs none of the fields that connect it to the cluster.
+func Start(sys *wiring.System, c replicate.Config) (_ *replicate.Service, stop func(), _ error) {
+	c.Backend, c.Registry, c.Allowed, c.Tablets = sys.Backend, sys.Registry, sys.ChangesAllowed, sys.ChangeTablets
+	c.History = func() string {
+		var h pump.History
+		if m := sys.Map(); m != nil {
+			h = pump.HistoryOf(m)
+		}
+		return fmt.Sprintf("%d.%d", h.Recovery, h.Forced)
+	}
+	service, err := replicate.New(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { service.Run(ctx) })
+	return service, func() { cancel(); running.Wait() }, nil
+}
