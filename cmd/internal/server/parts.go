@@ -22,6 +22,7 @@ import (
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/node/wiring"
+	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/secrets/rootkey"
 	"catena/master"
 	"catena/master/raftlog"
@@ -80,6 +81,7 @@ func addServer(cfg serverConfig) {
 	if srv.has(chain.RoleGateway) {
 		srv.addChoiceWait()
 		srv.addBucketAdmin()
+		srv.addReplication()
 		srv.addGateway()
 		srv.addClusterSettings()
 	}
@@ -111,6 +113,8 @@ type server struct {
 	vaultToken  rootkey.Renewer
 	// Access is nil until the gateway has started.
 	Access atomic.Pointer[operator.Access]
+	// Replication is set before the gateway starts.
+	Replication atomic.Pointer[replicate.Service]
 }
 
 // startMasters opens the voters in the data directories and reports missing stores to the
@@ -345,7 +349,7 @@ func (srv *server) startStores(context.Context) error {
 	}
 	srv.API.SetServer(&operator.Server{
 		System: srv.System, Local: srv, Config: srv.Config, Identity: srv.Identity, Keys: srv.Keys, Network: srv.network,
-		RootKeys: srv, Keyring: srv.Keyring, Access: &srv.Access, Context: srv.watchers.ctx,
+		RootKeys: srv, Keyring: srv.Keyring, Access: &srv.Access, Replication: &srv.Replication, Context: srv.watchers.ctx,
 	})
 	// This must come last: the admin listener already serves, and this publishes the
 	// fields above to it.

@@ -13,6 +13,7 @@ import (
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/node/wiring"
+	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/secrets/keyring"
 	"catena/master"
 	"catena/master/state"
@@ -43,6 +44,8 @@ type Server struct {
 	Network *network.Node
 	// Access points to nil until the gateway has started.
 	Access *atomic.Pointer[Access]
+	// Replication is set before Access.
+	Replication *atomic.Pointer[replicate.Service]
 	// Context ends when the server stops.
 	Context context.Context
 

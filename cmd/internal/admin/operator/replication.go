@@ -21,6 +21,8 @@ func init() {
 	bind(adminapi.OpReplicationJob, (*Operator).ReplicationJob)
 }
 
+func (a accessAdmin) replication() *replicate.Service { return a.srv.Replication.Load() }
+
 // AddReplication handles adminapi.OpAddReplication.
 func (o *Operator) AddReplication(ctx context.Context, in adminapi.AddReplication) (adminapi.AddedReplication, error) {
 	a, err := o.accessAdmin()
@@ -33,7 +35,7 @@ func (o *Operator) AddReplication(ctx context.Context, in adminapi.AddReplicatio
 	for _, r := range in.Rules {
 		wanted.Rules = append(wanted.Rules, rule.Rule(r))
 	}
-	out, err := a.Replication.Put(ctx, wanted, in.SecretKey, replicate.PutOptions{})
+	out, err := a.replication().Put(ctx, wanted, in.SecretKey, replicate.PutOptions{})
 	r := &out.Replication
 	added := adminapi.AddedReplication{ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Notes: out.Notes}
 	return added, a.finishReplication(ctx, "add", in.Bucket, added.Target, err)
@@ -45,7 +47,7 @@ func (o *Operator) Replications(ctx context.Context, in adminapi.ReplicationsReq
 	if err != nil {
 		return adminapi.Replications{}, err
 	}
-	reports, err := a.Replication.Reports(ctx, in.Bucket)
+	reports, err := a.replication().Reports(ctx, in.Bucket)
 	return adminapi.Replications{Replications: reports}, bucketError(err)
 }
 
@@ -55,20 +57,20 @@ func (o *Operator) ChangeReplication(ctx context.Context, in adminapi.ChangeRepl
 	if err != nil {
 		return adminapi.ChangedReplication{}, err
 	}
-	r, err := a.Replication.Find(ctx, in.Bucket, in.Target)
+	r, err := a.replication().Find(ctx, in.Bucket, in.Target)
 	if err != nil {
 		return adminapi.ChangedReplication{}, bucketError(err)
 	}
 	var outcome replicate.Outcome
 	switch {
 	case in.Action == adminapi.ResyncReplication:
-		outcome, err = a.Replication.Resync(ctx, in.Bucket, r.ID)
+		outcome, err = a.replication().Resync(ctx, in.Bucket, r.ID)
 	case in.Action == adminapi.RemoveReplication:
-		err = a.Replication.RemoveOwn(ctx, in.Bucket, r.ID)
+		err = a.replication().RemoveOwn(ctx, in.Bucket, r.ID)
 	case in.Action == adminapi.ResumeReplication && in.Overwrite:
-		err = a.Replication.Release(ctx, in.Bucket, r.ID)
+		err = a.replication().Release(ctx, in.Bucket, r.ID)
 	default:
-		err = a.Replication.SetPaused(ctx, in.Bucket, r.ID, in.Action == adminapi.PauseReplication)
+		err = a.replication().SetPaused(ctx, in.Bucket, r.ID, in.Action == adminapi.PauseReplication)
 	}
 	out := adminapi.ChangedReplication{ID: r.ID, Target: r.Target.URL(), Notes: outcome.Notes}
 	return out, a.finishReplication(ctx, in.Action, in.Bucket, out.Target, err)
@@ -80,7 +82,7 @@ func (o *Operator) ReplicationJob(ctx context.Context, in adminapi.ReplicationJo
 	if err != nil {
 		return adminapi.ReplicationJob{}, err
 	}
-	job, err := a.Replication.Job(ctx, in)
+	job, err := a.replication().Job(ctx, in)
 	if in.Action == adminapi.CopyBack && !in.DryRun {
 		return job, a.finishReplication(ctx, in.Action, in.Bucket, job.Target, err)
 	}
