@@ -54,7 +54,7 @@ func (s *Service) Find(ctx context.Context, bucket, name string) (rule.Replicati
 
 // isHeld reports whether the cluster may have gone back in time since the operator started a replication.
 func (s *Service) isHeld(r *rule.Replication) bool {
-	return r.History != s.cfg.History() || s.cfg.HasGoneBack && !s.isReady.Load()
+	return r.History != s.cfg.History() || s.mustHold.Load()
 }
 
 // Put adds a replication, or changes that with the same bucket and target. An empty secret keeps the stored one. It probes the

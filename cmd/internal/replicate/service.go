@@ -65,8 +65,8 @@ type Service struct {
 	workers sync.WaitGroup
 	metrics *metrics
 
-	// isReady is set once the replications are held, if they must be.
-	isReady atomic.Bool
+	// mustHold is set after a start from an older state, until all records show that.
+	mustHold atomic.Bool
 	// refreshing serializes the changes of view.
 	refreshing sync.Mutex
 	view       atomic.Pointer[view]
@@ -113,6 +113,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.view.Store(&view{})
+	s.mustHold.Store(cfg.HasGoneBack)
 	s.metrics = newMetrics(s.LastReports)
 	if cfg.Registerer == nil {
 		return s, nil
@@ -181,10 +182,6 @@ func (s *Service) keepCurrent(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
-	if !s.isReady.Load() && s.cfg.HasGoneBack && s.holdAll(ctx) != nil {
-		return
-	}
-	s.isReady.Store(true)
 	s.refresh(ctx)
 }
 
@@ -195,9 +192,13 @@ func (s *Service) timeout() time.Duration { return max(s.cfg.CheckEvery, 15*time
 func (s *Service) refresh(ctx context.Context) {
 	s.refreshing.Lock()
 	defer s.refreshing.Unlock()
+	if s.mustHold.Load() && s.holdAll(ctx) != nil {
+		return
+	}
+	s.mustHold.Store(false)
 	next := &view{at: time.Now(), copiers: map[string]*copier{}}
 	entries, err := s.cfg.Registry.List(ctx, recordSpace)
-	if err != nil || !s.isReady.Load() {
+	if err != nil {
 		return
 	}
 	old, history := s.view.Load(), s.cfg.History()

@@ -1,6 +1,7 @@
 package foreign
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/rand"
@@ -278,24 +279,34 @@ func (p *probe) tryDelete(ctx context.Context, from objects.Bucket) error {
 }
 
 func (p *probe) cleanUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*probeRetention)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*probeRetention)
 	defer cancel()
-	if len(p.written) == 0 || retry.Sleep(ctx, time.Until(p.retainedUntil)) != nil {
-		return
-	}
 	var failed error
 	for _, id := range slices.Compact(p.written) {
-		r := source.Request{Method: http.MethodDelete, Key: p.key, Query: url.Values{}}
-		if id != "" {
-			r.Query.Set("versionId", id)
-		} else if p.Features.HasVersions {
+		if id == "" && p.Features.HasVersions {
 			continue
 		}
-		if _, err := p.send(ctx, r, nil); err != nil && !errors.Is(err, target.ErrNotFound) {
-			failed = err
+		err := p.removeVersion(ctx, id, p.HasLock())
+		if p.HasLock() && isRefusal(err) && retry.Sleep(ctx, time.Until(p.retainedUntil)) == nil { // the keys may not bypass a retention
+			err = p.removeVersion(ctx, id, false)
 		}
+		failed = cmp.Or(failed, err)
 	}
 	if failed != nil {
 		p.note("The probe could not remove its object %s: %v.", p.key, failed)
 	}
+}
+
+func (p *probe) removeVersion(ctx context.Context, id string, bypasses bool) error {
+	r := source.Request{Method: http.MethodDelete, Key: p.key, Query: url.Values{}, Header: http.Header{}}
+	if id != "" {
+		r.Query.Set("versionId", id)
+	}
+	if bypasses {
+		r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
+	}
+	if _, err := p.send(ctx, r, nil); !errors.Is(err, target.ErrNotFound) {
+		return err
+	}
+	return nil
 }
