@@ -27,7 +27,7 @@ import (
 
 const (
 	// maxFailures is how often a key may fail while others succeed. It is then set aside, so that the report lists it.
-	maxFailures = 8
+	maxFailures = 5
 	// recheckAfter bounds how often failures lead to a check of the whole target.
 	recheckAfter = time.Second
 )

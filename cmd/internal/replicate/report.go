@@ -95,11 +95,13 @@ func (s *Service) gather(ctx context.Context, bucket string) ([]facts, []cluster
 		if f.backlog != nil {
 			f.progress.adapt(&r.Replication, f.backlog.Subscriber.ID)
 		}
+		var own *trouble
 		if c := copiers[r.ID]; c != nil {
 			f.err = cmp.Or(f.err, c.err)
-			f.progress.Trouble = mergeTrouble(f.progress.Trouble, c.trouble(), s.self)
+			own = c.trouble()
 			c.with(func() { f.progress.Copied.Add(c.copied) })
 		}
+		f.progress.Trouble = s.mergeTrouble(f.progress.Trouble, own)
 		all = append(all, f)
 	}
 	return all, backlogs, nil
@@ -182,7 +184,7 @@ func (f *facts) setState(out *adminapi.ReplicationStatus, gap string) {
 		out.State, out.Reason = adminapi.ReplicationHeld, heldReason(&f.Replication)
 	case f.IsPaused:
 		out.State = adminapi.ReplicationPaused
-	case t.isCurrent():
+	case t != nil:
 		out.State, out.Reason, out.Error, out.ErrorSince = t.State, gap, t.Text, t.Since
 	case gap != "":
 		out.State, out.Reason = adminapi.ReplicationCopying, gap

@@ -71,9 +71,15 @@ func (c *copier) trouble() *trouble {
 func (t *trouble) isCurrent() bool { return t != nil && time.Since(t.Seen) < troubleLife }
 
 // mergeTrouble returns the trouble to store or show, given the stored one and that of this gateway. Both may be nil.
-func mergeTrouble(stored, own *trouble, self string) *trouble {
-	if !stored.isCurrent() || stored.Gateway == self || own != nil && own.State != adminapi.ReplicationFailing && stored.State == adminapi.ReplicationFailing {
-		return own
+func (s *Service) mergeTrouble(stored, own *trouble) *trouble {
+	isOthers := stored != nil && stored.Gateway != s.self && time.Since(stored.Seen) < 3*s.cfg.CheckEvery
+	if isOthers && (own == nil || own.State == adminapi.ReplicationFailing || stored.State != adminapi.ReplicationFailing) {
+		return stored
 	}
-	return stored
+	if own == nil {
+		return nil
+	}
+	renewed := *own
+	renewed.Seen = time.Now().UTC()
+	return &renewed
 }

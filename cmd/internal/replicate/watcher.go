@@ -218,6 +218,7 @@ func (w *watcher) noteLosses(ctx context.Context, b *cluster.FeedBacklog, p prog
 		return p, nil
 	}
 	p, err := w.service.changeProgress(ctx, w.ID, func(p *progress) error {
+		p.Trouble = nil // it may be from before a restart, and a gateway that still has it writes it again
 		if isLost {
 			p.restart(gapLost, false)
 		} else {
@@ -259,8 +260,9 @@ func (w *watcher) isComparisonDue(p *progress, b *cluster.FeedBacklog) bool {
 	if p.Pass != nil || p.Last == nil {
 		return true
 	}
-	// Beyond MaxAside, each comparison ends in drops, which request the next one.
-	if p.isRequested() && (p.Gap != gapDropped || b.Aside < tablet.MaxAside) {
+	// If the failed keys alone fill the bound, each comparison ends in drops, which request the next one.
+	maxRows, _ := b.Subscriber.Bound()
+	if p.isRequested() && (p.Gap != gapDropped || b.Aside < maxRows) {
 		return true
 	}
 	checks := min(max(p.Last.Keys/keysPerCheck, minComparisonPause), maxComparisonPause)
@@ -284,7 +286,7 @@ func (w *watcher) share(ctx context.Context) {
 	}
 	_, err := s.changeProgress(ctx, w.ID, func(p *progress) error {
 		p.Copied.Add(copied)
-		p.Trouble = mergeTrouble(p.Trouble, own, s.self)
+		p.Trouble = s.mergeTrouble(p.Trouble, own)
 		p.Senders = s.activeSenders(p)
 		if isSending {
 			p.Senders[s.self] = time.Now().UTC()
