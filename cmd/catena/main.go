@@ -19,6 +19,7 @@ import (
 	"catena/cmd/internal/cli/migration"
 	"catena/cmd/internal/cli/offline"
 	"catena/cmd/internal/cli/operate"
+	"catena/cmd/internal/cli/replication"
 	"catena/cmd/internal/cli/rescue"
 	"catena/cmd/internal/cli/secrets"
 	"catena/cmd/internal/cli/serve"
@@ -53,7 +54,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Find and repair damage:", check.ScrubCommand(env), check.FsckCommand(env), operate.RepairCommand(env), offline.ExportCommand(env))
 	addGroup(root, "Grow and shrink a cluster:", grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
 	addGroup(root, "Recover from a loss:", rescue.RecoverCommand(env), rescue.BackupCommand(env), rescue.RestoreCommand(env))
-	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env), mcclient.Command(env))
+	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env), replication.Command(env), mcclient.Command(env))
 	addGroup(root, "Follow changes:", events.Command(env), events.WatchCommand(env))
 	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.KMSCommand(env), secrets.Command(env))
 	root.AddCommand(benchmark.BenchCommand(env), serve.VersionCommand(env), serve.ProbeCommand(), cli.ManCommand())
