@@ -41,22 +41,22 @@ func newMetrics(reports func() []adminapi.ReplicationStatus) *metrics {
 			return 0
 		}
 	}
-	add("catena_replication_complete_timestamp_seconds",
+	add("catena_s3_replication_complete_timestamp_seconds",
 		"Time before which the target has confirmed every change, or 0 during the first copy and after a difference was found. Each gateway reports the cluster.",
 		func(r *report) float64 { return seconds(r.CompleteUpTo) })
-	add("catena_replication_lag_seconds", "Age of the oldest change that waits for the target.", func(r *report) float64 {
+	add("catena_s3_replication_lag_seconds", "Age of the oldest change that waits for the target.", func(r *report) float64 {
 		if r.PendingSince.IsZero() {
 			return 0
 		}
 		return max(time.Since(r.PendingSince).Seconds(), 0)
 	})
-	add("catena_replication_pending", "Changes that wait for the target.", func(r *report) float64 { return float64(r.Pending) })
-	add("catena_replication_failed", "Changes that could not be copied. `catena replicate status BUCKET` lists them.",
+	add("catena_s3_replication_pending", "Changes that wait for the target.", func(r *report) float64 { return float64(r.Pending) })
+	add("catena_s3_replication_failed", "Changes that could not be copied. `catena replicate status BUCKET` lists them.",
 		func(r *report) float64 { return float64(r.Failed) })
-	add("catena_replication_failing", "1 if the target is offline, refuses this source, or does not accept some objects.",
+	add("catena_s3_replication_failing", "1 if the target is offline, refuses this source, or does not accept some objects.",
 		isIn(adminapi.ReplicationFailing, adminapi.ReplicationOffline, adminapi.ReplicationRefused))
-	add("catena_replication_paused", "1 if an operator or a recovery has paused the replication.", isIn(adminapi.ReplicationPaused, adminapi.ReplicationHeld))
-	add("catena_replication_compared_timestamp_seconds", "End of the last whole comparison of both sides, or 0.", func(r *report) float64 {
+	add("catena_s3_replication_paused", "1 if an operator or a recovery has paused the replication.", isIn(adminapi.ReplicationPaused, adminapi.ReplicationHeld))
+	add("catena_s3_replication_compared_timestamp_seconds", "End of the last whole comparison of both sides, or 0.", func(r *report) float64 {
 		if r.Compared == nil {
 			return 0
 		}
@@ -65,9 +65,9 @@ func newMetrics(reports func() []adminapi.ReplicationStatus) *metrics {
 	counter := func(name, help string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
-	m.objects = counter("catena_replication_copied_objects_total", "Versions that this gateway has sent, and the target has confirmed.")
-	m.bytes = counter("catena_replication_copied_bytes_total", "Bytes of the versions that this gateway has sent, and the target has confirmed.")
-	m.failures = counter("catena_replication_errors_total", "Attempts of this gateway to copy a key that have failed.")
+	m.objects = counter("catena_s3_replication_copied_objects_total", "Versions that this gateway has sent, and the target has confirmed.")
+	m.bytes = counter("catena_s3_replication_copied_bytes_total", "Bytes of the versions that this gateway has sent, and the target has confirmed.")
+	m.failures = counter("catena_s3_replication_errors_total", "Attempts of this gateway to copy a key that have failed.")
 	return m
 }
 
