@@ -33,7 +33,7 @@ func TestQueueWithBoto3AndAWSCLI(t *testing.T) {
 	handle, body, _ := strings.Cut(out, "\t")
 	require.Contains(t, body, `"key":"for-the-cli"`)
 	f.aws(t, "sqs", "delete-message", "--queue-url", url, "--receipt-handle", handle)
-	require.NoError(t, f.srv.WaitMetric(t.Context(), "catena_queue_messages_in_flight", 0))
+	require.NoError(t, f.srv.WaitMetric(t.Context(), "catena_s3_queue_messages_in_flight", 0))
 }
 
 func TestQueueWithTheQueryProtocolOverTLS(t *testing.T) {
@@ -87,7 +87,7 @@ func TestQueueWithSQSConsumer(t *testing.T) {
 	require.Contains(t, frontOf(a).aws(t, "sqs", "receive-message", "--queue-url", url, "--wait-time-seconds", "20", "--visibility-timeout", "3600"), "in-flight")
 	var survivors []*clusterNode
 	for _, n := range nodes {
-		inFlight, err := n.Metric(t.Context(), "catena_queue_messages_in_flight")
+		inFlight, err := n.Metric(t.Context(), "catena_s3_queue_messages_in_flight")
 		require.NoError(t, err)
 		if inFlight > 0 {
 			n.Kill()

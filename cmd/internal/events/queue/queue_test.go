@@ -31,7 +31,7 @@ func eventually(t *testing.T, holds func() bool) {
 
 func (g *gateway) awaitWaiting(n int) {
 	g.t.Helper()
-	eventually(g.t, func() bool { return g.metric("catena_queue_waiting_receives") == float64(n) })
+	eventually(g.t, func() bool { return g.metric("catena_s3_queue_waiting_receives") == float64(n) })
 }
 
 func TestConsumersAtSeveralGatewaysGetEachEventOnceAndInOrder(t *testing.T) {
@@ -243,7 +243,7 @@ func TestRights(t *testing.T) {
 	user := "arn:aws:iam::" + firstAccount + ":user/"
 	require.Contains(t, entries, "DeleteMessage "+user+"reader sqs:DeleteMessage "+arnOf("jobs")+" implicit-deny 0")
 	require.Contains(t, entries, "DeleteMessageBatch "+user+"deleter sqs:DeleteMessage "+arnOf("jobs")+" allow 1")
-	require.Equal(t, 1.0, g.metric("catena_queue_calls_total", "DeleteMessage", "AccessDenied"))
+	require.Equal(t, 1.0, g.metric("catena_s3_queue_calls_total", "DeleteMessage", "AccessDenied"))
 }
 
 func TestAKeyThatIsRevokedDuringALongPollGetsNoMessage(t *testing.T) {

@@ -98,14 +98,14 @@ type metrics struct {
 func (s *Service) registerMetrics() error {
 	s.metrics = metrics{
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "catena_queue_calls_total", Help: "Authenticated calls of SQS, by action and error code (empty for success).",
+			Name: "catena_s3_queue_calls_total", Help: "Authenticated calls of SQS, by action and error code (empty for success).",
 		}, []string{"action", "code"}),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "catena_queue_waiting_receives", Help: "Calls of ReceiveMessage that wait for a message at this gateway.",
+			Name: "catena_s3_queue_waiting_receives", Help: "Calls of ReceiveMessage that wait for a message at this gateway.",
 		}),
 	}
 	inFlight := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "catena_queue_messages_in_flight", Help: "Messages that are hidden after a receive, in the queues that this gateway owns.",
+		Name: "catena_s3_queue_messages_in_flight", Help: "Messages that are hidden after a receive, in the queues that this gateway owns.",
 	}, s.countHidden)
 	r := s.cfg.Registerer
 	return errors.Join(r.Register(s.metrics.calls), r.Register(s.metrics.waiting), r.Register(inFlight))
