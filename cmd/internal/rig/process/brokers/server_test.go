@@ -167,7 +167,9 @@ func (b *broker) compareWithMinIO(t *testing.T, create func(*testing.T, string) 
 			}
 			slices.Sort(seen)
 			seen = slices.Compact(seen)
-			if len(seen) != puts+removals || strings.Count(strings.Join(seen, ""), "ObjectRemoved") != removals {
+			// The puts sort first.
+			firstRemoval := slices.IndexFunc(seen, func(line string) bool { return strings.HasPrefix(line, "s3:ObjectRemoved") })
+			if len(seen) != puts+removals || firstRemoval != puts {
 				return fmt.Errorf("these have arrived: %q", seen)
 			}
 			return nil
