@@ -29,6 +29,8 @@ const (
 	rawForm
 	// proxiedForm is encodedForm with the values of beforeProxy.
 	proxiedForm
+	// unsortedForm is encodedForm with the values of a repeated parameter in the order sent, as in MinIO's SDKs.
+	unsortedForm
 )
 
 // beforeProxy has the values that SDKs sign for headers that a proxy may replace or remove. They concern only the transfer.
@@ -100,8 +102,8 @@ func appendQuery(dst []byte, q route.Query, f form, presigned bool) []byte {
 		}
 		pairs = append(pairs, p)
 	}
-	slices.SortFunc(pairs, func(a, b pair) int {
-		if c := strings.Compare(a.name, b.name); c != 0 {
+	slices.SortStableFunc(pairs, func(a, b pair) int {
+		if c := strings.Compare(a.name, b.name); c != 0 || f == unsortedForm {
 			return c
 		}
 		return strings.Compare(a.value, b.value)

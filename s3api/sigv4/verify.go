@@ -256,7 +256,7 @@ func (v *Verifier) match(r *Request, fields head.Fields, p *signedParts, cred *C
 		other, _ := p.appendCanonical(nil, r, fields, f)
 		return !bytes.Equal(other, canonical) && p.matches(key, other)
 	}
-	if !p.matches(key, canonical) && !matchesForm(rawForm) && !matchesForm(proxiedForm) {
+	if !p.matches(key, canonical) && !matchesForm(rawForm) && !matchesForm(proxiedForm) && !(r.Route.Op.IsListen() && matchesForm(unsortedForm)) {
 		return signingKey{}, p.mismatch(canonical, proxyHint(fields))
 	}
 	if !cached {
