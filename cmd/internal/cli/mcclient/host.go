@@ -108,11 +108,14 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, refusal.Code)
 }
 
+// plainText is a body that is not JSON. A request always seals it.
+type plainText string
+
 // request is a request to MinIO's admin API.
 type request struct {
 	route string // the method and the name, such as "GET info"
 	query url.Values
-	// in is sent as JSON, and out receives the JSON of the response. Both are optional.
+	// in is sent as JSON, and out receives the JSON of the response. Both are optional, and may be a plainText instead.
 	in, out         any
 	sealIn, sealOut bool
 }
@@ -150,12 +153,19 @@ func (h *host) admin(r request) error {
 	if err != nil || r.out == nil {
 		return err
 	}
+	if out, ok := r.out.(*plainText); ok {
+		*out = plainText(body)
+		return nil
+	}
 	return json.Unmarshal(body, r.out)
 }
 
 func (r request) encode(secret string) ([]byte, error) {
-	if r.in == nil {
+	switch in := r.in.(type) {
+	case nil:
 		return nil, nil
+	case plainText:
+		return sealed.Seal(secret, []byte(in))
 	}
 	var body bytes.Buffer
 	e := json.NewEncoder(&body)

@@ -31,6 +31,7 @@ type Config struct {
 	Query      *query.Service
 	Authorizer *access.Authorizer
 	Cluster    Cluster
+	Targets    Targets
 }
 
 type adapter struct {
@@ -103,7 +104,7 @@ func (a *adapter) admit(ctx context.Context, req *edge.Request) (edge.Permit, er
 		return p, failure(http.StatusUpgradeRequired, "XMinioAdminVersionMismatch", "Catena supports only version 3 of MinIO's admin API.")
 	case p.endpoint.serve == nil:
 		return p, failure(http.StatusNotImplemented, s3err.NotImplemented, "Catena does not support %.64q of MinIO's admin API. "+
-			"It supports `mc quota` and `mc admin` info, user, group, policy and accesskey. For the rest, see `catena --help`.", name)
+			"It supports `mc quota` and `mc admin` info, user, group, policy, accesskey, and config for notify_*. For the rest, see `catena --help`.", name)
 	}
 	return p, nil
 }
@@ -170,14 +171,26 @@ func (e endpoint) response(out any, secret string) (*edge.Response, error) {
 	switch {
 	case e.has(noContent):
 		return edge.NoContent(http.StatusNoContent), nil
+	case e.has(appliesConfig): // otherwise mc asks for a restart
+		return edge.NoContent(http.StatusOK).Set("x-minio-config-applied", "true"), nil
 	case out == nil:
 		return edge.NoContent(http.StatusOK), nil
 	}
-	body, err := json.Marshal(out)
+	body, err := encode(out)
 	if err == nil && e.has(sealedResponse) {
 		body, err = sealed.Seal(secret, body)
 	}
 	return (&edge.Response{Body: body}).Set("Content-Type", "application/json"), err
+}
+
+// plainText is a response that is not JSON.
+type plainText string
+
+func encode(out any) ([]byte, error) {
+	if text, ok := out.(plainText); ok {
+		return []byte(text), nil
+	}
+	return json.Marshal(out)
 }
 
 func failure(status int, code s3err.Code, format string, args ...any) error {

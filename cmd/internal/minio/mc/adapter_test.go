@@ -18,6 +18,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/events/notify"
+	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/minio/sealed"
 	"catena/s3api/access"
@@ -37,6 +39,21 @@ func (emptyCluster) BucketQuota(context.Context, string) (int64, error)  { retur
 func (emptyCluster) SetBucketQuota(context.Context, string, int64) error { return nil }
 func (emptyCluster) Usage(context.Context, adminapi.UsageRequest) (adminapi.UsageResponse, error) {
 	return adminapi.UsageResponse{}, nil
+}
+
+// oneTarget has the webhook "victim", and accepts every change without making it.
+type oneTarget struct{}
+
+var victimTarget = target.Target{Name: "victim", Kind: target.Webhook, Options: map[string]string{"endpoint": "http://host"}}
+
+func (oneTarget) Add(context.Context, target.Target, notify.AddOptions) (notify.Info, error) {
+	return notify.Info{}, nil
+}
+func (oneTarget) Lookup(context.Context, target.ID) (target.Target, error) { return victimTarget, nil }
+func (oneTarget) Remove(context.Context, string, bool) (notify.Use, error) { return notify.Use{}, nil }
+func (oneTarget) ARNs(context.Context) ([]string, error)                   { return nil, nil }
+func (oneTarget) Targets(context.Context) ([]notify.Info, error) {
+	return []notify.Info{{Target: victimTarget}}, nil
 }
 
 type gateway struct {
@@ -63,7 +80,7 @@ func newRoot(t *testing.T) client {
 		authorizer, err := access.New(access.Config{Backend: g.store, Directory: directory, Region: "us-east-1"})
 		require.NoError(t, err)
 		c.Audit, c.Domains = g.log, []string{"s3.test"}
-		*c = Attach(Config{directory, service, authorizer, emptyCluster{}}, *c)
+		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}}, *c)
 	}})
 	return client{g, t, iam.Key{ID: s3test.AccessKey, Secret: s3test.SecretKey}}
 }
@@ -158,13 +175,15 @@ func (c client) populate() {
 
 // sample returns a valid request for an endpoint. All names in it begin with the given one.
 func sample(endpoint, name string) (line, body string) {
-	line = endpoint + "?bucket=@&group=@&user=@&users=@&listType=all&userOrGroup=@&policyName=readonly&name=@-spare&status=disabled&accessKey=@"
+	line = endpoint + "?action=restart&key=notify_webhook:@&bucket=@&group=@&user=@&users=@&listType=all&userOrGroup=@&policyName=readonly&name=@-spare&status=disabled&accessKey=@"
 	if strings.HasSuffix(endpoint, "-account") || strings.HasSuffix(endpoint, "-key") {
 		line += "-key"
 	}
 	switch {
 	case strings.Contains(endpoint, "add-canned"):
 		body = policyOf()
+	case strings.HasSuffix(endpoint, "-config-kv"):
+		body = "notify_webhook:@"
 	case strings.Contains(endpoint, "tach"):
 		body = `{"user":"@","policies":["@"]}`
 	case endpoint[0] == 'P':
@@ -254,7 +273,9 @@ func TestFailedRequestChangesNothing(t *testing.T) {
 		{"DELETE remove-canned-policy?name=victim", "", "in use"},
 		{"PUT add-service-account", `{"policy":{"Statements":[]}}`, "Statements"},
 		{"PUT set-bucket-quota?bucket=bkt", `{"quota":1,"quotatype":"fifo"}`, "hard quota"},
-		{"POST service?action=restart", "", "does not support"},
+		{"POST service?action=stop", "", "does not support"},
+		{"GET trace", "", "does not support"},
+		{"PUT set-config-kv", "region name=x", "does not support"},
 	} {
 		_, answer := root.do(c[0], c[1])
 		require.Contains(t, answer, c[2], c[0])

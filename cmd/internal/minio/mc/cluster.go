@@ -108,6 +108,9 @@ func showCluster(c *call) (any, error) {
 	}
 	out := c.describeUsage()
 	out["mode"], out["deploymentID"], out["servers"] = "online", st.Cluster, c.describeServers(st, drives)
+	if arns, err := c.Targets.ARNs(c.ctx); err == nil && len(arns) > 0 { // the drives matter most while the index is away
+		out["sqsARN"] = arns
+	}
 	out["backend"] = object{
 		"backendType": "Erasure", "onlineDisks": online, "offlineDisks": total - online, "standardSCParity": max(st.Factor-1, 0),
 		"totalSets": []int{1}, "totalDrivesPerSet": []int{total},

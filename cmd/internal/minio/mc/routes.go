@@ -9,6 +9,7 @@ const (
 	noContent // mc insists on the status 204
 	// onCluster endpoints run without a batch.
 	onCluster
+	appliesConfig
 )
 
 // endpoint is a route of the admin API. Those with the method GET only read.
@@ -54,6 +55,12 @@ var endpoints = map[string]endpoint{
 	"GET info":             {"admin:ServerInfo", onCluster, showCluster},
 	"PUT set-bucket-quota": {"admin:SetBucketQuota", onCluster, setQuota},
 	"GET get-bucket-quota": {"admin:GetBucketQuota", onCluster, showQuota},
+
+	"PUT set-config-kv":    {"admin:ConfigUpdate", onCluster | sealedRequest | appliesConfig, setTarget},
+	"DELETE del-config-kv": {"admin:ConfigUpdate", onCluster | sealedRequest | appliesConfig, resetTarget},
+	"GET get-config-kv":    {"admin:ConfigUpdate", onCluster | sealedResponse, showTargets},
+	"GET help-config-kv":   {"admin:ConfigUpdate", onCluster, showKeys},
+	"POST service":         {"admin:ServiceRestart", onCluster, restartService},
 }
 
 func (e endpoint) has(t trait) bool { return e.traits&t != 0 }
