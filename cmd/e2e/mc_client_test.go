@@ -110,7 +110,7 @@ func TestOurMC(t *testing.T) {
 		{script: "mc cp config.json typo/data", fails: true, prints: `no alias "typo"`},
 		{script: "mc mirror s/data typo/data", fails: true, prints: `no alias "typo"`},
 		{script: "mc config host rm local", prints: "Removed"},
-		{script: "mc event add s/data arn --event put", fails: true, prints: `"event" is not supported`},
+		{script: "mc sql s/data --query q", fails: true, prints: `"sql" is not supported`},
 		{script: "mc admin user add s app app-secret; mc admin policy set s readwrite user=app; mc admin user info s app", prints: "PolicyName: readwrite"},
 		{script: `mc admin accesskey create s ""`, fails: true, prints: "name is empty"},
 

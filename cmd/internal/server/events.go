@@ -15,11 +15,14 @@ func (g *gateway) startEvents(directory *iam.Directory) error {
 	srv := g.srv
 	err := srv.StartEvents(notify.Config{
 		Openers: sinkOpeners, Environment: g.environmentTargets(), Host: network.HostName(srv.Config),
-		Site: message.Site{Region: srv.Config.Region, DeploymentID: srv.Identity.Record().Cluster.String()}, AmazonRegion: srv.Config.Region,
+		Site: message.Site{Region: srv.Config.MinIORegion, DeploymentID: srv.Identity.Record().Cluster.String()}, AmazonRegion: srv.Config.Region,
 		FirstAccount: srv.Keys.FirstAccount(), Directory: directory,
 	})
 	if err != nil {
 		return fmt.Errorf("events: %w", err)
+	}
+	if len(srv.Config.EventTargets) > 0 && !srv.ChangesAllowed() {
+		srv.Log.Warn("the targets of MINIO_NOTIFY_* get no events yet: run `catena upgrade`, and then add the rules of buckets", "targets", fmt.Sprint(srv.Config.EventTargets))
 	}
 	return nil
 }

@@ -66,18 +66,23 @@ func (g *gateway) start(ctx context.Context) (err error) {
 			g.srv.StopEvents()
 		}
 	}()
+	listeners, err := g.newLive()
+	if err != nil {
+		return err
+	}
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
-		Notifications: g.srv.Events,
+		Notifications: g.srv.Events, Listen: listeners.Listen, OnRead: listeners.NoteRead,
 	})
 	if err != nil {
 		return err
 	}
 	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events})
-	front := mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API}, api.Attach(g.edgeConfig()))
-	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer()}, front)
+	front := listeners.Attach(api.Attach(g.edgeConfig()))
+	front = mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API, Targets: g.srv.Events}, front)
+	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer(), Events: g.srv.Events}, front)
 	if err := g.startQueues(directory, api.Authorizer()); err != nil {
 		return err
 	}

@@ -93,6 +93,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 	for _, w := range l.Warnings {
 		log.Warn(w)
 	}
+	if l.IsSet("region") {
+		l.MinIORegion = l.Region
+	}
 	declared, err := readProvision(l.Config)
 	root, errRoot := rootkey.Load(l.RootKey)
 	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config), err, errRoot); err != nil {

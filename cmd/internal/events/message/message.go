@@ -29,7 +29,7 @@ type Event struct {
 	Sequencer string
 	RuleID    string
 	// The following fields describe the request.
-	Principal, SourceIP, RequestID, UserAgent, Range string
+	Principal, SourceIP, RequestID, UserAgent, Range, Endpoint string
 }
 
 // Site has what all messages of a cluster share.

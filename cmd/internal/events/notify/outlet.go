@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +133,6 @@ func (s *Service) route(f *tablet.Feed) (pump.Route, bool) {
 func (s *Service) Message(form target.Form, f *tablet.Feed, c *tablet.Change) sink.Message {
 	e := rules.EventOf(f, c)
 	site := s.siteIn(form)
-	site.Endpoint = cmp.Or(c.Origin.Endpoint, site.Endpoint)
 	return site.Encode(form, &e)
 }
 

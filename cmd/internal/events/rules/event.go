@@ -33,6 +33,7 @@ func EventOf(f *tablet.Feed, c *tablet.Change) message.Event {
 		Name: names[c.Kind], Time: time.UnixMilli(c.Time), Bucket: f.BucketName, Owner: f.Owner,
 		Key: c.Key, ETag: c.ETag, Size: c.Size, Sequencer: c.Sequencer.String(), RuleID: c.Rule,
 		Principal: PrincipalOf(&c.Origin), SourceIP: c.Origin.SourceIP, RequestID: c.Origin.RequestID, UserAgent: c.Origin.UserAgent,
+		Endpoint: c.Origin.Endpoint,
 	}
 	if c.IsVersioned {
 		e.VersionID = c.VersionID

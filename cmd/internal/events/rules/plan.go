@@ -160,6 +160,7 @@ func (r *rule) check() error {
 }
 
 // checkPairs refuses overlaps only between rules in Amazon's spelling, because MinIO accepts them.
+// A repeated rule gets MinIO's message, for which `mc event add --ignore-existing` searches.
 func (c Change) checkPairs(all []bound) error {
 	for i, a := range all {
 		for _, b := range all[:i] {
@@ -167,6 +168,10 @@ func (c Change) checkPairs(all []bound) error {
 			if !mayOverlap && a.overlaps(&b.rule) {
 				return s3err.NewMessage(s3err.InvalidArgument, "Configuration is ambiguously defined. Cannot have overlapping suffixes in two rules "+
 					"if the prefixes are overlapping for the same event type. To send an event to several targets, spell their ARNs arn:minio:sqs::NAME:KIND.")
+			}
+			if a.ID == b.ID && a.digest() == b.digest() {
+				return s3err.NewMessage(s3err.InvalidArgument, "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, "+
+					"or overlapping combinations of prefixes and suffixes for the same event types.")
 			}
 			if a.ID != "" && a.ID == b.ID {
 				return s3err.InvalidArg("Id", a.ID, "Same ID used for multiple configurations. IDs must be unique.")

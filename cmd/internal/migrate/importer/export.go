@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/minio/sealed"
@@ -31,6 +32,7 @@ var exports = map[protocol.Export]struct {
 	protocol.ExportCount:      {serve: (*export).count},
 	protocol.ExportIdentities: {serve: (*export).identities, hasSecrets: true},
 	protocol.ExportSession:    {serve: (*export).session, hasSecrets: true},
+	protocol.ExportTargets:    {serve: (*export).targets, hasSecrets: true},
 }
 
 func isExport(method, target string) bool {
@@ -160,6 +162,28 @@ func (x *export) identities(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	return protocol.Identities{First: x.req.Principal.ID, Entities: s.Export()}, nil
+}
+
+// targets exports a target that this gateway cannot open with only its name, so that the migration lists it.
+func (x *export) targets(ctx context.Context) (any, error) {
+	all := []target.Target{}
+	if x.Events == nil {
+		return all, nil
+	}
+	infos, err := x.Events.Targets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, info := range infos {
+		t := target.Target{Name: info.Name, Kind: info.Kind}
+		if info.Problem == "" {
+			if t, err = x.Events.Lookup(ctx, info.ID()); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, t)
+	}
+	return all, nil
 }
 
 // session lets a migration use the buckets of an account that has no working key. The session ends if the caller's keys change.

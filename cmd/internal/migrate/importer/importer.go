@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -20,11 +21,13 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Config has the parts of a gateway that the importer calls. All are required.
+// Config has the parts of a gateway that the importer calls. Fields are required unless they are optional.
 type Config struct {
 	Backend    *cluster.Cluster
 	Directory  *iam.Directory
 	Authorizer *access.Authorizer
+	// Events has the targets to export. It is optional.
+	Events *notify.Service
 }
 
 type importer struct {

@@ -30,6 +30,8 @@ const (
 	ExportIdentities Export = "Identities"
 	// ExportSession returns temporary Keys of the root of the account with the named canonical id, sealed with the caller's secret.
 	ExportSession Export = "Session"
+	// ExportTargets returns the targets of events as a list of target.Target, sealed with the caller's secret.
+	ExportTargets Export = "Targets"
 )
 
 // Account is an account other than the first. It has the same canonical id, and so the same id, in both clusters.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/retry"
@@ -46,7 +47,7 @@ func fetchExport[T any](ctx context.Context, c *Client, kind protocol.Export, na
 	if err != nil {
 		return out, err
 	}
-	if kind == protocol.ExportIdentities || kind == protocol.ExportSession {
+	if kind == protocol.ExportIdentities || kind == protocol.ExportSession || kind == protocol.ExportTargets {
 		body, err = sealed.Open(c.Keys().Secret, body)
 		if err != nil {
 			return out, err
@@ -135,6 +136,15 @@ func (c *Client) sessionOf(ctx context.Context, account protocol.Account) (proto
 // Identities returns all accounts with their entities and secrets. It requires ExportsAccounts.
 func (c *Client) Identities(ctx context.Context) (protocol.Identities, error) {
 	return readExport[protocol.Identities](ctx, c, protocol.ExportIdentities, "")
+}
+
+// Targets returns the targets of events with their secrets. It requires ExportsAccounts. A release without events has none.
+func (c *Client) Targets(ctx context.Context) ([]target.Target, error) {
+	all, err := readExport[[]target.Target](ctx, c, protocol.ExportTargets, "")
+	if AsError(err).Status == http.StatusNotImplemented {
+		return nil, nil
+	}
+	return all, err
 }
 
 // OwnCounts returns what a Catena has counted for each bucket, independently of any listing: its versions and delete markers, and

@@ -39,6 +39,8 @@ type Config struct {
 	Domains []string
 	// Region is the region that the store reports to clients.
 	Region string
+	// MinIORegion is Region if the operator has set that, and else empty, as in MinIO's events. It is not a setting.
+	MinIORegion string
 	// TrustedProxies are the peers whose X-Forwarded-* headers are used.
 	TrustedProxies []netip.Prefix
 

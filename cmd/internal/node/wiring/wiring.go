@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/cmd/internal/events/live"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/events/registry"
 	"catena/master"
@@ -92,6 +93,8 @@ type System struct {
 	Registry *registry.Registry
 	// Events is nil before StartEvents.
 	Events *notify.Service
+	// Live has the events of this node for listeners.
+	Live live.Hub
 
 	// link and router reach the masters and the stores of other nodes. They are nil without a network.
 	link   *masterclient.Client
@@ -176,6 +179,7 @@ func (s *System) StartStores() (err error) {
 			return err
 		}
 		s.replicas = s.router
+		s.serveLive()
 	}
 	s.unsubscribe = s.followMap()
 	if s.Client, err = client.New(s.clientConfig()); err != nil {
@@ -266,7 +270,7 @@ func (s *System) Coding() chain.Coding {
 var _ cluster.WholeReader = (*client.Client)(nil)
 
 func (s *System) newBackend(c cluster.Config, inUse *cluster.InUse) (*cluster.Cluster, error) {
-	c.Index, c.Chunks, c.Coder, c.InUse = s.Client, chunks{s.Client}, s.Client, inUse
+	c.Index, c.Chunks, c.Coder, c.InUse = s.watchedIndex(), chunks{s.Client}, s.Client, inUse
 	c.VersionsAllowed, c.AccountsAllowed, c.Feature, c.Coding = s.VersionsAllowed, s.AccountsAllowed, s.feature, s.Coding
 	c.Losses = s.losses
 	if s.cfg.Network != nil {

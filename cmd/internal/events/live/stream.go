@@ -1,0 +1,162 @@
+package live
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"catena/cmd/internal/events/message"
+	"catena/s3api"
+	"catena/s3api/access"
+	"catena/s3api/edge"
+	"catena/s3api/objects"
+	"catena/s3api/s3err"
+)
+
+const (
+	// checkInterval is how often a stream without events checks the rights of its listener.
+	checkInterval = time.Second
+	// lookupTimeout limits each read that completes an event.
+	lookupTimeout = 5 * time.Second
+)
+
+// stream is the response to a listen call. Only the goroutine of its connection uses it.
+type stream struct {
+	*Service
+	ctx    context.Context
+	permit *access.Permit
+	req    *edge.Request
+	scope  scope
+	queue  *queue
+	// expires is zero if the request has no end.
+	expires     time.Time
+	ping, check *time.Ticker
+	// names has the buckets of events that came without a name. The name is empty for those of other accounts.
+	names map[objects.BucketID]string
+	// isLast is set once the bucket is gone.
+	isLast bool
+}
+
+// Next implements edge.Stream. A listener that has lost its right gets a clean end, so its next call returns the reason.
+func (s *stream) Next() (frame []byte, err error) {
+	for len(frame) == 0 && err == nil && !s.isLast {
+		select {
+		case <-s.ctx.Done():
+			return nil, io.EOF
+		case <-s.ping.C:
+			return s.queue.filter.pingFrame(), nil
+		case <-s.check.C:
+		case <-s.queue.wake:
+		}
+		frame, err = s.nextEvents()
+	}
+	switch {
+	case len(frame) > 0:
+		return frame, nil
+	case s.isLast, s.ctx.Err() != nil, isRefusal(err):
+		return nil, io.EOF
+	}
+	return nil, s3api.BackendError(s.req, err)
+}
+
+// isRefusal reports whether the client has caused an error.
+func isRefusal(err error) bool {
+	return err != edge.ErrSlowReader && s3err.From(err).Status < 500
+}
+
+// nextEvents returns the lines of the events that wait, which may be none.
+func (s *stream) nextEvents() (frame []byte, err error) {
+	events, ok := s.cfg.Hub.take(s.queue)
+	if !ok {
+		s.overflows.Inc()
+		return nil, edge.ErrSlowReader
+	}
+	if !s.expires.IsZero() && time.Now().After(s.expires) {
+		return nil, s3err.New(s3err.AccessDenied)
+	}
+	id, err := s.permit.AuthorizeListener(s.ctx, s.req.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	// The deletes that have emptied the bucket may still be on their way, so only a check without events ends the stream.
+	s.isLast = id != s.scope.Bucket && len(events) == 0
+	site, isVisible := s.cfg.Targets.Site(), map[string]bool{s.req.Bucket: s.req.Bucket != ""}
+	for _, queued := range events {
+		e := queued.Event
+		if e.Bucket == "" {
+			if e.Bucket, err = s.nameOf(queued.BucketID); err != nil {
+				return nil, err
+			}
+		}
+		if _, isDecided := isVisible[e.Bucket]; !isDecided {
+			if isVisible[e.Bucket], err = s.maySee(e.Bucket); err != nil {
+				return nil, err
+			}
+		}
+		if !isVisible[e.Bucket] {
+			continue
+		}
+		if queued.LacksObject {
+			s.describeObject(&e)
+		}
+		frame = append(frame, `{"Records":[`...)
+		frame = site.AppendListenRecord(frame, &e)
+		frame = append(frame, "]}\n"...)
+	}
+	return frame, nil
+}
+
+// maySee reports whether a listener to an account may see the events of one of its buckets.
+func (s *stream) maySee(bucket string) (bool, error) {
+	_, err := s.permit.AuthorizeListener(s.ctx, bucket)
+	if s3err.Is(err, s3err.AccessDenied) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// nameOf returns the name of a bucket of the listener's account, or "".
+func (s *stream) nameOf(id objects.BucketID) (string, error) {
+	if s.req.Bucket != "" {
+		return s.req.Bucket, nil
+	}
+	if name, ok := s.names[id]; ok {
+		return name, nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, lookupTimeout)
+	defer cancel()
+	for list := (objects.ListBuckets{Owner: s.scope.Account, Max: 1000}); ; {
+		page, err := s.cfg.Backend.ListBuckets(ctx, list)
+		if err != nil {
+			return "", err
+		}
+		for _, b := range page.Buckets {
+			s.names[b.ID] = b.Name
+		}
+		if list.After = page.Next; list.After == "" {
+			break
+		}
+	}
+	name := s.names[id]
+	s.names[id] = name // an unknown bucket never becomes the account's
+	return name, nil
+}
+
+// describeObject adds what the command of an update lacks. The event goes out without it if the object is gone or unreadable.
+func (s *stream) describeObject(e *message.Event) {
+	ctx, cancel := context.WithTimeout(s.ctx, lookupTimeout)
+	defer cancel()
+	if info, err := s.cfg.Backend.Head(ctx, e.Bucket, e.Key, e.VersionID); err == nil {
+		setObject(e, &info)
+	}
+}
+
+// Close implements edge.Stream.
+func (s *stream) Close() error {
+	s.ping.Stop()
+	s.check.Stop()
+	s.cfg.Hub.remove(s.queue)
+	s.following.leave(s.scope)
+	s.dismiss(s.scope.Account)
+	return nil
+}
