@@ -101,7 +101,13 @@ func (s s3Side) eventCauses(t *testing.T) []func() {
 		do("PUT", key, "tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"),
 		do("DELETE", key, "tagging", ""),
 		do("DELETE", key, "", ""),
-		func() { s.putParts(t, "plain/parts") },
+		func() {
+			upload, err := sdk.NewMultipartUpload(ctx, "plain", "parts", minio.PutObjectOptions{ContentType: "text/csv"})
+			require.NoError(t, err)
+			h, _ := s.do(t, "PUT", "plain/parts", "partNumber=1&uploadId="+upload, "a part")
+			_, err = sdk.CompleteMultipartUpload(ctx, "plain", "parts", upload, []minio.CompletePart{{PartNumber: 1, ETag: h.Get("Etag")}}, minio.PutObjectOptions{})
+			require.NoError(t, err)
+		},
 		func() {
 			names := make(chan minio.ObjectInfo, 1)
 			names <- minio.ObjectInfo{Key: "copy"}
@@ -240,6 +246,11 @@ func TestOurMCSetsUpEvents(t *testing.T) {
 		require.Contains(t, string(out), step.prints, step.script)
 		require.NotContains(t, string(out), "dGh1bWJz")
 	}
+	// MinIO's client leaves it to the server to find a repeated rule.
+	rule := "<QueueConfiguration><Queue>" + primaryARN + "</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration>"
+	_, _, err := s.side().try("PUT", "other", "notification", "<NotificationConfiguration>"+rule+rule+"</NotificationConfiguration>")
+	require.ErrorContains(t, err, "overlapping prefixes")
+
 	s.side().do(t, "GET", "uploads/photos/a.jpg", "", "")
 	require.Regexp(t, `^/primary .*s3:ObjectAccessed:Get`, hook.next())
 }
