@@ -127,7 +127,7 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		}
 	}
 	for _, s := range bucketsetting.All {
-		if isCarried(s) {
+		if s.IsSupported() {
 			continue
 		}
 		if v := r.source[s]; v.problem() != "" {
@@ -203,8 +203,10 @@ func (r *bucketRun) changed(name string, isSet bool) {
 }
 
 // wanted returns the document that a setting should have here, or nil.
-func (r *bucketRun) wanted(s *setting) (doc []byte) {
-	var err error
+func (r *bucketRun) wanted(ctx context.Context, s *setting) (doc []byte, err error) {
+	if s == bucketsetting.Notifications {
+		return r.wantedRules(ctx)
+	}
 	switch v := r.source[s]; {
 	case v.policy != "":
 		doc, err = r.convertPolicy(v.policy)
@@ -220,9 +222,9 @@ func (r *bucketRun) wanted(s *setting) (doc []byte) {
 	}
 	if err != nil {
 		r.fail(s, reasonOf(err))
-		return nil
+		return nil, nil
 	}
-	return doc
+	return doc, nil
 }
 
 func (r *bucketRun) convertPolicy(text string) ([]byte, error) {
@@ -253,8 +255,11 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 		r.fail(s, problem)
 		return nil
 	}
-	want, has := r.wanted(s), r.here[s].normalize(s)
-	switch {
+	want, err := r.wanted(ctx, s)
+	if err != nil {
+		return err
+	}
+	switch has := r.here[s].normalize(s); {
 	case want == nil && r.source[s].isUnsupported:
 		return nil
 	case r.here[s].isDenied:
@@ -272,7 +277,7 @@ func (r *bucketRun) carry(ctx context.Context, s *setting) error {
 		}
 		r.fail(s, "Catena refuses it: "+err.Error())
 	}
-	return r.clear(ctx, s, has)
+	return r.clear(ctx, s, r.here[s].normalize(s))
 }
 
 // clear removes a setting that the source no longer has in this form.
@@ -334,6 +339,9 @@ func (r *bucketRun) send(ctx context.Context, s *setting, doc []byte) error {
 	}
 	req := settingRequest(r.bucket, s.Query)
 	req.Method, req.Body = s.Request(doc)
+	if s == bucketsetting.Notifications { // consumers have had their test message from the source
+		req.Header = http.Header{"X-Amz-Skip-Destination-Validation": {"true"}}
+	}
 	res, err := r.targetAPI.do(ctx, req)
 	if err == nil && !res.isOK() {
 		return &refusedSetting{res.err()}

@@ -76,6 +76,10 @@ type Carrier struct {
 	defaults sync.Map
 	// refusals has Catena's error for each document that Apply could not store. Otherwise Compare would take it for a pending change.
 	refusals sync.Map
+	// targetsTurn is held while a bucket adds the targets of its rules.
+	targetsTurn sync.Mutex
+	// trustsOperators is set by Identities. Without it, buckets add no targets.
+	trustsOperators atomic.Bool
 
 	// turn is held during Identities, and guards the fields below.
 	turn            chan struct{}

@@ -8,6 +8,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -98,7 +99,9 @@ func (e endpoint) doOnce(ctx context.Context, r source.Request) (out response, e
 	defer cancel()
 	if r.Body != nil {
 		sum := md5.Sum(r.Body)
-		r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+		header := http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+		maps.Copy(header, r.Header)
+		r.Header = header
 	}
 	res, err := e.Send(ctx, r)
 	if failure := source.AsError(err); failure.Status != 0 {

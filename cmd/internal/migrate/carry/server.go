@@ -46,12 +46,13 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 	if err != nil {
 		return Result{}, err
 	}
+	c.trustsOperators.Store(true)
 	r := &serverRun{Carrier: c, mode: mode}
 	switch {
 	case from == minIO:
 		err = r.carry(ctx, finished)
 	case c.movesAccounts():
-		err = r.carryAccounts(ctx, finished)
+		err = r.carryCatena(ctx, finished)
 	case from == catena:
 		err = r.listUnmoved(ctx)
 	default:
@@ -65,6 +66,19 @@ func (c *Carrier) Identities(ctx context.Context, mode Mode, finished time.Time)
 		Changes: r.Changes, Leftovers: slices.Clone(r.Leftovers), Notes: slices.Clone(r.Notes),
 		Checked: slices.Clone(r.Checked), Unknown: slices.Clone(r.Unknown),
 	}, err
+}
+
+// carryCatena carries the targets of events after the accounts that they name.
+func (r *serverRun) carryCatena(ctx context.Context, finished time.Time) error {
+	if err := r.carryAccounts(ctx, finished); err != nil {
+		return err
+	}
+	targets, err := r.targetsOfCatena(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = r.carryTargets(ctx, targets)
+	return err
 }
 
 const otherOwners = "whether the source has buckets of other owners: only those that these keys own could be seen"
@@ -165,13 +179,18 @@ func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameR
 }
 
 // listFeatures adds a leftover for each tier and each feature of the server that cannot move, and returns the features.
+// It carries the targets of events, which are in the same configuration.
 func (r *serverRun) listFeatures(ctx context.Context) (features []string, err error) {
+	var targets []sourceTarget
 	err = r.read(ctx, "config", "configuration", func(body []byte) error {
 		text, err := sealed.Open(r.cfg.Source.Keys().Secret, body)
-		features = enabledFeatures(string(text))
+		features, targets = enabledFeatures(string(text)), targetsOfMinIO(string(text))
 		return err
 	})
 	if err != nil {
+		return nil, err
+	}
+	if _, err := r.carryTargets(ctx, targets); err != nil {
 		return nil, err
 	}
 	for _, name := range features {
@@ -191,8 +210,8 @@ func (r *serverRun) listFeatures(ctx context.Context) (features []string, err er
 
 // In MinIO's configuration, a disabled subsystem is a comment, and so is each variable of the environment.
 var (
-	featureLine     = regexp.MustCompile(`(?m)^((?:identity|policy|notify|audit|lambda)_[a-z]+)[ :]|^(?:api .*|# minio_api_)(root_access)=off`)
-	featureVariable = regexp.MustCompile(`(?m)^# minio_((?:identity|policy|notify|audit|lambda)_[a-z]+)_(?:enable\w*=(?:on|true)|(?:url|config_url\w*|server_addr)=\S)`)
+	featureLine     = regexp.MustCompile(`(?m)^((?:identity|policy|audit|lambda)_[a-z]+)[ :]|^(?:api .*|# minio_api_)(root_access)=off`)
+	featureVariable = regexp.MustCompile(`(?m)^# minio_((?:identity|policy|audit|lambda)_[a-z]+)_(?:enable\w*=(?:on|true)|(?:url|config_url\w*|server_addr)=\S)`)
 )
 
 // enabledFeatures returns only names, because the values include secrets.

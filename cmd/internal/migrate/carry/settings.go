@@ -18,10 +18,7 @@ type setting = bucketsetting.Setting
 type converter func(doc *element, omit func(reason string)) ([]byte, error)
 
 // carried has the settings that Catena has, each after those that it needs.
-var carried = slices.DeleteFunc(slices.Clone(bucketsetting.All), func(s *setting) bool { return !isCarried(s) })
-
-// isCarried omits the rules for events, which need their targets.
-func isCarried(s *setting) bool { return s.IsSupported() && s != bucketsetting.Notifications }
+var carried = slices.DeleteFunc(slices.Clone(bucketsetting.All), func(s *setting) bool { return !s.IsSupported() })
 
 // converters has the settings of which a part can be carried without the rest.
 var converters = map[*setting]converter{

@@ -25,7 +25,7 @@ func TestEveryRowOfTheTableIsCarriedOrListed(t *testing.T) {
 	}
 	var listed []string
 	for _, s := range bucketsetting.All {
-		if !isCarried(s) {
+		if !s.IsSupported() {
 			f.answers[s.Query] = in(s.Root+"Configuration/Id", "77")
 			listed = append(listed, s.Name)
 			continue
