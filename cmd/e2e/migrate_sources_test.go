@@ -72,11 +72,15 @@ func (s *foreignStore) poll(check func() error) {
 	require.NoError(s.t, harness.Poll(s.t.Context(), s.program, 2*time.Minute, func(context.Context) error { return check() }), "%s", &s.log)
 }
 
-func (s *foreignStore) rig() *moveRig {
+func (s *foreignStore) awaitReady() {
 	s.poll(func() error {
 		_, _, err := s.try("GET", "", "", "")
 		return err
 	})
+}
+
+func (s *foreignStore) rig() *moveRig {
+	s.awaitReady()
 	return newMoveRig(s.t, s.s3Side, serveKillable(s.t, harness.Options{}))
 }
 
@@ -130,7 +134,7 @@ func (m *moveRig) requireCustomerKeyIsNamed(t *testing.T) {
 	m.run(t, "FROM secret", 1, `"sealed"`, "SSE-C")
 }
 
-func TestMigrateFromSeaweedFS(t *testing.T) {
+func startSeaweedFS(t *testing.T) *foreignStore {
 	s := newForeignStore(t, "weed")
 	s.env = []string{"AWS_ACCESS_KEY_ID=" + s.access, "AWS_SECRET_ACCESS_KEY=" + s.secret}
 	line := "server -dir . -ip 127.0.0.1 -master.telemetry=false -master.raftHashicorp -master.volumeSizeLimitMB 64 -volume.max 100 " +
@@ -139,6 +143,11 @@ func TestMigrateFromSeaweedFS(t *testing.T) {
 		line += " -" + flag + " " + s.freePort()
 	}
 	s.start(line)
+	return s
+}
+
+func TestMigrateFromSeaweedFS(t *testing.T) {
+	s := startSeaweedFS(t)
 	m := s.rig()
 	m.from.hidesLockedDates, m.to.hidesLockedDates = true, true
 	m.moveEverything(t, true)
@@ -156,7 +165,7 @@ func TestMigrateFromSeaweedFS(t *testing.T) {
 	m.requireCustomerKeyIsNamed(t)
 }
 
-func TestMigrateFromGarage(t *testing.T) {
+func startGarage(t *testing.T) *foreignStore {
 	s := newForeignStore(t, "garage")
 	s.region, s.env = "garage", []string{"GARAGE_CONFIG_FILE=garage.toml"}
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "garage.toml"), fmt.Appendf(nil, `
@@ -180,6 +189,11 @@ func TestMigrateFromGarage(t *testing.T) {
 	garage("layout apply --version 1")
 	garage("key import --yes " + s.access + " " + s.secret)
 	garage("key allow --create-bucket " + s.access)
+	return s
+}
+
+func TestMigrateFromGarage(t *testing.T) {
+	s := startGarage(t)
 	m := s.rig()
 	m.moveEverything(t, false)
 
@@ -193,12 +207,18 @@ func TestMigrateFromGarage(t *testing.T) {
 	m.run(t, "finish", 1, `"../outside"`, "stay closed")
 }
 
-func TestMigrateObjectsOfMinIO(t *testing.T) {
+// startRegionalMinIO starts a MinIO with a KMS, and a region of its own.
+func startRegionalMinIO(t *testing.T) *foreignStore {
 	s := newForeignStore(t, "minio")
 	s.env = []string{"MINIO_UPDATE=off", "MINIO_CI_CD=1", "MINIO_BROWSER=off", "MINIO_ROOT_USER=" + s.access, "MINIO_ROOT_PASSWORD=" + s.secret,
 		"MINIO_SITE_REGION=eu-x", "MINIO_KMS_SECRET_KEY=old-key:" + strings.Repeat("A", 43) + "="}
 	s.region = "eu-x"
 	s.start("server data --address " + s.addr)
+	return s
+}
+
+func TestMigrateObjectsOfMinIO(t *testing.T) {
+	s := startRegionalMinIO(t)
 	m := s.rig()
 	m.moveEverything(t, true)
 

@@ -281,6 +281,9 @@ func (c *copier) sync(ctx context.Context, t remote.Task) error {
 			return err
 		}
 	}
+	if c.hasOutgrown(t.Versions) { // the check had begun earlier
+		return local.Error{Cause: errors.New("the bucket's versioning or object lock has just changed")}
+	}
 	work, err := c.store.Sync(ctx, t)
 	c.count(work)
 	every := c.service.cfg.CheckEvery

@@ -176,7 +176,7 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 }
 
 func (s *Service) probeTarget(ctx context.Context, a access, t *rule.Target, bucket objects.Bucket) ([]string, error) {
-	if s.cfg.DialPeer != nil {
+	if s.cfg.DialPeer != nil && !t.Features.IsProbed { // a Catena that got plain copies before its upgrade goes on with those
 		notes, err := s.cfg.DialPeer(a.Access).Prepare(ctx, bucket, false)
 		if t.IsCatena || !errors.Is(err, remote.ErrNotCatena) {
 			t.IsCatena = true

@@ -111,7 +111,7 @@ func (f *facts) report() adminapi.ReplicationStatus {
 	p := &f.progress
 	out := adminapi.ReplicationStatus{
 		ID: f.ID, Bucket: f.Bucket, Target: f.Target.URL(), IsCatena: f.Target.IsCatena, Site: f.Site, Bandwidth: f.Bandwidth,
-		Rules: []adminapi.ReplicationRule{}, Copied: p.Copied,
+		Rules: []adminapi.ReplicationRule{}, Copied: p.Copied, Lacks: f.Target.Lacks(),
 	}
 	for _, r := range f.Rules {
 		out.Rules = append(out.Rules, adminapi.ReplicationRule(r))

@@ -126,6 +126,9 @@ func formatStatus(r *adminapi.ReplicationStatus, now time.Time) string {
 	default:
 		line("complete", "up to %s", formatMoment(r.CompleteUpTo, now))
 	}
+	if len(r.Lacks) > 0 {
+		line("without", "%s, which the target cannot keep", strings.Join(r.Lacks, ", "))
+	}
 	line("pending", "%s", phrase.CountText(r.Pending, "change", "changes"))
 	line("copied", "%s, %s", phrase.CountText(r.Copied.Objects, "version", "versions"), phrase.FormatSize(r.Copied.Bytes))
 	if c := r.Comparing; c != nil {

@@ -98,6 +98,7 @@ type ReplicationStatus struct {
 	Site      string            `json:"site,omitempty"`      // the standby to which it belongs
 	Rules     []ReplicationRule `json:"rules"`               // what is copied
 	Bandwidth int64             `json:"bandwidth,omitempty"` // the most bytes to send in a second
+	Lacks     []string          `json:"lacks,omitempty"`     // what the target cannot keep: `encrypted objects`, `locks` or `tags`
 	// State is `current` (it follows the changes), `copying` (the first copy or a repair is under way), `failing`, `offline`, `refused`
 	// (the target was promoted), `paused`, `held` (paused after a recovery) or `inactive` (no rule is enabled, or the bucket is deleted).
 	State  string `json:"state"`

@@ -98,7 +98,7 @@ func (p *probe) prepare(ctx context.Context, from objects.Bucket) error {
 }
 
 func (p *probe) run(ctx context.Context, from objects.Bucket) error {
-	p.Features.HasVersions = p.state.Load().hasVersions
+	p.Features = rule.Features{IsProbed: true, HasVersions: p.state.Load().hasVersions, HasLock: p.HasLock()}
 	for _, step := range []func(context.Context, objects.Bucket) error{p.tryHeaders, p.tryLoop, p.tryTags, p.tryEncryption, p.tryLock, p.tryDelete} {
 		if err := step(ctx, from); err != nil {
 			return err
@@ -129,8 +129,8 @@ func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Versio
 	}
 	p.written = append(p.written, response.Get("X-Amz-Version-Id"))
 	v, response, err := p.bucket.Head(ctx, p.key)
-	if err != nil {
-		return v, nil, fmt.Errorf("read an object (s3:GetObject): %w", classify(err))
+	if err := classify(err); err != nil {
+		return v, nil, fmt.Errorf("read an object (s3:GetObject): %w", err)
 	}
 	return v, response, nil
 }

@@ -40,7 +40,14 @@ func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
 			return remote.Work{}, err
 		}
 		if err == nil && there != nil && s.contentDifference(v, *there) == "" {
-			return s.setAttributes(ctx, v, *there)
+			work, err := s.setAttributes(ctx, v, *there)
+			if err != nil || !work.HasWritten {
+				return work, err
+			}
+			// SeaweedFS changes other metadata along with a legal hold.
+			if difference, err := s.Inspect(ctx, t.Key, t.Versions); err != nil || difference == "" {
+				return work, err
+			}
 		}
 	}
 	work, err := s.upload(ctx, v, r.StorageClass)

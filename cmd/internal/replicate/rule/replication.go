@@ -65,6 +65,8 @@ const EncryptsByDefault = "default"
 
 // Features is what a store other than Catena has done with the objects of the probe.
 type Features struct {
+	IsProbed bool `json:"probed,omitempty"`
+	HasLock  bool `json:"lock,omitempty"`
 	// Encryption is the value of the header that makes the store encrypt, or EncryptsByDefault, or empty if it cannot.
 	Encryption string `json:"encryption,omitempty"`
 	HasTags    bool   `json:"tags,omitempty"`
@@ -75,6 +77,24 @@ type Features struct {
 	HasVersions bool `json:"versions,omitempty"`
 	// Headers has the content headers that the store keeps.
 	Headers []string `json:"headers,omitempty"`
+}
+
+// Lacks returns what the target could not keep at the last probe.
+func (t *Target) Lacks() (lacks []string) {
+	f := &t.Features
+	if !f.IsProbed {
+		return nil
+	}
+	if f.Encryption == "" {
+		lacks = append(lacks, "encrypted objects")
+	}
+	if !f.HasLock {
+		lacks = append(lacks, "locks")
+	}
+	if !f.HasTags {
+		lacks = append(lacks, "tags")
+	}
+	return lacks
 }
 
 // URL returns the address of the bucket.
