@@ -29,6 +29,9 @@ func checkHeader(req *edge.Request, name, value string) error {
 	case "x-amz-bucket-namespace":
 		return checkValue(name, value, []string{"global"}, []string{"account-regional"})
 	case "x-amz-tagging-directive":
+		if req.Method == "GET" || req.Method == "HEAD" { // mc mirror sends ACCESS, with which MinIO adds the tags to its response
+			return nil
+		}
 		return checkValue(name, value, []string{"COPY", "REPLACE"}, nil)
 	case lockModeHeader, retainUntilHeader, legalHoldHeader:
 		return nil
