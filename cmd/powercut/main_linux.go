@@ -8,8 +8,8 @@ import (
 
 func main() {
 	os.Exit(torture.Main(os.Args[1:], os.Stdout, os.Stderr, []torture.Mode{
-		{Name: "cut", Rounds: 30, CanCode: true, CanRepair: true, Run: torture.CutAll},
-		{Name: "cut-one", Rounds: 30, CanCode: true, Run: torture.CutOne},
+		{Name: "cut", Rounds: 30, CanCode: true, CanRepair: true, CanNotify: true, Run: torture.CutAll},
+		{Name: "cut-one", Rounds: 30, CanCode: true, CanNotify: true, Run: torture.CutOne},
 		{Name: "cut-lose", Rounds: 10, CanCode: true, Run: torture.CutAndLose},
 		{Name: "running", Rounds: 2, Run: torture.LoseRunning},
 		{Name: "fill", Rounds: 20, Run: torture.Fill},

@@ -6,6 +6,7 @@
 //	go run ./cmd/torture -mode kill -rounds 200
 //	go run ./cmd/torture -mode kill -coded 4+2 -rounds 200
 //	go run ./cmd/torture -mode kill -repairs -rounds 40
+//	go run ./cmd/torture -mode kill -events -splits -rounds 40
 //	go run ./cmd/torture -mode kill-lose -coded 4+4
 //	go run ./cmd/torture -mode stopped
 //	go run ./cmd/torture -mode damage

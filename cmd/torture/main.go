@@ -21,7 +21,7 @@ func main() {
 		return
 	}
 	os.Exit(torture.Main(os.Args[1:], os.Stdout, os.Stderr, append([]torture.Mode{
-		{Name: "kill", Rounds: 200, CanCode: true, CanRepair: true, Run: torture.Kill},
+		{Name: "kill", Rounds: 200, CanCode: true, CanRepair: true, CanNotify: true, Run: torture.Kill},
 		{Name: "kill-lose", Rounds: 10, CanCode: true, Run: torture.KillAndLose},
 		{Name: "stopped", Rounds: 2, Run: torture.RemoveStopped},
 		{Name: "damage", Rounds: 1000, Run: torture.Damage},

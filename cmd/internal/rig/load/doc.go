@@ -14,5 +14,5 @@
 // A failed write either had no effect (HadNoEffect), or has an unknown outcome. The first kind must never be seen. The second may
 // take effect once, until a later write of its key is acknowledged.
 //
-// Gateway.Versions lets the clients of package versions use a gateway.
+// Gateway.Versions and Gateway.Deliveries let the clients of the packages with these names use a gateway.
 package load

@@ -22,7 +22,7 @@ import (
 
 // Gateway is a Store that sends plain S3 requests, and never repeats one. A repeated write could take effect twice.
 type Gateway struct {
-	// Address is host:port, and Admin that of the node's admin listener. Only Versions needs the latter.
+	// Address is host:port, and Admin that of the node's admin listener. Only Versions and Deliveries need the latter.
 	Address, Admin       string
 	AccessKey, SecretKey string
 	Transport            http.RoundTripper

@@ -89,8 +89,7 @@ func (s versionStore) ExpireNoncurrent(ctx context.Context, bucket string) error
 }
 
 func (s versionStore) Usage(ctx context.Context, bucket string) (objects.Usage, error) {
-	c := adminapi.Client{Addr: s.g.Admin, Access: s.g.AccessKey, Secret: s.g.SecretKey, Now: time.Now}
-	res, err := adminapi.OpUsage.Call(ctx, c, adminapi.UsageRequest{Buckets: []string{bucket}})
+	res, err := adminapi.OpUsage.Call(ctx, s.g.adminClient(), adminapi.UsageRequest{Buckets: []string{bucket}})
 	if err != nil || len(res.Buckets) != 1 || res.Buckets[0].Usage == nil {
 		return objects.Usage{}, &objects.Error{Kind: objects.KindUnavailable, Op: "usage", Bucket: bucket, Detail: fmt.Sprint(res), Cause: err}
 	}

@@ -2,12 +2,14 @@ package clustersim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"fmt"
 	"io"
 
 	"catena/cmd/internal/rig/load"
+	"catena/s3api/checksum"
 	"catena/s3api/objects"
 )
 
@@ -20,6 +22,15 @@ type body struct {
 func newBody(b []byte) *body {
 	r := &body{digests: objects.Digests{Size: int64(len(b)), MD5: md5.Sum(b)}}
 	r.Reset(b)
+	return r
+}
+
+// newPart returns a body with the checksum that an upload needs.
+func newPart(b []byte, upload objects.Upload) *body {
+	h := checksum.NewHasher(cmp.Or(upload.Algorithm, checksum.CRC64NVME))
+	_, _ = h.Write(b) // never fails
+	r := newBody(b)
+	r.digests.Checksum = h.Value()
 	return r
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/rig/deliveries"
 	"catena/master"
 	"catena/master/state"
 	"catena/objectd/vfs"
@@ -53,6 +54,8 @@ type Config struct {
 	Voters int
 	// Witness gives a machine outside a Fleet a witness.
 	Witness bool
+	// Receiver, if set, gets the events of the targets in package deliveries. Without it, gateways deliver none.
+	Receiver *deliveries.Receiver
 	// Logger may be nil.
 	Logger *slog.Logger
 }

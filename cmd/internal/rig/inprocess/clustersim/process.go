@@ -80,6 +80,9 @@ func (c *Cluster) start(prepare func(*Process)) (*Process, error) {
 	if err = p.StartMasters(); err == nil {
 		err = p.StartStores()
 	}
+	if err == nil {
+		err = p.startEvents()
+	}
 	if err != nil {
 		return nil, errors.Join(err, p.stop())
 	}

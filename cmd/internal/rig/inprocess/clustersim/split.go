@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/rig/deliveries"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/versions"
 	"catena/master/state"
@@ -57,6 +58,8 @@ func (t *trial) beginSplit() {
 		{t.registers.Bucket(), t.registers.RegisterKey(1, 1)},
 		{t.ledger.Bucket(), load.AddedKey(t.rng.Uint64())},
 		{pick(t.rng, versions.Buckets()), fmt.Sprintf("k%06d", t.rng.IntN(8))},
+		{deliveries.PlainBucket, deliveries.Key(t.rng.Uint32())},
+		{pick(t.rng, deliveries.Buckets()), deliveries.Key(t.rng.Uint32())},
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

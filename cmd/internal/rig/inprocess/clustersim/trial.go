@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/rig/deliveries"
 	"catena/cmd/internal/rig/versions"
 	"catena/master/state"
 	"catena/s3api/objects"
@@ -53,6 +54,7 @@ type trial struct {
 
 	ledger, registers *Load
 	versions          *versions.Load
+	events            *deliveries.Load
 	// stock has the objects that make repairs slow, or is nil.
 	stock *Load
 	// load ends when the clients must stop.
@@ -82,9 +84,17 @@ func RunTrial(cfg TrialConfig) error {
 	for i := 0; i < episodes && err == nil; i++ {
 		// Each episode has its own generator, so its faults do not depend on how earlier ones went.
 		t.rng = rand.New(rand.NewPCG(cfg.Seed, uint64(1+i)))
+		t.events.SetAway(t.isReceiverAway(i))
 		err = t.episode()
 	}
 	return errors.Join(t.check(err), t.Close())
+}
+
+// isReceiverAway reports whether the target of events is away during an episode. It is for up to three in a row.
+func (t *trial) isReceiverAway(episode int) bool {
+	rng := rand.New(rand.NewPCG(t.cfg.Seed, 1+episodes))
+	first, length := rng.IntN(episodes), 1+rng.IntN(3)
+	return first <= episode && episode < first+length
 }
 
 func newTrial(cfg TrialConfig) *trial {
@@ -99,8 +109,7 @@ func newTrial(cfg TrialConfig) *trial {
 	if t.repairs() {
 		fleet.ChunkSize, fleet.Inline = 512<<10, stockInline
 	}
-	t.Fleet = NewFleet(fleet)
-	t.Net.SetDelay(time.Duration(1+rng.IntN(4)) * time.Millisecond)
+	delay := time.Duration(1+rng.IntN(4)) * time.Millisecond
 	// A short timeout ends a request within a failover, and a long one lets it retry afterwards.
 	timeout := pick(rng, []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second})
 	t.registers = NewRegisters(RegistersConfig{
@@ -109,6 +118,10 @@ func newTrial(cfg TrialConfig) *trial {
 	t.versions = versions.New(versions.Config{
 		Seed: cfg.Seed, Sizes: []int{16, 100, 1500, 5000}, Pause: burstEvery, Timeout: timeout, Day: trialDay,
 	})
+	t.events = deliveries.New(deliveries.Config{Seed: cfg.Seed, Pause: 2 * burstEvery, Timeout: timeout})
+	fleet.Receiver = t.events.Receiver
+	t.Fleet = NewFleet(fleet)
+	t.Net.SetDelay(delay)
 	return t
 }
 
@@ -153,7 +166,9 @@ func (t *trial) form() error {
 			return err
 		}
 	}
-	return errors.Join(t.ledger.Prepare(ctx, p), t.registers.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}))
+	return errors.Join(
+		t.ledger.Prepare(ctx, p), t.registers.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}), t.events.Prepare(ctx, deliveryStore{p}),
+	)
 }
 
 // episode injects faults under load, repairs everything, and waits for the cluster to recover.
@@ -238,6 +253,7 @@ func (t *trial) addClients(p *Process) {
 		t.clients.Go(func() { t.registers.Run(ctx, p) })
 		t.clients.Go(func() { p.runVersions(ctx, t.versions) })
 		t.clients.Go(func() { t.ledger.Run(ctx, p) })
+		t.clients.Go(func() { p.runDeliveries(ctx, t.events) })
 	}
 }
 
@@ -305,6 +321,11 @@ func (t *trial) check(recovery error) error {
 	if added == 0 || v.Reads == 0 {
 		return errors.New("clustersim: the clients have achieved nothing")
 	}
+	events, err := t.events.Check(ctx, deliveryStore{p})
+	if err != nil {
+		return err
+	}
+	t.cfg.Log("%s", events)
 	buckets := append(versions.Buckets(), t.registers.Bucket())
 	for _, l := range []*Load{t.ledger, t.stock} {
 		if l == nil {

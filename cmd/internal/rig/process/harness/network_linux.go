@@ -14,6 +14,9 @@ import (
 // subnet begins every address. It is reserved for benchmarks (RFC 2544).
 const subnet = "198.18.0."
 
+// BridgeIP is the address at which all hosts reach the isolated process.
+const BridgeIP = subnet + "1"
+
 // Network is a bridge in the network namespace of an isolated process. The process reaches every
 // host through it, also while hosts cannot reach each other.
 type Network struct {
@@ -36,7 +39,7 @@ func NewNetwork(ctx context.Context, dir string) (*Network, error) {
 	if !IsIsolated() {
 		return nil, errNotIsolated
 	}
-	err := feed(ctx, "link set lo up\nlink add name bridge0 type bridge\naddress add "+subnet+"1/24 dev bridge0\nlink set bridge0 up\n",
+	err := feed(ctx, "link set lo up\nlink add name bridge0 type bridge\naddress add "+BridgeIP+"/24 dev bridge0\nlink set bridge0 up\n",
 		"ip", "-batch", "-")
 	if err != nil {
 		return nil, err

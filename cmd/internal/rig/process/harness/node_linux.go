@@ -105,7 +105,7 @@ func (n *Node) Start() error {
 		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
 		Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
 		Args: []string{"--release-grace", "20s", "--log-format", "text"},
-		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile()},
+		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile(), "NO_PROXY=*"},
 	}
 	o.Args = append(o.Args, n.c.cfg.Args...)
 	if !n.Alone {

@@ -78,6 +78,9 @@ func (t *trial) round(ctx context.Context, s schedule) error {
 	if n := s.wrongClocks(); n > 0 {
 		t.versions.AllowClockError(n, slices.Max(clockJumps))
 	}
+	if t.events != nil {
+		t.events.SetAway(t.rounds%roundsPerCluster != 1)
+	}
 	if err := t.under(ctx, l, t.cluster.Gateways(), func() error { return perform(ctx, t.cluster, s) }); err != nil {
 		return err
 	}

@@ -25,7 +25,9 @@ type Mode struct {
 	Rounds int
 	// CanCode is set if the mode supports Config.Code, and CanRepair if it supports Config.Repairs.
 	CanCode, CanRepair bool
-	Run                func(ctx context.Context, cfg Config, rounds int) (Result, error)
+	// CanNotify is set if it supports Config.Events.
+	CanNotify bool
+	Run       func(ctx context.Context, cfg Config, rounds int) (Result, error)
 	// Launch is set if Run needs a process of its own. Main calls it first, with the command line. If it
 	// reports that it has done the run, Main returns its exit code.
 	Launch func(ctx context.Context, cfg Config, args []string, errOut io.Writer) (code int, done bool)
@@ -49,7 +51,8 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.DurationVar(&o.limit, "limit", 0, "start no new round after this time (0: no limit)")
 	fs.StringVar(&o.cfg.Work, "work", "", "directory for the data, on a real disk (default: a new temporary one)")
 	fs.Uint64Var(&o.cfg.Seed, "seed", uint64(time.Now().UnixNano()), "seed of the writers and the faults")
-	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets")
+	fs.BoolVar(&o.cfg.Splits, "splits", false, "aim the kills or power cuts of a single process at splits and moves of tablets; with -mode cluster*, let tablets split during the faults")
+	fs.BoolVar(&o.cfg.Events, "events", false, "with -mode kill, cut, cut-one or cluster*: compare the events at a webhook with the writes")
 	fs.BoolVar(&o.cfg.Repairs, "repairs", false, "with -mode kill or cut: aim the faults at the refill of a store, and change its share and cap")
 	fs.TextVar(&o.cfg.Code, "coded", chain.Code{}, "with -mode kill*, cut*, cluster*, rolling or changes: code large objects with `K+M`, such as 4+2")
 	fs.BoolVar(&o.cfg.Scrub, "scrub", false, "with -mode cut or cut-one: keep scrubs running, which must find nothing, and end with fsck")
@@ -76,6 +79,8 @@ func (o *options) validate(m Mode) error {
 		return fmt.Errorf("torture: -mode %s does not take -coded", m.Name)
 	case o.cfg.Repairs && !m.CanRepair:
 		return fmt.Errorf("torture: -mode %s does not take -repairs", m.Name)
+	case o.cfg.Events && !m.CanNotify:
+		return fmt.Errorf("torture: -mode %s does not take -events", m.Name)
 	case o.rounds < 0:
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:
@@ -176,7 +181,7 @@ func buildAndRun(ctx context.Context, m Mode, cfg Config, rounds int, limit time
 	if err == nil {
 		err = res.checkTested()
 	}
-	if err == nil && cfg.Splits && min(res.Splits, res.Moves) == 0 {
+	if err == nil && cfg.Splits && m.Launch == nil && min(res.Splits, res.Moves) == 0 {
 		err = errNoSplit
 	}
 	if err == nil && cfg.Repairs && min(res.TabletCopies, res.ChunkCopies) == 0 {

@@ -17,9 +17,9 @@ import (
 // ClusterModes returns the modes that run several processes in network namespaces.
 func ClusterModes() []Mode {
 	modes := []Mode{
-		{Name: "cluster", Rounds: roundsPerPair * len(allPairs()), CanCode: true, Run: runPairs},
-		{Name: "cluster-random", Rounds: 60, CanCode: true, Run: runRandom},
-		{Name: "cluster-short", Rounds: len(shortPairs), CanCode: true, Run: runShort},
+		{Name: "cluster", Rounds: roundsPerPair * len(allPairs()), CanCode: true, CanNotify: true, Run: runPairs},
+		{Name: "cluster-random", Rounds: 60, CanCode: true, CanNotify: true, Run: runRandom},
+		{Name: "cluster-short", Rounds: len(shortPairs), CanCode: true, CanNotify: true, Run: runShort},
 		{Name: "failover", Rounds: wantedEvents * len(scenarios), Run: runFailover},
 		{Name: "cut-off", Rounds: 4, Run: runCutOff},
 		{Name: "busy", Rounds: 1, Run: runBusy},

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/rig/deliveries"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/versions"
@@ -32,6 +33,8 @@ type Config struct {
 	Keys    int
 	// Splits makes small tablets split, and aims each fault at a split or a move.
 	Splits bool
+	// Events adds a load whose events go to a webhook, and are compared with its writes.
+	Events bool
 	// Repairs aims each kill or power cut at the refill of a store, whose share and cap change.
 	Repairs bool
 	// Code, if set, is the default for large objects. The load then has more large ones.
@@ -89,6 +92,8 @@ type Result struct {
 	SlowestRestart time.Duration
 	// Versions has the figures of the load on versioned buckets, if the mode has it.
 	Versions versions.Counts
+	// Events has the figures of Config.Events, for each cluster.
+	Events []deliveries.Counts
 	// Figures has what only this mode measures.
 	Figures map[string]any
 	// Summary replaces the usual figures in the last line of the output. It may be empty.
@@ -111,6 +116,9 @@ func (r Result) summary() string {
 	}
 	if r.Versions.Added > 0 {
 		s += "; " + r.Versions.String()
+	}
+	for _, counts := range r.Events {
+		s += "; " + counts.String()
 	}
 	return s
 }
@@ -142,6 +150,8 @@ type run struct {
 	// versions is nil in a siege. Its clients use transport.
 	versions  *versions.Load
 	transport *http.Transport
+	// events is nil without Config.Events.
+	events *deliveries.Load
 	// coded has the objects that res.Coded counts.
 	coded codedSet
 }
@@ -209,6 +219,9 @@ func (r *run) begin(ctx context.Context) error {
 	if err == nil && r.versions != nil {
 		err = prepareVersions(ctx, r.versions, r.gateway())
 	}
+	if err == nil && r.Events {
+		r.events, err = startEvents(ctx, r.Seed, 40*time.Millisecond, "127.0.0.1", r.gateway())
+	}
 	if err == nil && r.Repairs {
 		err = r.fillTablets(ctx)
 	}
@@ -240,6 +253,12 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 	clients.Go(func() { r.load.Run(wctx, r.sdk) })
 	for range 3 {
 		clients.Go(func() { r.versions.Run(wctx, r.gateway().Versions()) })
+	}
+	if r.events != nil {
+		r.events.SetAway(r.res.Rounds%10 >= 2 && r.res.Rounds%10 < 7)
+		for range 2 {
+			clients.Go(func() { r.events.Run(wctx, r.gateway().Deliveries()) })
+		}
 	}
 	harness.Sleep(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
 	if r.Splits {

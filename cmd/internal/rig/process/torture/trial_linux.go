@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/cmd/internal/rig/deliveries"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
@@ -45,6 +46,8 @@ type trial struct {
 	loads   []*load.Load
 	// versions runs beside all loads of a cluster that grow has prepared. The measurements of failover have none.
 	versions *versions.Load
+	// events runs beside versions, with Config.Events.
+	events *deliveries.Load
 	// drained is a node of the current cluster that must have no replicas, or nil.
 	drained *harness.Node
 	// coded has the objects of the current cluster that were found coded. codedCount counts those of earlier ones.
@@ -54,12 +57,16 @@ type trial struct {
 	rounds, clusters, compared int
 	verdict                    load.Verdict
 	versionCounts              versions.Counts
+	eventCounts                []deliveries.Counts
 }
 
 func newTrial(cfg Config) *trial {
 	t := &trial{Config: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 11)), args: []string{"--debug-lifecycle-day", lifecycleDay.String()}}
 	if !cfg.Code.IsZero() {
 		t.largePercent = codedPercent
+	}
+	if cfg.Splits {
+		t.args = append(t.args, "--split-size", "64KiB")
 	}
 	return t
 }
@@ -123,7 +130,12 @@ func (t *trial) makeBuckets(ctx context.Context) error {
 		return err
 	}
 	t.versions = newVersions(t.Seed+uint64(t.clusters), 200*time.Millisecond)
-	return prepareVersions(ctx, t.versions, t.cluster.Gateways()[0])
+	g := t.cluster.Gateways()[0]
+	err := prepareVersions(ctx, t.versions, g)
+	if err == nil && t.Events {
+		t.events, err = startEvents(ctx, t.Seed+uint64(t.clusters), 400*time.Millisecond, harness.BridgeIP, g)
+	}
+	return err
 }
 
 func (t *trial) finish(ctx context.Context) error {
@@ -139,6 +151,11 @@ func (t *trial) finish(ctx context.Context) error {
 			return err
 		}
 		versioned = versions.Buckets()
+	}
+	if t.events != nil && len(t.loads) > 0 {
+		if err := checkEvents(ctx, t.events, t.cluster.Gateways()[0], &t.eventCounts); err != nil {
+			return err
+		}
 	}
 	if err := t.checkShards(ctx); err != nil {
 		return err
@@ -172,7 +189,7 @@ func (t *trial) newLoad(pause time.Duration, patient bool) *load.Load {
 // The pauses of a client under normal and light load. Normal load is a few hundred requests a second.
 const normalPause, lightPause = 30 * time.Millisecond, 150 * time.Millisecond
 
-// under runs the load and that on versions on the gateways while it calls f.
+// under runs the load and those on versions and events on the gateways while it calls f.
 func (t *trial) under(ctx context.Context, l *load.Load, gateways []load.Gateway, f func() error) error {
 	lctx, cancel := context.WithCancel(ctx)
 	var clients sync.WaitGroup
@@ -180,6 +197,9 @@ func (t *trial) under(ctx context.Context, l *load.Load, gateways []load.Gateway
 	for _, g := range gateways {
 		if v := t.versions; v != nil {
 			clients.Go(func() { v.Run(lctx, g.Versions()) })
+		}
+		if e := t.events; e != nil {
+			clients.Go(func() { e.Run(lctx, g.Deliveries()) })
 		}
 	}
 	err := f()
@@ -238,6 +258,7 @@ func (t *trial) result(more map[string]any) Result {
 	maps.Copy(figures, more)
 	return Result{
 		Rounds: t.rounds, Acked: v.Acked, Unacked: v.Failed, Keys: v.ReadBack, Figures: figures, Versions: t.versionCounts, Coded: t.codedCount,
+		Events: t.eventCounts,
 		Summary: fmt.Sprintf("%d with several chunks, %d reads, %d listings, %d histories, %d rows and chunks compared; %s",
 			v.MultiChunk, v.Reads, v.Lists, v.Groups, t.compared, v),
 	}

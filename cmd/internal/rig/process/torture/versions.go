@@ -47,11 +47,14 @@ func (r *run) gateway() load.Gateway {
 	return load.Gateway{Address: o.S3, Admin: o.Admin, AccessKey: o.AccessKey, SecretKey: o.SecretKey, Transport: r.transport}
 }
 
-// finish checks the versions after the last round, unless the run has already failed with err. A loss in any round
+// finish checks the versions and events after the last round, unless the run has already failed with err. A loss in any round
 // is still in their histories.
 func (r *run) finish(ctx context.Context, err error) (Result, error) {
 	if err = errors.Join(err, ctx.Err()); err == nil && r.res.Rounds > 0 {
 		err = checkVersions(ctx, r.versions, r.gateway())
+	}
+	if err == nil && r.res.Rounds > 0 && r.events != nil {
+		err = checkEvents(ctx, r.events, r.gateway(), &r.res.Events)
 	}
 	if err == nil && r.Repairs {
 		err = r.endRepair(ctx)
