@@ -94,7 +94,7 @@ func RunTrial(cfg TrialConfig) error {
 func (t *trial) isReceiverAway(episode int) bool {
 	rng := rand.New(rand.NewPCG(t.cfg.Seed, 1+episodes))
 	first, length := rng.IntN(episodes), 1+rng.IntN(3)
-	return first <= episode && episode < first+length
+	return !t.cfg.NoFaults && first <= episode && episode < first+length
 }
 
 func newTrial(cfg TrialConfig) *trial {
@@ -119,6 +119,9 @@ func newTrial(cfg TrialConfig) *trial {
 		Seed: cfg.Seed, Sizes: []int{16, 100, 1500, 5000}, Pause: burstEvery, Timeout: timeout, Day: trialDay,
 	})
 	t.events = deliveries.New(deliveries.Config{Seed: cfg.Seed, Pause: 2 * burstEvery, Timeout: timeout})
+	if cfg.NoFaults {
+		t.events.Repair()
+	}
 	fleet.Receiver = t.events.Receiver
 	t.Fleet = NewFleet(fleet)
 	t.Net.SetDelay(delay)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // roundsPerPair is the default number of rounds for a pair.
@@ -54,11 +56,18 @@ func (t *trial) runRounds(ctx context.Context, rounds, perCluster int, next func
 		last := min(t.rounds+perCluster, rounds)
 		err := t.withCluster(ctx, fiveHosts, func() error {
 			err := t.grow(ctx)
+			var before adminapi.Status
+			if err == nil && t.Splits {
+				before, err = t.cluster.AnyStatus(ctx, 0)
+			}
 			for err == nil && t.rounds < last && t.hasTime(ctx) {
 				s := next()
 				if err = t.round(ctx, s); err != nil {
 					err = fmt.Errorf("%s: %w", s.name, err)
 				}
+			}
+			if err == nil && t.Splits {
+				err = t.checkSplits(ctx, before.Tablets)
 			}
 			return err
 		})
@@ -70,6 +79,19 @@ func (t *trial) runRounds(ctx context.Context, rounds, perCluster int, next func
 		return errors.New("torture: no object with several chunks was acknowledged")
 	}
 	return ctx.Err()
+}
+
+// checkSplits returns an error unless there are more tablets than before the rounds.
+func (t *trial) checkSplits(ctx context.Context, before int) error {
+	now, err := t.cluster.AnyStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if now.Tablets <= before {
+		return errors.New("torture: no tablet has split")
+	}
+	t.logf("%d tablets have split into %d", before, now.Tablets)
+	return nil
 }
 
 func (t *trial) round(ctx context.Context, s schedule) error {

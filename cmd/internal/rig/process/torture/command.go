@@ -25,7 +25,7 @@ type Mode struct {
 	Rounds int
 	// CanCode is set if the mode supports Config.Code, and CanRepair if it supports Config.Repairs.
 	CanCode, CanRepair bool
-	// CanNotify is set if it supports Config.Events.
+	// CanNotify is set if it supports Config.Events. Of the modes with Launch, only these support Config.Splits.
 	CanNotify bool
 	Run       func(ctx context.Context, cfg Config, rounds int) (Result, error)
 	// Launch is set if Run needs a process of its own. Main calls it first, with the command line. If it
@@ -81,6 +81,8 @@ func (o *options) validate(m Mode) error {
 		return fmt.Errorf("torture: -mode %s does not take -repairs", m.Name)
 	case o.cfg.Events && !m.CanNotify:
 		return fmt.Errorf("torture: -mode %s does not take -events", m.Name)
+	case o.cfg.Splits && m.Launch != nil && !m.CanNotify:
+		return fmt.Errorf("torture: -mode %s does not take -splits", m.Name)
 	case o.rounds < 0:
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:

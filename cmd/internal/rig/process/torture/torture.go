@@ -31,7 +31,7 @@ type Config struct {
 	Seed    uint64
 	Writers int
 	Keys    int
-	// Splits makes small tablets split, and aims each fault at a split or a move.
+	// Splits makes small tablets split, and aims each fault of a single process at a split or a move.
 	Splits bool
 	// Events adds a load whose events go to a webhook, and are compared with its writes.
 	Events bool
