@@ -79,10 +79,14 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	g.srv.Access.Store(&operator.Access{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events})
+	sites := g.newStandby(directory, api.Authorizer())
+	g.srv.Access.Store(&operator.Access{
+		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites,
+	})
 	front := listeners.Attach(api.Attach(g.edgeConfig()))
 	front = mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API, Targets: g.srv.Events}, front)
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer(), Events: g.srv.Events}, front)
+	front = sites.Attach(front)
 	if err := g.startQueues(directory, api.Authorizer()); err != nil {
 		return err
 	}
@@ -99,6 +103,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		return err
 	}
 	g.runDirectory(directory)
+	g.runStandby(sites)
 	return g.listen()
 }
 

@@ -15,6 +15,7 @@ import (
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/replicate/standby"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -294,4 +295,6 @@ type Access struct {
 	Audit *audit.Log
 	// Events has the targets of events, and the rules of buckets.
 	Events *notify.Service
+	// Standby receives replicas, and manages this cluster as one of two sites.
+	Standby *standby.Service
 }

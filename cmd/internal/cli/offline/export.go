@@ -44,7 +44,7 @@ func ExportCommand(env cli.Env) *cobra.Command {
 	f.StringVar(&x.cfg.Folder, "to", "", "the `directory` for the files; it is created if necessary")
 	f.StringArrayVar(&x.cfg.Buckets, "bucket", nil, "export only the bucket with this `name` or id; can be repeated")
 	f.StringVar(&x.cfg.Prefix, "prefix", "", "export only the keys that begin with this `text`")
-	f.BoolVar(&x.cfg.Versions, "versions", false, "also export older versions, to FOLDER/export_versions")
+	f.BoolVar(&x.cfg.Versions, "versions", false, "also export older versions and those that a standby has kept, to FOLDER/export_versions")
 	f.StringArrayVar(&x.customerKeyFiles, "sse-c-key-file", nil, "`file` with a client's key for SSE-C: 32 bytes, raw or in base64 or hex; can be repeated")
 	f.BoolVar(&x.cfg.Source.GivenUp, "given-up", false, "export what a recovery has given up, instead of what the server has now")
 	x.settings, x.out = cli.AddKeySettings(c, env), cli.AddOutput(c, env)

@@ -21,6 +21,7 @@ func Command(env cli.Env) *cobra.Command {
 	}
 	c.AddCommand(addCommand(env), listCommand(env), statusCommand(env), verifyCommand(env), copyBackCommand(env))
 	c.AddCommand(changeCommands(env)...)
+	c.AddCommand(siteCommands(env)...)
 	return c
 }
 

@@ -243,7 +243,7 @@ func (c *call) attributes(ctx context.Context) error {
 // checkACL refuses an ACL that would have no effect in the bucket.
 func (c *call) checkACL(ctx context.Context) error {
 	acl := access.ACL(c.Version.ACL)
-	if acl == "" {
+	if acl == "" || acl.IsCanned() && isReplication(c.req) { // a standby gets the bucket's settings separately
 		return nil
 	}
 	b, err := c.Authorizer.LoadBucket(ctx, c.Bucket)

@@ -56,6 +56,8 @@ func runOf(req *edge.Request) uint64 {
 	return run
 }
 
+func isReplication(req *edge.Request) bool { return req.Header.Has(protocol.ReplicaHeader) }
+
 func (im *importer) authorize(ctx context.Context, req *edge.Request) (edge.Permit, error) {
 	if isExportRequest(req) {
 		return im.authorizeExport(ctx, req)
@@ -72,7 +74,7 @@ func (im *importer) authorize(ctx context.Context, req *edge.Request) (edge.Perm
 		return im.authorizeCall(ctx, req)
 	case route.PutObject, route.CreateMultipartUpload, route.UploadPart, route.AbortMultipartUpload:
 		if run := runOf(req); run != 0 {
-			return im.s3.Authorize(objects.WithImport(ctx, objects.Import{Run: run}), req)
+			return im.s3.Authorize(objects.WithImport(ctx, objects.Import{Run: run, IsReplication: isReplication(req)}), req)
 		}
 		return nil, errNoRun()
 	}
@@ -82,6 +84,7 @@ func (im *importer) authorize(ctx context.Context, req *edge.Request) (edge.Perm
 // permit is the decision on a call.
 type permit struct {
 	principal string
+	action    access.ClusterAction
 	decision  policy.Decision
 	op        protocol.Op
 	// call is zero until the body has been read.
@@ -98,7 +101,7 @@ func (p *permit) Describe(e *audit.Entry) {
 		resource = route.ARN(p.call.Bucket, p.call.Version.Key)
 	}
 	e.Operation, e.Principal = "Migrate"+string(p.op), p.principal
-	e.Verdict = audit.NewVerdict(string(access.Migrate), resource, p.decision)
+	e.Verdict = audit.NewVerdict(string(p.action), resource, p.decision)
 	e.Version = p.call.Version.ID
 }
 
@@ -107,13 +110,17 @@ func (im *importer) authorizeCall(ctx context.Context, req *edge.Request) (edge.
 	if operations[op].serve == nil {
 		return nil, s3err.NewMessage(s3err.NotImplemented, "This server does not know the operation. Migrate with the release that it runs.")
 	}
+	if isReplication(req) && operations[op].scope != onVersion { // these need the run, which only the replica's source knows
+		return nil, invalid("Replication cannot use " + string(op) + ".")
+	}
 	caller, err := im.Directory.Identify(ctx, req.Principal)
 	if err != nil {
 		return nil, err
 	}
-	p := &permit{principal: caller.Principal.ARN, op: op, decision: im.Authorizer.DecideCluster(caller, access.Migrate, req)}
+	p := &permit{principal: caller.Principal.ARN, op: op, action: access.ImportAction(isReplication(req))}
+	p.decision = im.Authorizer.DecideCluster(caller, p.action, req)
 	if !p.IsAllowed() {
-		return p, s3err.NewMessage(s3err.AccessDenied, "Access Denied: "+p.principal+" is not authorized to perform "+string(access.Migrate))
+		return p, s3err.NewMessage(s3err.AccessDenied, "Access Denied: "+p.principal+" is not authorized to perform "+string(p.action))
 	}
 	return p, nil
 }
@@ -132,8 +139,14 @@ func (im *importer) handle(ctx context.Context, req *edge.Request) (res *edge.Re
 	if objects.KindOf(err) == objects.KindLocked { // S3 would say AccessDenied, as for a missing permission
 		return nil, &s3err.Error{Code: "VersionLocked", Status: http.StatusConflict, Message: "The version is protected by object lock."}
 	}
+	if isReplication(req) && (s3err.Is(err, s3err.InvalidBucketState) || s3err.Is(err, s3err.KMSNotFound) || lacksObjectLock(err)) {
+		message := "The replica lacks the versioning, the object lock or the KMS key that the version needs."
+		return nil, (&s3err.Error{Code: "ReplicaBehind", Status: http.StatusConflict, Message: message}).WithCause(err)
+	}
 	return res, err
 }
+
+func lacksObjectLock(err error) bool { return objects.KindOf(err) == objects.KindNoObjectLock }
 
 // serveData passes an upload to the S3 API, which verifies and encrypts it like any other.
 func (im *importer) serveData(ctx context.Context, req *edge.Request) (*edge.Response, error) {

@@ -3,6 +3,7 @@ package export
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ type Config struct {
 	// Buckets has the names or ids of the wanted buckets. If it is empty, all are wanted.
 	Buckets []string
 	Prefix  string
-	// Versions includes older versions and delete markers.
+	// Versions includes older versions, delete markers, and what a standby has kept.
 	Versions bool
 	// Progress is called very often, in the goroutine of Run.
 	Progress func(Progress)
@@ -143,11 +144,18 @@ func (r *run) isWanted(v *stopped.Version) bool {
 	return r.cfg.Versions || v.IsLatest && !v.Row.DeleteMarker
 }
 
+func (r *run) versions(b *stopped.Bucket, report func(stopped.Gap)) iter.Seq[*stopped.Version] {
+	if r.cfg.Versions {
+		return r.source.VersionsAndKept(b, r.cfg.Prefix, report)
+	}
+	return r.source.Versions(b, r.cfg.Prefix, report)
+}
+
 // countTotal lists all versions once, for the progress.
 func (r *run) countTotal(ctx context.Context) error {
 	r.progress.IsCounting = true
 	for _, b := range r.buckets {
-		for v := range r.source.Versions(b, r.cfg.Prefix, func(stopped.Gap) {}) {
+		for v := range r.versions(b, func(stopped.Gap) {}) {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -175,8 +183,8 @@ func (r *run) exportBucket(ctx context.Context, b *stopped.Bucket) error {
 	}
 	gaps := len(r.gaps)
 	var k *keyExport
-	for v := range r.source.Versions(b, r.cfg.Prefix, r.addGap) {
-		if v.IsLatest {
+	for v := range r.versions(b, r.addGap) {
+		if k == nil || v.Key != k.key {
 			if k, err = r.nextKey(k, b, name, v); err != nil {
 				return err
 			}
@@ -186,7 +194,7 @@ func (r *run) exportBucket(ctx context.Context, b *stopped.Bucket) error {
 		}
 	}
 	// An empty directory must not stand for a bucket whose objects are unknown.
-	if !hasObjects && b.IsRecorded && r.cfg.Prefix == "" && !r.cfg.Source.GivenUp && !slices.ContainsFunc(r.gaps[gaps:], stopped.Gap.IsLoss) {
+	if k == nil && b.IsRecorded && r.cfg.Prefix == "" && !r.cfg.Source.GivenUp && !slices.ContainsFunc(r.gaps[gaps:], stopped.Gap.IsLoss) {
 		return r.folder.MakeDir(folder.Entry{}, folder.Target{Bucket: name, IsDirectory: true})
 	}
 	return k.finish()

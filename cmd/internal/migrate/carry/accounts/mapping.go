@@ -32,8 +32,8 @@ func (m Mapping) Document(text string) string {
 	})
 }
 
-// entity returns a copy of an entity of the source as it would be here.
-func (m Mapping) entity(p iam.Portable) iam.Portable {
+// Entity returns a copy of an entity of the source as it would be here.
+func (m Mapping) Entity(p iam.Portable) iam.Portable {
 	p.Account, p.ID, p.Entity = m.ID(p.Account), m.ID(p.ID), *p.Entity.Clone()
 	e := &p.Entity
 	e.Trust = m.Document(e.Trust)

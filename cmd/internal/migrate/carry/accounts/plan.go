@@ -75,7 +75,7 @@ func NewPlan(cfg Config) Plan {
 	mapping := Mapping{From: cfg.There.First, To: cfg.Here.First}
 	var wanted []iam.Portable
 	for _, e := range cfg.There.Entities {
-		e = mapping.entity(e)
+		e = mapping.Entity(e)
 		p.there[e.ID] = e
 		wanted = append(wanted, e)
 	}

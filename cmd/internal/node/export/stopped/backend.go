@@ -59,6 +59,9 @@ func (x rowReader) Query(ctx context.Context, _ []byte, q tablet.Query) (tablet.
 	if res.Object != nil && !a.version.is(&res.Object.Object) { // the id of the null version repeats
 		return tablet.Result{Status: tablet.NotFound}, err
 	}
+	if res.Object != nil {
+		res.Object.Object.VersionID = a.version.Row.VersionID // a kept version goes by the id of its row
+	}
 	return res, err
 }
 

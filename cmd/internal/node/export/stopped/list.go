@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 
 	"catena/chain/tablet"
@@ -136,10 +135,7 @@ func (l *listing) next() *Version {
 }
 
 func (l *listing) noteError(c *cursor) {
-	p := Problem{Dir: c.replica.dir.path, Detail: fmt.Sprintf("tablet %d cannot be read: %v", c.replica.Key.Chain, c.err)}
-	if !slices.Contains(l.set.problems, p) {
-		l.set.problems = append(l.set.problems, p)
-	}
+	l.set.noteProblem(Problem{Dir: c.replica.dir.path, Detail: fmt.Sprintf("tablet %d cannot be read: %v", c.replica.Key.Chain, c.err)})
 }
 
 // accept completes a version, and reports whether it is neither a repetition nor replaced.

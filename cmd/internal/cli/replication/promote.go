@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/cli"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/rewind"
+)
+
+func promoteCommand(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "promote", Short: "Make this standby writable", Args: cli.NoArgs,
+		Long: "Make this standby writable, and refuse the old site from now on. The command needs no answer from that site, which becomes\n" +
+			"read-only when it learns of the promotion. Clients need only the new address. If the old site still runs, begin with\n" +
+			"`catena replicate handover` there, so that no write is lost.\n\n" +
+			"--at returns objects, identities and settings to what this site had at a time, by its own clock. What came later is kept, so\n" +
+			"--again can correct the time. After a break-in, also pass --disable-keys. Repeat the command if it is interrupted.\n" +
+			"--json prints the last response to POST /v1/site/promote." + cli.AdminHelp,
+		Example: "  catena replicate promote\n  catena replicate promote --at 2026-03-01T12:00:00Z --disable-keys\n  catena replicate promote --bucket photos",
+	}
+	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	var in adminapi.PromoteRequest
+	at := c.Flags().String("at", "", "the `time` to return to, such as 2026-03-01T12:00:00Z, or 90m for that long ago")
+	c.Flags().BoolVar(&in.DisableKeys, "disable-keys", false, "disable all keys and roles that came from the old site")
+	c.Flags().BoolVar(&in.Again, "again", false, "return to another time, although this site has been promoted")
+	c.Flags().StringVar(&in.Bucket, "bucket", "", "promote only this `bucket`, which is a single replica")
+	c.RunE = func(c *cobra.Command, _ []string) (err error) {
+		if c.Flags().Changed("at") {
+			if in.At, err = rewind.ParseTime(*at, time.Now()); err != nil {
+				return cli.Usage(fmt.Errorf("--at: %w", err))
+			}
+		}
+		if c.Flags().Changed("bucket") { // an empty name would stand for the whole site
+			if err := adminapi.CheckBucketNames(in.Bucket); err != nil {
+				return cli.Usage(err)
+			}
+		}
+		for {
+			p, err := callAgain(c.Context(), flags, adminapi.OpPromote, in)
+			switch {
+			case err != nil:
+				return err
+			case !p.IsDone:
+				fmt.Fprintf(env.Stderr, "promoting: %d keys examined\n", p.Keys)
+				continue
+			}
+			if err := out.Print(p, formatPromotion(in.Bucket, &p)); err != nil {
+				return err
+			}
+			return phrase.ListError("this site is writable, but these could not be restored", p.Problems)
+		}
+	}
+	return c
+}
+
+func formatPromotion(bucket string, p *adminapi.Promotion) string {
+	if p.Standby == nil {
+		return bucket + " is writable, and refuses its source. What had not arrived is missing: `catena replicate status` at the source shows that.\n"
+	}
+	var lines []string
+	if p.Keys > 0 {
+		lines = append(lines, fmt.Sprintf("Of %d keys, %d versions were brought back, and %d later ones are hidden and kept.", p.Keys, p.Restored, p.Removed))
+	}
+	if p.Lost > 0 {
+		lines = append(lines, fmt.Sprintf("%d versions of that time are missing, because they had been discarded.", p.Lost))
+	}
+	if p.Standby.KeysDisabled {
+		lines = append(lines, "All copied keys are disabled. `catena account list` shows the accounts, and `catena key add --account` makes new keys.")
+	}
+	return formatStandby(p.Standby) + formatNotes(lines) + "It is writable now. Give clients its address.\n"
+}

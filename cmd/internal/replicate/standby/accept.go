@@ -1,0 +1,211 @@
+package standby
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+)
+
+// The key of a source belongs to a user of the standby's first account, with this path and this policy.
+const (
+	pairingPath   = "/catena/standby/"
+	pairingPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"catena:Replicate","Resource":"*"}]}`
+)
+
+func isPairingUser(e *iam.Entity) bool { return e.Path == pairingPath }
+
+// Accept makes this site a standby, and returns the credential for its source. It can be repeated, which replaces the credential.
+func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi.StandbyKeys, error) {
+	var keys adminapi.StandbyKeys
+	if err := s.requireUpgrade(); err != nil {
+		return keys, err
+	}
+	hasData, err := s.checkSource(ctx, &q)
+	if err != nil {
+		return keys, err
+	}
+	user := iam.NewEntity(iam.KindUser, iam.AccountID(s.cfg.FirstAccount), pairingPath, "source-"+strings.ToLower(rand.Text()[:8]), now())
+	user.Inline = map[string]string{"replicate": pairingPolicy}
+	in, err := inboundRecord.update(ctx, s.own, func(old *inbound) (*inbound, error) {
+		in, err := s.nextInbound(old, &q, hasData)
+		if err == nil {
+			in.User = user.ID
+		}
+		return in, err
+	})
+	if err != nil {
+		return keys, err
+	}
+	key, err := s.becomeStandby(ctx, in, user)
+	if err != nil {
+		return keys, err
+	}
+	keys = adminapi.StandbyKeys{Standby: s.cfg.Site, Pairing: in.Pairing, AccessKey: key.ID, SecretKey: key.Secret, Prune: in.HadData}
+	if in.Keep > time.Duration(q.KeepSeconds)*time.Second {
+		keys.Notes = append(keys.Notes, "The standby keeps versions for "+in.Keep.String()+" as before, because pairing again never shortens that time.")
+	}
+	if in.FirstAs != "" {
+		keys.Notes = append(keys.Notes, "The source may know the standby's admin credentials from the time when that was in use. An intruder could then "+
+			"operate the standby. Replace them there with `catena secrets replace admin-credentials`.")
+	}
+	return keys, nil
+}
+
+// checkSource refuses a source that would endanger this site, and reports whether the site is in use.
+func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (hasData bool, err error) {
+	isGoingBack := q.Source.PromotedFrom == s.cfg.Site
+	switch {
+	case q.Source.ID == s.cfg.Site:
+		return false, refuse("a site cannot be its own standby")
+	case q.Source.FirstAccount == s.cfg.FirstAccount:
+		return false, refuse("both sites were created with the same cluster secret, so an intruder at one would have the other too: give the standby its own")
+	case q.Source.AdminKey == s.cfg.Admin().ID && !isGoingBack && !q.TakeOver:
+		return false, refuse("both sites have the access key %s in their admin credentials. The source's becomes an ordinary key at the standby, "+
+			"so give the standby others with `catena secrets replace admin-credentials`", q.Source.AdminKey)
+	}
+	out, err := outboundRecord.read(ctx, s.own)
+	if err != nil {
+		return false, err
+	}
+	if out != nil && !isGoingBack {
+		return false, refuse("the site that is to be the standby has a standby of its own at %s, which has not been promoted to this source: "+
+			"check the direction, or run `catena replicate unpair` there", out.Endpoint)
+	}
+	in, err := inboundRecord.read(ctx, s.own)
+	if err != nil {
+		return false, err
+	}
+	if in.isReadOnly() {
+		return in.HadData, nil
+	}
+	use, err := s.describeUse(ctx)
+	if err == nil && use != "" && !isGoingBack && !q.TakeOver {
+		err = refuse("the site that is to be the standby has %s. With --take-over it becomes equal to the source, and keeps what it loses by that", use)
+	}
+	return use != "" || isGoingBack || q.TakeOver, err
+}
+
+// describeUse names something that a pairing would remove from this site, or returns "".
+func (s *Service) describeUse(ctx context.Context) (use string, err error) {
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return "", err
+	}
+	for name, rec := range records {
+		if m := rec.Migration; m.IsUnfinished() && !m.IsReplica() {
+			return "", refuse("the bucket %s of the standby is being migrated: finish or abandon that first", name)
+		}
+		if use != "" {
+			continue
+		}
+		err := s.cfg.Backend.RequireUnused(ctx, name)
+		if objects.KindOf(err) == objects.KindBucketState {
+			use = "objects in the bucket " + name
+		} else if err != nil {
+			return "", err
+		}
+	}
+	all, err := s.cfg.Directory.Accounts(ctx)
+	if use == "" && len(all) > 1 {
+		use = "the account " + all[1].Name
+	}
+	return use, err
+}
+
+// nextInbound returns the record after an Accept. old may be nil.
+func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bool) (*inbound, error) {
+	keep := time.Duration(q.KeepSeconds) * time.Second
+	switch {
+	case old.isReadOnly() && old.State == adminapi.SitePromoting:
+		return nil, refuse("a promotion of the standby has not ended: repeat `catena replicate promote` there")
+	case old.isReadOnly() && old.Source != q.Source.ID:
+		return nil, refuse("that site is the standby of another one (%s): promote it first", old.Source)
+	case old.isReadOnly():
+		if !old.Since.IsZero() {
+			old.Since = old.earliest() // a longer time brings nothing back
+		}
+		old.Keep = max(old.Keep, keep)
+		return old, nil
+	}
+	in := &inbound{State: adminapi.SiteStandby, Pairing: rand.Text(), Source: q.Source.ID, Keep: keep, HadData: hasData}
+	if old != nil && !old.earliest().IsZero() {
+		in.Keep = max(old.Keep, keep)
+	}
+	switch isGoingBack := q.Source.PromotedFrom == s.cfg.Site; {
+	case old != nil && old.Source == q.Source.ID && old.FirstAs == "" && isGoingBack: // the source has never had the first account's keys
+		in.Shared = q.Source.Shared
+	case isGoingBack && q.Source.FirstAs == s.cfg.FirstAccount:
+		in.Shared, in.FirstAs = q.Source.Shared, q.Source.FirstAccount
+	case isGoingBack:
+		in.Shared, in.FirstAs = q.Source.Shared, s.cfg.FirstAccount
+	case q.TakeOver: // a migration has made this site's first account that of the source
+		in.FirstAs = q.Source.FirstAccount
+	}
+	return in, nil
+}
+
+// becomeStandby makes the site read-only, and then lets the user write. It returns the user's key.
+func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Entity) (key iam.Key, err error) {
+	if err := s.setSite(ctx, iam.Site{IsReadOnly: true, IsStandby: true, Writer: in.Pairing}); err != nil {
+		return key, err
+	}
+	if err := s.forgetStandby(ctx); err != nil {
+		return key, err
+	}
+	err = s.eachReplicaChange(ctx, nil, func(rec *tablet.Record) error {
+		if m := &rec.Migration; !m.IsReplica() || m.Source != in.Pairing {
+			if err := s.freeze(rec, in.Pairing); err != nil {
+				return err
+			}
+			m.Shared = in.Shared.UnixMilli() - 1
+		}
+		rec.Migration.Keep = in.Keep.Milliseconds()
+		return nil
+	})
+	if err != nil {
+		return key, err
+	}
+	err = s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) (err error) {
+		var earlier []*iam.Entity
+		for _, e := range tx.List(iam.KindUser, user.Account, "") {
+			if isPairingUser(e) {
+				earlier = append(earlier, e)
+			}
+		}
+		for _, e := range earlier {
+			if err := tx.Delete(e); err != nil {
+				return err
+			}
+		}
+		key, err = tx.CreateKey(user, now())
+		return err
+	})
+	return key, err
+}
+
+func (s *Service) setSite(ctx context.Context, site iam.Site) error {
+	return s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return tx.SetSite(site) })
+}
+
+var errMigrating = errors.New("it is being migrated")
+
+// freeze makes a bucket refuse all writers but a new run. A deleted one stays hidden.
+func (s *Service) freeze(rec *tablet.Record, source string) (err error) {
+	m := &rec.Migration
+	if m.IsUnfinished() && !m.IsReplica() {
+		return errMigrating
+	}
+	if m.State != tablet.ReplicaDeleted {
+		m.State = tablet.ReplicaFollowing
+	}
+	m.IsReplication, m.Source, m.Began = true, source, now().UnixMilli()
+	m.Run, err = s.cfg.Backend.NewRun()
+	return err
+}

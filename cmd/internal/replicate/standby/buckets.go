@@ -1,0 +1,200 @@
+package standby
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"catena/chain/tablet"
+	"catena/s3api/iam"
+	"catena/s3api/objects"
+)
+
+// hiddenMark is in the name of a deleted bucket. No request of a client can have it in a name.
+const hiddenMark = "~"
+
+func hiddenName(name string, created int64) string { return fmt.Sprint(name, hiddenMark, created) }
+
+func isHidden(name string) bool { return strings.Contains(name, hiddenMark) }
+
+// inRun returns a context whose writes belong to the run of a replica.
+func inRun(ctx context.Context, run uint64) context.Context {
+	return objects.WithImport(ctx, objects.Import{Run: run, IsReplication: true})
+}
+
+// owns reports whether the applier may change a bucket.
+func (a *applier) owns(m tablet.Migration) bool {
+	if a.in.Attempt != 0 {
+		return m.IsReplica() && m.Run == a.in.Attempt
+	}
+	return m.IsReplica() && m.Source == a.in.Pairing
+}
+
+// newMigration returns the state of a bucket that the applier creates or brings back.
+func (a *applier) newMigration() (m tablet.Migration, err error) {
+	m = tablet.Migration{IsReplication: true, Keep: a.in.Keep.Milliseconds(), Began: now().UnixMilli()}
+	if a.in.Attempt != 0 {
+		m.State, m.Source, m.Run = tablet.ReplicaRewinding, a.in.promotedSource(), a.in.Attempt
+		return m, nil
+	}
+	m.State, m.Source = tablet.ReplicaFollowing, a.in.Pairing
+	m.Run, err = a.cfg.Backend.NewRun()
+	return m, err
+}
+
+func (a *applier) applyBuckets(ctx context.Context, want map[string]*bucket) error {
+	records, err := a.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	for name, rec := range records {
+		if b := want[name]; isHidden(name) || !a.owns(rec.Migration) || b != nil && b.Created == rec.Created {
+			continue
+		}
+		if err := a.note("bucket "+name, a.hide(ctx, name, rec.Created)); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		if err := a.note("bucket "+name, a.applyBucket(ctx, want[name])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hide follows the deletion of a bucket. All its rows stay as they are.
+func (a *applier) hide(ctx context.Context, name string, created int64) error {
+	defer a.cfg.Authorizer.Forget(name)
+	return a.cfg.Backend.RenameReplica(ctx, name, hiddenName(name, created), func(rec *tablet.Record) (err error) {
+		m := &rec.Migration
+		if !a.owns(*m) || rec.Created != created {
+			return errFenced
+		}
+		m.State, m.Finished = tablet.ReplicaDeleted, now().UnixMilli()
+		if a.in.Attempt == 0 { // the source knows the old run
+			m.Run, err = a.cfg.Backend.NewRun()
+		}
+		return err
+	})
+}
+
+var errOwnBucket = errors.New("this site has a bucket of its own with that name")
+
+func (a *applier) applyBucket(ctx context.Context, b *bucket) error {
+	defer a.cfg.Authorizer.Forget(b.Name)
+	if m := a.mapping(); b.Owner == m.From {
+		b.Owner = m.To
+	}
+	rec, err := a.cfg.Backend.BucketRecord(ctx, b.Name)
+	switch {
+	case objects.KindOf(err) == objects.KindNoSuchBucket:
+		err = a.addBucket(ctx, b)
+	case err == nil && (!a.owns(rec.Migration) || rec.Created != b.Created):
+		err = errOwnBucket
+	}
+	if err != nil {
+		return err
+	}
+	var run uint64
+	err = a.cfg.Backend.ChangeReplica(ctx, b.Name, func(rec *tablet.Record) error {
+		if !a.owns(rec.Migration) {
+			return errFenced
+		}
+		run, rec.Owner = rec.Migration.Run, b.Owner
+		needs, isRewound := a.shapes[rec.ID]
+		if !isRewound {
+			needs = shape{needsVersioning: rec.Versioning != tablet.Unversioned, needsLock: rec.Lock.Enabled}
+		}
+		setVersioning(rec, b.Versioning, b.Lock, needs)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range copiedSettings {
+		if err := a.applySetting(inRun(ctx, run), b.Name, name, b.Settings[name]); err != nil {
+			return err
+		}
+	}
+	return a.applyQuota(ctx, b)
+}
+
+// setVersioning follows the versioning and object lock of a source, as far as the versions of a replica allow.
+func setVersioning(rec *tablet.Record, v tablet.Versioning, lock tablet.BucketLock, needs shape) {
+	rec.Versioning, rec.Lock = v, lock
+	if needs.needsVersioning && v == tablet.Unversioned {
+		rec.Versioning = tablet.VersioningSuspended
+	}
+	if needs.needsLock {
+		rec.Versioning, rec.Lock.Enabled = tablet.VersioningEnabled, true
+	}
+}
+
+// addBucket brings back the bucket if it is kept, and otherwise creates it.
+func (a *applier) addBucket(ctx context.Context, b *bucket) error {
+	m, err := a.newMigration()
+	if err != nil {
+		return err
+	}
+	err = a.cfg.Backend.RenameReplica(ctx, hiddenName(b.Name, b.Created), b.Name, func(rec *tablet.Record) error {
+		if !a.owns(rec.Migration) {
+			return errFenced
+		}
+		m.Shared = rec.Migration.Shared
+		rec.Migration = m
+		return nil
+	})
+	if objects.KindOf(err) != objects.KindNoSuchBucket {
+		return err
+	}
+	if err := a.update(ctx, func(*iam.Tx) error { return nil }); err != nil { // no record can fence a creation
+		return err
+	}
+	return a.cfg.Backend.CreateReplica(ctx, tablet.Record{
+		Name: b.Name, Created: b.Created, Owner: b.Owner, Region: b.Region, Versioning: b.Versioning, Lock: b.Lock, Migration: m,
+	})
+}
+
+func (a *applier) applySetting(ctx context.Context, bucket, name string, value []byte) error {
+	if name == objects.AccessSetting {
+		value = a.mapAccess(value)
+	}
+	stored, err := a.cfg.Backend.Setting(ctx, bucket, name)
+	if err != nil || bytes.Equal(stored.Value, value) {
+		return err
+	}
+	if err := a.requireRoom(ctx); err != nil {
+		return err
+	}
+	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: name, Value: value})
+}
+
+// mapAccess renames the first account in a bucket's policy and ACL.
+func (a *applier) mapAccess(value []byte) []byte {
+	m := a.mapping()
+	var fields map[string]any
+	if m.From == m.To || json.Unmarshal(value, &fields) != nil {
+		return value
+	}
+	for _, name := range []string{"policy", "acl"} {
+		if text, ok := fields[name].(string); ok {
+			fields[name] = m.Document(text)
+		}
+	}
+	mapped, _ := json.Marshal(fields) // they were decoded from JSON
+	return mapped
+}
+
+func (a *applier) applyQuota(ctx context.Context, b *bucket) error {
+	account := iam.AccountID(b.Owner)
+	if _, limit := a.cfg.Directory.SpaceLimits(b.Owner, b.Name); limit == b.Quota || !a.isFollowed(account) {
+		return nil
+	}
+	return a.update(ctx, func(tx *iam.Tx) error { return tx.SetSpaceQuota(account, b.Name, b.Quota) })
+}

@@ -1,0 +1,176 @@
+package standby
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"catena/chain/tablet"
+	"catena/s3api/bucketsetting"
+	"catena/s3api/iam"
+	"catena/s3api/kms"
+	"catena/s3api/objects"
+	"catena/s3api/route"
+)
+
+// catalog is all that a standby gets besides versions. It has the JSON of each item by name.
+type catalog map[string][]byte
+
+// The names of items begin with one of these.
+const (
+	bucketItem = "bucket/"
+	entityItem = "entity/"
+	keyItem    = "key/"
+)
+
+// itemName has no space, which separates the parts of the name of an entry in the history.
+var itemName = regexp.MustCompile(`^(bucket|entity|key)/[\w./-]{1,300}$`)
+
+// maxItem leaves room for the sealing in a record.
+const maxItem = 700 << 10
+
+// copiedSettings has the settings of a bucket that a standby accepts. None of them names an address. It is read-only.
+var copiedSettings = []string{objects.AccessSetting, bucketsetting.Lifecycle.Stored, bucketsetting.CORS.Stored, bucketsetting.Tags.Stored}
+
+// bucket is the item of a bucket. Its name and its date identify it at both sites.
+type bucket struct {
+	Name       string            `json:"name"`
+	Created    int64             `json:"created"`
+	Owner      string            `json:"owner"`
+	Region     string            `json:"region,omitempty"`
+	Versioning tablet.Versioning `json:"versioning,omitempty"`
+	Lock       tablet.BucketLock `json:"lock,omitzero"`
+	Quota      int64             `json:"quota,omitempty"`
+	Settings   map[string][]byte `json:"settings,omitempty"`
+}
+
+// namedKey is the item of a named key. Each site has its own key material.
+type namedKey struct {
+	kms.Key
+	IsDisabled bool `json:"disabled,omitempty"`
+}
+
+func (c catalog) add(name string, item any) (err error) {
+	c[name], err = json.Marshal(item)
+	return err
+}
+
+func digestOf(item []byte) string {
+	sum := sha256.Sum256(item)
+	return hex.EncodeToString(sum[:16])
+}
+
+func (c catalog) digests() map[string]string {
+	digests := make(map[string]string, len(c))
+	for name, item := range c {
+		digests[name] = digestOf(item)
+	}
+	return digests
+}
+
+// totalDigest returns the digest of a whole catalog.
+func totalDigest(digests map[string]string) string {
+	text, _ := json.Marshal(digests) // it sorts the names, and cannot fail for strings
+	return digestOf(text)
+}
+
+// contents is a decoded catalog.
+type contents struct {
+	buckets  map[string]*bucket
+	entities []iam.Portable
+	keys     []namedKey
+}
+
+// decode skips the items that are malformed.
+func (c catalog) decode(p *problems) contents {
+	out := contents{buckets: map[string]*bucket{}}
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		var b bucket
+		var e iam.Portable
+		var k namedKey
+		switch item := c[name]; {
+		case strings.HasPrefix(name, bucketItem) && json.Unmarshal(item, &b) == nil && name == bucketItem+b.Name && b.isValid():
+			out.buckets[b.Name] = &b
+		case strings.HasPrefix(name, entityItem) && json.Unmarshal(item, &e) == nil && name == entityItem+e.ID:
+			out.entities = append(out.entities, e)
+		case strings.HasPrefix(name, keyItem) && json.Unmarshal(item, &k) == nil && name == keyItem+k.Account+"/"+k.Name:
+			out.keys = append(out.keys, k)
+		default:
+			p.add("the description of %s is malformed", name) // the decoder's error may quote a secret
+		}
+	}
+	return out
+}
+
+func (b *bucket) isValid() bool {
+	return route.ValidBucketName(b.Name) == nil && b.Created != 0 && b.Owner != ""
+}
+
+// readCatalog returns the catalog of this site.
+func (s *Service) readCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record) (catalog, error) {
+	c := catalog{}
+	snapshot, err := s.cfg.Directory.Latest(ctx) // an account is older than its buckets, so this follows the records
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range snapshot.Export() {
+		isFirst := snapshot.IsFirstAccount(e.Account)
+		switch {
+		case isPairingUser(&e.Entity), isFirst && out.WithholdsFirst && e.Kind != iam.KindAccount:
+			continue
+		case isFirst && out.WithholdsFirst:
+			e.Entity.Keys, e.Secrets = nil, nil
+		case isFirst && e.Kind == iam.KindAccount:
+			admin := s.cfg.Admin()
+			e.Entity.Keys = append(e.Entity.Keys, iam.AccessKey{ID: admin.ID, Created: e.Entity.Created, Active: true})
+			e.Secrets[admin.ID] = admin.Secret
+		}
+		e.Revision = ""
+		if err := c.add(entityItem+e.ID, e); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := s.cfg.Keyring.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range keys {
+		if err := c.add(keyItem+k.Account+"/"+k.Name, namedKey{k.Key, k.Disabled}); err != nil {
+			return nil, err
+		}
+	}
+	for name, rec := range records {
+		b, err := s.describeBucket(ctx, name, &rec)
+		if err != nil {
+			return nil, fmt.Errorf("bucket %s: %w", name, err)
+		}
+		if err := c.add(bucketItem+name, b); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (s *Service) describeBucket(ctx context.Context, name string, rec *tablet.Record) (*bucket, error) {
+	b := &bucket{
+		Name: name, Created: rec.Created, Owner: rec.Owner, Region: rec.Region, Versioning: rec.Versioning, Lock: rec.Lock,
+		Settings: map[string][]byte{},
+	}
+	_, b.Quota = s.cfg.Directory.SpaceLimits(rec.Owner, name)
+	for _, setting := range copiedSettings {
+		stored, err := s.cfg.Backend.Setting(ctx, name, setting)
+		if err != nil {
+			return nil, err
+		}
+		if len(stored.Value) > 0 {
+			b.Settings[setting] = stored.Value
+		}
+	}
+	return b, nil
+}

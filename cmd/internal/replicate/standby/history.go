@@ -1,0 +1,221 @@
+package standby
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/events/registry"
+)
+
+// The history has an entry for each state of each item of the catalog. Its name tells when the state arrived, so finding the catalog
+// of a time opens only the entries of that catalog, however many a source has added since.
+const (
+	historySpace = "standby-history"
+	// claimSpace has a claim for each minute, named by its time.
+	claimSpace = "standby-claims"
+	claimEvery = time.Minute
+	// removed is the digest of an item that the source no longer has.
+	removed = "-"
+	// maxItems and maxCatalog bound the memory that a source can make its standby use.
+	maxItems, maxCatalog = 500_000, 256 << 20
+	// present is a time after all entries.
+	present = math.MaxInt64
+)
+
+// state is the name of an entry of the history.
+type state struct {
+	item string
+	// arrived is in milliseconds since 1970, by this site's clock.
+	arrived int64
+	digest  string
+}
+
+func timeName(ms int64) string { return fmt.Sprintf("%016x", ms) }
+
+func (st state) String() string { return st.item + " " + timeName(st.arrived) + " " + st.digest }
+
+// eachState visits the states by item, and the oldest first.
+func (s *Service) eachState(ctx context.Context, visit func(state) error) error {
+	return s.own.EachName(ctx, historySpace, "", func(name string) error {
+		item, rest, _ := strings.Cut(name, " ")
+		digits, digest, _ := strings.Cut(rest, " ")
+		arrived, err := strconv.ParseInt(digits, 16, 64)
+		if err != nil {
+			return fmt.Errorf("entry %q of the history: %w", name, err)
+		}
+		return visit(state{item: item, arrived: arrived, digest: digest})
+	})
+}
+
+// statesAt returns the last state of each item up to a time. That may be its removal.
+func (s *Service) statesAt(ctx context.Context, ms int64) (map[string]state, error) {
+	states := map[string]state{}
+	err := s.eachState(ctx, func(st state) error {
+		if st.arrived <= ms {
+			states[st.item] = st
+		}
+		return nil
+	})
+	return states, err
+}
+
+func digestsOf(states map[string]state) map[string]string {
+	digests := map[string]string{}
+	for item, st := range states {
+		if st.digest != removed {
+			digests[item] = st.digest
+		}
+	}
+	return digests
+}
+
+// openStates returns the catalog of some states. It takes what it can from known, and returns all items for the next call.
+func (s *Service) openStates(ctx context.Context, states map[string]state, known map[string][]byte) (c catalog, opened map[string][]byte, err error) {
+	c, opened = catalog{}, map[string][]byte{}
+	size := 0
+	for item, st := range states {
+		if st.digest == removed {
+			continue
+		}
+		text, isKnown := known[st.String()]
+		if !isKnown {
+			e, err := s.own.Get(ctx, historySpace, st.String())
+			if err == nil {
+				err = e.Err
+			}
+			if err != nil {
+				return nil, nil, fmt.Errorf("read %s from the history: %w", item, err)
+			}
+			text = e.Secret
+		}
+		if size += len(text); size > maxCatalog {
+			return nil, nil, errTooLarge()
+		}
+		c[item], opened[st.String()] = text, text
+	}
+	return c, opened, nil
+}
+
+func errTooLarge() error {
+	return invalid(fmt.Sprintf("A standby takes at most %d buckets, identities and keys, with %d bytes.", maxItems, maxCatalog))
+}
+
+// addStates adds the items that have changed to the history. Nil stands for a removal.
+func (s *Service) addStates(ctx context.Context, items map[string][]byte) error {
+	latest, err := s.statesAt(ctx, present)
+	if err != nil {
+		return err
+	}
+	arrived, count := now().UnixMilli(), len(latest)
+	for item, text := range items {
+		last, isKnown := latest[item]
+		st := state{item: item, arrived: max(arrived, last.arrived+1), digest: removed} // the clock may have been set back
+		if text != nil {
+			st.digest = digestOf(text)
+		}
+		if st.digest == last.digest || text == nil && !isKnown {
+			continue
+		}
+		if !isKnown {
+			count++
+		}
+		if count > maxItems {
+			return errTooLarge()
+		}
+		if err := put(ctx, s.received, historySpace, st.String(), &registry.Entry{Secret: text}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trimHistory deletes the entries that no time after horizon needs.
+func (s *Service) trimHistory(ctx context.Context, horizon time.Time) error {
+	var previous state
+	err := s.eachState(ctx, func(st state) error {
+		if st.arrived > horizon.UnixMilli() {
+			return nil
+		}
+		if previous.item == st.item {
+			if err := put(ctx, s.own, historySpace, previous.String(), nil); err != nil {
+				return err
+			}
+		}
+		if previous = st; st.digest != removed {
+			return nil
+		}
+		return put(ctx, s.own, historySpace, st.String(), nil)
+	})
+	if err != nil {
+		return err
+	}
+	last := ""
+	return s.own.EachName(ctx, claimSpace, "", func(name string) (err error) {
+		if name > timeName(horizon.UnixMilli()) {
+			return nil
+		}
+		if last != "" {
+			err = put(ctx, s.own, claimSpace, last, nil)
+		}
+		last = name
+		return err
+	})
+}
+
+// addClaim records the newest claim of the source.
+func (s *Service) addClaim(ctx context.Context, c claim) error {
+	if err := claimRecord.write(ctx, s.received, &c); err != nil {
+		return err
+	}
+	last := &s.lastClaim
+	isNews := last.Pairing != c.Pairing || last.CompleteUpTo.IsZero() || c.Received.Sub(last.Received) >= claimEvery
+	if c.CompleteUpTo.IsZero() || !isNews {
+		return nil
+	}
+	c.IsFinal = false // a source can take that back
+	public, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	if err := put(ctx, s.received, claimSpace, timeName(c.Received.UnixMilli()), &registry.Entry{Public: public}); err != nil {
+		return err
+	}
+	s.lastClaim = c
+	return nil
+}
+
+// claimAt returns the last claim of a pairing that is known to have arrived by a time, or by now if that is zero. It is zero if there is none.
+func (s *Service) claimAt(ctx context.Context, in *inbound, t time.Time) (claim, error) {
+	c, err := claimRecord.read(ctx, s.own)
+	if err == nil && c != nil && !t.IsZero() && c.Received.After(t) {
+		c, err = s.earlierClaim(ctx, t)
+	}
+	if err != nil || c == nil || c.Pairing != in.Pairing {
+		return claim{}, err
+	}
+	return *c, nil
+}
+
+// earlierClaim returns nil if the history has no claim up to a time.
+func (s *Service) earlierClaim(ctx context.Context, t time.Time) (*claim, error) {
+	found := ""
+	err := s.own.EachName(ctx, claimSpace, "", func(name string) error {
+		if name <= timeName(t.UnixMilli()) {
+			found = name
+		}
+		return nil
+	})
+	if err != nil || found == "" {
+		return nil, err
+	}
+	e, err := s.own.Get(ctx, claimSpace, found)
+	if err != nil {
+		return nil, err
+	}
+	return decode[claim](&e)
+}

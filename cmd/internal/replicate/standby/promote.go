@@ -1,0 +1,327 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"catena/chain"
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/iam"
+)
+
+// promoteWait is how long Promote waits for the end.
+const promoteWait = 5 * time.Second
+
+// promotion is an attempt to promote the site. It outlives the request that began it.
+type promotion struct {
+	request adminapi.PromoteRequest
+	cancel  context.CancelFunc
+	// done is closed once err and problems are set.
+	done     chan struct{}
+	err      error
+	problems []string
+
+	keys, restored, removed, lost atomic.Int64
+}
+
+// Promote makes a single replica or the whole standby writable. It needs no answer from the source. If the result is not done, the
+// same request follows the work. After a crash or an error, it begins again without harm.
+func (s *Service) Promote(ctx context.Context, q adminapi.PromoteRequest) (out adminapi.Promotion, err error) {
+	if err := s.requireUpgrade(); err != nil {
+		return out, err
+	}
+	if q.Bucket != "" {
+		if !q.At.IsZero() || q.DisableKeys || q.Again {
+			return out, refuse("a single replica keeps no earlier states and has no copied keys, so --bucket goes with no other option")
+		}
+		return adminapi.Promotion{IsDone: true}, s.promoteSingle(ctx, q.Bucket)
+	}
+	q.At = q.At.UTC().Truncate(time.Millisecond)
+	p, err := s.joinPromotion(q)
+	if err != nil {
+		return out, err
+	}
+	select {
+	case <-p.done:
+		s.forgetPromotion(p)
+		out.IsDone, out.Problems, err = true, p.problems, p.err
+	case <-time.After(promoteWait):
+	case <-ctx.Done():
+		return out, ctx.Err()
+	}
+	out.Keys, out.Restored, out.Removed, out.Lost = p.keys.Load(), p.restored.Load(), p.removed.Load(), p.lost.Load()
+	if errors.Is(err, errFenced) {
+		err = refuse("another `catena replicate promote` has taken over")
+	}
+	if err != nil || !out.IsDone {
+		return out, err
+	}
+	out.Standby, err = s.standbyStatus(ctx)
+	return out, err
+}
+
+// joinPromotion returns this gateway's attempt for a request. It replaces that for another one.
+func (s *Service) joinPromotion(q adminapi.PromoteRequest) (*promotion, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.lifetime.Err(); err != nil {
+		return nil, err
+	}
+	if p := s.promotion; p != nil {
+		if p.request == q {
+			return p, nil
+		}
+		p.cancel()
+	}
+	ctx, cancel := context.WithCancel(s.lifetime)
+	p := &promotion{request: q, cancel: cancel, done: make(chan struct{})}
+	s.promotion = p
+	s.workers.Go(func() {
+		defer close(p.done)
+		defer cancel()
+		p.err = s.promote(ctx, p)
+	})
+	return p, nil
+}
+
+func (s *Service) forgetPromotion(p *promotion) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.promotion == p {
+		s.promotion = nil
+	}
+}
+
+func (s *Service) promote(ctx context.Context, p *promotion) error {
+	in, past, err := s.beginPromotion(ctx, p.request)
+	if err != nil {
+		return err
+	}
+	if in.State == adminapi.SitePromoted { // an earlier attempt may have stopped before its last step
+		return s.endPromotion(ctx, in)
+	}
+	if in, err = s.fenceSource(ctx, in); err != nil {
+		return err
+	}
+	a := &applier{Service: s, in: in}
+	if past != nil {
+		if a.shapes, err = s.rewindAll(ctx, in, p); err != nil {
+			return err
+		}
+		if err := a.apply(ctx, past); err != nil {
+			return err
+		}
+	}
+	if in.DisableKeys {
+		if err := a.disableKeys(ctx); err != nil {
+			return err
+		}
+	}
+	p.problems = a.problems
+	if err := s.openAll(ctx, in); err != nil {
+		return err
+	}
+	in, err = s.changeAttempt(ctx, in, func(in *inbound) { in.State = adminapi.SitePromoted })
+	if err != nil {
+		return err
+	}
+	s.cfg.Logger.Warn("promoted this standby", "at", in.At, "complete_up_to", in.Claim.CompleteUpTo, "keys_disabled", in.DisableKeys)
+	return s.endPromotion(ctx, in)
+}
+
+// beginPromotion records the attempt, from when on the source's calls fail. It returns the catalog to return to, or nil.
+// If there is nothing to do, the state of the record is promoted.
+func (s *Service) beginPromotion(ctx context.Context, q adminapi.PromoteRequest) (in *inbound, past catalog, err error) {
+	attempt, err := s.cfg.Backend.NewRun()
+	if err != nil {
+		return nil, nil, err
+	}
+	out, err := outboundRecord.read(ctx, s.own)
+	if err != nil {
+		return nil, nil, err
+	}
+	in, err = inboundRecord.update(ctx, s.own, func(in *inbound) (*inbound, error) {
+		if in == nil {
+			return s.lostInbound(ctx, q, attempt)
+		}
+		isRepeated := (q.At.IsZero() || q.At.Equal(in.At)) && (!q.DisableKeys || in.DisableKeys)
+		if in.State == adminapi.SitePromoted && isRepeated && out == nil {
+			return in, nil
+		}
+		if err := checkPromotion(in, out, q); err != nil {
+			return nil, err
+		}
+		in.State, in.Attempt, in.DisableKeys = adminapi.SitePromoting, attempt, in.DisableKeys || q.DisableKeys
+		if !q.At.IsZero() {
+			in.At = q.At
+		}
+		var err error
+		past, err = s.catalogAt(ctx, in.At) // before any change, because the history may be unreadable
+		return in, err
+	})
+	return in, past, err
+}
+
+// lostInbound returns the record for a standby that has lost its own, as in a salvage.
+func (s *Service) lostInbound(ctx context.Context, q adminapi.PromoteRequest, attempt uint64) (*inbound, error) {
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, rec := range records {
+		if m := rec.Migration; m.State == tablet.ReplicaFollowing && m.Keep > 0 && m.Source != handoverSource && q.At.IsZero() {
+			keep := time.Duration(m.Keep) * time.Millisecond
+			return &inbound{State: adminapi.SitePromoting, Pairing: m.Source, Keep: keep, Attempt: attempt, DisableKeys: q.DisableKeys}, nil
+		}
+	}
+	return nil, refuse("this site is not a standby, or has lost its history. Name a single replica with --bucket")
+}
+
+func checkPromotion(in *inbound, out *outbound, q adminapi.PromoteRequest) error {
+	isPromoted, earliest := in.State == adminapi.SitePromoted, in.earliest()
+	switch {
+	case isPromoted && out != nil:
+		return refuse("this site is not a standby: it has one at %s", out.Endpoint)
+	case isPromoted && (q.At.IsZero() || q.At.Equal(in.At)):
+		return refuse("this site has been promoted already. Disable keys with `catena account disable-keys`")
+	case isPromoted && !q.Again:
+		return refuse("this site has been promoted already. With --again it returns to the other time. What clients have written since is then " +
+			"kept and listed, but their changes of identities and settings are lost")
+	case q.At.IsZero() || q.At.Equal(in.At):
+		return nil
+	case q.At.After(now()):
+		return refuse("%s is in the future: the standby's clock shows %s", formatTime(q.At), formatTime(now()))
+	case !in.Fenced.IsZero() && q.At.After(in.Fenced):
+		return refuse("the last state that came from the source is that of %s", formatTime(in.Fenced))
+	case earliest.IsZero():
+		return refuse("this site has no earlier states: it has never had the source's whole catalog, or has freed what it had kept")
+	case q.At.Before(earliest):
+		return refuse("the earliest state that this site has is that of %s", formatTime(earliest))
+	}
+	return nil
+}
+
+// catalogAt returns nil for the zero time.
+func (s *Service) catalogAt(ctx context.Context, t time.Time) (catalog, error) {
+	if t.IsZero() {
+		return nil, nil
+	}
+	states, err := s.statesAt(ctx, t.UnixMilli())
+	if err != nil {
+		return nil, err
+	}
+	c, _, err := s.openStates(ctx, states, nil)
+	return c, err
+}
+
+// changeAttempt changes the record unless another attempt has begun.
+func (s *Service) changeAttempt(ctx context.Context, mine *inbound, change func(*inbound)) (*inbound, error) {
+	return inboundRecord.update(ctx, s.own, func(in *inbound) (*inbound, error) {
+		if in == nil || in.Attempt != mine.Attempt {
+			return nil, errFenced
+		}
+		change(in)
+		return in, nil
+	})
+}
+
+// checkAttempt returns errFenced if another attempt has begun. A change that has read its own record before this check can commit
+// only before that attempt's fence.
+func (s *Service) checkAttempt(ctx context.Context, mine *inbound) error {
+	in, err := inboundRecord.read(ctx, s.own)
+	if err == nil && (in == nil || in.Attempt != mine.Attempt) {
+		return errFenced
+	}
+	return err
+}
+
+// fenceSource takes the directory and all buckets from the source, from clients and from earlier attempts.
+func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error) {
+	err := s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
+		if err := s.checkAttempt(ctx, in); err != nil {
+			return err
+		}
+		return tx.SetSite(iam.Site{IsReadOnly: true, IsStandby: true, Writer: writerOf(in)})
+	})
+	if err != nil {
+		return nil, err
+	}
+	isCopy := func(m tablet.Migration) bool { return m.Source == in.Pairing || m.Source == in.promotedSource() }
+	// A request in flight can rename a bucket that a pass has listed, so passes repeat until one finds nothing to change.
+	for isChanged := true; isChanged; {
+		var changes atomic.Int64
+		err := s.eachReplicaChange(ctx, isCopy, func(rec *tablet.Record) error {
+			m := &rec.Migration
+			if m.Run != in.Attempt {
+				changes.Add(1)
+			}
+			if m.State != tablet.ReplicaDeleted {
+				m.State = tablet.ReplicaRewinding
+			}
+			m.Source, m.Run, m.Keep = in.promotedSource(), in.Attempt, in.Keep.Milliseconds()
+			return s.checkAttempt(ctx, in)
+		})
+		if err != nil {
+			return nil, err
+		}
+		isChanged = changes.Load() > 0
+	}
+	last, err := s.claimAt(ctx, in, in.At)
+	if err != nil {
+		return nil, err
+	}
+	return s.changeAttempt(ctx, in, func(in *inbound) {
+		if in.Claim = last; in.Fenced.IsZero() {
+			in.Fenced = now()
+		}
+	})
+}
+
+// rewindAll returns all buckets to the time of the promotion. Deleted ones are included, so that no lock of a later version holds them.
+func (s *Service) rewindAll(ctx context.Context, in *inbound, p *promotion) (map[chain.BucketID]shape, error) {
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	shapes := map[chain.BucketID]shape{}
+	for name, rec := range records {
+		if rec.Migration.Run != in.Attempt {
+			continue
+		}
+		if shapes[rec.ID], err = s.rewindBucket(ctx, in, p, name); err != nil {
+			return nil, fmt.Errorf("bucket %s: %w", name, err)
+		}
+	}
+	return shapes, nil
+}
+
+// openAll lets clients write to the buckets, as far as tablets are concerned.
+func (s *Service) openAll(ctx context.Context, in *inbound) error {
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	for name, rec := range records {
+		if rec.Migration.Run != in.Attempt || isHidden(name) {
+			continue
+		}
+		if err := s.openForClients(ctx, name, in.Attempt); err != nil {
+			return fmt.Errorf("bucket %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// endPromotion lets clients write.
+func (s *Service) endPromotion(ctx context.Context, in *inbound) error {
+	return s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
+		if tx.Site().Writer != writerOf(in) {
+			return nil
+		}
+		return tx.SetSite(iam.Site{})
+	})
+}

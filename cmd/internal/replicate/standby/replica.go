@@ -1,0 +1,282 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/migrate/protocol"
+	"catena/s3api/edge"
+	"catena/s3api/objects"
+)
+
+// This file serves the calls about one replica.
+
+// The source of a single replica has one of these prefixes, so that a caller cannot name that of a pairing.
+const (
+	singleSource = "bucket "
+	// startingSource marks a bucket that nobody can write to, until it has proved empty.
+	startingSource = "starting "
+)
+
+func isSingle(m tablet.Migration) bool {
+	return m.IsReplication && strings.HasPrefix(m.Source, singleSource)
+}
+
+func (c *call) versioning() (tablet.Versioning, tablet.BucketLock) {
+	l := c.Bucket.Lock
+	return tablet.Versioning(c.Bucket.Versioning), tablet.BucketLock{Enabled: l.Enabled, Mode: tablet.LockMode(l.Mode), Days: uint32(l.Days), Years: uint32(l.Years)}
+}
+
+// record returns the record of a replica that the caller may read.
+func (c *call) record(ctx context.Context) (*tablet.Record, error) {
+	rec, err := c.cfg.Backend.BucketRecord(ctx, c.Bucket.Name)
+	if err != nil {
+		return nil, err
+	}
+	switch m := rec.Migration; {
+	case c.in != nil && m.Source != c.in.Pairing:
+		return nil, cmp.Or(c.checkPairing(ctx), conflict("MigrationOtherData", "The standby has a bucket of its own with this name."))
+	case c.in == nil && !isSingle(m):
+		return nil, conflict("NoSuchMigration", "The bucket is not a replica.")
+	case m.State != tablet.ReplicaFollowing:
+		return nil, errPromoted()
+	}
+	return rec, nil
+}
+
+func (c *call) check(ctx context.Context) error {
+	if c.in != nil {
+		return nil
+	}
+	rec, err := c.cfg.Backend.BucketRecord(ctx, c.Bucket.Name)
+	if objects.KindOf(err) == objects.KindNoSuchBucket {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return c.checkSingle(ctx, rec)
+}
+
+// checkSingle returns an error unless a bucket is or can become the replica of the call's source.
+func (c *call) checkSingle(ctx context.Context, rec *tablet.Record) error {
+	switch m := rec.Migration; {
+	case m.Source == singleSource+c.Bucket.Source && m.State == tablet.ReplicaFollowing, m.Source == startingSource+c.Bucket.Source && m.IsReplica():
+		return nil
+	case m.Source == singleSource+c.Bucket.Source && m.IsReplication:
+		return errPromoted()
+	case m.IsUnfinished():
+		return conflict("MigrationOtherSource", "The bucket is a copy of another source.")
+	case slices.ContainsFunc(rec.Subscribers, func(s tablet.Subscriber) bool { return s.IsReplica }):
+		return conflict("MigrationOtherData", "The bucket is itself copied to a target, so the copies could form a loop.")
+	case rec.Owner != c.req.Principal.ID:
+		return conflict("MigrationOtherData", "The bucket belongs to another account.")
+	}
+	return c.requireUnused(ctx)
+}
+
+func (c *call) requireUnused(ctx context.Context) error {
+	err := c.cfg.Backend.RequireUnused(ctx, c.Bucket.Name)
+	if objects.KindOf(err) == objects.KindBucketState {
+		return conflict("MigrationOtherData", "The bucket has objects or uploads of its own. A replica needs a missing or empty bucket.")
+	}
+	return err
+}
+
+func (c *call) open(ctx context.Context) error {
+	if c.in == nil {
+		return c.openSingle(ctx)
+	}
+	rec, err := c.record(ctx)
+	v, lock := c.versioning()
+	switch {
+	case objects.KindOf(err) == objects.KindNoSuchBucket, err == nil && rec.Created != c.Bucket.Created.UnixMilli():
+		return errBehind("The standby has not learned of the bucket yet.")
+	case err != nil:
+		return err
+	case v != tablet.Unversioned && rec.Versioning == tablet.Unversioned, lock.Enabled && !rec.Lock.Enabled:
+		return errBehind("The standby has not learned of the bucket's versioning or object lock yet.")
+	}
+	c.reply.Run = rec.Migration.Run
+	return c.checkPairing(ctx) // a promotion may have missed a bucket that was being created
+}
+
+func (c *call) openSingle(ctx context.Context) error {
+	name := c.Bucket.Name
+	v, lock := c.versioning()
+	if c.Bucket.Source == "" || v > tablet.VersioningSuspended || !c.Bucket.Lock.Allows(c.Bucket.Versioning) {
+		return invalid("The source or its versioning is invalid.")
+	}
+	rec, err := c.cfg.Backend.BucketRecord(ctx, name)
+	switch {
+	case objects.KindOf(err) == objects.KindNoSuchBucket:
+		err = c.createSingle(ctx)
+	case err == nil && (rec.Migration.Source != singleSource+c.Bucket.Source || !rec.Migration.IsReplica()):
+		err = c.takeBucket(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return c.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) error {
+		if m := rec.Migration; m.Source != singleSource+c.Bucket.Source || !m.IsReplica() {
+			return errBehind("The bucket has changed. Please try again.")
+		}
+		c.reply.Run = rec.Migration.Run
+		setVersioning(rec, v, lock, shape{needsVersioning: rec.Versioning != tablet.Unversioned, needsLock: rec.Lock.Enabled})
+		return nil
+	})
+}
+
+func (c *call) createSingle(ctx context.Context) error {
+	defer c.cfg.Authorizer.Forget(c.Bucket.Name)
+	rec := tablet.Record{Name: c.Bucket.Name, Owner: c.req.Principal.ID}
+	if err := c.freeze(&rec, singleSource+c.Bucket.Source); err != nil {
+		return err
+	}
+	if err := c.cfg.Backend.CreateReplica(ctx, rec); objects.KindOf(err) != objects.KindBucketExists {
+		return err
+	}
+	return nil // another gateway of the source was faster
+}
+
+// takeBucket makes an empty bucket a replica. It checks again once nobody can write, and opens the bucket if a client was faster.
+func (c *call) takeBucket(ctx context.Context) error {
+	starting := startingSource + c.Bucket.Source
+	err := c.cfg.Backend.ChangeReplica(ctx, c.Bucket.Name, func(rec *tablet.Record) error {
+		if err := c.checkSingle(ctx, rec); err != nil || rec.Migration.IsReplica() {
+			return err
+		}
+		return c.freeze(rec, starting)
+	})
+	if err != nil {
+		return err
+	}
+	used := c.requireUnused(ctx)
+	if IsTemporary(used) {
+		return used
+	}
+	return c.cfg.Backend.ChangeReplica(ctx, c.Bucket.Name, func(rec *tablet.Record) error {
+		switch m := &rec.Migration; {
+		case m.Source != starting || !m.IsReplica(): // another request has decided
+		case used != nil:
+			m.State = tablet.MigrationFinished
+		default:
+			m.Source, m.Keep = singleSource+c.Bucket.Source, 0
+		}
+		return nil
+	})
+}
+
+func (c *call) list(ctx context.Context) error {
+	rec, err := c.record(ctx)
+	if err != nil {
+		return err
+	}
+	l := objects.ListVersions{Bucket: c.Bucket.Name, Prefix: c.Prefix, AfterKey: c.After.Key, AfterVersion: c.After.Version, Max: tablet.MaxPage}
+	if c.Key != "" {
+		l.Prefix = c.Key // the key sorts before all others with this prefix
+		if c.After.Key == "" {
+			l.Max = fewVersions
+		}
+	}
+	page, err := c.cfg.Backend.ListDetailed(ctx, rec.ID, l)
+	if err != nil {
+		return err
+	}
+	for i := range page.Versions {
+		it := &page.Versions[i]
+		if c.Key != "" && it.Key != c.Key {
+			return nil
+		}
+		c.reply.Versions = append(c.reply.Versions, protocol.VersionOf(&it.Info, it.IsMarker))
+	}
+	c.reply.Next = protocol.Cursor{Key: page.NextKey, Version: page.NextVersion}
+	return nil
+}
+
+// fewVersions is the size of the first page for one key. Many other keys may begin with it.
+const fewVersions = 16
+
+func (c *call) get(ctx context.Context) error {
+	if _, err := c.record(ctx); err != nil {
+		return err
+	}
+	if c.Key == "" || c.Version == "" {
+		return invalid("The key or the version is missing.")
+	}
+	o, err := c.cfg.Backend.Get(ctx, c.Bucket.Name, c.Key, c.Version)
+	if err != nil {
+		return err
+	}
+	size := o.Info().Size
+	body, err := o.Range(ctx, 0, size)
+	if err != nil {
+		return errors.Join(err, o.Close())
+	}
+	c.response = &edge.Response{Length: size, Stream: &stream{object: o, body: body, frame: make([]byte, min(size+1, frameSize))}}
+	return nil
+}
+
+const frameSize = 256 << 10
+
+// stream is the body of a version. The backend verifies what it returns.
+type stream struct {
+	object objects.Object
+	body   io.ReadCloser
+	frame  []byte
+}
+
+// Next implements edge.Stream.
+func (s *stream) Next() ([]byte, error) {
+	n, err := io.ReadAtLeast(s.body, s.frame, 1)
+	return s.frame[:n], err
+}
+
+// Close implements edge.Stream.
+func (s *stream) Close() error { return errors.Join(s.body.Close(), s.object.Close()) }
+
+// promoteSingle makes a single replica writable. It can be repeated.
+func (s *Service) promoteSingle(ctx context.Context, name string) error {
+	var run uint64
+	err := s.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) (err error) {
+		m := &rec.Migration
+		switch {
+		case s.cfg.Directory.Site().IsReadOnly:
+			return refuse("this whole site is read-only: promote it without --bucket")
+		case m.IsReplica():
+			m.State = tablet.ReplicaRewinding // so the source learns of it, and adds no more uploads
+			m.Run, err = s.cfg.Backend.NewRun()
+			run = m.Run
+		case !m.IsReplication:
+			return refuse("the bucket %s is not a replica", name)
+		}
+		return err
+	})
+	if objects.KindOf(err) == objects.KindNoSuchBucket {
+		return refuse("the bucket %s does not exist", name)
+	}
+	if err != nil || run == 0 {
+		return err
+	}
+	return s.openForClients(ctx, name, run)
+}
+
+// openForClients ends the promotion of a bucket that only run can write to.
+func (s *Service) openForClients(ctx context.Context, name string, run uint64) error {
+	if err := s.cfg.Backend.AbortUploadsBefore(inRun(ctx, run), name, now().Add(time.Hour)); err != nil {
+		return err
+	}
+	return s.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) error {
+		if rec.Migration.Run != run {
+			return errFenced
+		}
+		rec.Migration.State, rec.Migration.Finished = tablet.MigrationFinished, now().UnixMilli()
+		return nil
+	})
+}

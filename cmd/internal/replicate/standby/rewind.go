@@ -1,0 +1,123 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/replicate/standby/moment"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+// rewindBucket returns each key of a bucket to the time of the promotion.
+func (s *Service) rewindBucket(ctx context.Context, in *inbound, p *promotion, name string) (needs shape, err error) {
+	var before tablet.Versioning
+	err = s.changeRewinding(ctx, in, name, func(rec *tablet.Record) {
+		rec.Migration.State, before = tablet.ReplicaRewinding, rec.Versioning
+		rec.Versioning = cmp.Or(rec.Versioning, tablet.VersioningSuspended) // an earlier rewind may have turned it off
+	})
+	if err != nil {
+		return needs, err
+	}
+	if needs, err = s.rewindKeys(inRun(ctx, in.Attempt), p, name, in.At.UnixMilli()); err != nil {
+		return needs, err
+	}
+	return needs, s.changeRewinding(ctx, in, name, func(rec *tablet.Record) {
+		if !needs.needsVersioning {
+			rec.Versioning = before
+		}
+		if isHidden(name) {
+			rec.Migration.State = tablet.ReplicaDeleted
+		}
+	})
+}
+
+func (s *Service) changeRewinding(ctx context.Context, in *inbound, name string, change func(*tablet.Record)) error {
+	return s.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) error {
+		if rec.Migration.Run != in.Attempt {
+			return errFenced
+		}
+		change(rec)
+		return nil
+	})
+}
+
+// rewindKeys merges the versions with the kept rows. It changes a key only after both cursors have passed it.
+func (s *Service) rewindKeys(ctx context.Context, p *promotion, bucket string, at int64) (needs shape, err error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	live := newCursor(s.cfg.Backend.VersionRows(ctx, bucket))
+	defer live.stop()
+	kept := newCursor(s.cfg.Backend.KeptRows(ctx, bucket, "", tablet.KeptID{}))
+	defer kept.stop()
+	for live.hasRow || kept.hasRow {
+		key := live.row.Key
+		if !live.hasRow || kept.hasRow && kept.row.Key < key {
+			key = kept.row.Key
+		}
+		rows := moment.NewKey(at)
+		live.take(key, rows.AddLive)
+		kept.take(key, rows.AddKept)
+		if live.err != nil || kept.err != nil {
+			break
+		}
+		plan := rows.Plan()
+		needs.needsVersioning, needs.needsLock = needs.needsVersioning || plan.NeedsVersioning, needs.needsLock || plan.NeedsLock
+		p.keys.Add(1)
+		p.lost.Add(int64(plan.Lost))
+		if len(plan.Remove)+len(plan.Reinstate) > 0 {
+			g.Go(func() error { return s.rewindKey(ctx, p, bucket, key, plan) })
+		}
+	}
+	return needs, cmp.Or(g.Wait(), live.err, kept.err)
+}
+
+func (s *Service) rewindKey(ctx context.Context, p *promotion, bucket, key string, plan moment.Plan) error {
+	for _, id := range plan.Remove {
+		if _, err := s.cfg.Backend.Delete(ctx, objects.Delete{Bucket: bucket, Key: key, Version: id, Bypass: true}); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+		p.removed.Add(1)
+	}
+	for _, step := range plan.Reinstate {
+		if err := s.cfg.Backend.Reinstate(ctx, bucket, key, step); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+		p.restored.Add(1)
+	}
+	return nil
+}
+
+// cursor reads one row ahead.
+type cursor struct {
+	next   func() (cluster.Row, error, bool)
+	stop   func()
+	row    cluster.Row
+	hasRow bool
+	err    error
+}
+
+func newCursor(rows iter.Seq2[cluster.Row, error]) *cursor {
+	c := &cursor{}
+	c.next, c.stop = iter.Pull2(rows)
+	c.advance()
+	return c
+}
+
+func (c *cursor) advance() {
+	c.row, c.err, c.hasRow = c.next()
+	c.hasRow = c.hasRow && c.err == nil
+}
+
+// take passes on the rows of a key.
+func (c *cursor) take(key string, add func(*tablet.Object)) {
+	for c.hasRow && c.row.Key == key {
+		add(new(c.row.Row))
+		c.advance()
+	}
+}

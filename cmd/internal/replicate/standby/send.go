@@ -1,0 +1,415 @@
+package standby
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/minio/sealed"
+	"catena/cmd/internal/replicate"
+	"catena/cmd/internal/replicate/replica"
+	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/iam"
+)
+
+const (
+	// Rounds follow each other after sendPause, or after handoverPause while clients wait. They take at most one part in sendShare of the time.
+	sendPause, handoverPause = 2 * time.Second, 200 * time.Millisecond
+	sendShare                = 10
+	maxSendPause             = 30 * time.Second
+	// reapplyEvery is how often an unchanged catalog is put into effect again, which undoes changes at the standby.
+	// retryEvery replaces it while the standby has problems.
+	reapplyEvery, retryEvery = 5 * time.Minute, 10 * time.Second
+	// settleTime is how long a handover waits for changes of settings that were accepted before it began.
+	settleTime = time.Second
+	// maxBatch is the size of the items in one request, before they are encoded twice.
+	maxBatch = 1 << 20
+)
+
+// sender is the state of the rounds at a source. Each round compares whole states, so a new sender needs none of it.
+type sender struct {
+	*Service
+	// client belongs to the record connected. closeClient is nil without one.
+	client      *replica.Client
+	closeClient func()
+	connected   outbound
+	secret      string
+	// applied is the digest of the catalog that the standby put into effect at appliedAt, with the result refused.
+	applied   string
+	appliedAt time.Time
+	refused   []string
+	// lastError keeps the log free of repetitions.
+	lastError string
+}
+
+func (s *Service) wakeSender() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Service) runSender(ctx context.Context) {
+	x := &sender{Service: s}
+	defer x.disconnect()
+	for {
+		began, wait := time.Now(), sendPause
+		if s.isLeader() && x.step(ctx) {
+			wait = handoverPause
+		} else {
+			wait = min(max(wait, sendShare*time.Since(began)), maxSendPause)
+		}
+		select {
+		case <-time.After(wait):
+		case <-s.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (x *sender) disconnect() {
+	if x.closeClient != nil {
+		x.closeClient()
+	}
+	x.closeClient, x.connected, x.applied = nil, outbound{}, ""
+}
+
+// step runs a round if the site has a standby, and publishes its result. It reports whether a handover is under way.
+func (x *sender) step(ctx context.Context) (isUrgent bool) {
+	out, err := outboundRecord.read(ctx, x.own)
+	if err != nil { // the status reports a record that cannot be read
+		return false
+	}
+	if out == nil {
+		// The last round may have added replications while the operator removed them. After an error, the next step tries again.
+		if x.closeClient != nil && x.removeReplications(ctx, func(*rule.Replication) bool { return true }) == nil {
+			x.disconnect()
+		}
+		return false
+	}
+	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint}
+	err = x.round(ctx, out, status)
+	if errors.Is(err, replica.ErrPromoted) {
+		x.cfg.Logger.Warn("the standby has been promoted, so this site becomes read-only", "standby", out.Endpoint)
+		if out, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteRetired }); err == nil {
+			err = x.retire(ctx, out)
+		}
+	}
+	if ctx.Err() != nil || errors.Is(err, errFenced) {
+		return true
+	}
+	text := ""
+	if err != nil {
+		text = err.Error()
+		status.Problems = append(status.Problems, text)
+	}
+	if text != "" && text != x.lastError {
+		x.cfg.Logger.Warn("cannot bring the standby up to date", "standby", status.Endpoint, "err", err)
+	}
+	x.lastError = text
+	status.Checked = now()
+	if err := sentRecord.write(ctx, x.own, status); err != nil && ctx.Err() == nil {
+		x.cfg.Logger.Warn("cannot record the state of the standby", "err", err)
+	}
+	return err == nil && status.State == adminapi.SiteHandingOver && status.Failed == 0 && len(status.Problems) == 0
+}
+
+// change changes the record, unless an operator has done so since it was read.
+func (x *sender) change(ctx context.Context, read *outbound, change func(*outbound)) (*outbound, error) {
+	return outboundRecord.update(ctx, x.own, func(out *outbound) (*outbound, error) {
+		if out == nil || *out != *read {
+			return nil, errFenced
+		}
+		change(out)
+		return out, nil
+	})
+}
+
+func (x *sender) connect(ctx context.Context, out *outbound) error {
+	if c := &x.connected; c.AccessKey == out.AccessKey && c.Endpoint == out.Endpoint && c.CA == out.CA {
+		return nil
+	}
+	x.disconnect()
+	e, err := x.own.Get(ctx, siteSpace, keyRecord)
+	if err = errors.Join(err, e.Err); err != nil {
+		return fmt.Errorf("read the key for the standby; `catena replicate pair` replaces it: %w", err)
+	}
+	x.secret = string(e.Secret)
+	if x.client, x.closeClient, err = connect(out, x.secret); err == nil {
+		x.connected = *out
+	}
+	return err
+}
+
+func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.SourceStatus) (err error) {
+	if out.State == adminapi.SiteRetired {
+		return x.retire(ctx, out)
+	}
+	if err := x.connect(ctx, out); err != nil {
+		return err
+	}
+	switch out.State {
+	case adminapi.SiteResuming:
+		out, err = x.resume(ctx, out)
+	case adminapi.SiteHandingOver:
+		out, err = x.freezeSite(ctx, out)
+	}
+	if err != nil {
+		return err
+	}
+	began := now()
+	records, err := x.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(records, func(name string, _ tablet.Record) bool { return isHidden(name) })
+	all, err := x.cfg.Engine.List(ctx, "")
+	if err != nil {
+		return err
+	}
+	isHeld, err := x.addReports(ctx, out, all, records, status)
+	if err != nil {
+		return err
+	}
+	var found problems
+	if isHeld {
+		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`")
+	} else {
+		err = x.sendCatalog(ctx, out, records) // first, so that the standby has a bucket before its versions come
+		found = slices.Clone(x.refused)
+	}
+	err = errors.Join(err, x.followBuckets(ctx, out, all, records, &found))
+	if status.Problems = found; err != nil || len(found) > 0 {
+		status.CompleteUpTo = time.Time{}
+	} else if len(records) == 0 || status.CompleteUpTo.After(began) {
+		status.CompleteUpTo = began // the catalog is no newer
+	}
+	if err != nil {
+		return err
+	}
+	return x.sendProgress(ctx, out, status)
+}
+
+// isCurrent reports whether a replication copies an existing bucket to the standby.
+func isCurrent(r *rule.Replication, out *outbound, records map[string]tablet.Record) bool {
+	return r.Site == out.Pairing && r.BucketID == records[r.Bucket].ID && r.Target.Endpoint == out.Endpoint
+}
+
+// addReports adds up the reports of the buckets. It reports whether the site has been recovered, so that the standby may have what
+// was lost here.
+func (x *sender) addReports(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record,
+	status *adminapi.SourceStatus,
+) (isHeld bool, err error) {
+	reports, err := x.cfg.Engine.Reports(ctx, "")
+	if err != nil {
+		return false, err
+	}
+	counts := map[string]bool{}
+	for i := range all {
+		counts[all[i].ID] = isCurrent(&all[i], out, records)
+	}
+	var times []time.Time
+	for _, r := range reports {
+		if !counts[r.ID] {
+			continue
+		}
+		times = append(times, r.CompleteUpTo)
+		status.Pending, status.Failed = status.Pending+r.Pending, status.Failed+r.Failed
+		isHeld = isHeld || r.State == adminapi.ReplicationHeld
+	}
+	if status.Buckets = len(records); len(times) > 0 && len(times) == len(records) {
+		status.CompleteUpTo = slices.MinFunc(times, time.Time.Compare)
+	}
+	return isHeld, nil
+}
+
+// followBuckets gives each bucket a replication, and removes the others. A held one stays, because its bucket may have been lost.
+func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record, found *problems) error {
+	isDone := map[string]bool{}
+	for i := range all {
+		if r := &all[i]; isCurrent(r, out, records) && r.Target.AccessKey == out.AccessKey && r.Target.CA == out.CA && r.Bandwidth == out.Bandwidth {
+			isDone[r.Bucket] = true
+		}
+	}
+	for name := range records {
+		if isDone[name] {
+			continue
+		}
+		r := rule.Replication{
+			Bucket: name, Site: out.Pairing, Prune: out.Prune, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
+			Target: rule.Target{Endpoint: out.Endpoint, Bucket: name, AccessKey: out.AccessKey, CA: out.CA},
+		}
+		if err := x.putReplication(ctx, r, all); err != nil {
+			found.add("bucket %s: %v", name, err)
+		}
+	}
+	isStale := func(r *rule.Replication) bool { return r.Site != "" && !isCurrent(r, out, records) && !r.IsPaused }
+	if !slices.ContainsFunc(all, func(r rule.Replication) bool { return isStale(&r) }) {
+		return nil
+	}
+	return x.removeReplications(ctx, isStale)
+}
+
+// putReplication first removes the replication of an earlier pairing, which may have the same target.
+func (x *sender) putReplication(ctx context.Context, r rule.Replication, all []rule.Replication) error {
+	for _, old := range all {
+		if old.Bucket == r.Bucket && old.Site != "" && old.Site != r.Site {
+			if err := x.cfg.Engine.Remove(ctx, old.Bucket, old.ID); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := x.cfg.Engine.Put(ctx, r, x.secret, replicate.PutOptions{})
+	return err
+}
+
+// sendCatalog sends the items that the standby lacks, and has it put them into effect.
+func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record) error {
+	c, err := x.readCatalog(ctx, out, records)
+	if err != nil {
+		return err
+	}
+	digests := c.digests()
+	total, every := totalDigest(digests), reapplyEvery
+	if len(x.refused) > 0 {
+		every = retryEvery
+	}
+	if total == x.applied && time.Since(x.appliedAt) < every {
+		return nil
+	}
+	x.applied = ""
+	reply, err := x.client.Call(ctx, replica.OpDigests, replica.Call{})
+	if err != nil {
+		return err
+	}
+	for name, digest := range reply.Digests {
+		if digests[name] == digest {
+			delete(c, name)
+		} else if digests[name] == "" {
+			c[name] = nil
+		}
+	}
+	if err := x.sendItems(ctx, c); err != nil {
+		return err
+	}
+	if reply, err = x.client.Call(ctx, replica.OpApply, replica.Call{Digest: total}); err != nil {
+		return err
+	}
+	var refused problems
+	for _, p := range reply.Problems {
+		refused.add("the standby refuses %s", p)
+	}
+	x.applied, x.appliedAt, x.refused = total, time.Now(), refused
+	return nil
+}
+
+func (x *sender) sendItems(ctx context.Context, items catalog) error {
+	batch, size := catalog{}, 0
+	names := slices.Sorted(maps.Keys(items))
+	for i, name := range names {
+		if len(items[name]) > maxItem {
+			return fmt.Errorf("the settings of %s are too large for a standby: they have %d bytes, want at most %d", name, len(items[name]), maxItem)
+		}
+		batch[name], size = items[name], size+len(name)+len(items[name])
+		if size < maxBatch && i+1 < len(names) {
+			continue
+		}
+		text, err := json.Marshal(batch)
+		if err != nil {
+			return err
+		}
+		box, err := sealed.Seal(x.secret, text)
+		if err != nil {
+			return err
+		}
+		if _, err := x.client.Call(ctx, replica.OpUpdate, replica.Call{Items: box}); err != nil {
+			return err
+		}
+		batch, size = catalog{}, 0
+	}
+	return nil
+}
+
+// sendProgress tells the standby up to when it is complete. That ends a handover once it covers all writes.
+func (x *sender) sendProgress(ctx context.Context, out *outbound, status *adminapi.SourceStatus) (err error) {
+	isDrained := out.State == adminapi.SiteHandingOver && status.CompleteUpTo.After(out.Frozen.Add(settleTime)) && status.Pending+status.Failed == 0
+	if isDrained {
+		if out, err = x.change(ctx, out, func(o *outbound) { o.MayBeFinal = true }); err != nil {
+			return err
+		}
+	}
+	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, IsFinal: isDrained || out.State == adminapi.SiteHandedOver}
+	if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: progress}); err != nil || !isDrained {
+		return err
+	}
+	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandedOver })
+	return err
+}
+
+// freezeSite makes the directory and all buckets read-only. Each round repeats it, because a bucket may have been in the making.
+// A replica of a third site has its own writer, and is an error, like an unfinished migration.
+func (x *sender) freezeSite(ctx context.Context, out *outbound) (*outbound, error) {
+	err := x.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
+		if err := x.checkUnchanged(ctx, out); err != nil || tx.Site().IsReadOnly {
+			return err
+		}
+		return tx.SetSite(iam.Site{IsReadOnly: true})
+	})
+	if err != nil {
+		return nil, err
+	}
+	var changes atomic.Int64
+	err = x.eachReplicaChange(ctx, func(m tablet.Migration) bool { return m.State != tablet.ReplicaDeleted }, func(rec *tablet.Record) error {
+		switch m := rec.Migration; {
+		case m.IsReplica() && m.Source == handoverSource:
+			return nil
+		case m.IsReplica():
+			return errors.New("it is a replica of another site: run `catena replicate promote --bucket` first")
+		}
+		changes.Add(1)
+		if err := x.checkUnchanged(ctx, out); err != nil {
+			return err
+		}
+		return x.freeze(rec, handoverSource)
+	})
+	if err != nil || changes.Load() == 0 && !out.Frozen.IsZero() {
+		return out, err
+	}
+	return x.change(ctx, out, func(o *outbound) { o.Frozen = now() })
+}
+
+// checkUnchanged keeps a slow round from undoing what an operator has done since.
+func (x *sender) checkUnchanged(ctx context.Context, read *outbound) error {
+	out, err := outboundRecord.read(ctx, x.own)
+	if err == nil && (out == nil || *out != *read) {
+		return errFenced
+	}
+	return err
+}
+
+// retire makes a site read-only whose standby has been promoted. Its replications stay, so that its status counts what has never left.
+func (x *sender) retire(ctx context.Context, out *outbound) error {
+	_, err := x.freezeSite(ctx, out)
+	return err
+}
+
+// resume cancels a handover. A standby that may believe it to be final must first confirm that it has not been promoted.
+func (x *sender) resume(ctx context.Context, out *outbound) (*outbound, error) {
+	if out.MayBeFinal {
+		if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: replica.Progress{CompleteUpTo: out.Frozen}}); err != nil {
+			return nil, err
+		}
+	}
+	if err := x.thaw(ctx); err != nil {
+		return nil, err
+	}
+	return x.change(ctx, out, func(o *outbound) { o.State, o.Frozen, o.MayBeFinal = adminapi.SiteSending, time.Time{}, false })
+}

@@ -1,0 +1,137 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/replicate"
+	"catena/s3api/access"
+	"catena/s3api/cluster"
+	"catena/s3api/iam"
+	"catena/s3api/kms"
+	"catena/s3api/objects"
+	"catena/s3api/s3err"
+)
+
+// Config has the parts of a gateway that a Service calls. All are required.
+type Config struct {
+	Backend    *cluster.Cluster
+	Directory  *iam.Directory
+	Authorizer *access.Authorizer
+	Keyring    *kms.Keyring
+	Engine     *replicate.Service
+	// Secrets and Allowed are those of registry.Config.
+	Secrets func() [][32]byte
+	Allowed func() bool
+	// Site is the id of the cluster, and FirstAccount the canonical id of its first account.
+	Site, FirstAccount string
+	// Admin returns the admin credentials.
+	Admin func() iam.Key
+	// IsLeader reports whether this gateway does the background work. Two may do so for a short time.
+	IsLeader func() bool
+	Logger   *slog.Logger
+}
+
+// Service is one gateway's part in a pair of sites. Any gateway answers for its cluster. Methods return an *adminapi.Refusal for a
+// request that repeating does not help.
+type Service struct {
+	cfg Config
+	// own has the records of the operator, which a full store accepts. received has those of the source, which it refuses.
+	own, received *registry.Registry
+	// wake ends the pause of the sender.
+	wake chan struct{}
+	// lifetime ends when Run returns.
+	lifetime context.Context
+	stop     context.CancelFunc
+	workers  sync.WaitGroup
+
+	// receiving serializes the changes of the catalog that this gateway receives. It guards the next two fields.
+	receiving sync.Mutex
+	// opened has the items of the last catalog, by the names of their entries.
+	opened map[string][]byte
+	// lastClaim is the last claim that this gateway has added to the history.
+	lastClaim claim
+
+	mu sync.Mutex
+	// promotion is the last one that this gateway has begun, or nil.
+	promotion *promotion
+}
+
+// New returns a Service. It needs Run.
+func New(cfg Config) *Service {
+	s := &Service{
+		cfg: cfg, wake: make(chan struct{}, 1),
+		own:      registry.New(registry.Config{Records: cfg.Backend, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
+		received: registry.New(registry.Config{Records: withoutReserve{cfg.Backend}, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
+	}
+	s.lifetime, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// withoutReserve keeps a source from using the space that a promotion needs.
+type withoutReserve struct{ objects.Records }
+
+// CommitRecordsInReserve implements objects.Records.
+func (r withoutReserve) CommitRecordsInReserve(ctx context.Context, expect objects.Record, changes []objects.Record) error {
+	return r.CommitRecords(ctx, expect, changes)
+}
+
+// Run does the background work until ctx ends. It is called once.
+func (s *Service) Run(ctx context.Context) {
+	s.workers.Go(func() { s.runSender(ctx) })
+	s.workers.Go(func() { s.runSweeper(ctx) })
+	<-ctx.Done()
+	s.mu.Lock() // no promotion begins afterwards
+	s.stop()
+	s.mu.Unlock()
+	s.workers.Wait()
+}
+
+func (s *Service) isLeader() bool { return s.cfg.Allowed() && s.cfg.IsLeader() }
+
+// pause reports whether ctx has lasted for d.
+func pause(ctx context.Context, d time.Duration) bool { return retry.Sleep(ctx, d) == nil }
+
+func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+func refuse(format string, args ...any) error {
+	return &adminapi.Refusal{Reason: fmt.Sprintf(format, args...)}
+}
+
+func (s *Service) requireUpgrade() error {
+	if !s.cfg.Allowed() {
+		return refuse("%v", registry.ErrNeedsUpgrade)
+	}
+	return nil
+}
+
+// IsTemporary reports whether repeating may end an error of a Service.
+func IsTemporary(err error) bool {
+	switch objects.KindOf(err) {
+	case objects.KindUnavailable, objects.KindUnknown, objects.KindConflict:
+		return true
+	}
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
+		s3err.Is(err, s3err.ServiceUnavailable) || s3err.Is(err, s3err.SlowDown) || s3err.Is(err, s3err.OperationAborted)
+}
+
+// maxProblems bounds a list of problems, which a source could make endless.
+const maxProblems = 20
+
+// problems has a sentence for each thing that could not be done.
+type problems []string
+
+func (p *problems) add(format string, args ...any) {
+	if len(*p) < maxProblems {
+		*p = append(*p, fmt.Sprintf("%.500s", fmt.Sprintf(format, args...)))
+	}
+}

@@ -1,0 +1,69 @@
+package standby
+
+import (
+	"context"
+	"time"
+
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// Status describes this site. It reads a few records, and does not contact the other site.
+func (s *Service) Status(ctx context.Context) (site adminapi.Site, err error) {
+	site.Identity = adminapi.SiteIdentity{ID: s.cfg.Site, FirstAccount: s.cfg.FirstAccount, AdminKey: s.cfg.Admin().ID}
+	if site.CanPair = s.cfg.Allowed(); !site.CanPair {
+		return site, nil
+	}
+	in, err := inboundRecord.read(ctx, s.own)
+	if err != nil {
+		return site, err
+	}
+	if in != nil && in.State == adminapi.SitePromoted {
+		site.Identity.PromotedFrom, site.Identity.FirstAs, site.Identity.Shared = in.Source, in.FirstAs, in.Claim.CompleteUpTo
+	}
+	if site.Standby, err = s.standbyStatus(ctx); err != nil {
+		return site, err
+	}
+	site.Source, err = s.sourceStatus(ctx)
+	return site, err
+}
+
+// standbyStatus returns nil if the site has never been a standby.
+func (s *Service) standbyStatus(ctx context.Context) (*adminapi.StandbyStatus, error) {
+	in, err := inboundRecord.read(ctx, s.own)
+	if err != nil || in == nil {
+		return nil, err
+	}
+	last := in.Claim
+	if in.State == adminapi.SiteStandby {
+		if last, err = s.claimAt(ctx, in, time.Time{}); err != nil {
+			return nil, err
+		}
+	}
+	st := &adminapi.StandbyStatus{
+		State: in.State, Source: in.Source, KeepSeconds: int64(in.Keep / time.Second), Earliest: in.earliest(),
+		CompleteUpTo: last.CompleteUpTo, IsFinal: last.IsFinal, LastContact: last.Received,
+		Promoted: in.Fenced, At: in.At, KeysDisabled: in.DisableKeys,
+	}
+	tally, err := tallyRecord.read(ctx, s.own)
+	if tally != nil {
+		st.Kept = *tally
+	}
+	return st, err
+}
+
+// sourceStatus returns nil if the site has no standby.
+func (s *Service) sourceStatus(ctx context.Context) (*adminapi.SourceStatus, error) {
+	out, err := outboundRecord.read(ctx, s.own)
+	if err != nil || out == nil {
+		return nil, err
+	}
+	st, err := sentRecord.read(ctx, s.own)
+	if err != nil {
+		return nil, err
+	}
+	if st == nil || st.Standby != out.Standby {
+		st = &adminapi.SourceStatus{}
+	}
+	st.State, st.Standby, st.Endpoint = out.State, out.Standby, out.Endpoint
+	return st, nil
+}

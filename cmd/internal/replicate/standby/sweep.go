@@ -1,0 +1,179 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/cluster"
+	"catena/s3api/objects"
+)
+
+const (
+	// A sweep follows after a thirtieth of the time to keep, within these limits. It takes at most one part in sweepShare of the time.
+	minSweepPause, maxSweepPause = 2 * time.Second, 10 * time.Minute
+	sweepShare                   = 50
+	// staleUpload is the age at which the upload of a source counts as left behind.
+	staleUpload = 7 * 24 * time.Hour
+)
+
+// runSweeper frees what has been kept long enough, and counts the rest.
+func (s *Service) runSweeper(ctx context.Context) {
+	var last time.Time
+	var took time.Duration
+	for pause(ctx, minSweepPause) {
+		if !s.isLeader() {
+			continue
+		}
+		in, err := inboundRecord.read(ctx, s.own)
+		wait := maxSweepPause
+		if in != nil {
+			wait = min(in.Keep/30, maxSweepPause)
+		}
+		if err != nil || time.Since(last) < max(wait, sweepShare*took) || in != nil && in.State == adminapi.SitePromoting {
+			continue // the status reports a record that cannot be read
+		}
+		began := time.Now()
+		if err := s.sweep(ctx, in); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("cannot free all that this standby has kept", "err", err)
+		}
+		last, took = time.Now(), time.Since(began)
+	}
+}
+
+// sweep goes on after the error of a bucket. in is nil at a site that has only single replicas.
+func (s *Service) sweep(ctx context.Context, in *inbound) error {
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	tally := adminapi.KeptTally{Counted: now()}
+	var errs []error
+	for name, rec := range records {
+		if !rec.Migration.IsReplication || rec.Migration.State == tablet.ReplicaRewinding {
+			continue
+		}
+		if err := s.sweepBucket(ctx, in, name, rec.Migration, &tally); err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+			errs = append(errs, fmt.Errorf("bucket %s: %w", name, err))
+		}
+	}
+	if in == nil {
+		return errors.Join(errs...)
+	}
+	errs = append(errs, tallyRecord.write(ctx, s.own, &tally), s.trimHistory(ctx, now().Add(-in.Keep)))
+	return errors.Join(errs...)
+}
+
+func (s *Service) sweepBucket(ctx context.Context, in *inbound, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
+	if m.State == tablet.ReplicaFollowing && m.Source != handoverSource {
+		if in != nil && m.Source == in.Pairing && in.State == adminapi.SitePromoted { // it was being created during the promotion
+			return s.promoteSingle(ctx, name)
+		}
+		if err := s.cfg.Backend.AbortUploadsBefore(inRun(ctx, m.Run), name, now().Add(-staleUpload)); err != nil {
+			return err
+		}
+	}
+	left, err := s.dropExpired(ctx, name, tally)
+	if err != nil || m.State != tablet.ReplicaDeleted {
+		return err
+	}
+	contents, err := s.countDeleted(ctx, name, m)
+	if err != nil {
+		return err
+	}
+	if left == 0 && contents.OnlyCopies == 0 && now().UnixMilli() >= m.Finished+m.Keep {
+		if isGone, err := s.dropBucket(ctx, name, m); isGone || err != nil {
+			return err
+		}
+	}
+	tally.Buckets++
+	tally.Versions, tally.Bytes, tally.OnlyCopies = tally.Versions+contents.Versions, tally.Bytes+contents.Bytes, tally.OnlyCopies+contents.OnlyCopies
+	return nil
+}
+
+func count(tally *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {
+	tally.Versions++
+	tally.Bytes += o.Size
+	if isOnlyCopy {
+		tally.OnlyCopies++
+	}
+}
+
+// dropExpired returns the number of kept rows whose time is not over. The head decides with its own clocks.
+func (s *Service) dropExpired(ctx context.Context, bucket string, tally *adminapi.KeptTally) (left int, err error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for it, err := range s.cfg.Backend.KeptRows(ctx, bucket, "", tablet.KeptID{}) {
+		if err != nil {
+			return left, errors.Join(g.Wait(), err)
+		}
+		if t := it.Row.Trace; t.IsOnlyCopy || t.Expires > now().UnixMilli() {
+			left++
+			if !t.IsNote {
+				count(tally, &it.Row, t.IsOnlyCopy)
+			}
+			continue
+		}
+		g.Go(func() error {
+			err := s.cfg.Backend.DropKept(ctx, bucket, it.Key, tablet.DropKept{ID: it.Row.KeptID()})
+			if errors.Is(err, cluster.ErrNotDue) || objects.KindOf(err) == objects.KindLocked {
+				return nil
+			}
+			return err
+		})
+	}
+	return left, g.Wait()
+}
+
+// countDeleted counts the versions of a deleted bucket.
+func (s *Service) countDeleted(ctx context.Context, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
+	for it, err := range s.cfg.Backend.VersionRows(ctx, name) {
+		if err != nil {
+			return tally, err
+		}
+		count(&tally, &it.Row, !it.Row.Trace.IsCopy && it.Row.Modified > m.Shared)
+	}
+	return tally, nil
+}
+
+// dropBucket removes a deleted bucket for good, unless it has kept rows or the mode Compliance protects a version. Bringing the
+// bucket back changes its run, which ends the removal.
+func (s *Service) dropBucket(ctx context.Context, name string, m tablet.Migration) (isGone bool, err error) {
+	err = s.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) error {
+		if rec.Migration != m {
+			return errFenced
+		}
+		rec.Migration.Keep = 0
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	ctx = inRun(ctx, m.Run)
+	for list := (objects.ListVersions{Bucket: name, Max: tablet.MaxDeleteKeys}); ; {
+		page, err := s.cfg.Backend.ListVersions(ctx, list)
+		if err != nil {
+			return false, err
+		}
+		var deletes []objects.Delete
+		for _, v := range page.Versions {
+			deletes = append(deletes, objects.Delete{Key: v.Key, Version: v.VersionID, Bypass: true})
+		}
+		if _, err := s.cfg.Backend.DeleteMany(ctx, name, deletes); err != nil {
+			return false, err
+		}
+		if list.AfterKey, list.AfterVersion = page.NextKey, page.NextVersion; page.NextKey == "" {
+			break
+		}
+	}
+	err = s.cfg.Backend.DeleteBucket(ctx, name)
+	if kind := objects.KindOf(err); kind == objects.KindBucketNotEmpty || kind == objects.KindBucketState {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,41 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"catena/chain"
+	"catena/cmd/internal/replicate/standby"
+	"catena/s3api/access"
+	"catena/s3api/iam"
+)
+
+// newStandby returns the service for replicas and pairs of sites. It needs runStandby.
+func (g *gateway) newStandby(directory *iam.Directory, authorizer *access.Authorizer) *standby.Service {
+	srv := g.srv
+	hasSystemKeys := func(t chain.Tablet) bool { return len(t.Start) == 0 }
+	return standby.New(standby.Config{
+		Backend: srv.Backend, Directory: directory, Authorizer: authorizer, Keyring: srv.Keyring, Engine: srv.Replication.Load(),
+		Secrets: srv.clusterSecrets, Allowed: srv.ChangesAllowed, Logger: srv.Log,
+		Site: srv.Identity.Record().Cluster.String(), FirstAccount: srv.Keys.FirstAccount(),
+		Admin: func() iam.Key {
+			k := srv.Keys.Current()
+			return iam.Key{ID: k.Access, Secret: k.Secret}
+		},
+		IsLeader: func() bool { return slices.ContainsFunc(srv.ChangeTablets(), hasSystemKeys) },
+	})
+}
+
+// runStandby runs the service until the directory stops.
+func (g *gateway) runStandby(s *standby.Service) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { s.Run(ctx) })
+	stopDirectory := g.stopDirectory
+	g.stopDirectory = func() {
+		cancel()
+		running.Wait()
+		stopDirectory()
+	}
+}
