@@ -98,7 +98,9 @@ func (r *copyRig) copyEverything(notes ...string) {
 func (r *copyRig) requireSameCurrent(lost string) {
 	r.t.Helper()
 	ignored := regexp.MustCompile(`  \d+ latest=\w+| (Etag|Last-Modified|X-Amz-Checksum-Crc32|X-Amz-Meta-Catena-Etag)="(\\"|[^"])*"|bytes [\d/-]+` + lost)
-	describe := func(s s3Side) string { return ignored.ReplaceAllString(strings.Join(s.describe(r.t, "data", false), "\n"), "") }
+	describe := func(s s3Side) string {
+		return ignored.ReplaceAllString(strings.Join(s.describe(r.t, "data", false), "\n"), "")
+	}
 	require.Equal(r.t, describe(r.from), describe(r.to))
 }
 
@@ -123,7 +125,9 @@ func TestReplicateToCatena(t *testing.T) {
 	empty.Dirs = harness.Dirs(t.TempDir(), 1)
 	serveKillable(t, empty)
 	back := time.Now()
-	r.await(func(s adminapi.ReplicationStatus) bool { return s.Compared.Started.After(back) && s.CompleteUpTo.After(back) })
+	r.await(func(s adminapi.ReplicationStatus) bool {
+		return s.Compared.Started.After(back) && s.CompleteUpTo.After(back)
+	})
 	requireSame()
 
 	r.run("pause data", 0)
@@ -146,7 +150,9 @@ func TestReplicateToMinIO(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(s.dir, "data")))
 	s.start("server data --address " + s.addr)
 	back := time.Now()
-	r.await(func(s adminapi.ReplicationStatus) bool { return s.Compared.Started.After(back) && s.CompleteUpTo.After(back) })
+	r.await(func(s adminapi.ReplicationStatus) bool {
+		return s.Compared.Started.After(back) && s.CompleteUpTo.After(back)
+	})
 	r.requireSameCurrent("")
 
 	r.from.put(t, "data/two//slashes", "MinIO refuses this key")
