@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
+	"catena/cmd/internal/manage/watch"
 	"catena/cmd/internal/rig/fixture"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -115,6 +117,8 @@ func TestEventCommandsRefuseMistakesAndHideSecrets(t *testing.T) {
 	require.NoError(t, err)
 	shown := c.runWithInput("events add hook "+hook.URL+"?key=hush1 auth-token-file=- --json", "hush2\n")
 	c.run("events add hook queue --form minio")
+	c.run("account add team")
+	c.run("bucket create theirs --account team")
 	for _, m := range []struct {
 		code          int
 		command, want string
@@ -131,6 +135,7 @@ func TestEventCommandsRefuseMistakesAndHideSecrets(t *testing.T) {
 		{1, "events test x", `no target "x"`},
 		{1, "events set hook:webhook connections=0", "connections"},
 		{1, "events subscribe photos hook", "hook:KIND"},
+		{1, "events subscribe theirs hook:queue", "closed to the account"},
 		{1, "events subscribe absent hook:queue", "bucket"},
 		{1, "events subscribe photos hook:queue --when s3:Made:*", "no event"},
 	} {
@@ -141,6 +146,7 @@ func TestEventCommandsRefuseMistakesAndHideSecrets(t *testing.T) {
 	c.run("events subscribe photos hook:webhook --id mine --json")
 	c.fails(1, "events subscribe photos hook:queue --id mine", "another rule")
 	c.run("events subscribe photos hook:queue --prefix jobs/")
+	require.Contains(t, c.run("events subscribe photos hook:webhook --suffix 1"), "rule-2", "rules may overlap")
 	c.putKeys("photos", "jobs/1")
 	hook.Await(t, "ObjectCreated:Put jobs/1")
 	require.Equal(t, "Bearer hush2", hook.Authorization())
@@ -215,4 +221,32 @@ func TestProvisionedEvents(t *testing.T) {
 	c.fails(1, "apply "+declaration(t, "buckets: [fresh, {name: photos, events: nobody}]"), "nothing was changed")
 	c.run("apply " + declaration(t, "buckets: {name: photos, events: []}"))
 	require.Regexp(t, `^RULE.*\nby-hand .*\n$`, c.run("events rules photos"))
+}
+
+func TestWatchPrintsChanges(t *testing.T) {
+	needGate(t)
+	c := newConsole(t, "--buckets", "photos,other")
+	c.fails(1, "watch absent", "NoSuchBucket")
+	start := func(args ...string) (cmd *exec.Cmd, stdout *harness.Log) {
+		cmd, stdout = c.srv.Operator(t.Context(), append([]string{"watch"}, args...)...), &harness.Log{}
+		stderr := &harness.Log{}
+		cmd.Stdout, cmd.Stderr = stdout, stderr
+		require.NoError(t, cmd.Start())
+		require.Eventually(t, func() bool { return stderr.Matches("watching") }, time.Minute, 10*time.Millisecond)
+		return cmd, stdout
+	}
+	all, text := start()
+	some, lines := start("photos", "--when", "created", "--prefix", "a b+", "--json")
+	const key = "a b+\x1b[2J%41"
+	c.putKeys("other", key)
+	c.putKeys("photos", "unwanted", key)
+	require.Eventually(t, func() bool { return strings.Count(text.String(), "\n") == 3 && lines.Matches("\n") }, time.Minute, 10*time.Millisecond)
+	for _, cmd := range []*exec.Cmd{all, some} {
+		require.NoError(t, cmd.Process.Signal(os.Interrupt))
+		require.NoError(t, cmd.Wait())
+	}
+	require.Regexp(t, `ObjectCreated:Put +4B  other/a b\+\?\[2J%41\n`, text.String())
+	var change watch.Change
+	require.NoError(t, json.Unmarshal([]byte(lines.String()), &change))
+	require.Equal(t, []any{"s3:ObjectCreated:Put", "photos", key, int64(4)}, []any{change.Event, change.Bucket, change.Key, change.Size})
 }

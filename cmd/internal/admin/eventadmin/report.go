@@ -16,18 +16,27 @@ func (a Admin) List(ctx context.Context) (adminapi.Events, error) {
 	return eventsOf(report), err
 }
 
-// OpenTo returns the targets to which the buckets of an account may send. They have no counts.
-func (a Admin) OpenTo(ctx context.Context, account string) (adminapi.Events, error) {
-	all, err := a.Service.Targets(ctx)
+// OpenTo returns the targets to which a bucket may send, with the ARNs for its rules. They have no counts.
+func (a Admin) OpenTo(ctx context.Context, bucket string) (adminapi.Events, error) {
 	out := adminapi.Events{Targets: []adminapi.Target{}}
+	account, err := a.AccountOf(ctx, bucket)
+	if err != nil {
+		return out, err
+	}
+	all, err := a.Service.Targets(ctx)
 	for _, info := range all {
-		if slices.Contains(info.Accounts, account) || slices.Contains(info.Accounts, target.AllAccounts) {
+		if isOpenTo(info, account) {
 			t := describe(info)
-			t.ARN = ruleARN(info, all)
+			t.ARN = ruleARN(info)
 			out.Targets = append(out.Targets, t)
 		}
 	}
 	return out, err
+}
+
+// isOpenTo only serves lists and messages. The service enforces the right.
+func isOpenTo(info notify.Info, account string) bool {
+	return slices.Contains(info.Accounts, account) || slices.Contains(info.Accounts, target.AllAccounts)
 }
 
 // Last returns the latest count without waiting, or nil if it has no target.

@@ -3,6 +3,7 @@ package eventadmin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -48,6 +49,11 @@ func addRule(all []notify.Info, old []rule, r rule) ([]rule, error) {
 			return old, nil
 		case r.ID != "" && r.ID == o.ID:
 			return nil, refusef("the bucket has another rule with the id %.70q; `catena events rules` shows it", r.ID)
+		}
+	}
+	for n := 1; r.ID == ""; n++ {
+		if id := fmt.Sprint("rule-", n); !slices.ContainsFunc(old, func(o rule) bool { return o.ID == id }) {
+			r.ID = id
 		}
 	}
 	return append(old, r), nil
@@ -120,7 +126,11 @@ var errUnchanged = errors.New("the rules are unchanged")
 
 // edit changes the rules of a bucket, and reports whether they differ. A rule that stays keeps the spelling in which a client stored it.
 func (a Admin) edit(ctx context.Context, bucket string, all []notify.Info, change func(old []rule) ([]rule, error)) (bool, error) {
-	err := a.Service.EditRules(ctx, bucket, func(n *s3xml.Notification) error {
+	account, err := a.AccountOf(ctx, bucket)
+	if err != nil {
+		return false, err
+	}
+	err = a.Service.EditRules(ctx, bucket, func(n *s3xml.Notification) error {
 		old := rulesOf(all, *n)
 		wanted, err := change(slices.Clone(old))
 		if err != nil {
@@ -136,7 +146,11 @@ func (a Admin) edit(ctx context.Context, bucket string, all []notify.Info, chang
 				continue
 			}
 			info, _ := pick(all, r.Target) // normalize has found it
-			stored = append(stored, s3xml.NotificationRule{ID: r.ID, ARN: ruleARN(info, all), Events: r.When, Prefix: r.Prefix, Suffix: r.Suffix})
+			if !isOpenTo(info, account) {
+				return refusef("target %s is closed to the account of bucket %s: list all its accounts with `catena events set %[1]s --account`, "+
+					"or add another target for this one", r.Target, bucket)
+			}
+			stored = append(stored, s3xml.NotificationRule{ID: r.ID, ARN: ruleARN(info), Events: r.When, Prefix: r.Prefix, Suffix: r.Suffix})
 		}
 		n.Rules = stored
 		return nil
@@ -167,10 +181,5 @@ func targetsOf(all []notify.Info) (out []target.Target) {
 	return out
 }
 
-// ruleARN returns an ARN that names only this target. Amazon's spelling lacks the kind.
-func ruleARN(info notify.Info, all []notify.Info) string {
-	if id, _ := rules.Resolve(info.ARN, targetsOf(all)); id == info.ID() {
-		return info.ARN
-	}
-	return info.MinIOARN("")
-}
+// ruleARN returns the ARN for a new rule. Unlike Amazon's spelling, MinIO's has the kind, and lets rules overlap.
+func ruleARN(info notify.Info) string { return info.MinIOARN("") }

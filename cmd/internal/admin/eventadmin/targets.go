@@ -17,7 +17,11 @@ import (
 )
 
 // Admin handles requests. It returns an *adminapi.Refusal for what the operator can correct, and other errors as they are.
-type Admin struct{ Service *notify.Service }
+type Admin struct {
+	Service *notify.Service
+	// AccountOf returns the id of the account that owns a bucket.
+	AccountOf func(ctx context.Context, bucket string) (string, error)
+}
 
 // Add handles adminapi.OpAddTarget.
 func (a Admin) Add(ctx context.Context, in adminapi.AddTargetRequest) (out adminapi.AddedTarget, err error) {

@@ -21,7 +21,12 @@ func init() {
 	bind(adminapi.OpEventRules, (*Operator).EventRules)
 }
 
-func (a accessAdmin) events() eventadmin.Admin { return eventadmin.Admin{Service: a.Events} }
+func (a accessAdmin) events() eventadmin.Admin {
+	return eventadmin.Admin{Service: a.Events, AccountOf: func(ctx context.Context, bucket string) (string, error) {
+		b, err := a.srv.Backend.Bucket(ctx, bucket)
+		return iam.AccountID(b.Owner), err
+	}}
+}
 
 // ListTargets handles adminapi.OpListTargets.
 func (o *Operator) ListTargets(ctx context.Context, in adminapi.ListTargetsRequest) (out adminapi.Events, err error) {
@@ -31,13 +36,9 @@ func (o *Operator) ListTargets(ctx context.Context, in adminapi.ListTargetsReque
 	}
 	if in.Bucket == "" {
 		out, err = a.events().List(ctx)
-		return out, accessError(err)
+	} else {
+		out, err = a.events().OpenTo(ctx, in.Bucket)
 	}
-	b, err := a.srv.Backend.Bucket(ctx, in.Bucket)
-	if err != nil {
-		return out, bucketError(err)
-	}
-	out, err = a.events().OpenTo(ctx, iam.AccountID(b.Owner))
 	return out, accessError(err)
 }
 

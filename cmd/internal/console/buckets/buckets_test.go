@@ -70,7 +70,7 @@ func TestEachActionNeedsItsPermission(t *testing.T) {
 		targets[kind+"-delete"] = link(t, root.Post(kind+"?bucket=data", anyForm...), kind+"-delete")
 	}
 	before := counted(root, "bucket?bucket=data")
-	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:List*","catena:ViewCluster"],"Resource":"*"}`))
+	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:ListBucket*","s3:ListAllMyBuckets","catena:ViewCluster"],"Resource":"*"}`))
 	for _, route := range buckets.Area(nil, nil).Routes {
 		if page, ok := strings.CutPrefix(route.Pattern, "POST /"); ok && page != "bucket-open" {
 			if targets[page] == "" {

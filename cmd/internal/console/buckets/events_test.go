@@ -1,6 +1,8 @@
 package buckets_test
 
 import (
+	"bufio"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -13,9 +15,9 @@ import (
 )
 
 func addTarget(t *testing.T, s *consoletest.Server, spec adminapi.TargetSpec) (arn string) {
-	added, err := adminapi.OpAddTarget.Call(t.Context(), s.Admin, adminapi.AddTargetRequest{TargetSpec: spec})
+	_, err := adminapi.OpAddTarget.Call(t.Context(), s.Admin, adminapi.AddTargetRequest{TargetSpec: spec})
 	require.NoError(t, err)
-	return added.Target.ARN
+	return "arn:minio:sqs::" + spec.Name + ":" + spec.Kind
 }
 
 func TestAUserSendsEventsOnlyToTheTargetsOfItsAccount(t *testing.T) {
@@ -35,7 +37,7 @@ func TestAUserSendsEventsOnlyToTheTargetsOfItsAccount(t *testing.T) {
 	require.Contains(t, user.Post("notification?bucket=data", "target", own).Body, "needs a target and an event")
 
 	settings := user.Post("notification?bucket=data", "target", own, "event", "s3:ObjectCreated:Put", "suffix", "<b>")
-	require.Contains(t, settings.Body, "…&lt;b&gt;")
+	require.Contains(t, settings.Body, "*&lt;b&gt;")
 	require.Contains(t, user.Get(link(t, settings, "notification?bucket=data&rule=")).Body, `value="s3:ObjectCreated:Put" checked`)
 	_, err = s.S3.PutObject(t.Context(), "data", "a<b>", strings.NewReader("x"), 1, minio.PutObjectOptions{})
 	require.NoError(t, err)
@@ -44,4 +46,20 @@ func TestAUserSendsEventsOnlyToTheTargetsOfItsAccount(t *testing.T) {
 	stored, err := s.S3.GetBucketNotification(t.Context(), "data")
 	require.NoError(t, err)
 	require.Empty(t, stored.QueueConfigs)
+}
+
+func TestTheLiveViewStreamsChanges(t *testing.T) {
+	s, root := start(t, "data")
+	require.Equal(t, http.StatusForbidden, s.SignIn(t, s.AddUser(t, "nobody", "")).Get("changes?bucket=data").Status)
+	res, err := root.Client.Post(root.Base+"changes?bucket=data&suffix=.jpg", "", nil)
+	require.NoError(t, err)
+	defer res.Body.Close()
+	for _, key := range []string{"notes.txt", "cat\u202e.jpg"} {
+		_, err = s.S3.PutObject(t.Context(), "data", key, strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		require.NoError(t, err)
+	}
+	lines := bufio.NewScanner(res.Body)
+	for lines.Scan() && lines.Text() == "" {
+	}
+	require.Contains(t, lines.Text(), `"event":"s3:ObjectCreated:Put","key":"cat\\u202e.jpg","size":"1 B"`)
 }

@@ -24,7 +24,7 @@ func (t target) id() string { return t.Name + ":" + t.Kind }
 func (d *decoder) target(n node) (t target) {
 	t.place = fmt.Sprintf("%s:%d", d.path, n.line)
 	ok := d.read(n, fields{
-		"name":     scalar(d, &t.Name, parseWord),
+		"name":     scalar(d, &t.Name, verbatim),
 		"kind":     scalar(d, &t.Kind, parseLowerWord),
 		"form":     scalar(d, &t.Form, parseLowerWord),
 		"accounts": d.words(&t.Accounts, parseWord),
