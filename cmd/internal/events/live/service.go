@@ -55,10 +55,10 @@ type Service struct {
 func New(cfg Config) (*Service, error) {
 	s := &Service{cfg: cfg, following: newFollowing(cfg.Hub, cfg.Peers), listeners: map[string]int{}}
 	s.open = prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "catena_events_listeners", Help: "Live streams of events that this gateway serves.",
+		Name: "catena_s3_events_listeners", Help: "Live streams of events that this gateway serves.",
 	})
 	s.overflows = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "catena_events_listeners_overflowed_total", Help: "Live streams that were broken off because their readers fell too far behind.",
+		Name: "catena_s3_events_listeners_overflowed_total", Help: "Live streams that were broken off because their readers fell too far behind.",
 	})
 	return s, errors.Join(cfg.Registerer.Register(s.open), cfg.Registerer.Register(s.overflows))
 }

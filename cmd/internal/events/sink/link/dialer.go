@@ -125,3 +125,11 @@ func TLSConfig(t target.Target) (*tls.Config, error) {
 	}
 	return sink.TLSConfig(files)
 }
+
+// lastFailure returns nil if no dial or handshake has failed.
+func (d *Dialer) lastFailure() error {
+	if failure := d.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}

@@ -78,8 +78,9 @@ func (s *session) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil && !errors.As(err, new(Stall)) {
 		err = fmt.Errorf("no answer from %s: %w", s.target.Address(), context.Cause(ctx))
 	}
-	if cause := s.dialer.failure.Load(); cause != nil && !errors.Is(err, *cause) {
-		err = fmt.Errorf("%w (%w)", err, *cause)
+	cause := s.dialer.lastFailure()
+	if cause != nil && !errors.Is(err, cause) {
+		err = fmt.Errorf("%w (%w)", err, cause)
 	}
 	return scrubbed{text: s.target.Scrub(err.Error()), cause: err}
 }
