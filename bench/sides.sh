@@ -85,11 +85,12 @@ minio=(env MINIO_CI_CD=1 MINIO_STORAGE_CLASS_STANDARD=EC:2 MINIO_ROOT_USER=caten
   MINIO_BROWSER=off MINIO_UPDATE=off "${MINIO:-}")
 peer_keys="export AWS_ACCESS_KEY_ID=catena-bench AWS_SECRET_ACCESS_KEY=catena-bench-secret"
 
-# start_minio SIDE PORT DIRECTORIES starts a single MinIO, which takes one port.
+# start_minio SIDE PORT DIRECTORIES starts a single MinIO, which takes one port. With one directory, it has no parity.
 start_minio() {
-  local side=$1
+  local side=$1 drives="$work/$1/d{1...$3}" parity=EC:2
+  [ "$3" != 1 ] || drives=$work/$side/d1 parity=EC:0
   s3[$side]=127.0.0.1:$2 keys[$side]=$peer_keys
-  "${minio[@]}" server "$work/$side/d{1...$3}" --certs-dir "$work/$side/certs" --address "${s3[$side]}" >"$work/$side.log" 2>&1 &
+  "${minio[@]/=EC:2/=$parity}" server "$drives" --certs-dir "$work/$side/certs" --address "${s3[$side]}" >"$work/$side.log" 2>&1 &
   pids[$side]=$!
   await_start "$side" curl -fs --noproxy '*' "http://${s3[$side]}/minio/health/cluster"
 }
