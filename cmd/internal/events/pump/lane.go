@@ -18,8 +18,9 @@ const (
 	// maxLoadedBytes limits the rows of all lanes. Beyond it, each still gets minLaneRows.
 	maxLoadedBytes = 64 << 20
 	minLaneRows    = 64
-	// editDelay is how long a handled row waits for others, so that one entry removes them all.
-	editDelay = 25 * time.Millisecond
+	// editDelay is how long a handled row waits for others, so that one entry removes them all. Each entry costs a sync on
+	// each replica. After a crash, the rows that were waiting are delivered again.
+	editDelay = 100 * time.Millisecond
 	// lastEditsFor limits the removal of handled rows when a lane ends. It only avoids repeats.
 	lastEditsFor = 2 * time.Second
 	// idleFor is how long a lane without rows keeps its cursor.

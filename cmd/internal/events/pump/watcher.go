@@ -13,8 +13,9 @@ import (
 const (
 	// awaitFor is how long a query for activity waits at the tail.
 	awaitFor = 15 * time.Second
-	// pollPause separates these queries, so that each covers several writes of a busy tablet.
-	pollPause = 2 * time.Millisecond
+	// pollPause separates these queries, so that each covers several writes of a busy tablet. Each query and its read cost as much as
+	// a delivery. The pause adds half its length to the median delay, but only while writes follow each other closely.
+	pollPause = 8 * time.Millisecond
 	// errorPause follows a query or command that has failed. The store has already retried it.
 	errorPause = 500 * time.Millisecond
 )
