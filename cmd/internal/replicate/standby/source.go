@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"catena/chain/tablet"
 	"catena/cmd/internal/events/registry"
@@ -159,10 +160,23 @@ func (s *Service) removeReplications(ctx context.Context, isStale func(*rule.Rep
 	errs := []error{err}
 	for i := range all {
 		if r := &all[i]; r.Site != "" && isStale(r) {
-			errs = append(errs, s.cfg.Engine.Remove(ctx, r.Bucket, r.ID))
+			errs = append(errs, s.removeReplication(ctx, r))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// removeReplication succeeds if the replication is gone. The sender and an operator's command may remove it at the same time.
+func (s *Service) removeReplication(ctx context.Context, r *rule.Replication) error {
+	err := s.cfg.Engine.Remove(ctx, r.Bucket, r.ID)
+	if err == nil {
+		return nil
+	}
+	left, listErr := s.cfg.Engine.List(ctx, r.Bucket)
+	if listErr != nil || slices.ContainsFunc(left, func(other rule.Replication) bool { return other.ID == r.ID }) {
+		return err
+	}
+	return nil
 }
 
 // thaw lets clients write again after a handover.
