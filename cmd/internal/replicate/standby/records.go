@@ -111,7 +111,7 @@ func decode[T any](e *registry.Entry) (*T, error) {
 	}
 	v := new(T)
 	if err := json.Unmarshal(e.Public, v); err != nil {
-		return nil, fmt.Errorf("the record %s of this site is damaged: %w", e.Name, errors.Join(e.Err, err))
+		return nil, fmt.Errorf("the record %s of this site is damaged: %w", e.Name, err)
 	}
 	return v, nil
 }
