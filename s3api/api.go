@@ -148,6 +148,10 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.GetBucketNotificationConfiguration: a.getNotification,
 		route.PutBucketNotificationConfiguration: a.putNotification,
 
+		route.GetBucketReplication:    a.getReplication,
+		route.PutBucketReplication:    a.putReplication,
+		route.DeleteBucketReplication: a.deleteReplication,
+
 		route.GetBucketLifecycleConfiguration: a.getLifecycle,
 		route.PutBucketLifecycleConfiguration: a.putLifecycle,
 		route.DeleteBucketLifecycle:           a.deleteLifecycle,

@@ -39,6 +39,8 @@ type Config struct {
 	Keys *kms.Keyring
 	// Notifications is optional. Without it, no bucket can have rules for events.
 	Notifications Notifications
+	// Replications is optional. Without it, no bucket can have rules for replication.
+	Replications Replications
 	// Grace is how long cached settings of buckets are used while they cannot be read. Default settings.DefaultGrace.
 	Grace time.Duration
 	// ReleaseGrace is how long deleted chunks keep their space. Quotas limit what is written within that time. The default is no limit.
@@ -82,6 +84,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Notifications == nil {
 		c.Notifications = noTargets{}
+	}
+	if c.Replications == nil {
+		c.Replications = noReplications{}
 	}
 	if c.Region == "" {
 		c.Region = defaultRegion

@@ -143,6 +143,7 @@ func (a *API) describe(ctx context.Context, req *edge.Request, info *objects.Inf
 	r.Set("Accept-Ranges", "bytes")
 	setMeta(r, permitOf(req).Redact(ctx, info.Meta))
 	a.setEncryption(r, req, info.Meta.Encryption)
+	a.setReplicationStatus(ctx, r, req, info)
 	if s.partial {
 		r.Status = 206
 		r.Set("Content-Range", s.contentRange(info.Size))

@@ -101,12 +101,17 @@ var entries = map[route.Operation]entry{
 	route.PutBucketEncryption:                {"s3:PutEncryptionConfiguration", "200", defaultEncryption("AES256", "")},
 	route.DeleteBucketEncryption:             {"s3:PutEncryptionConfiguration", "204", ""},
 	route.GetBucketReplication:               {"s3:GetReplicationConfiguration", "404 ReplicationConfigurationNotFoundError", ""},
+	route.DeleteBucketReplication: {"s3:PutReplicationConfiguration", "200", ""},
 	route.GetBucketWebsite:                   {"s3:GetBucketWebsite", "404 NoSuchWebsiteConfiguration", ""},
 	route.GetBucketLogging:                   {"s3:GetBucketLogging", "200", ""},
 	route.GetBucketNotificationConfiguration: {"s3:GetBucketNotification", "200", ""},
 	route.PutBucketNotificationConfiguration: {"s3:PutBucketNotification", "200", "<NotificationConfiguration/>"},
 	route.GetBucketAccelerateConfiguration:   {"s3:GetAccelerateConfiguration", "200", ""},
 	route.GetBucketRequestPayment:            {"s3:GetBucketRequestPayment", "200", ""},
+
+	// The API alone has no targets, which shows only after authorization.
+	route.PutBucketReplication: {"s3:PutReplicationConfiguration", "400 InvalidArgument",
+		"<ReplicationConfiguration><Rule><Status>Enabled</Status><Destination><Bucket>arn</Bucket></Destination></Rule></ReplicationConfiguration>"},
 }
 
 // exceptions has the answers that differ from the usual one for a kind of caller.

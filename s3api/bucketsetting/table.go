@@ -9,8 +9,8 @@ import (
 
 // All has every setting, each after those that it needs. It and its rows are read-only.
 var All = []*Setting{
-	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL, Notifications,
-	replication, website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
+	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL, Notifications, Replication,
+	website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
 }
 
 // The settings that Catena has.
@@ -68,14 +68,14 @@ var (
 		GetAction: "s3:GetBucketNotification", PutAction: "s3:PutBucketNotification", IsAtMinIO: true,
 		Recode: recode(s3xml.DecodeNotification),
 	}
+	Replication = &Setting{
+		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
+		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration", IsAtMinIO: true,
+	}
 )
 
 // The settings that Catena lacks. A migration lists those that its source uses.
 var (
-	replication = &Setting{
-		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
-		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration", IsAtMinIO: true,
-	}
 	website = &Setting{
 		Name: "website", Query: "website", Root: "Website", NotSet: s3err.NoSuchWebsiteConfiguration,
 		GetAction: "s3:GetBucketWebsite", PutAction: "s3:PutBucketWebsite", deleteAction: "s3:DeleteBucketWebsite",

@@ -23,20 +23,20 @@ func (c *Cluster) Head(ctx context.Context, bucket, key, version string) (object
 	r := c.request("head", bucket, key)
 	r.version = version
 	defer r.reading.end()
-	res, _, err := r.object(ctx, tablet.AskObject{})
+	res, ref, err := r.object(ctx, tablet.AskObject{})
 	if err == nil {
 		err = r.openDigests(ctx, res.Object.Meta.Envelope)
 	}
 	if err != nil {
 		return objects.Info{}, err
 	}
-	return r.infoOfRead(res), nil
+	return r.infoOfRead(res, &ref), nil
 }
 
 // infoOfRead is like info for the result of a query.
-func (r *request) infoOfRead(res *tablet.ObjectResult) objects.Info {
+func (r *request) infoOfRead(res *tablet.ObjectResult, ref *bucketRef) objects.Info {
 	info := r.info(&res.Object)
-	info.Replication = res.Replication
+	info.Replication, info.IsReplica = res.Replication, ref.migration.IsReplica()
 	return info
 }
 
@@ -94,7 +94,7 @@ type object struct {
 
 // Info implements objects.Object.
 func (o *object) Info() objects.Info {
-	return o.req.infoOfRead(o.row)
+	return o.req.infoOfRead(o.row, &o.ref)
 }
 
 // Parts implements objects.Object.

@@ -78,8 +78,9 @@ type Info struct {
 	Parts int
 	// SourceVersion is set by Copy: the id of the source, if its bucket has ever had versioning.
 	SourceVersion string
-	// Replication is set by Get and Head.
+	// Replication and IsReplica are set by Get and Head. IsReplica reports whether only replication can write to the bucket.
 	Replication Replication `json:",omitempty"`
+	IsReplica bool `json:",omitempty"`
 }
 
 // Condition is a condition on a write. It is evaluated at the point where writes are ordered. The

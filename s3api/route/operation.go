@@ -169,7 +169,7 @@ func (op Operation) Support() Support {
 	switch op {
 	case Extension, ListenBucketNotification, ListenNotification, QueueAPI, PutBucketEncryption, DeleteBucketEncryption: // implemented after they got their numbers
 		return Implemented
-	case GetBucketNotificationConfiguration, PutBucketNotificationConfiguration:
+	case GetBucketNotificationConfiguration, PutBucketNotificationConfiguration, GetBucketReplication, PutBucketReplication, DeleteBucketReplication:
 		return Implemented
 	}
 	switch {

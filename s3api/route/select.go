@@ -109,8 +109,8 @@ func (r *Request) selectOperation(in Input) error {
 	return err
 }
 
-// newerSubresources are subresources of Amazon's that have no Operation. It is read-only.
-var newerSubresources = []string{"annotation", "default-storage-class", "metadataAnnotationTable", "part"}
+// newerSubresources are subresources of Amazon's and MinIO's that have no Operation. It is read-only.
+var newerSubresources = []string{"annotation", "default-storage-class", "metadataAnnotationTable", "part", "replication-check"}
 
 // refuseUnknownSubresource returns an error if a request that looks like a plain operation may be meant as another one.
 // Amazon keeps adding subresources, and a PUT or DELETE of one must not replace or delete the object. A subresource has no

@@ -84,6 +84,8 @@ type Service struct {
 type view struct {
 	at      time.Time
 	copiers map[string]*copier
+	// byBucket has those with an enabled rule.
+	byBucket map[chain.BucketID][]*copier
 }
 
 // linkID identifies a server.
@@ -196,7 +198,7 @@ func (s *Service) refresh(ctx context.Context) {
 		return
 	}
 	s.mustHold.Store(false)
-	next := &view{at: time.Now(), copiers: map[string]*copier{}}
+	next := &view{at: time.Now(), copiers: map[string]*copier{}, byBucket: map[chain.BucketID][]*copier{}}
 	entries, err := s.cfg.Registry.List(ctx, recordSpace)
 	if err != nil {
 		return
@@ -208,6 +210,9 @@ func (s *Service) refresh(ctx context.Context) {
 			c = s.startCopier(decodeRecord(e), history, c)
 		}
 		next.copiers[e.Name] = c
+		if len(c.Rules.Enabled()) > 0 {
+			next.byBucket[c.BucketID] = append(next.byBucket[c.BucketID], c)
+		}
 	}
 	for id, c := range old.copiers {
 		if next.copiers[id] != c {

@@ -14,6 +14,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
 	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/replicate"
 )
 
 const (
@@ -29,7 +30,7 @@ func readProvision(c config.Config) (f provision.File, err error) {
 		if f, err = provision.Read(c.Provision, os.Environ()); err != nil {
 			return f, fmt.Errorf("provision: %w", err)
 		}
-		if err := f.CheckTargets(eventadmin.CheckSpec); err != nil {
+		if err := errors.Join(f.CheckTargets(eventadmin.CheckSpec), f.CheckReplications(replicate.CheckRequest)); err != nil {
 			return f, fmt.Errorf("provision: %w", err)
 		}
 	}
@@ -51,7 +52,7 @@ func (g *gateway) startProvisioning() (stop func()) {
 	g.srv.Metrics.MustRegister(flagGauge("catena_s3_provision_incomplete",
 		"1 until this gateway has applied all of the settings provision and buckets. The log has the reason.", func() bool { return !isApplied.Load() }))
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
+	isReady, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		folders := g.srv.bucketFolders(g.srv.Identity.Folders())
@@ -64,17 +65,22 @@ func (g *gateway) startProvisioning() (stop func()) {
 			folders, errFolders = g.srv.applyFolders(ctx, applier, folders)
 			return errors.Join(err, errFolders)
 		}
-		isApplied.Store(keepApplying(ctx, log, apply, func() { g.srv.gatewayStarting.Store(false) }))
+		isAccepted := keepApplying(ctx, log, apply, func() { g.srv.gatewayStarting.Store(false) })
+		isApplied.Store(isAccepted && !g.srv.Provision.HasReplications())
 		go g.srv.watchFolders(ctx, applier) // a stop must not wait for it, because it may wait for a disk
+		close(isReady)
+		// No client waits for the targets of replication, which may be away for days.
+		isReplicated := keepApplying(ctx, log, func() error { return applier.Replicate(ctx, g.srv.Provision) }, func() {})
+		isApplied.Store(isAccepted && isReplicated)
 	}()
 	select {
-	case <-done:
+	case <-isReady:
 	case <-time.After(provisionHold):
 	}
 	return func() { cancel(); <-done }
 }
 
-// keepApplying calls apply until the cluster has answered for every entry, and reports whether it has accepted them all.
+// keepApplying calls apply until the cluster and the targets have answered for every entry, and reports whether all were accepted.
 // A refusal is only logged, because a tenant who takes a name must not be able to prevent the start.
 func keepApplying(ctx context.Context, log *slog.Logger, apply func() error, ready func()) bool {
 	defer ready()
@@ -84,7 +90,7 @@ func keepApplying(ctx context.Context, log *slog.Logger, apply func() error, rea
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err == nil
-		case !errors.Is(err, provision.ErrStopped):
+		case !errors.Is(err, provision.ErrStopped) && !errors.Is(err, provision.ErrProbeFailed):
 			log.Error("provisioning is incomplete", "err", err)
 			return false
 		case time.Since(begin) >= provisionPatience:

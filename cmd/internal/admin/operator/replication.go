@@ -7,7 +7,6 @@ import (
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate"
-	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/audit"
 	"catena/s3api/policy"
 	"catena/s3api/route"
@@ -29,15 +28,12 @@ func (o *Operator) AddReplication(ctx context.Context, in adminapi.AddReplicatio
 	if err != nil {
 		return adminapi.AddedReplication{}, err
 	}
-	wanted := rule.Replication{
-		Bucket: in.Bucket, Bandwidth: in.Bandwidth, Target: rule.Target{Endpoint: in.To, Region: in.Region, AccessKey: in.AccessKey, CA: in.CA},
-	}
-	for _, r := range in.Rules {
-		wanted.Rules = append(wanted.Rules, rule.Rule(r))
-	}
-	out, err := a.replication().Put(ctx, wanted, in.SecretKey, replicate.PutOptions{})
+	out, err := a.replication().Put(ctx, replicate.Requested(in), in.SecretKey, replicate.PutOptions{DryRun: in.DryRun})
 	r := &out.Replication
 	added := adminapi.AddedReplication{ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Notes: out.Notes}
+	if in.DryRun || err == nil && !out.IsChanged {
+		return added, bucketError(err)
+	}
 	return added, a.finishReplication(ctx, "add", in.Bucket, added.Target, err)
 }
 

@@ -11,6 +11,7 @@ import (
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
+	"catena/cmd/internal/replicate"
 )
 
 // ApplyCommand returns `catena apply`.
@@ -34,13 +35,17 @@ func ApplyCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return cli.Usage(err)
 		}
-		if err := f.CheckTargets(eventadmin.CheckSpec); err != nil {
+		if err := errors.Join(f.CheckTargets(eventadmin.CheckSpec), f.CheckReplications(replicate.CheckRequest)); err != nil {
 			return cli.Usage(err)
 		}
 		if err := a.Check(ctx, f); err != nil {
 			return err
 		}
-		return a.Apply(ctx, f)
+		err = a.Apply(ctx, f)
+		if errors.Is(err, provision.ErrStopped) {
+			return err
+		}
+		return errors.Join(err, a.Replicate(ctx, f))
 	})
 }
 

@@ -92,7 +92,7 @@ func (c *client) newRoot() *cobra.Command {
 		c.makeBucketCommand(), c.removeBucketCommand(), c.listCommand(), c.statCommand(),
 		c.copyCommand(), c.mirrorCommand(), c.catCommand(), c.pipeCommand(), c.removeCommand(), c.shareCommands(),
 		c.anonymousCommands(), c.versionCommands(), c.lifecycleCommands(), c.quotaCommands(), c.encryptCommands(), c.retentionCommands(),
-		c.eventCommands(), c.watchCommand(),
+		c.eventCommands(), c.watchCommand(), c.replicateCommands(),
 		group("admin", "Manage users, groups, policies, keys and targets of events", c.infoCommand(), c.configCommands(), c.serviceCommands(),
 			c.userCommands(), c.groupCommands(), c.policyCommands(),
 			c.keyCommands("accesskey", c.addKeyCommand("create|add ALIAS [USER]", 1), c.listOwnersCommand()),

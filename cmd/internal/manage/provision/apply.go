@@ -37,7 +37,7 @@ type Change struct {
 // ErrStopped means that the cluster has not answered for some entries.
 var ErrStopped = reconcile.ErrStopped
 
-// Apply applies a file. If the cluster refuses an entry, it continues with the others. Any other error ends it, with ErrStopped.
+// Apply applies a file, apart from its replications. If the cluster refuses an entry, it continues with the others. Any other error ends it, with ErrStopped.
 func (a Applier) Apply(ctx context.Context, f File) error {
 	for _, w := range f.warnings {
 		a.Warn(w)

@@ -18,8 +18,10 @@ import (
 
 // File is what a file declares. It has secret keys.
 type File struct {
+	path string
 	targets    []target
 	buckets    []bucketspec.Spec
+	replications []replication
 	identities reconcile.State
 	// warnings are about likely mistakes.
 	warnings []string
@@ -46,7 +48,7 @@ func decode(path, text string, env input.Env) (f File, err error) {
 			"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.identities.Policies, d.policy), "users": list(d, &f.identities.Users, d.user),
 		})
 	}
-	f.warnings = d.warnings
+	f.path, f.replications, f.warnings = path, d.replications, d.warnings
 	return f, errors.Join(d.errs...)
 }
 
@@ -80,6 +82,7 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 	if name, ok := n.value.(string); ok {
 		n.value = mapping{{"name", n.line, name}}
 	}
+	var replications []replication
 	ok := d.read(n, fields{
 		"name":       scalar(d, &b.Name, verbatim),
 		"public":     scalar(d, &b.Public, parseLevel),
@@ -89,9 +92,11 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 		"lifecycle":  list(d, &b.Lifecycle, d.lifecycleRule),
 		"cors":       list(d, &b.CORS, d.corsRule),
 		"events":     list(d, &b.Events, d.eventRule),
+		"replication": list(d, &replications, d.replication),
 	}, "name")
 	if ok && d.check(n, b.Validate()) {
 		d.declare(n, "bucket", b.Name)
+		d.addReplications(n, b.Name, replications)
 	}
 	return b
 }

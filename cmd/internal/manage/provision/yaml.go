@@ -39,6 +39,8 @@ type decoder struct {
 	expanded int
 	// declared has the line of each bucket, policy, user and key.
 	declared map[string]int
+	// replications has those of the buckets so far.
+	replications []replication
 }
 
 func (d *decoder) lineOf(n node) string { return d.lines[min(max(n.line, 1), len(d.lines))-1] }

@@ -127,13 +127,13 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		}
 	}
 	for _, s := range bucketsetting.All {
-		if s.IsSupported() {
+		if slices.Contains(carried, s) {
 			continue
 		}
 		if v := r.source[s]; v.problem() != "" {
 			r.leaveSetting(s, v.problem())
 		} else if v.doc != nil && v.doc.hasEffect() {
-			r.leaveSetting(s, "Catena does not have this feature")
+			r.leaveSetting(s, r.whyNotCarried(s))
 		}
 	}
 	if err := r.carryQuota(ctx); err != nil {
@@ -146,6 +146,14 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	r.noteProxies("The policy of bucket "+name, r.source[bucketsetting.Policy].policy)
 	r.compareRegions(ctx)
 	return r.Result, nil
+}
+
+func (r *bucketRun) whyNotCarried(s *setting) string {
+	if s == bucketsetting.Replication {
+		return "it is not carried, because the source does not show the keys of its targets. After `finish`, end it at the source, " +
+			"and run `catena replicate add " + r.bucket + " --to URL` for each target"
+	}
+	return "Catena does not have this feature"
 }
 
 const deniedAtSource = "the source does not let this key read it"

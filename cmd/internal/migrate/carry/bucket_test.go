@@ -197,7 +197,8 @@ func TestMissingFeaturesAreListed(t *testing.T) {
 		"logging":        "204 ",
 		"metrics":        in("ListBucketResult/Name", "data"),
 	})
-	f.converge(f.bucket, "notifications", "replication", "website", "ACL")
+	left := f.converge(f.bucket, "notifications", "replication", "website", "ACL").Leftovers
+	require.Contains(t, fmt.Sprint(left), "`catena replicate add data --to URL`")
 	f.answers["policy"] = "404 "
 	_, err := f.bucket(Apply)
 	require.Error(t, err)

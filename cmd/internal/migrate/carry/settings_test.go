@@ -3,6 +3,7 @@ package carry
 import (
 	"maps"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,7 +26,7 @@ func TestEveryRowOfTheTableIsCarriedOrListed(t *testing.T) {
 	}
 	var listed []string
 	for _, s := range bucketsetting.All {
-		if !s.IsSupported() {
+		if !slices.Contains(carried, s) {
 			f.answers[s.Query] = in(s.Root+"Configuration/Id", "77")
 			listed = append(listed, s.Name)
 			continue

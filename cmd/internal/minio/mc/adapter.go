@@ -32,6 +32,7 @@ type Config struct {
 	Authorizer *access.Authorizer
 	Cluster    Cluster
 	Targets    Targets
+	Remotes Remotes
 }
 
 type adapter struct {
@@ -54,6 +55,9 @@ func Attach(cfg Config, s3 edge.Config) edge.Config {
 		return a.admit(ctx, req)
 	}
 	both.Handler = func(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+		if req.Op == route.PutBucketReplication {
+			ctx = a.withRightToRemotes(ctx, req)
+		}
 		if req.Op != route.Extension {
 			return s3.Handler(ctx, req)
 		}
@@ -64,6 +68,9 @@ func Attach(cfg Config, s3 edge.Config) edge.Config {
 
 // isAdminRequest tells admin requests from those for a bucket named minio. Only admin clients sign for an empty region.
 func isAdminRequest(h *head.Head) bool {
+	if path, rawQuery, _ := strings.Cut(h.Target, "?"); bucketRoute(h.Method, path, rawQuery) != "" {
+		return true
+	}
 	return strings.HasPrefix(h.Target, pathPrefix+"v") && strings.Contains(h.Fields.Get("authorization"), "//s3/aws4_request")
 }
 
@@ -98,13 +105,18 @@ func (a *adapter) admit(ctx context.Context, req *edge.Request) (edge.Permit, er
 		return nil, err
 	}
 	version, name, _ := strings.Cut(strings.TrimPrefix(req.Path, pathPrefix), "/")
+	if onBucket := bucketRoute(req.Method, req.RawPath, req.RawQuery); onBucket != "" {
+		version, name = "v3", onBucket
+	}
 	p := &permit{log: a.audit, principal: caller.Principal.ARN, endpoint: endpoints[req.Method+" "+name]}
 	switch {
+	case req.Principal.Anonymous:
+		return p, s3err.New(s3err.AccessDenied)
 	case version != "v3": // this status makes newer clients fall back
 		return p, failure(http.StatusUpgradeRequired, "XMinioAdminVersionMismatch", "Catena supports only version 3 of MinIO's admin API.")
 	case p.endpoint.serve == nil:
 		return p, failure(http.StatusNotImplemented, s3err.NotImplemented, "Catena does not support %.64q of MinIO's admin API. "+
-			"It supports `mc quota` and `mc admin` info, user, group, policy, accesskey, and config for notify_*. For the rest, see `catena --help`.", name)
+			"It supports `mc quota`, `mc replicate`, and `mc admin` info, user, group, policy, accesskey, and config for notify_*. For the rest, see `catena --help`.", name)
 	}
 	return p, nil
 }

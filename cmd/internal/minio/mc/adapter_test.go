@@ -56,6 +56,16 @@ func (oneTarget) Targets(context.Context) ([]notify.Info, error) {
 	return []notify.Info{{Target: victimTarget}}, nil
 }
 
+// oneRemote has a target for each bucket, and accepts every change without making it.
+type oneRemote struct{}
+
+func (oneRemote) Remotes(context.Context, string, string) ([]Remote, error) { return []Remote{{ARN: "arn"}}, nil }
+func (oneRemote) Unregister(context.Context, string, string) error { return nil }
+func (oneRemote) Resync(context.Context, string, string) ([]string, error) { return []string{"arn"}, nil }
+func (oneRemote) Register(context.Context, adminapi.AddReplication, string) (string, error) {
+	return "arn", nil
+}
+
 type gateway struct {
 	s3test.Target
 	store   *model.Model
@@ -80,7 +90,7 @@ func newRoot(t *testing.T) client {
 		authorizer, err := access.New(access.Config{Backend: g.store, Directory: directory, Region: "us-east-1"})
 		require.NoError(t, err)
 		c.Audit, c.Domains = g.log, []string{"s3.test"}
-		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}}, *c)
+		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}, oneRemote{}}, *c)
 	}})
 	return client{g, t, iam.Key{ID: s3test.AccessKey, Secret: s3test.SecretKey}}
 }
@@ -117,7 +127,11 @@ func (c client) do(line, body string) (int, string) {
 		require.NoError(c.t, err)
 		return b
 	}
-	status, answer := c.send("", method, pathPrefix+"v3/"+target, convert(endpoints[name].has(sealedRequest), sealed.Seal, []byte(body)))
+	region, path := "", pathPrefix+"v3/"+target
+	if strings.HasPrefix(target, "?") {
+		region, path = "us-east-1", "/victim/"+target
+	}
+	status, answer := c.send(region, method, path, convert(endpoints[name].has(sealedRequest), sealed.Seal, []byte(body)))
 	return status, string(convert(endpoints[name].has(sealedResponse) && status == 200, sealed.Open, answer))
 }
 
@@ -175,7 +189,10 @@ func (c client) populate() {
 
 // sample returns a valid request for an endpoint. All names in it begin with the given one.
 func sample(endpoint, name string) (line, body string) {
-	line = endpoint + "?action=restart&key=notify_webhook:@&bucket=@&group=@&user=@&users=@&listType=all&userOrGroup=@&policyName=readonly&name=@-spare&status=disabled&accessKey=@"
+	line = endpoint + "?action=restart&arn=arn&key=notify_webhook:@&bucket=@&group=@&user=@&users=@&listType=all&userOrGroup=@&policyName=readonly&name=@-spare&status=disabled&accessKey=@"
+	if strings.Contains(endpoint, "?") {
+		line = endpoint + "=2"
+	}
 	if strings.HasSuffix(endpoint, "-account") || strings.HasSuffix(endpoint, "-key") {
 		line += "-key"
 	}
@@ -187,7 +204,7 @@ func sample(endpoint, name string) (line, body string) {
 	case strings.Contains(endpoint, "tach"):
 		body = `{"user":"@","policies":["@"]}`
 	case endpoint[0] == 'P':
-		body = `{"secretKey":"new-secret","newSecretKey":"new-secret","targetUser":"@","group":"@","members":["@"]}`
+		body = `{"type":"replication","secretKey":"new-secret","newSecretKey":"new-secret","targetUser":"@","group":"@","members":["@"]}`
 	}
 	return strings.ReplaceAll(line, "@", name), strings.ReplaceAll(body, "@", name)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"catena/cmd/internal/base/buildinfo"
@@ -42,9 +43,9 @@ func (c *call) require(action access.ClusterAction, resource string) error {
 	return nil
 }
 
-// requireForBucket is require for the bucket in the query, which it returns.
+// requireForBucket is require for the bucket in the path or the query, which it returns.
 func (c *call) requireForBucket(action access.ClusterAction) (string, error) {
-	bucket := c.param("bucket")
+	bucket := cmp.Or(bucketInPath(c.req.Path), strings.TrimSuffix(c.param("bucket"), "/"))
 	if err := route.ValidBucketName(bucket); err != nil {
 		return "", err
 	}

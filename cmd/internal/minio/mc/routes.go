@@ -61,6 +61,15 @@ var endpoints = map[string]endpoint{
 	"GET get-config-kv":    {"admin:ConfigUpdate", onCluster | sealedResponse, showTargets},
 	"GET help-config-kv":   {"admin:ConfigUpdate", onCluster, showKeys},
 	"POST service":         {"admin:ServiceRestart", onCluster, restartService},
+
+	"PUT set-remote-target":       {setRemote, onCluster | sealedRequest, setRemoteTarget},
+	"GET list-remote-targets":     {getRemote, onCluster, listRemoteTargets},
+	"DELETE remove-remote-target": {setRemote, onCluster | noContent, removeRemoteTarget},
+
+	// These are subresources of a bucket.
+	"GET ?replication-metrics":      {getRemote, onCluster, showReplicationMetrics},
+	"PUT ?replication-reset":        {setRemote, onCluster, startResync},
+	"GET ?replication-reset-status": {getRemote, onCluster, showResync},
 }
 
 func (e endpoint) has(t trait) bool { return e.traits&t != 0 }
