@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/foreign"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
@@ -128,11 +129,15 @@ func errOfSite(r *rule.Replication) error {
 	return refusal(fmt.Errorf("the bucket %s goes to %s because that is the standby of this site; `catena replicate unpair` ends that", r.Bucket, r.Target.Endpoint))
 }
 
+func errCopyOfCopy(bucket string) error {
+	return refusal(fmt.Errorf("the bucket %s is itself a replica or an unfinished migration. Two-way replication is not supported, and copies of "+
+		"copies could form a loop; add the target at its source, or finish the migration first", bucket))
+}
+
 // checkPlace refuses a replication that conflicts with others. It returns those of earlier buckets of the same name that it replaces.
 func (s *Service) checkPlace(ctx context.Context, r *rule.Replication, bucket objects.Bucket) (replaced []record, err error) {
 	if bucket.IsMigrating && r.Site == "" {
-		return nil, refusal(fmt.Errorf("the bucket %s is itself a replica or an unfinished migration, and copies of copies could form a loop; "+
-			"add the target at its source, or finish the migration first", r.Bucket))
+		return nil, errCopyOfCopy(r.Bucket)
 	}
 	records, err := s.readRecords(ctx, "")
 	for _, other := range records {
@@ -161,7 +166,7 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 	}
 	notes, err = s.probeTarget(ctx, a, &r.Target, bucket)
 	if err != nil {
-		return nil, refusal(fmt.Errorf("%s: %s", r.Target.URL(), scrub(err, secret)))
+		return nil, &adminapi.Refusal{Reason: r.Target.URL() + ": " + scrub(err, secret), Cause: adminapi.CauseProbeFailed}
 	}
 	if r.Target.IsCatena && slices.ContainsFunc(r.Rules, func(r rule.Rule) bool { return r.StorageClass != "" }) {
 		notes = append(notes, "A Catena stores the copies in the default class of its bucket.")
@@ -241,16 +246,18 @@ func (s *Service) SetRules(ctx context.Context, bucket, name string, rules rule.
 	if err != nil {
 		return err
 	}
-	return s.change(ctx, &r, func(r *rule.Replication) error {
-		if r.Site != "" {
-			return errOfSite(r)
-		}
-		if len(rules)+len(r.Rules) > 0 && !isSameJSON(rules, r.Rules) {
-			r.Rules = rules
-			r.Revision++
-		}
-		return nil
-	})
+	return s.change(ctx, &r, func(r *rule.Replication) error { return replaceRules(r, rules) })
+}
+
+func replaceRules(r *rule.Replication, rules rule.Rules) error {
+	if r.Site != "" {
+		return errOfSite(r)
+	}
+	if len(rules)+len(r.Rules) > 0 && !isSameJSON(rules, r.Rules) {
+		r.Rules = rules
+		r.Revision++
+	}
+	return nil
 }
 
 // SetPaused pauses or resumes a replication. Changes are still recorded. It refuses to end the pause after a recovery.

@@ -22,6 +22,19 @@ func FuzzHostVariableKeepsTheKeys(f *testing.F) {
 	})
 }
 
+func FuzzRemoteBucketKeepsTheKeys(f *testing.F) {
+	f.Add("root", "p@ss/w:%rd#?")
+	f.Fuzz(func(t *testing.T, access, secret string) {
+		if strings.Contains(access, ":") || secret == "" {
+			t.Skip("a colon ends the access key")
+		}
+		a, bucket, err := new(client).parseRemoteBucket("https://" + access + ":" + secret + "@store:9000/copy/")
+		require.NoError(t, err)
+		require.Equal(t, alias{URL: "https://store:9000", AccessKey: access, SecretKey: secret}, a)
+		require.Equal(t, "copy", bucket)
+	})
+}
+
 func FuzzDownloadStaysInItsFolder(f *testing.F) {
 	for _, key := range []string{"a/b", "../a", "a/../../b", "up/a", "up", "up/target/../a", "", ".", "a//b"} {
 		f.Add(key)

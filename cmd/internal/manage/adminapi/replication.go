@@ -21,6 +21,9 @@ var OpReplicationJob = declare[ReplicationJobRequest, ReplicationJob](Route{Path
 // CauseNoReplication means that a bucket has no such target.
 const CauseNoReplication = "NoSuchReplication"
 
+// CauseProbeFailed means that the target of a replication is away, or has refused a request.
+const CauseProbeFailed = "ProbeFailed"
+
 // AddReplication keeps a copy of a bucket at another store. The server probes the target first. A request for a target that the bucket
 // already has replaces its keys, rules and bandwidth. It needs the role `s3api` and feature level 24.
 type AddReplication struct {
@@ -32,6 +35,7 @@ type AddReplication struct {
 	CA        string            `json:"ca,omitempty"`         // certificates in PEM to trust for the target
 	Rules     []ReplicationRule `json:"rules"`                // a ReplicationRule for each set of objects to copy
 	Bandwidth int64             `json:"bandwidth,omitempty"`  // the most bytes to send in a second
+	DryRun bool `json:"dry_run,omitempty"` // store nothing, and do not probe the target
 }
 
 // Validate checks the name of the bucket.

@@ -128,6 +128,7 @@ func TestMistakesAreNamedWithoutSecrets(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(strings.ReplaceAll(sample, "-file: ", ": long-"))
+	f.Add(strings.NewReplacer("-file: ", ": ", "NAME", "BUCKET").Replace(replicationSample))
 	for text := range mistakes {
 		f.Add(text)
 	}

@@ -27,6 +27,7 @@ import (
 	"catena/s3api/edge"
 	"catena/s3api/iam"
 	"catena/s3api/iam/query"
+	"catena/s3api/route"
 	"catena/s3api/s3test"
 	"catena/s3api/s3test/model"
 )
@@ -362,6 +363,22 @@ func TestAuditLogHasEachChange(t *testing.T) {
 		"root iam:GetUser user/ann allow 200", "root iam:CreateUser user/ann allow 200", "root iam:PutUserPolicy user/ann allow 200",
 		"root iam:CreateAccessKey user/ann allow 200 ann", "user/ann catena:ManageCluster arn:aws:s3:::bkt implicit-deny 403",
 	}, lines)
+}
+
+// A request for an object must never be taken for one of MinIO's routes.
+func FuzzBucketRoute(f *testing.F) {
+	f.Add("/data/", "replication-metrics=2")
+	f.Add("/data/key", "arn=a&replication-reset-status=")
+	f.Add("/data//", "replication-metrics")
+	f.Add("/data", "prefix=replication-metrics")
+	f.Fuzz(func(t *testing.T, path, rawQuery string) {
+		name := bucketRoute("GET", path, rawQuery)
+		r, err := route.Parse(route.Input{Method: "GET", Target: path + "?" + rawQuery})
+		if name != "" && err == nil && !strings.ContainsAny(path, "?%") {
+			require.Empty(t, r.Key)
+			require.True(t, r.Query.Has(name[1:]))
+		}
+	})
 }
 
 func FuzzBodies(f *testing.F) {

@@ -25,6 +25,8 @@ type Replication struct {
 	Bucket string `json:"bucket"`
 	Target Target `json:"target"`
 	Rules  Rules  `json:"rules,omitempty"`
+	// Written is nil unless a client of S3 has made the rules.
+	Written *Written `json:"written,omitempty"`
 	// Bandwidth limits the bytes that all gateways send in a second. 0 means no limit.
 	Bandwidth int64 `json:"bandwidth,omitempty"`
 	// Site names the standby that this replication serves, if any. The replications of a site share their bandwidth.
