@@ -196,7 +196,9 @@ func TestReplicationWithTheAWSCLI(t *testing.T) {
 	get := func() string {
 		return f.aws(t, "s3api", "get-bucket-replication", "--bucket", "data", "--query", "ReplicationConfiguration", "--output", "json")
 	}
-	put := func(doc string) { f.aws(t, "s3api", "put-bucket-replication", "--bucket", "data", "--replication-configuration", doc) }
+	put := func(doc string) {
+		f.aws(t, "s3api", "put-bucket-replication", "--bucket", "data", "--replication-configuration", doc)
+	}
 	put(get())
 	const doc = `{"Role": "arn:aws:iam::123456789012:role/copy", "Rules": [
 		{"ID": "logs", "Priority": 2, "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "DeleteMarkerReplication": {"Status": "Enabled"},

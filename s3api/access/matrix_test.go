@@ -101,7 +101,7 @@ var entries = map[route.Operation]entry{
 	route.PutBucketEncryption:                {"s3:PutEncryptionConfiguration", "200", defaultEncryption("AES256", "")},
 	route.DeleteBucketEncryption:             {"s3:PutEncryptionConfiguration", "204", ""},
 	route.GetBucketReplication:               {"s3:GetReplicationConfiguration", "404 ReplicationConfigurationNotFoundError", ""},
-	route.DeleteBucketReplication: {"s3:PutReplicationConfiguration", "200", ""},
+	route.DeleteBucketReplication:            {"s3:PutReplicationConfiguration", "200", ""},
 	route.GetBucketWebsite:                   {"s3:GetBucketWebsite", "404 NoSuchWebsiteConfiguration", ""},
 	route.GetBucketLogging:                   {"s3:GetBucketLogging", "200", ""},
 	route.GetBucketNotificationConfiguration: {"s3:GetBucketNotification", "200", ""},

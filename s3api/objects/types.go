@@ -80,7 +80,7 @@ type Info struct {
 	SourceVersion string
 	// Replication and IsReplica are set by Get and Head. IsReplica reports whether only replication can write to the bucket.
 	Replication Replication `json:",omitempty"`
-	IsReplica bool `json:",omitempty"`
+	IsReplica   bool        `json:",omitempty"`
 }
 
 // Condition is a condition on a write. It is evaluated at the point where writes are ordered. The

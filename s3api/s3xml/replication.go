@@ -103,7 +103,9 @@ func replicationRule(r *ReplicationRule) reader {
 func replicationFilter(r *ReplicationRule) reader {
 	var andPrefix string
 	var single, andTags []Tag
-	filterTag := func(t *Tag) reader { return group(optional("Key", verbatim(&t.Key)), optional("Value", verbatim(&t.Value))) }
+	filterTag := func(t *Tag) reader {
+		return group(optional("Key", verbatim(&t.Key)), optional("Value", verbatim(&t.Value)))
+	}
 	not := unsupported("Not", "a filter cannot exclude objects with Not")
 	return group(
 		optional("Prefix", verbatim(&r.Prefix)),

@@ -35,7 +35,7 @@ type AddReplication struct {
 	CA        string            `json:"ca,omitempty"`         // certificates in PEM to trust for the target
 	Rules     []ReplicationRule `json:"rules"`                // a ReplicationRule for each set of objects to copy
 	Bandwidth int64             `json:"bandwidth,omitempty"`  // the most bytes to send in a second
-	DryRun bool `json:"dry_run,omitempty"` // store nothing, and do not probe the target
+	DryRun    bool              `json:"dry_run,omitempty"`    // store nothing, and do not probe the target
 }
 
 // Validate checks the name of the bucket.

@@ -18,11 +18,10 @@ import (
 
 // File is what a file declares. It has secret keys.
 type File struct {
-	path string
-	targets    []target
-	buckets    []bucketspec.Spec
+	targets      []target
+	buckets      []bucketspec.Spec
 	replications []replication
-	identities reconcile.State
+	identities   reconcile.State
 	// warnings are about likely mistakes.
 	warnings []string
 }
@@ -48,7 +47,7 @@ func decode(path, text string, env input.Env) (f File, err error) {
 			"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.identities.Policies, d.policy), "users": list(d, &f.identities.Users, d.user),
 		})
 	}
-	f.path, f.replications, f.warnings = path, d.replications, d.warnings
+	f.replications, f.warnings = d.replications, d.warnings
 	return f, errors.Join(d.errs...)
 }
 
@@ -84,14 +83,14 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 	}
 	var replications []replication
 	ok := d.read(n, fields{
-		"name":       scalar(d, &b.Name, verbatim),
-		"public":     scalar(d, &b.Public, parseLevel),
-		"versioned":  scalar(d, &b.Versioned, optional(input.ParseBool)),
-		"quota":      scalar(d, &b.Quota, bucketspec.ParseQuota),
-		"encryption": scalar(d, &b.Encryption, bucketspec.ParseEncryption),
-		"lifecycle":  list(d, &b.Lifecycle, d.lifecycleRule),
-		"cors":       list(d, &b.CORS, d.corsRule),
-		"events":     list(d, &b.Events, d.eventRule),
+		"name":        scalar(d, &b.Name, verbatim),
+		"public":      scalar(d, &b.Public, parseLevel),
+		"versioned":   scalar(d, &b.Versioned, optional(input.ParseBool)),
+		"quota":       scalar(d, &b.Quota, bucketspec.ParseQuota),
+		"encryption":  scalar(d, &b.Encryption, bucketspec.ParseEncryption),
+		"lifecycle":   list(d, &b.Lifecycle, d.lifecycleRule),
+		"cors":        list(d, &b.CORS, d.corsRule),
+		"events":      list(d, &b.Events, d.eventRule),
 		"replication": list(d, &replications, d.replication),
 	}, "name")
 	if ok && d.check(n, b.Validate()) {

@@ -18,11 +18,13 @@ var ErrProbeFailed = errors.New("a target of replication has not passed its prob
 // replication is a declared copy of a bucket.
 type replication struct {
 	adminapi.AddReplication
+	// path and line are the place of its declaration.
+	path string
 	line int
 }
 
 func (d *decoder) replication(n node) (r replication) {
-	r.line = n.line
+	r.path, r.line = d.path, n.line
 	var rule adminapi.ReplicationRule
 	var prefixes []string
 	hasMarkers := true
@@ -98,7 +100,7 @@ func (f File) CheckReplications(check func(adminapi.AddReplication) error) error
 	var errs []error
 	for _, r := range f.replications {
 		if err := check(r.AddReplication); err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: replication of %s: %w", f.path, r.line, r.Bucket, err))
+			errs = append(errs, fmt.Errorf("%s:%d: replication of %s: %w", r.path, r.line, r.Bucket, err))
 		}
 	}
 	return errors.Join(errs...)

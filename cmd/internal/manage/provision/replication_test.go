@@ -29,16 +29,17 @@ const replicationSample = `buckets:
 func TestReplicationsKeepTheirMeaning(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "secret"), []byte("a${NAME},#1\r\n"), 0o600))
-	f, err := decode(filepath.Join(dir, "f"), replicationSample, input.Env{"NAME=ann"})
+	path := filepath.Join(dir, "f")
+	f, err := decode(path, replicationSample, input.Env{"NAME=ann"})
 	require.NoError(t, err)
 	ruleFor := func(prefix string) adminapi.ReplicationRule {
 		return adminapi.ReplicationRule{Prefix: prefix, Tags: map[string]string{"keep": "01"}, Deletes: true, SkipMarkers: true}
 	}
 	require.Equal(t, []replication{
-		{line: 4, AddReplication: adminapi.AddReplication{
+		{path: path, line: 4, AddReplication: adminapi.AddReplication{
 			Bucket: "photos", To: "https://b.example.com", AccessKey: "ann", SecretKey: "a${NAME},#1", Rules: []adminapi.ReplicationRule{{}},
 		}},
-		{line: 5, AddReplication: adminapi.AddReplication{
+		{path: path, line: 5, AddReplication: adminapi.AddReplication{
 			Bucket: "photos", To: "https://c.example.com/copy", AccessKey: "ann", SecretKey: "ann", Bandwidth: 1 << 20,
 			Rules: []adminapi.ReplicationRule{ruleFor("a/"), ruleFor("b/")},
 		}},

@@ -32,7 +32,7 @@ type Config struct {
 	Authorizer *access.Authorizer
 	Cluster    Cluster
 	Targets    Targets
-	Remotes Remotes
+	Remotes    Remotes
 }
 
 type adapter struct {

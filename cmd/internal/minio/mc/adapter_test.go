@@ -60,9 +60,13 @@ func (oneTarget) Targets(context.Context) ([]notify.Info, error) {
 // oneRemote has a target for each bucket, and accepts every change without making it.
 type oneRemote struct{}
 
-func (oneRemote) Remotes(context.Context, string, string) ([]Remote, error) { return []Remote{{ARN: "arn"}}, nil }
+func (oneRemote) Remotes(context.Context, string, string) ([]Remote, error) {
+	return []Remote{{ARN: "arn"}}, nil
+}
 func (oneRemote) Unregister(context.Context, string, string) error { return nil }
-func (oneRemote) Resync(context.Context, string, string) ([]string, error) { return []string{"arn"}, nil }
+func (oneRemote) Resync(context.Context, string, string) ([]string, error) {
+	return []string{"arn"}, nil
+}
 func (oneRemote) Register(context.Context, adminapi.AddReplication, string) (string, error) {
 	return "arn", nil
 }

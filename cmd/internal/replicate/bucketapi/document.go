@@ -17,7 +17,7 @@ const (
 	amazonARN = "arn:aws:s3:::"
 	minioARN  = "arn:minio:replication:"
 	// maxDocument bounds the document of one target. Its record has the rules too, and each gateway reads it every second.
-	maxDocument = 24 << 10
+	maxDocument = 64 << 10
 )
 
 // share is the part of a document that goes to one target.

@@ -78,7 +78,7 @@ func TestRefusalsShowNoAddress(t *testing.T) {
 		"StorageClass is not":         {{Destination: amazonARN + "one", StorageClass: "GLACIER"}},
 		"Two rules have the id":       {{ID: "x", Destination: amazonARN + "one"}, {ID: "x", Destination: minioARN + ":b:two"}},
 		"not the start of a key":      {{Destination: amazonARN + "one", Prefix: strings.Repeat("p", 1025)}},
-		"at most 24 KiB":              slices.Repeat([]s3xml.ReplicationRule{long}, 25),
+		"at most 64 KiB":              slices.Repeat([]s3xml.ReplicationRule{long}, 65),
 	} {
 		_, err := put(s3xml.Replication{Rules: rules}, someTargets())
 		require.ErrorContains(t, err, want)
