@@ -207,7 +207,7 @@ func (x *queryRun) replication(version string) (state Replication) {
 			switch {
 			case isOfVersion && c.AsideAt != 0:
 				state = ReplicationFailed
-			case isOfVersion || left == 0:
+			case isOfVersion || left == 0 || c.Kind&Removals != 0: // a removal can uncover a version that a target has never needed
 				state = max(state, ReplicationPending)
 			}
 			return left > 0

@@ -241,6 +241,15 @@ func TestExpiryWaitsForReplicas(t *testing.T) {
 	require.Equal(t, ReplicationPending, state("dropped"))
 }
 
+func TestAnUncoveredVersionIsPending(t *testing.T) {
+	w := subscribedWorld(t, BucketRow{Versioning: VersioningEnabled}, replica(0))
+	w.mustOK(w.cmd("k", inline(1, "old")))
+	newest := w.mustOK(w.cmd("k", inline(2, "new")))
+	w.edit(EditRemove, w.changes(0, false)...)
+	w.mustOK(w.cmd("k", &DeleteObject{Version: newest.VersionID}))
+	require.Equal(t, ReplicationPending, w.ask("k", AskObject{}).Object.Replication)
+}
+
 func TestAnIncompleteReplicaHasOnlyPendingVersions(t *testing.T) {
 	r := replica(0)
 	r.IsIncomplete, r.Filters[0].Prefix = true, "k"
