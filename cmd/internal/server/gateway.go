@@ -11,6 +11,7 @@ import (
 	"catena/cmd/internal/events/queue"
 	"catena/cmd/internal/migrate/importer"
 	"catena/cmd/internal/minio/mc"
+	"catena/cmd/internal/replicate/bucketapi"
 	"catena/cmd/internal/secrets/keys"
 	"catena/s3api"
 	"catena/s3api/access"
@@ -70,11 +71,12 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	replications := bucketapi.API{Service: g.srv.Replication.Load(), Backend: g.srv.Backend, Logger: g.srv.Log}
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
-		Notifications: g.srv.Events, Listen: listeners.Listen, OnRead: listeners.NoteRead,
+		Notifications: g.srv.Events, Replications: replications, Listen: listeners.Listen, OnRead: listeners.NoteRead,
 	})
 	if err != nil {
 		return err
@@ -84,7 +86,9 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites,
 	})
 	front := listeners.Attach(api.Attach(g.edgeConfig()))
-	front = mc.Attach(mc.Config{Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API, Targets: g.srv.Events}, front)
+	front = mc.Attach(mc.Config{
+		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API, Targets: g.srv.Events, Remotes: replications,
+	}, front)
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer(), Events: g.srv.Events}, front)
 	front = sites.Attach(front)
 	if err := g.startQueues(directory, api.Authorizer()); err != nil {

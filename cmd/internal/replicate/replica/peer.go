@@ -40,10 +40,13 @@ func classify(err error) error {
 	return err
 }
 
-// Prepare implements remote.Peer. The name and the date identify the source, so a new rule for it continues the same replica.
+// SourceOf identifies a bucket by its name and its date in milliseconds, so a new rule for it continues the same replica.
+func SourceOf(name string, created int64) string { return fmt.Sprintf("%s/%d", name, created) }
+
+// Prepare implements remote.Peer.
 func (p *peer) Prepare(ctx context.Context, source objects.Bucket, isDryRun bool) (notes []string, err error) {
 	b := Bucket{
-		Name: p.bucket, Source: fmt.Sprintf("%s/%d", source.Name, source.Created.UnixMilli()),
+		Name: p.bucket, Source: SourceOf(source.Name, source.Created.UnixMilli()),
 		Created: source.Created, Versioning: source.Versioning, Lock: source.Lock,
 	}
 	if isDryRun || p.run.Load() == nil {

@@ -73,6 +73,8 @@ func (c *call) checkSingle(ctx context.Context, rec *tablet.Record) error {
 		return errPromoted()
 	case m.IsUnfinished():
 		return conflict("MigrationOtherSource", "The bucket is a copy of another source.")
+	case c.Bucket.Source == replica.SourceOf(rec.Name, rec.Created): // it has no subscriber yet while its first target is probed
+		return conflict("MigrationOtherData", "The target is the bucket itself, so the copies would form a loop.")
 	case slices.ContainsFunc(rec.Subscribers, func(s tablet.Subscriber) bool { return s.IsReplica }):
 		return conflict("MigrationOtherData", "The bucket is itself copied to a target, so the copies could form a loop.")
 	case rec.Owner != c.req.Principal.ID:
