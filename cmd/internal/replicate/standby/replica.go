@@ -11,6 +11,7 @@ import (
 
 	"catena/chain/tablet"
 	"catena/cmd/internal/migrate/protocol"
+	"catena/cmd/internal/replicate/replica"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
 )
