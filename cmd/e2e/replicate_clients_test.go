@@ -47,10 +47,12 @@ func (s s3Side) replicationStatus(t require.TestingT, path, query string) string
 	return head.Get(name)
 }
 
+// awaitStatus waits for the status of a path, which may have a query. A slow gateway reports PENDING in place of any other.
 func (s *twoSites) awaitStatus(path, want string) {
 	s.t.Helper()
+	path, query, _ := strings.Cut(path, "?")
 	require.EventuallyWithT(s.t, func(t *assert.CollectT) {
-		assert.Equal(t, want, s.from.replicationStatus(t, path, ""))
+		assert.Equal(t, want, s.from.replicationStatus(t, path, query))
 	}, 3*time.Minute, 100*time.Millisecond)
 }
 
@@ -73,7 +75,7 @@ func TestReplicationThroughS3(t *testing.T) {
 	require.Equal(t, "REPLICA", s.to.replicationStatus(t, "copy/tagged", ""))
 	s.run("pause data", 0)
 	s.from.put(t, "data/plain", "2")
-	require.Empty(t, s.from.replicationStatus(t, "data/plain", ""), "no rule applies")
+	s.awaitStatus("data/plain", "") // no rule applies
 
 	shown, err := root.GetBucketReplication(ctx, "data")
 	require.NoError(t, err)
@@ -175,9 +177,11 @@ users: [{name: app, readwrite: [data], keys: [{access-key: app, secret-key: app-
 
 	target = serveKillable(t, target.Options)
 	s.awaitStatus("data/key", "COMPLETED")
-	require.Contains(t, c.applyAsPreviewed(declare("later")), "bucket later: replicate to "+target.Endpoint())
+	for _, command := range []string{"apply --dry-run ", "apply "} {
+		require.Contains(t, c.run(command+declare("later")), "bucket later: replicate to "+target.Endpoint())
+	}
 	target.Kill()
-	require.Contains(t, c.run("apply "+declare("data")), unchanged)
+	require.Contains(t, c.run("apply "+declare("later")), unchanged)
 	require.NotContains(t, fmt.Sprint(source.Log), target.SecretKey)
 
 	c.run("account add tenant")
@@ -233,6 +237,11 @@ func (s mcStore) mcFails(line, want string) {
 	require.Contains(s.t, string(out), want, line)
 }
 
+func (s mcStore) awaitMC(line, pattern string) {
+	s.t.Helper()
+	require.EventuallyWithT(s.t, func(t *assert.CollectT) { assert.Regexp(t, pattern, s.mc(line)) }, 3*time.Minute, time.Second)
+}
+
 func TestMCReplicate(t *testing.T) {
 	longtest.Skip(t)
 	s := newTwoSites(t)
@@ -255,15 +264,12 @@ func TestMCReplicate(t *testing.T) {
 	listed := m.mc("replicate ls a/data")
 	require.Contains(t, listed, s.to.addr+"/copy")
 	arn := regexp.MustCompile(`arn:minio:\S+`).FindString(listed)
-	awaitMC := func(line, pattern string) {
-		require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Regexp(t, pattern, m.mc(line)) }, 3*time.Minute, time.Second)
-	}
-	awaitMC("replicate status a/data", `(?s)Replicated: +1 objects.* online .*Bandwidth \(Bps\): 10 MB/s`)
+	m.awaitMC("replicate status a/data", `(?s)Replicated: +1 objects.* online .*Bandwidth \(Bps\): 10 MB/s`)
 	m.mc("replicate status a/data --nodes")
 	require.NotContains(t, m.mc("--json replicate status a/data"), s.to.secret)
 
 	require.Contains(t, m.mc("replicate resync start a/data --remote-bucket "+arn), "reset started")
-	awaitMC("replicate resync status a/data", "Status: Completed")
+	m.awaitMC("replicate resync status a/data", "Status: Completed")
 	m.mc("replicate update a/data --id first --priority 5 --remote-bucket b/copy --bandwidth 20MB")
 	require.Contains(t, m.mc("replicate ls a/data"), "Priority: 5")
 	require.Contains(t, console{t, s.srv}.run("replicate list --json"), "20000000")
@@ -300,9 +306,9 @@ func TestMCReplicateToMinIO(t *testing.T) {
 	m.mc("replicate add a/data --remote-bucket b/data")
 	s.awaitStatus("data/key", "COMPLETED")
 	require.Equal(t, "current", m.mc("cat b/data/key"))
-	require.Equal(t, "COMPLETED", s.from.replicationStatus(t, "data/key", "versionId="+current))
-	require.Empty(t, s.from.replicationStatus(t, "data/key", "versionId="+old), "MinIO gets only current versions")
+	s.awaitStatus("data/key?versionId="+current, "COMPLETED")
+	s.awaitStatus("data/key?versionId="+old, "") // MinIO gets only current versions
 	s.from.put(t, "data/two//slashes", "MinIO refuses this key")
 	s.awaitStatus("data/two//slashes", "FAILED")
-	require.Contains(t, m.mc("replicate resync status a/data"), "Status: Failed")
+	m.awaitMC("replicate resync status a/data", "Status: Failed")
 }
