@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/bucketsetting"
 	"catena/s3api/route"
 )
@@ -18,9 +19,13 @@ func TestEveryRowOfTheTableIsCarriedOrListed(t *testing.T) {
 	documents := map[string]string{
 		"encryption":        in("ServerSideEncryptionConfiguration/Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm", "AES256"),
 		"ownershipControls": in("OwnershipControls/Rule/ObjectOwnership", "BucketOwnerPreferred"),
+		"notification":      in("NotificationConfiguration", ruleFor("arn:minio:sqs::own:webhook")),
 	}
 	maps.Copy(documents, samples)
 	f := newFixture(t, "AmazonS3")
+	own := adminapi.TargetSpec{Name: "own", Kind: "webhook", Options: map[string]string{"endpoint": "http://127.0.0.1:2"}}
+	_, err := adminapi.OpAddTarget.Call(t.Context(), f.here.Admin, adminapi.AddTargetRequest{TargetSpec: own, SkipTest: true})
+	require.NoError(t, err)
 	send := func(method string, s *setting) response {
 		return f.send(consoletest.Root.Access, consoletest.Root.Secret, method+" /data?"+s.Query)
 	}
