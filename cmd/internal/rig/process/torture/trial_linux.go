@@ -66,7 +66,7 @@ func newTrial(cfg Config) *trial {
 		t.largePercent = codedPercent
 	}
 	if cfg.Splits {
-		t.args = append(t.args, "--split-size", "64KiB")
+		t.args = append(t.args, "--split-size", "16KiB")
 	}
 	return t
 }
