@@ -129,7 +129,10 @@ func (r *indexReplica) load() (err error) {
 }
 
 func (r *indexReplica) base() *actor { return &r.actor }
-func (r *indexReplica) free(b int64) { r.box.Post(index.Free{Bytes: b}) }
+func (r *indexReplica) free(b int64) {
+	r.box.Post(index.Headroom{Bytes: r.disk.st.Headroom()})
+	r.box.Post(index.Free{Bytes: b})
+}
 
 func (r *indexReplica) tick() {
 	if !r.ticking.Swap(true) {

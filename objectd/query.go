@@ -3,9 +3,11 @@ package objectd
 import (
 	"context"
 	"runtime"
+	"slices"
 	"time"
 
 	"catena/chain"
+	"catena/chain/index"
 	"catena/chain/tablet"
 )
 
@@ -86,6 +88,8 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		view.KeepsChunks = r.node.Map().Losses.KeepsChunksOf(q.Owner())
 	case tablet.AskExpired, tablet.AskUnfinished: // reading the clock is a system call
 		view.WallMs = r.node.cfg.Clock.Now().WallMs
+	case tablet.AskBacklogs:
+		view.WallMs, view.Space = r.node.cfg.Clock.Now().WallMs, r.space()
 	case tablet.AskChanges, tablet.AskActivity:
 		view.Epoch, view.WithJournal = before, r.journal.with
 	}
@@ -104,6 +108,24 @@ func (r *indexReplica) query(q tablet.Query) (tablet.Result, error) {
 		r.notes.apply(&q, &res, began)
 	}
 	return res, nil
+}
+
+// space describes the disks of this node that have members of the chain. It never waits for a disk.
+func (r *indexReplica) space() (s tablet.Space) {
+	cfg, disks := r.config(), r.node.disks()
+	free, headroom := r.disk.st.LastFree(), r.disk.st.Headroom()
+	for _, member := range slices.Concat(cfg.Serving, cfg.Syncing) {
+		d := disks[member.Store]
+		if d == nil || d.failure() != nil {
+			continue
+		}
+		free, s.IsNearlyFull = min(free, d.st.LastFree()), s.IsNearlyFull || d.st.NearlyFull()
+		if member == cfg.Head() {
+			headroom, s.HasHead = d.st.Headroom(), true
+		}
+	}
+	s.Spare = index.SpareOf(free, headroom)
+	return s
 }
 
 // limitScan returns the Stop function of a query that began at the given time.

@@ -47,6 +47,16 @@ type Position struct {
 	SkewUnknown bool
 	// IsFull reports whether a member is known to have no free space.
 	IsFull bool
+	// Spare is the result of SpareOf for the member with the least free space, and the head's headroom. It is 0 if unknown.
+	Spare int64
+}
+
+// SpareOf returns the free space beyond a headroom, or -1 if there is none.
+func SpareOf(free, headroom int64) int64 {
+	if free <= headroom {
+		return -1
+	}
+	return free - headroom
 }
 
 // Evaluation is the result of evaluating a command.
@@ -194,6 +204,8 @@ type (
 	Drain struct{}
 	// Free reports the store's free space in bytes above its limit. The store is full at 0 or less.
 	Free struct{ Bytes int64 }
+	// Headroom reports how much of the free space only the data of clients may take.
+	Headroom struct{ Bytes int64 }
 	// Tick reports that time has passed. The driver sends it at least every Config.TickEvery.
 	Tick struct{}
 )
@@ -210,6 +222,7 @@ func (PauseBacklog) isEvent()  {}
 func (Feature) isEvent()       {}
 func (Drain) isEvent()         {}
 func (Free) isEvent()          {}
+func (Headroom) isEvent()      {}
 func (Tick) isEvent()          {}
 
 // Effect is an action that the driver carries out for a replica, in the order of emission. An

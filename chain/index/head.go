@@ -51,6 +51,7 @@ func (r *Replica) propose(p *Propose) {
 // time, because this replica's clock may have jumped since.
 func (r *Replica) nextPosition() Position {
 	at := Position{Epoch: r.state.Config.Epoch, Seq: r.log.last().Seq + 1, WallMs: r.now.WallMs, IsFull: r.leastFree() <= 0}
+	at.Spare = SpareOf(r.leastFree(), r.headroom)
 	switch {
 	case r.isTail():
 	case r.down == nil || r.down.wallMs == 0:

@@ -68,6 +68,7 @@ type Replica struct {
 
 	install  install
 	free     int64      // of the store, as last reported by the driver
+	headroom int64      // likewise
 	feature  uint32     // as last reported by the driver
 	paused   bool       // as last set by PauseBacklog
 	readID   uint64     // of the latest ReadPage or ReadEntries; responses to earlier ones are ignored
@@ -218,6 +219,8 @@ func (r *Replica) Step(now chain.Now, ev Event) []Effect {
 		r.feature = ev.Level
 	case Drain:
 		r.drain()
+	case Headroom:
+		r.headroom = ev.Bytes
 	case Free:
 		r.free = ev.Bytes
 	case Tick:

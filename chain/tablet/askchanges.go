@@ -113,7 +113,7 @@ type ActiveSlot struct {
 
 // AskBacklogs requests the backlogs of the query's bucket in this tablet, in Result.Backlogs.
 type AskBacklogs struct {
-	// All requests a page of all buckets from the query's on.
+	// All requests a page of all buckets from the query's on. It omits the feeds of deleted ones that have nothing unhandled.
 	All bool
 }
 
@@ -130,6 +130,10 @@ type BacklogItem struct {
 	Backlog Backlog
 	// IsPartial reports that not all rows are counted. EditChanges counts more.
 	IsPartial bool
+	// SpaceBound is the limit that the free space sets for Backlog.Bytes.
+	SpaceBound int64
+	// LacksSpace reports that the feed is behind on disks with so little space that it may lose changes long before its own bound.
+	LacksSpace bool
 }
 
 func (AskChanges) isAsk()    {}
@@ -347,9 +351,14 @@ func (x *queryRun) backlogs(a AskBacklogs) {
 		for i := range row.Subscribers {
 			s := &row.Subscribers[i]
 			b := loadBacklog(x, &x.v.Tablet, k.bucket, s, countRowsInQuery)
-			out.Items = append(out.Items, BacklogItem{Feed: row.Feed(k.bucket, s), Backlog: b.Backlog, IsPartial: b.next != nil})
+			it := BacklogItem{Feed: row.Feed(k.bucket, s), Backlog: b.Backlog, IsPartial: b.next != nil}
+			if a.All && row.Closed && !it.IsPartial && b.UnhandledSince() == 0 {
+				continue
+			}
+			x.describeSpace(&it, b)
+			out.Items = append(out.Items, it)
+			left.items--
 		}
-		left.items -= len(row.Subscribers)
 		left.bytes -= len(value)
 		return x.err == nil
 	})

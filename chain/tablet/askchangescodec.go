@@ -92,4 +92,6 @@ func backlogItemSchema(v *codec.Visitor, r *BacklogItem) {
 	codec.Nested(v, 1, &r.Feed, feedSchema)
 	visitRow(v, 2, &r.Backlog)
 	v.Bool(3, &r.IsPartial)
+	codec.Int(v, 4, &r.SpaceBound)
+	v.Bool(5, &r.LacksSpace)
 }

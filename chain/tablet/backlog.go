@@ -58,6 +58,10 @@ type backlogRow struct {
 	movedAt int64
 	// resentAt is the time at which a row last became pending again.
 	resentAt int64
+	// deletionBytes is the part of Bytes that belongs to deletions.
+	deletionBytes int64
+	// spare is index.Position.Spare at the row's last change.
+	spare int64
 
 	// isChanged reports whether the row differs from the stored one.
 	isChanged bool
@@ -79,7 +83,7 @@ func endWithin(t *chain.Tablet, bucket chain.BucketID) []byte {
 // restart discards the counts that follow from the rows.
 func (b *backlogRow) restart(end []byte) {
 	b.Backlog = Backlog{Dropped: b.Dropped, Acknowledged: b.Acknowledged, DroppedSince: b.DroppedSince}
-	b.end, b.next = end, []byte{0}
+	b.end, b.next, b.deletionBytes = end, []byte{0}, 0
 }
 
 // account adds a row to the counts if n is 1, and removes it if n is -1.
@@ -93,6 +97,9 @@ func (b *backlogRow) account(row, value []byte, c *Change, n int64) {
 	}
 	*count += n
 	*size += n * int64(len(row)+len(value))
+	if c.AsideAt == 0 && c.Kind&deletions != 0 {
+		b.deletionBytes += n * int64(len(row)+len(value))
+	}
 	switch {
 	case *count == 0:
 		*since = 0

@@ -187,10 +187,10 @@ func TestAFullStoreDropsOnlyForAStalledSubscriber(t *testing.T) {
 		put.Object.Meta.User = []Pair{{"large", strings.Repeat("x", 60_000)}}
 		w.mustOK(w.cmd(fmt.Sprint(i), put))
 	}
-	w.IsFull = true
+	w.IsFull, w.Spare = true, -1
 	w.mustOK(w.cmd("0", &DeleteObject{}))
 	require.Zero(t, w.backlog().Dropped)
-	w.WallMs += 61_000
+	w.WallMs += 31 * 60_000
 	require.True(t, w.mustOK(w.cmd("1", &DeleteObject{})).Existed)
 	require.EqualValues(t, 1, w.backlog().Dropped)
 	w.edit(EditRemove, w.changes(0, false)[0])

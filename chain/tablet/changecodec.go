@@ -213,6 +213,8 @@ func encBacklogRow(b *backlogRow) []byte {
 	e.Bytes(13, b.next)
 	e.Sint(14, b.movedAt)
 	e.Sint(15, b.resentAt)
+	e.Sint(16, b.deletionBytes)
+	e.Sint(17, b.spare)
 	return e.value()
 }
 
@@ -230,6 +232,10 @@ func decBacklogRow(value []byte) (*backlogRow, error) {
 			return f.Sint(&b.movedAt)
 		case 15:
 			return f.Sint(&b.resentAt)
+		case 16:
+			return f.Sint(&b.deletionBytes)
+		case 17:
+			return f.Sint(&b.spare)
 		}
 		return b.field(f)
 	})

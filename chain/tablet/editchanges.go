@@ -159,7 +159,7 @@ func (f *feedEditor) setAside(c *Change, reason string) {
 	if s == nil || s.ID != c.Subscriber {
 		return
 	}
-	if !f.hasRoom(s, c.Kind, f.backlog, f.backlog.Aside, f.backlog.AsideBytes) {
+	if !hasRoom(s, c.Kind, f.backlog.Aside, f.backlog.AsideBytes) || !f.hasSpaceAside(f.backlog) {
 		f.backlog.drop(c.Sequencer.Time())
 		return
 	}

@@ -4,14 +4,6 @@ import "catena/chain"
 
 // This file adds change rows to the entries of writes.
 
-// A full store still accepts deletes, so their rows come out of its reserve, and the bound is lower.
-const (
-	// maxBytesIfFull applies to a subscriber that handles its rows, and maxBytesIfStalled to one that has handled none for stalledAfter.
-	maxBytesIfFull    = 32 << 20
-	maxBytesIfStalled = 1 << 20
-	stalledAfter      = 60_000
-)
-
 // maxChangeMeta is the size above which a change row omits the metadata. So the rows of all subscribers fit into an entry.
 const maxChangeMeta = 64 << 10
 
@@ -114,7 +106,7 @@ func (x *eval) record(kind ChangeKind, key string, o *Object) {
 		if filter == nil || !isEvent && !s.IsReplica {
 			continue
 		}
-		if !x.hasRoom(s, kind, b, b.Rows, b.Bytes) {
+		if !hasRoom(s, kind, b.Rows, b.Bytes) || !x.hasSpace(b, kind, o) {
 			b.drop(x.time)
 			continue
 		}
@@ -149,22 +141,6 @@ func (x *eval) describe(c *Change, m *Meta) {
 	}
 }
 
-// hasRoom reports whether a subscriber's bound admits another row beside those that are counted. A comparison cannot tell
-// a replica what was deleted, so its removals have twice the room.
-func (x *eval) hasRoom(s *Subscriber, kind ChangeKind, b *backlogRow, rows, bytes int64) bool {
-	maxRows, maxBytes := s.Bound()
-	switch {
-	case x.at.IsFull && x.time-b.movedAt > stalledAfter:
-		maxBytes = min(maxBytes, maxBytesIfStalled)
-	case x.at.IsFull:
-		maxBytes = min(maxBytes, maxBytesIfFull)
-	}
-	if s.IsReplica && kind&Removals != 0 {
-		return rows/2 < maxRows && bytes/2 < maxBytes
-	}
-	return rows < maxRows && bytes < maxBytes
-}
-
 // putChange writes a change row and counts it.
 func (x *eval) putChange(slot uint8, b *backlogRow, c *Change) {
 	if b.Rows == 0 {
@@ -187,6 +163,7 @@ func (x *eval) writeBacklogs() {
 
 func (x *eval) writeBacklog(slot uint8, b *backlogRow) {
 	if b.isChanged {
+		b.spare = x.at.Spare
 		x.put(backlogKey(&x.m.keys.Tablet, x.c.Bucket, slot), encBacklogRow(b))
 	}
 }

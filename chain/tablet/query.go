@@ -33,7 +33,7 @@ type View struct {
 	// LacksRecords is the result of Range.LacksRecords. KeepsChunks is that of chain.Losses.KeepsChunksOf for the query's owner.
 	LacksRecords, KeepsChunks bool
 	Applied                   index.Applied
-	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired and AskUnfinished use it.
+	// WallMs is the clock of the tail, in milliseconds since 1970. Only AskExpired, AskUnfinished and AskBacklogs use it.
 	WallMs int64
 	// Stop is called from time to time while rows are scanned. If it returns true, the page ends
 	// early, so that the driver can limit the time. Every page advances by at least one row. May be
@@ -46,6 +46,8 @@ type View struct {
 	// changes scan after each entry.
 	Epoch       chain.Epoch
 	WithJournal func(use func(*Journal))
+	// Space is for AskBacklogs. It may be zero.
+	Space Space
 }
 
 // Ask is the subject of a query: one of the types below, AskBuckets, AskExpired, AskUnconverted, AskUnfinished, or one in askchanges.go.

@@ -146,6 +146,10 @@ func IsDivided(row []byte) bool {
 	return len(row) > 0 && rowKind(row[0]).isDivided()
 }
 
+// CountsForSplit reports whether a row adds to the size at which its tablet splits. Change rows do not: they are temporary, tablets
+// never merge, and each half would get a bound of its own.
+func CountsForSplit(row []byte) bool { return IsDivided(row) && !rowKind(row[0]).isChange() }
+
 func (k rowKind) isDivided() bool { return k >= kindRecord && k < kindOp || k.isChange() }
 
 // DividedSpans returns the divided rows whose owners are in [start, end), in order. An empty end means no upper bound.

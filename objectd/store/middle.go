@@ -2,7 +2,7 @@ package store
 
 import "catena/chain/tablet"
 
-// Middle describes the divided rows of an index replica.
+// Middle describes the rows of an index replica for which tablet.CountsForSplit holds.
 type Middle struct {
 	// Unscanned is set, and the other fields are zero, until the store has scanned its rows.
 	Unscanned bool

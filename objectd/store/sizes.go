@@ -167,7 +167,7 @@ func (m *sizeScan) add(key, v []byte, record int64) error {
 			return err
 		}
 		size += int64(c.extent.N) / int64(m.s.space.Refs(c.extent)) // clones share the content
-	} else if tablet.IsDivided(row) {
+	} else if tablet.CountsForSplit(row) {
 		if m.samples[k] == nil {
 			m.samples[k] = &rowSampler{}
 		}

@@ -15,7 +15,10 @@ type FeedBacklog struct {
 	tablet.Feed
 	tablet.Backlog
 	// Fill is the used share of the bound in the fullest tablet, by pending rows or by those that are set aside.
+	// It reflects a bound that the free space has lowered.
 	Fill float64
+	// LacksSpace is tablet.BacklogItem.LacksSpace of any tablet.
+	LacksSpace bool
 	// CompleteUntil is a time before which all changes are handled. Rows that are set aside and unacknowledged drops hold it back.
 	CompleteUntil time.Time
 
@@ -103,6 +106,8 @@ func (s *backlogSums) add(res *tablet.Result) {
 		b := &it.Backlog
 		sum.Add(*b)
 		maxRows, maxBytes := it.Feed.Subscriber.Bound()
+		maxBytes = min(maxBytes, cmp.Or(it.SpaceBound, maxBytes))
+		sum.LacksSpace = sum.LacksSpace || it.LacksSpace
 		sum.Fill = max(sum.Fill, float64(max(b.Rows, b.Aside))/float64(maxRows), float64(max(b.Bytes, b.AsideBytes))/float64(maxBytes))
 		if since := b.UnhandledSince(); since != 0 && millis(since).Before(sum.CompleteUntil) {
 			sum.CompleteUntil = millis(since)

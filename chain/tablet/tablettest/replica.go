@@ -22,8 +22,9 @@ type Replica struct {
 	Stop func() bool
 	// CountRows is passed to the machine at the next Restart.
 	CountRows int
-	// IsFull is passed to the machine as in index.Position.
+	// IsFull and Spare are passed to the machine as in index.Position.
 	IsFull  bool
+	Spare   int64
 	journal tablet.Journal
 }
 
@@ -58,7 +59,7 @@ func (r *Replica) Propose(c tablet.Command) (index.Evaluation, error) {
 	if err != nil {
 		return index.Evaluation{}, err
 	}
-	v := r.Machine.Evaluate(&c, g, index.Position{Seq: r.Last() + 1, WallMs: r.WallMs, SkewMs: r.SkewMs, SkewUnknown: r.SkewUnknown, IsFull: r.IsFull})
+	v := r.Machine.Evaluate(&c, g, index.Position{Seq: r.Last() + 1, WallMs: r.WallMs, SkewMs: r.SkewMs, SkewUnknown: r.SkewUnknown, IsFull: r.IsFull, Spare: r.Spare})
 	if v.Entry == nil {
 		return v, nil
 	}
