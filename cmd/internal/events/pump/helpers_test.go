@@ -65,15 +65,26 @@ func (w *world) start(routes map[string]Route) (stop func()) {
 	}})
 }
 
-func start(t testing.TB, cfg Config) (stop func()) {
+func start(t testing.TB, cfg Config) (stop func()) { return run(t, New(cfg)) }
+
+// loaded returns the size of all rows in memory.
+func (p *Pump) loaded() (sum int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, n := range p.loadedBy {
+		sum += n.Load()
+	}
+	return sum
+}
+
+func run(t testing.TB, p *Pump) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	p := New(cfg)
 	running.Go(func() { p.Run(ctx) })
 	stop = func() {
 		cancel()
 		running.Wait()
-		require.Zero(t, p.loaded.Load())
+		require.Zero(t, p.loaded())
 	}
 	t.Cleanup(stop)
 	return stop

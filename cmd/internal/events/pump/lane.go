@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"catena/chain/tablet"
@@ -13,11 +14,14 @@ const (
 	// pageRows is the size of a read. A lane reads while fewer than readAhead keys wait for their first try.
 	pageRows  = 512
 	readAhead = 256
-	// maxLaneRows stops the reads of a lane. So failing keys hold up others only if there are this many.
-	maxLaneRows = 4096
-	// maxLoadedBytes limits the rows of all lanes. Beyond it, each still gets minLaneRows.
+	// maxLaneRows stops the reads of a lane. Failed keys beyond maxFailedKeys are evicted, so they cannot fill it.
+	maxLaneRows   = 4096
+	maxFailedKeys = maxLaneRows / 4
+	// maxLoadedBytes limits the rows of all lanes of one subscriber's name. Beyond it, a lane reads minPageRows when it has
+	// nothing else to start, and keeps minFailedKeys.
 	maxLoadedBytes = 64 << 20
-	minLaneRows    = 64
+	minPageRows    = 4
+	minFailedKeys  = 2 * minPageRows
 	// editDelay is how long a handled row waits for others, so that one entry removes them all. Each entry costs a sync on
 	// each replica. After a crash, the rows that were waiting are delivered again.
 	editDelay = 100 * time.Millisecond
@@ -47,7 +51,8 @@ type lane struct {
 	isFailing          bool
 
 	plan *schedule
-	// charged is the part of Pump.loaded that belongs to this lane.
+	// loaded is the size of the rows in all lanes of the subscriber's name, and charged the part of this one.
+	loaded   *atomic.Int64
 	charged  int64
 	running  int
 	finished chan *batch
@@ -61,7 +66,7 @@ type lane struct {
 func newLane(p *Pump, at tablet.BucketSlot, firstKey string, s *signal) *lane {
 	return &lane{
 		pump: p, at: at, firstKey: firstKey, signal: s, hasNews: true, needsFeed: true,
-		plan: newSchedule(), finished: make(chan *batch, readAhead), edited: make(chan error, 1),
+		plan: newSchedule(), loaded: new(atomic.Int64), finished: make(chan *batch, readAhead), edited: make(chan error, 1),
 	}
 }
 
@@ -73,6 +78,7 @@ func (l *lane) run(outer context.Context) (isIdle bool) {
 	defer timer.Stop()
 	for {
 		route, hasRoute := l.route()
+		l.evict()
 		l.read(ctx, route, hasRoute)
 		if l.isReplaced || ctx.Err() != nil {
 			return false
@@ -126,7 +132,7 @@ func (l *lane) isIdle() bool { return !l.hasNews && !l.needsFeed && l.plan.isEmp
 // nextStep returns how long the lane can wait for an event.
 func (l *lane) nextStep(route Route, hasRoute bool, now time.Time) time.Duration {
 	wait := idleFor
-	if l.needsFeed || l.room(route, hasRoute) > 0 && (l.hasNews || l.plan.hasKeyToRead()) {
+	if l.needsFeed || l.wantsRows(l.room(route, hasRoute)) {
 		wait = l.readAt.Sub(now)
 	}
 	if len(l.plan.edits) > 0 && l.editing == 0 {
@@ -143,35 +149,68 @@ func (l *lane) nextStep(route Route, hasRoute bool, now time.Time) time.Duration
 
 // room returns the number of rows that the lane may read now. A free slot needs no route, because all its rows are stale.
 func (l *lane) room(route Route, hasRoute bool) int {
-	rows := len(l.plan.rows)
 	switch {
 	case !l.isKnown || l.feed != nil && !hasRoute:
-	case rows >= maxLaneRows || len(l.plan.fresh) >= max(readAhead, route.BatchSize*route.Parallel):
-	case l.pump.loaded.Load() < maxLoadedBytes:
+	case len(l.plan.rows) >= maxLaneRows || len(l.plan.fresh) >= max(readAhead, route.BatchSize*route.Parallel):
+	case l.loaded.Load() < l.pump.maxLoaded:
 		return pageRows
-	case rows < minLaneRows:
-		return minLaneRows
+	case len(l.plan.fresh) == 0 && l.running < max(route.Parallel, 1):
+		return minPageRows
 	}
 	return 0
 }
 
-// read reads at most one page of a single key, and one with the cursor.
+func (l *lane) wantsRows(room int) bool {
+	return room > 0 && (l.hasNews || l.plan.hasKeyToRead() || l.plan.sweepRows(room) > 0)
+}
+
+// evict limits the failed keys in memory.
+func (l *lane) evict() {
+	if l.loaded.Load() < l.pump.maxLoaded {
+		l.plan.keepFailed(maxFailedKeys)
+	} else {
+		l.plan.keepFailed(minFailedKeys)
+	}
+}
+
+// read reads at most one page of a single key, one with the cursor, and one of the sweep.
 func (l *lane) read(ctx context.Context, route Route, hasRoute bool) {
-	if time.Now().Before(l.readAt) {
+	room := l.room(route, hasRoute)
+	if time.Now().Before(l.readAt) || !l.needsFeed && !l.wantsRows(room) {
 		return
 	}
+	// The page is charged in advance, because thousands of lanes may start at once.
+	l.charged += int64(room) * rowSize
+	l.loaded.Add(int64(room) * rowSize)
+
 	var err error
-	room := l.room(route, hasRoute)
 	if room > 0 && l.plan.hasKeyToRead() {
 		err = l.readKey(ctx, room)
 	}
+	if len(l.plan.drained) >= room {
+		room = 0
+	}
 	if err == nil && (l.needsFeed || room > 0 && l.hasNews) {
 		err = l.readPage(ctx, room)
+	}
+	if rows := l.plan.sweepRows(room); err == nil && rows > 0 {
+		err = l.sweep(ctx, rows)
 	}
 	if err != nil {
 		l.readAt = time.Now().Add(errorPause)
 	}
 	l.report(ctx, err)
+}
+
+func (l *lane) sweep(ctx context.Context, rows int) error {
+	after := l.plan.evicted.after
+	after.Key = max(after.Key, l.firstKey)
+	res, err := l.pump.cfg.Store.ScanChanges(ctx, l.at.Bucket, tablet.AskChangeList{Slot: l.at.Slot, After: after, Max: rows})
+	if err != nil || !l.acceptFeed(res.Feed) {
+		return err
+	}
+	l.plan.addSweepPage(res)
+	return nil
 }
 
 func (l *lane) readPage(ctx context.Context, room int) error {
@@ -204,6 +243,9 @@ func (l *lane) acceptFeed(feed *tablet.Feed) bool {
 		l.isReplaced = true
 		return false
 	}
+	if !l.isKnown && feed != nil {
+		l.loaded, l.charged = l.pump.loadedFor(feed.Subscriber.Name), 0
+	}
 	l.feed, l.isKnown = feed, true
 	return true
 }
@@ -217,7 +259,7 @@ func (l *lane) report(ctx context.Context, err error) {
 }
 
 func (l *lane) charge() {
-	l.pump.loaded.Add(l.plan.bytes - l.charged)
+	l.loaded.Add(l.plan.bytes - l.charged)
 	l.charged = l.plan.bytes
 }
 
@@ -290,7 +332,7 @@ func (l *lane) end(ctx context.Context) {
 	if l.editing > 0 {
 		l.confirm(ctx, <-l.edited)
 	}
-	l.pump.loaded.Add(-l.charged)
+	l.loaded.Add(-l.charged)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastEditsFor)
 	defer cancel()
 	for edits := range slices.Chunk(l.plan.edits, tablet.MaxEdits) {

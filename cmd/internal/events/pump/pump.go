@@ -34,8 +34,21 @@ type Config struct {
 // Pump delivers the changes of some tablets.
 type Pump struct {
 	cfg Config
-	// loaded is the size of the rows that all lanes have in memory.
-	loaded atomic.Int64
+	// maxLoaded is the budget of each name of a subscriber.
+	maxLoaded int64
+
+	mu       sync.Mutex
+	loadedBy map[string]*atomic.Int64
+}
+
+// loadedFor returns the size of the rows that the lanes for a subscriber's name have in memory.
+func (p *Pump) loadedFor(name string) *atomic.Int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.loadedBy[name] == nil {
+		p.loadedBy[name] = new(atomic.Int64)
+	}
+	return p.loadedBy[name]
 }
 
 // recheckEvery is the interval between the calls of Config.Tablets, and of a Config.Route that has returned false.
@@ -44,7 +57,7 @@ const recheckEvery = time.Second
 // New returns a Pump.
 func New(cfg Config) *Pump {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Pump{cfg: cfg}
+	return &Pump{cfg: cfg, maxLoaded: maxLoadedBytes, loadedBy: map[string]*atomic.Int64{}}
 }
 
 // rangeID identifies the range of a tablet. A split ends the lanes of the parent, because they may hold rows of the child.

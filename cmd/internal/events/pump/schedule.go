@@ -17,7 +17,7 @@ const (
 	retryPause = 100 * time.Millisecond
 	// maxAwayPause limits the interval between the batches for a target that is away.
 	maxAwayPause = 5 * time.Second
-	// After maxStreak batches that have all failed at their first try, the next ones are streakPause apart.
+	// After maxStreak batches that have all failed at their first try, the next ones are streakPause apart for each parallel call.
 	maxStreak   = 64
 	streakPause = 50 * time.Millisecond
 )
@@ -34,7 +34,8 @@ type schedule struct {
 	// without rows.
 	fresh, failed, drained []*keyState
 	// edits has the edits that are not confirmed, oldest first.
-	edits []tablet.Edit
+	edits   []tablet.Edit
+	evicted evictions
 
 	// awayPause is 0 unless the target is away. No batch starts before batchAt, and no retry before retryAt.
 	awayPause        time.Duration
@@ -72,15 +73,18 @@ type batch struct {
 }
 
 func newSchedule() *schedule {
-	return &schedule{rows: map[tablet.ChangeID]rowState{}, keys: map[string]*keyState{}}
+	return &schedule{rows: map[tablet.ChangeID]rowState{}, keys: map[string]*keyState{}, evicted: newEvictions()}
 }
 
-func (s *schedule) isEmpty() bool { return len(s.rows) == 0 && len(s.keys) == 0 }
+func (s *schedule) isEmpty() bool { return len(s.rows) == 0 && len(s.keys) == 0 && s.evicted.isEmpty() }
+
+// rowSize is the memory of a row without its texts.
+const rowSize = 1000
 
 // sizeOf estimates the memory of a row.
 func sizeOf(c *tablet.Change) int64 {
-	const fixed, perPair = 1000, 32
-	size := fixed + len(c.Key) + len(c.VersionID) + len(c.Origin.UserAgent)
+	const perPair = 32
+	size := rowSize + len(c.Key) + len(c.VersionID) + len(c.Origin.UserAgent)
 	for _, pairs := range [...][]tablet.Pair{c.Headers, c.User, c.Tags} {
 		for _, p := range pairs {
 			size += perPair + len(p.Name) + len(p.Value)
@@ -109,8 +113,7 @@ func (s *schedule) add(c *tablet.Change) {
 	}
 	k := s.keys[c.Key]
 	if k == nil {
-		k = &keyState{name: c.Key}
-		s.keys[c.Key], s.fresh = k, append(s.fresh, k)
+		k = s.addKey(c.Key)
 	}
 	if c.Sequencer.Compare(k.last) > 0 { // an older row was set aside and is sent again
 		if k.isCut = k.isCut || !s.hasRoom(k); k.isCut {
@@ -123,6 +126,18 @@ func (s *schedule) add(c *tablet.Change) {
 	size := sizeOf(c)
 	s.rows[c.ChangeID] = rowState{size: size}
 	s.bytes += size
+}
+
+// addKey adds a key without rows. One that may be evicted counts as cut before its first row.
+func (s *schedule) addKey(name string) *keyState {
+	k := &keyState{name: name, isCut: s.evicted.mayHave(name)}
+	s.keys[name] = k
+	if k.isCut {
+		s.drained = append(s.drained, k)
+	} else {
+		s.fresh = append(s.fresh, k)
+	}
+	return k
 }
 
 // hasRoom reports whether a key may have another row in memory. Half of a lane is kept for the first rows of keys, so that
@@ -163,6 +178,8 @@ func pop(queue *[]*keyState) *keyState {
 // enqueue puts a key into the queue for its state, or forgets it.
 func (s *schedule) enqueue(k *keyState) {
 	switch {
+	case k.backoff >= evictFrom && !s.evicted.isEmpty():
+		s.evict(k)
 	case k.backoff > 0:
 		i, _ := slices.BinarySearchFunc(s.failed, k.due, func(f *keyState, due time.Time) int { return f.due.Compare(due) })
 		s.failed = slices.Insert(s.failed, i, k)
@@ -219,7 +236,7 @@ func (s *schedule) take(r Route, now time.Time) *batch {
 		s.awayPause = min(2*s.awayPause, maxAwayPause)
 		s.batchAt = now.Add(s.awayPause)
 	case s.streak >= maxStreak:
-		s.batchAt = now.Add(streakPause)
+		s.batchAt = now.Add(streakPause / time.Duration(max(r.Parallel, 1)))
 	}
 	return b
 }
@@ -242,10 +259,13 @@ func (s *schedule) finish(b *batch, now time.Time) {
 		}
 		s.finishKey(b.changes[from:to], b.results[from:to], now)
 	}
+	hasProgress := len(s.edits) > edits
 	if b.isRetry {
 		s.retrying--
+		s.evicted.retries++
+		s.evicted.hasRetryWorked = hasProgress
 	}
-	switch hasProgress := len(s.edits) > edits; {
+	switch {
 	case hasProgress:
 		s.awayPause, s.batchAt, s.streak = 0, time.Time{}, 0
 	case slices.ContainsFunc(b.results, isAway):
@@ -319,6 +339,7 @@ func (s *schedule) confirm(n int) (needsScan bool) {
 
 // oldestAfter returns the time of the oldest row that was read and is still pending after the first n edits, but at most limit.
 func (s *schedule) oldestAfter(n int, limit int64) int64 {
+	limit = min(limit, s.evicted.oldest, s.evicted.oldestBefore)
 	for id, state := range s.rows {
 		if state.verb == 0 || state.verb == tablet.EditSetAside && state.isReadAgain {
 			limit = min(limit, id.Sequencer.Time())

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -23,9 +24,14 @@ type limits struct {
 	// asideCredit is how many messages are set aside while none is deleted. If consumers fail at all messages, the rest stay
 	// in the backlog, so that the queue resumes without an operator.
 	asideCredit int
+	// undeleted is the number of received messages beyond which one whose timeout ends goes back to the pump, which offers it again
+	// later. So messages at which consumers fail leave room for others.
+	undeleted int
 }
 
-var defaultLimits = limits{offered: 8192, prefetch: 256, remembered: 16384, asideCredit: 1000}
+var defaultLimits = limits{offered: 8192, prefetch: 256, remembered: 16384, asideCredit: 1000, undeleted: 1024}
+
+var errNotDeleted = errors.New("received, and not deleted")
 
 // inbox holds the visibility of the messages of one queue. It is safe for concurrent use.
 type inbox struct {
@@ -206,7 +212,7 @@ func (b *inbox) forget(m *message, result error) {
 
 // show makes an offered message visible, unless it has used up its receives.
 func (b *inbox) show(m *message) {
-	if b.maxReceives > 0 && m.receives-m.unsent >= b.maxReceives && b.asideCredit > 0 {
+	if b.isUsedUp(m) {
 		b.asideCredit--
 		b.forget(m, pump.SetAside(fmt.Errorf("received %d times, and never deleted", m.receives-m.unsent)))
 		return
@@ -216,6 +222,10 @@ func (b *inbox) show(m *message) {
 		close(b.arrived)
 		b.arrived = nil
 	}
+}
+
+func (b *inbox) isUsedUp(m *message) bool {
+	return b.maxReceives > 0 && m.receives-m.unsent >= b.maxReceives && b.asideCredit > 0
 }
 
 func (b *inbox) stopTimeout(m *message) {
@@ -248,7 +258,12 @@ func (b *inbox) hideFor(m *message, d time.Duration) {
 // expire ends the timeout of a hidden message.
 func (b *inbox) expire(m *message) {
 	b.stopTimeout(m)
-	if m.offer != nil {
+	received := len(b.messages) - b.remembered.Len() - b.fresh
+	switch {
+	case m.offer == nil:
+	case received > b.limits.undeleted && !b.isUsedUp(m):
+		b.withdraw(m, errNotDeleted)
+	default:
 		b.show(m)
 	}
 }

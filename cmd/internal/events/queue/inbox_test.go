@@ -103,7 +103,7 @@ func TestStateOutlastsAnOffer(t *testing.T) {
 }
 
 func TestUndeletedMessagesAreSetAsideOnlyWhileOthersSucceed(t *testing.T) {
-	withInbox(t, limits{offered: 10, prefetch: 2, remembered: 10, asideCredit: 1}, func(r inboxRig) {
+	withInbox(t, limits{offered: 10, prefetch: 2, remembered: 10, asideCredit: 1, undeleted: 10}, func(r inboxRig) {
 		r.setMaxReceives(2)
 		a := r.offerKey(r.t.Context(), "a")
 		require.Empty(r.t, r.hide(item{Receipt: r.expect("a")[0], IsUnsent: true}))
@@ -140,5 +140,23 @@ func TestDeletesOfUnknownRowsTakeBoundedMemory(t *testing.T) {
 			require.False(r.t, r.deleted(receipt{Change: tablet.ChangeID{Key: fmt.Sprint(i)}}))
 		}
 		require.Len(r.t, r.messages, 10)
+	})
+}
+
+func TestUndeletedMessagesMakeRoomAndKeepTheirCounts(t *testing.T) {
+	withInbox(t, limits{offered: 2, prefetch: 2, remembered: 10, undeleted: 1}, func(r inboxRig) {
+		a := r.offerKey(r.t.Context(), "a")
+		r.expect("a")
+		time.Sleep(time.Second)
+		r.offerKey(r.t.Context(), "b")
+		r.expect("b")
+		require.False(r.t, r.hasRoom())
+		time.Sleep(time.Minute)
+		require.ErrorIs(r.t, <-a, errNotDeleted)
+		require.True(r.t, r.hasRoom())
+		r.expect("b")
+		r.offerKey(r.t.Context(), "a")
+		again, _ := r.take(1, time.Minute)
+		require.Equal(r.t, 2, again[0].receives)
 	})
 }

@@ -176,6 +176,28 @@ func TestTheInboxDoesNotGrowWithTheBacklog(t *testing.T) {
 	require.Equal(t, "0+0", g.consumer().depths())
 }
 
+func TestMessagesThatAreNeverDeletedBlockNoOthers(t *testing.T) {
+	longtest.Skip(t)
+	f := newFixture(t, 1)
+	const poison = 6000
+	for i := range poison {
+		f.put(bucket, fmt.Sprint(i))
+	}
+	f.put(bucket, "good")
+	o := order{Queue: queueID{Account: firstAccount, Name: "jobs"}, Verb: verbReceive, Limit: 10, Visibility: 200 * time.Millisecond, Wait: pollSlice}
+	for received := 0; ; {
+		rep, err := f.gateways[0].owners.ask(t.Context(), o)
+		require.NoError(t, err)
+		for _, d := range rep.Deliveries {
+			if d.Receipt.Change.Key == "good" {
+				return
+			}
+		}
+		received += max(len(rep.Deliveries), 1)
+		require.Less(t, received, 50*poison)
+	}
+}
+
 func TestOnlyAConfirmedDeleteRemovesARow(t *testing.T) {
 	f := newFixture(t, 1)
 	c := f.gateways[0].consumer()
