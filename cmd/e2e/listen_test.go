@@ -145,6 +145,29 @@ func TestListen(t *testing.T) {
 		require.Equal(t, refused.status, refused.caller.beginListening(t, refused.bucket, refused.query).StatusCode, "%v", refused)
 	}
 
+	t.Run("older policies reveal no more than before", func(t *testing.T) {
+		for name, want := range map[string]struct {
+			actions                    string
+			seesMetadata, seesRequests bool
+		}{
+			"lister":  {`"s3:List*"`, false, false},
+			"reader":  {`["s3:List*","s3:Get*"]`, true, false},
+			"watcher": {`"s3:ListenBucketNotification"`, false, true},
+			"manager": {`"s3:*"`, true, true},
+		} {
+			c.run("policy add " + name + " " + c.policyFile(`{"Effect":"Allow","Action":`+want.actions+`,"Resource":"arn:aws:s3:::private*"}`))
+			stream := root.with(c.pair("user add "+name+" --policy "+name)).listen(t, "private", writeEvents+"&events=s3:ObjectAccessed:*")
+			root.do(t, "PUT", "private/k", "", "x", "X-Amz-Meta-Color", "crimson", "X-Amz-Tagging", "t=v")
+			root.do(t, "GET", "private/k", "", "")
+			line := stream.next()
+			require.Equal(t, want.seesMetadata, strings.Contains(line, "crimson"), "%s: %s", name, line)
+			require.Equal(t, want.seesRequests, strings.Contains(line, root.access), "%s: %s", name, line)
+			require.Equal(t, want.seesRequests, strings.Contains(line, `"sourceIPAddress":"127.`), "%s: %s", name, line)
+			root.do(t, "DELETE", "private/k", "", "")
+			require.Equal(t, want.seesRequests, strings.Contains(stream.next(), "ObjectAccessed"), name)
+		}
+	})
+
 	const all = writeEvents + "&events=s3:ObjectAccessed:*&events=s3:BucketCreated:*&events=s3:BucketRemoved:*"
 	ofAnn, ofTenant, ofPrivate := ann.listen(t, "", all), tenant.listen(t, "", all), root.listen(t, "private", writeEvents)
 	root.put(t, "private/k", "x")

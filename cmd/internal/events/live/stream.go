@@ -10,6 +10,7 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/objects"
+	"catena/s3api/route"
 	"catena/s3api/s3err"
 )
 
@@ -80,7 +81,7 @@ func (s *stream) nextEvents() (frame []byte, err error) {
 	}
 	// The deletes that have emptied the bucket may still be on their way, so only a check without events ends the stream.
 	s.isLast = id != s.scope.Bucket && len(events) == 0
-	site, isVisible := s.cfg.Targets.Site(), map[string]bool{s.req.Bucket: s.req.Bucket != ""}
+	site, views := s.cfg.Targets.Site(), map[string]view{"": {}}
 	for _, queued := range events {
 		e := queued.Event
 		if e.Bucket == "" {
@@ -88,17 +89,20 @@ func (s *stream) nextEvents() (frame []byte, err error) {
 				return nil, err
 			}
 		}
-		if _, isDecided := isVisible[e.Bucket]; !isDecided {
-			if isVisible[e.Bucket], err = s.maySee(e.Bucket); err != nil {
+		v, isDecided := views[e.Bucket]
+		if !isDecided {
+			if v, err = s.viewOf(e.Bucket); err != nil {
 				return nil, err
 			}
+			views[e.Bucket] = v
 		}
-		if !isVisible[e.Bucket] {
+		if v.Listener == nil || e.Name.IsRead() && !v.seesRequests {
 			continue
 		}
 		if queued.LacksObject {
 			s.describeObject(&e)
 		}
+		v.redact(s.ctx, &e)
 		frame = append(frame, `{"Records":[`...)
 		frame = site.AppendListenRecord(frame, &e)
 		frame = append(frame, "]}\n"...)
@@ -106,13 +110,31 @@ func (s *stream) nextEvents() (frame []byte, err error) {
 	return frame, nil
 }
 
-// maySee reports whether a listener to an account may see the events of one of its buckets.
-func (s *stream) maySee(bucket string) (bool, error) {
-	_, err := s.permit.AuthorizeListener(s.ctx, bucket)
-	if s3err.Is(err, s3err.AccessDenied) {
-		return false, nil
+// view is what a listener may see of a bucket's events. The zero value stands for nothing.
+type view struct {
+	*access.Listener
+	seesRequests bool
+}
+
+func (s *stream) viewOf(bucket string) (view, error) {
+	l, err := s.permit.Listener(s.ctx, bucket)
+	switch {
+	case s3err.Is(err, s3err.AccessDenied):
+		return view{}, nil
+	case err != nil:
+		return view{}, err
 	}
-	return err == nil, err
+	return view{l, l.SeesRequests(s.ctx)}, nil
+}
+
+// redact removes what the listener may not see.
+func (v view) redact(ctx context.Context, e *message.Event) {
+	if !v.seesRequests {
+		e.Principal, e.SourceIP, e.UserAgent, e.Endpoint = "", "", "", ""
+	}
+	if (e.ContentType != "" || len(e.Metadata) > 0) && !v.May(ctx, route.GetObject, e.Key) {
+		e.ContentType, e.Metadata = "", nil
+	}
 }
 
 // nameOf returns the name of a bucket of the listener's account, or "".
