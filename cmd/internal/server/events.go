@@ -2,10 +2,13 @@ package server
 
 import (
 	"fmt"
+	"net"
+	"strings"
 
 	"catena/cmd/internal/events/message"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/events/target"
+	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/network"
 	"catena/s3api/iam"
 )
@@ -13,9 +16,10 @@ import (
 // startEvents starts the delivery of events, and sets srv.Events.
 func (g *gateway) startEvents(directory *iam.Directory) error {
 	srv := g.srv
+	site := message.Site{Region: srv.Config.MinIORegion, DeploymentID: srv.Identity.Record().Cluster.String(), Endpoint: originEndpoint(srv.Config, srv.TLS != nil)}
 	err := srv.StartEvents(notify.Config{
 		Openers: sinkOpeners, Environment: g.environmentTargets(), Host: network.HostName(srv.Config),
-		Site: message.Site{Region: srv.Config.MinIORegion, DeploymentID: srv.Identity.Record().Cluster.String()}, AmazonRegion: srv.Config.Region,
+		Site: site, AmazonRegion: srv.Config.Region,
 		FirstAccount: srv.Keys.FirstAccount(), Directory: directory,
 	})
 	if err != nil {
@@ -25,6 +29,25 @@ func (g *gateway) startEvents(directory *iam.Directory) error {
 		srv.Log.Warn("the targets of MINIO_NOTIFY_* get no events yet: run `catena upgrade`, and then add the rules of buckets", "targets", fmt.Sprint(srv.Config.EventTargets))
 	}
 	return nil
+}
+
+// originEndpoint returns the URL that messages name as their origin. Consumers fetch objects from it, so it must not come from a request.
+// It is empty if the system chooses the port, which is not known yet.
+func originEndpoint(c config.Config, hasTLS bool) string {
+	if c.S3URL != "" {
+		return strings.TrimSuffix(c.S3URL, "/")
+	}
+	host, port, _ := net.SplitHostPort(c.S3[0]) // the settings have checked it
+	if port == "0" {
+		return ""
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = network.HostName(c)
+	}
+	if hasTLS {
+		return "https://" + net.JoinHostPort(host, port)
+	}
+	return "http://" + net.JoinHostPort(host, port)
 }
 
 // environmentTargets returns the targets that the settings of this server define.

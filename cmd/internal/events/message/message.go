@@ -32,6 +32,9 @@ type Event struct {
 	Principal, SourceIP, RequestID, UserAgent, Range, Endpoint string
 }
 
+// IsRead reports whether the event is one of Reads.
+func (n Name) IsRead() bool { return slices.Contains(Reads, n) }
+
 // Site has what all messages of a cluster share.
 type Site struct {
 	Region, DeploymentID, Endpoint string
@@ -42,6 +45,9 @@ func (s Site) Encode(form target.Form, e *Event) sink.Message {
 	m := sink.Message{
 		ID:     hashID(e.Bucket, e.Key, e.Sequencer, string(e.Name), e.VersionID, e.RuleID, e.RequestID),
 		Bucket: e.Bucket, Key: e.Key, Event: e.Name.In(form), Time: e.Time, IsRemoval: e.Name == Delete || e.Name == ExpirationDelete,
+	}
+	if !e.Name.IsRead() {
+		m.Sequencer = e.Sequencer
 	}
 	var head, record []byte
 	if form == target.MinIO {

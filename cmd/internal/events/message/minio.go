@@ -52,7 +52,7 @@ func (s Site) minioRecord(e *Event) *minioRecord {
 	}}
 	r.Request.Principal, r.Request.Range, r.Request.Region, r.Request.SourceIP = e.Principal, e.Range, s.Region, e.SourceIP
 	r.Response.HostID, r.Response.RequestID = s.DeploymentID, e.RequestID
-	r.Response.DeploymentID, r.Response.Endpoint = s.DeploymentID, cmp.Or(e.Endpoint, s.Endpoint)
+	r.Response.DeploymentID, r.Response.Endpoint = s.DeploymentID, cmp.Or(s.Endpoint, e.Endpoint) // a writer chooses e.Endpoint
 	r.Client.Host, r.Client.UserAgent = e.SourceIP, e.UserAgent
 	if e.Name.isExpiration() { // MinIO's consumers tell expiry from a delete by this text
 		r.Client.UserAgent = "Internal: [ILM-Expiry]"

@@ -18,6 +18,8 @@ type Message struct {
 	// Event is the event's name in the target's form, with the prefix "s3:".
 	Event string
 	Time  time.Time
+	// Sequencer is that of a write's event, and empty for a read.
+	Sequencer string
 	// IsRemoval is set if an object or version was deleted, and not for a new delete marker.
 	IsRemoval bool
 	// IsTest marks Amazon's test message, which has no Key and no Record.

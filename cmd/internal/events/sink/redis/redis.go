@@ -26,6 +26,8 @@ type conn struct {
 	client redigo.Conn
 	key    string
 	isList bool
+	// lacksScripts is set once a plain command has worked where the script has not.
+	lacksScripts bool
 }
 
 func connect(ctx context.Context, t target.Target, dialer *link.Dialer) (link.Conn, error) {
@@ -103,9 +105,29 @@ func (c *conn) checkWrite() error {
 	return err
 }
 
+// Send falls back to plain commands, because the user or a proxy may lack scripts or their keys.
 func (c *conn) Send(_ context.Context, batch []sink.Message) []error {
+	if c.isList || c.lacksScripts {
+		return c.send(batch, c.command)
+	}
+	results := c.send(batch, c.orderedCommand)
+	var refused []int
+	var again []sink.Message
+	for i, err := range results {
+		if errors.As(err, new(redigo.Error)) {
+			refused, again = append(refused, i), append(again, batch[i])
+		}
+	}
+	for i, err := range c.send(again, c.command) {
+		results[refused[i]] = err
+		c.lacksScripts = c.lacksScripts || err == nil
+	}
+	return results
+}
+
+func (c *conn) send(batch []sink.Message, command func(sink.Message) (string, []any)) []error {
 	for _, m := range batch {
-		name, args := c.command(m)
+		name, args := command(m)
 		if err := c.client.Send(name, args...); err != nil {
 			return sink.FailAll(len(batch), err)
 		}

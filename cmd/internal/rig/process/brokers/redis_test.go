@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/events/message"
+	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/events/sink/redis"
 	"catena/cmd/internal/events/target"
 )
@@ -105,6 +106,26 @@ func TestRedis(t *testing.T) {
 		mustDeliver(t, s, put(oddKey, 1, 0), message.Site{}.Encode(target.MinIO, &message.Event{Name: message.Delete, Bucket: "photos", Key: "gone"}))
 		require.Equal(t, []arrival{{Envelope: "photos/" + oddKey + " [Records]", Key: oddKey, Name: string(message.Put), Sequencer: sequencer(1)}}, d.read(t))
 		r.fails(t, d.options.with(options{"format": "access"}), "it is a hash|WRONGTYPE")
+	})
+	r.run(t, "LateEventsChangeNothing", func(t *testing.T) {
+		d := r.createHash(t, "late")
+		s := r.open(t, d.options)
+		removal := func(key string, round int) sink.Message {
+			return message.Site{}.Encode(target.MinIO, &message.Event{Name: message.Delete, Bucket: "photos", Key: key, Sequencer: sequencer(round)})
+		}
+		for _, m := range []sink.Message{
+			put("gone", 1, 0), removal("gone", 2), put("gone", 1, 0),
+			removal("back", 9), put("back", 10, 0), removal("back", 9), put("back", 8, 0),
+		} {
+			mustDeliver(t, s, m)
+		}
+		require.Equal(t, []arrival{{Envelope: "photos/back [Records]", Key: "back", Name: string(message.Put), Sequencer: sequencer(10)}}, d.read(t))
+	})
+	r.run(t, "NamespaceWithoutScripts", func(t *testing.T) {
+		d := r.createHash(t, "narrow")
+		defer r.do(t, "DEL", "narrow")
+		mustDeliver(t, r.open(t, d.options.with(options{"user": "narrow"})), put("a", 0, 0), put("b", 0, 0))
+		require.Len(t, d.read(t), 2)
 	})
 	r.run(t, "NamespaceAsAtMinIO", func(t *testing.T) { r.compareWithMinIO(t, r.createHash, 6, 1) })
 	r.run(t, "Rights", func(t *testing.T) {
