@@ -256,6 +256,12 @@ groups:
         annotations:
           summary: 'The backlog of target {{ $labels.target }} is at {{ $value | humanizePercentage }} of its bound.'
           runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+      - alert: CatenaEventBacklogLacksSpace
+        expr: max by (job, namespace, target) (catena_s3_events_backlog_lacks_space) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Target {{ $labels.target }} may soon lose events, because they wait on disks with little free space.'
+          runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
       - alert: CatenaEventsLate
         expr: max by (job, namespace, target) (catena_s3_events_backlog_age_seconds) >= 3600
         labels: {severity: warning}

@@ -87,6 +87,8 @@ tests:
       - {series: 'catena_node_kms_token_ending{job="catena-bad"}', values: 1+0x130}
       - {series: 'catena_s3_events_dropped{job="catena-good", target="hook:webhook"}', values: 0+0x130}
       - {series: 'catena_s3_events_dropped{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
+      - {series: 'catena_s3_events_backlog_lacks_space{job="catena-good", target="hook:webhook"}', values: 0+0x130}
+      - {series: 'catena_s3_events_backlog_lacks_space{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
       - {series: 'catena_s3_events_backlog_fill_ratio{job="catena-good", target="hook:webhook"}', values: 0.2+0x130}
       - {series: 'catena_s3_events_backlog_fill_ratio{job="catena-bad", target="hook:webhook"}', values: 0.8+0x130}
       - {series: 'catena_s3_events_backlog_age_seconds{job="catena-good", target="hook:webhook"}', values: 600+0x130}
@@ -156,6 +158,7 @@ tests:
           - {labels: '{alertname="CatenaEventsDropped", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventBacklogNearlyFull", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventBacklogFills", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaEventBacklogLacksSpace", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventsLate", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventTargetFails", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventTargetMissing", job="catena-bad"}', value: 1}

@@ -53,7 +53,7 @@ func eventsOf(r notify.Report) adminapi.Events {
 	for _, from := range r.Targets {
 		t := describe(from.Info)
 		t.TargetState = adminapi.TargetState{
-			Buckets: from.Buckets, Backlog: int64(from.Backlog), BacklogBytes: int64(from.BacklogBytes), Fill: from.Fill,
+			Buckets: from.Buckets, Backlog: int64(from.Backlog), BacklogBytes: int64(from.BacklogBytes), Fill: from.Fill, LacksSpace: from.LacksSpace,
 			Dropped: int64(from.Dropped), SetAside: int64(from.SetAside), Delivered: int64(from.Delivered),
 			Failing: from.IsFailing, LastError: from.LastError, LastErrorAt: from.LastErrorAt.UTC().Truncate(time.Second), MissingAt: from.MissingAt, Unknown: from.IsUnknown,
 		}

@@ -24,6 +24,8 @@ func TargetCondition(t adminapi.Target) (Level, string) {
 		return Danger, "lost events"
 	case t.Fill >= fillDanger:
 		return Danger, "nearly full"
+	case t.LacksSpace:
+		return Warning, "short of space"
 	case t.Unknown, len(t.MissingAt) > 0:
 		return Warning, "missing"
 	case t.Problem != "":
@@ -79,6 +81,7 @@ func targetFacts(t adminapi.Target) (facts []string) {
 	add(t.Problem != "", "cannot be used: %s", t.Problem)
 	add(t.Failing, "fails: %s (at %s)", t.LastError, t.LastErrorAt.UTC().Format(time.RFC3339))
 	add(t.Backlog > 0 || isBehind(t), "has %s waiting, for up to %s%s", countEvents(t.Backlog), phrase.AboutTime(t.AgeSeconds), boundText(t.Fill))
+	add(t.LacksSpace, "has its backlog on disks with little free space. That lowers the bound, most of all after 30 minutes without a delivery")
 	add(t.SetAside > 0, "has refused %s for good. Such events are set aside, and block no others", countEvents(t.SetAside))
 	return facts
 }
@@ -102,6 +105,8 @@ func targetStep(t adminapi.Target) string {
 		raise = "the option max_backlog raises the bound"
 	}
 	switch {
+	case t.LacksSpace:
+		return "make the target or its consumers take the events, or free disk space. A higher max_backlog does not help"
 	case t.Unknown:
 		return fmt.Sprintf("restore its variables, or add it with `catena events add`. If it is gone for good, run `catena events remove %s`", t.ID)
 	case len(t.MissingAt) > 0:

@@ -21,15 +21,16 @@ func TestEachProblemOfATargetHasOneNextStep(t *testing.T) {
 		level      Level
 		fact, step string
 	}{
-		"away":        {state: state{Failing: true, LastError: "refused", Backlog: 3}, level: Warning, fact: "fails: refused", step: "events test hook:webhook"},
-		"filling":     {state: state{Backlog: 9, Fill: 0.25}, level: Warning, fact: "25% of its bound", step: "max_backlog"},
-		"nearly full": {state: state{Failing: true, Backlog: 9, Fill: 0.8}, level: Danger, fact: "80% of its bound", step: "max_backlog"},
-		"losing":      {state: state{Failing: true, Backlog: 9, Fill: 1, Dropped: 2}, level: Danger, fact: "NEW EVENTS ARE LOST", step: "bring the target back"},
-		"has lost":    {state: state{Dropped: 1}, level: Danger, fact: "has lost 1 event,", step: "events acknowledge hook:webhook"},
-		"late":        {state: state{Backlog: 1, AgeSeconds: 7200}, level: Warning, fact: "120 minutes", step: "faster"},
-		"set aside":   {state: state{SetAside: 2}, level: Warning, fact: "refused 2 events", step: "events set-aside hook:webhook"},
-		"missing":     {state: state{MissingAt: []string{"h2"}}, level: Warning, fact: "gateway of h2", step: "MINIO_NOTIFY"},
-		"unknown":     {state: state{Unknown: true}, level: Warning, fact: "rules in photos", step: "events remove hook:webhook"},
+		"away":           {state: state{Failing: true, LastError: "refused", Backlog: 3}, level: Warning, fact: "fails: refused", step: "events test hook:webhook"},
+		"filling":        {state: state{Backlog: 9, Fill: 0.25}, level: Warning, fact: "25% of its bound", step: "max_backlog"},
+		"nearly full":    {state: state{Failing: true, Backlog: 9, Fill: 0.8}, level: Danger, fact: "80% of its bound", step: "max_backlog"},
+		"losing":         {state: state{Failing: true, Backlog: 9, Fill: 1, Dropped: 2}, level: Danger, fact: "NEW EVENTS ARE LOST", step: "bring the target back"},
+		"has lost":       {state: state{Dropped: 1}, level: Danger, fact: "has lost 1 event,", step: "events acknowledge hook:webhook"},
+		"short of space": {state: state{Backlog: 9, LacksSpace: true}, level: Warning, fact: "little free space", step: "free disk space"},
+		"late":           {state: state{Backlog: 1, AgeSeconds: 7200}, level: Warning, fact: "120 minutes", step: "faster"},
+		"set aside":      {state: state{SetAside: 2}, level: Warning, fact: "refused 2 events", step: "events set-aside hook:webhook"},
+		"missing":        {state: state{MissingAt: []string{"h2"}}, level: Warning, fact: "gateway of h2", step: "MINIO_NOTIFY"},
+		"unknown":        {state: state{Unknown: true}, level: Warning, fact: "rules in photos", step: "events remove hook:webhook"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := eventsWith("webhook", c.state)

@@ -28,6 +28,8 @@ var gauges = []struct {
 		func(t *TargetReport) float64 { return float64(t.BacklogBytes) }},
 	{newDesc("catena_s3_events_backlog_fill_ratio", "The part of its bound that the fullest backlog of a target has reached. At 1, further events are dropped."),
 		func(t *TargetReport) float64 { return t.Fill }},
+	{newDesc("catena_s3_events_backlog_lacks_space", "1 if events wait for a target on disks with little free space, which lowers the bound."),
+		func(t *TargetReport) float64 { return flag(t.LacksSpace) }},
 	{newDesc("catena_s3_events_backlog_age_seconds", "Age of the oldest event that waits for a target, or 0."),
 		func(t *TargetReport) float64 {
 			return flag(!t.Oldest.IsZero()) * max(0, time.Since(t.Oldest).Seconds())

@@ -35,6 +35,8 @@ type TargetReport struct {
 	Backlog, BacklogBytes uint64
 	// Fill is the part of its bound that the fullest backlog has reached, from 0 to 1.
 	Fill float64
+	// LacksSpace is set if events wait on disks with so little space that the bound is about to fall.
+	LacksSpace bool
 	// Oldest is the time of the oldest event in the backlog, or zero.
 	Oldest time.Time
 	// Dropped counts since the last acknowledgement, and Delivered since the start of each gateway.
@@ -181,7 +183,7 @@ func (t *TargetReport) addFeeds(feeds []cluster.FeedBacklog) {
 		b := &feeds[i]
 		t.BacklogBytes += uint64(b.Bytes)
 		t.Dropped += droppedOf(b)
-		t.Fill = max(t.Fill, min(1, b.Fill))
+		t.Fill, t.LacksSpace = max(t.Fill, min(1, b.Fill)), t.LacksSpace || b.LacksSpace
 		if oldest := time.UnixMilli(b.Oldest); b.Rows > 0 && b.Oldest != 0 && (t.Oldest.IsZero() || oldest.Before(t.Oldest)) {
 			t.Oldest = oldest
 		}

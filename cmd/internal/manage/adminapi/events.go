@@ -59,6 +59,7 @@ type TargetState struct {
 	Backlog      int64     `json:"backlog"`                // the events that wait
 	BacklogBytes int64     `json:"backlog_bytes"`          // their size in one copy
 	Fill         float64   `json:"backlog_fill"`           // the fullest part of the backlog, as a share of its bound. At 1, events are dropped
+	LacksSpace   bool      `json:"lacks_space"`            // events wait on disks with little free space, which lowers the bound
 	AgeSeconds   int64     `json:"backlog_age_seconds"`    // the age of the oldest event that waits
 	Dropped      int64     `json:"dropped"`                // the events that were lost since the last acknowledgement
 	SetAside     int64     `json:"set_aside"`              // the events that it has refused, and that are kept
