@@ -196,7 +196,7 @@ func (w *window) run(ctx context.Context) (progress, error) {
 			p.MarkedAt = time.Now().UTC()
 		}
 		if isLast {
-			p.IsPruned = w.Prune
+			p.Released = w.Released
 			p.finish(time.Now().UTC())
 		}
 	})
@@ -256,7 +256,7 @@ func (w *window) scan(ctx context.Context) (isLast bool, err error) {
 
 func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 	w.pass.Keys++
-	if w.Prune && !w.from.IsPruned && w.Target.IsCatena {
+	if w.prunes() {
 		if t := surplusOf(pair); len(t.Removed) > 0 {
 			w.surplus = append(w.surplus, t)
 		}
@@ -276,6 +276,11 @@ func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 	default:
 		w.suspects = append(w.suspects, pair.Key)
 	}
+}
+
+// prunes reports whether the versions that only the target has count as deleted. After a recovery they may be lost here instead.
+func (w *window) prunes() bool {
+	return w.Prune && w.Target.IsCatena && w.from.Gap != "" && w.from.Released == w.Released
 }
 
 func surplusOf(pair plan.Pair) remote.Task {

@@ -112,7 +112,7 @@ func (s *Service) inherit(r *rule.Replication, old *record) {
 		r.Target.IsCatena, r.Target.Features = r.Site != "", rule.Features{}
 		return
 	}
-	r.Created, r.Revision, r.History, r.IsPaused = old.Created, old.Revision, old.History, old.IsPaused
+	r.Created, r.Revision, r.History, r.Released, r.IsPaused = old.Created, old.Revision, old.History, old.Released, old.IsPaused
 	r.Target.IsCatena, r.Target.Features = old.Target.IsCatena || r.Site != "", old.Target.Features
 	if old.err != nil { // nobody knows what has happened since
 		r.Created, r.History = time.Now().UTC(), olderState
@@ -204,7 +204,7 @@ func (s *Service) store(ctx context.Context, wanted rule.Replication, secret str
 		r, isNew = wanted, e == nil
 		if !isNew {
 			if old := decodeRecord(*e); old.err == nil { // the probe has taken a while
-				r.Created, r.Revision, r.History, r.IsPaused = old.Created, old.Revision, old.History, old.IsPaused
+				r.Created, r.Revision, r.History, r.Released, r.IsPaused = old.Created, old.Revision, old.History, old.Released, old.IsPaused
 				if !isSameJSON(r.Rules, old.Rules) || !isSameJSON(r.Target.Features, old.Target.Features) || r.Prune != old.Prune || r.Site != old.Site {
 					r.Revision++
 				}
@@ -290,6 +290,7 @@ func (s *Service) Release(ctx context.Context, bucket, name string) error {
 	return s.change(ctx, &r, func(r *rule.Replication) error {
 		if s.isHeld(r) {
 			r.Revision++ // change rows may be lost too
+			r.Released = r.Revision
 		}
 		r.IsPaused, r.History = false, s.cfg.History()
 		return nil

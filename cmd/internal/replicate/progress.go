@@ -35,9 +35,10 @@ type progress struct {
 	// MarkedAt is when a key was last marked. Such a row is younger than the difference, so it tells nothing about the copy's age.
 	MarkedAt time.Time `json:"marked_at,omitzero"`
 	// Pass is the comparison under way, and Last the one before.
-	Pass     *pass `json:"pass,omitempty"`
-	Last     *pass `json:"last,omitempty"`
-	IsPruned bool  `json:"pruned,omitempty"`
+	Pass *pass `json:"pass,omitempty"`
+	Last *pass `json:"last,omitempty"`
+	// Released is that of the replication when a comparison last ended.
+	Released uint64 `json:"released,omitempty"`
 
 	Copied  adminapi.Tally `json:"copied"`
 	Trouble *trouble       `json:"trouble,omitempty"`
@@ -81,7 +82,6 @@ func (p *progress) adapt(r *rule.Replication, subscriber uint64) {
 		p.Last = nil
 		p.restart(gapFirstCopy, true)
 	case p.Revision < r.Revision:
-		p.IsPruned = p.IsPruned && r.Prune
 		p.restart(gapRevision, true)
 	}
 	p.Subscriber, p.Revision = subscriber, max(p.Revision, r.Revision)

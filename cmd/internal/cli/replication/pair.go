@@ -36,7 +36,8 @@ func pairCommand(env cli.Env) *cobra.Command {
 			"Run the command at the standby, so that the source never sees its admin credentials. The source gets a key that can only\n" +
 			"replicate. The admin credentials of the source are in CATENA_SOURCE_ACCESS_KEY and CATENA_SOURCE_SECRET_KEY, or in the files\n" +
 			"that CATENA_SOURCE_ACCESS_KEY_FILE and CATENA_SOURCE_SECRET_KEY_FILE name. The command does not store them.\n\n" +
-			"To go back after a promotion, run it at the old site. Only the differences are copied. Repeat it to change the address, the\n" +
+			"To go back after a promotion, run it at the old site, after `catena secrets replace admin-credentials` there: the other site\n" +
+			"knows the present ones. Only the differences are copied. Repeat it to change the address, the\n" +
 			"bandwidth or the key. --json prints the source's response to POST /v1/site/pair." + cli.AdminHelp,
 		Example: "  catena replicate pair --from https://site-a.example.com:9001 --to https://site-b.example.com:9000 --keep 30d",
 	}
@@ -147,7 +148,6 @@ func (f *pairFlags) pair(ctx context.Context) (adminapi.Site, error) {
 
 func (f *pairFlags) checkSource(source, own *adminapi.Site) error {
 	client, err := f.admin.Client()
-	isReturning := f.accept.TakeOver || source.Identity.PromotedFrom == own.Identity.ID
 	switch sending := source.Source; {
 	case err != nil:
 		return err
@@ -155,7 +155,7 @@ func (f *pairFlags) checkSource(source, own *adminapi.Site) error {
 		return errors.New("the source does not have this feature yet: run `catena upgrade` there")
 	case source.Identity.ID == own.Identity.ID:
 		return errors.New("--from names this site itself")
-	case client.Secret == f.source.Secret && !isReturning:
+	case client.Secret == f.source.Secret:
 		return errors.New("both sites have the same secret key, so an intruder at one could operate the other: " +
 			"run `catena secrets replace admin-credentials` here")
 	case source.Standby != nil && source.Standby.State != adminapi.SitePromoted:

@@ -66,10 +66,11 @@ type Site struct {
 
 // SiteIdentity tells sites apart. It holds no secret.
 type SiteIdentity struct {
-	ID           string `json:"id"`                      // the id of the cluster
-	FirstAccount string `json:"first_account"`           // the canonical id of its first account
-	AdminKey     string `json:"admin_key"`               // the access key of its admin credentials
-	PromotedFrom string `json:"promoted_from,omitempty"` // the cluster whose standby it was
+	ID           string   `json:"id"`                      // the id of the cluster
+	FirstAccount string   `json:"first_account"`           // the canonical id of its first account
+	AdminKey     string   `json:"admin_key"`               // the access key of its admin credentials
+	RootKeys     []string `json:"root_keys,omitempty"`     // the other access keys of the first account's root
+	PromotedFrom string   `json:"promoted_from,omitempty"` // the cluster whose standby it was
 	// FirstAs is the account of that cluster that has become the first account here.
 	FirstAs string    `json:"first_as,omitempty"`
 	Shared  time.Time `json:"shared,omitzero"` // up to when it has that cluster's writes
@@ -92,17 +93,18 @@ type SourceStatus struct {
 
 // StandbyStatus describes a standby, also after its promotion.
 type StandbyStatus struct {
-	State        string    `json:"state"`                   // `standby`, `promoting` or `promoted`
-	Source       string    `json:"source"`                  // the id of its source
-	KeepSeconds  int64     `json:"keep_seconds"`            // how long it keeps what is replaced or removed
-	Earliest     time.Time `json:"earliest,omitzero"`       // the earliest time for a promotion, if there is one
-	CompleteUpTo time.Time `json:"complete_up_to,omitzero"` // what the source has claimed, by its clock. It is absent during the first copy
-	IsFinal      bool      `json:"final,omitempty"`         // whether the source has handed over, so that no write is missing
-	LastContact  time.Time `json:"last_contact,omitzero"`   // the time of that claim
-	Promoted     time.Time `json:"promoted,omitzero"`       // since when it refuses the source
-	At           time.Time `json:"at,omitzero"`             // the time to which the promotion has returned
-	KeysDisabled bool      `json:"keys_disabled,omitempty"` // whether the promotion has disabled the copied keys
-	Kept         KeptTally `json:"kept"`                    // a KeptTally
+	State           string    `json:"state"`                       // `standby`, `promoting` or `promoted`
+	Source          string    `json:"source"`                      // the id of its source
+	KeepSeconds     int64     `json:"keep_seconds"`                // how long it keeps what is replaced or removed
+	Earliest        time.Time `json:"earliest,omitzero"`           // the earliest time for a promotion, if there is one
+	CompleteUpTo    time.Time `json:"complete_up_to,omitzero"`     // what the source claims, by its clock. It is absent during the first copy of a bucket
+	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"` // the last time that the source has claimed, if it now claims none
+	IsFinal         bool      `json:"final,omitempty"`             // whether the source has handed over, so that no write is missing
+	LastContact     time.Time `json:"last_contact,omitzero"`       // the time of that claim
+	Promoted        time.Time `json:"promoted,omitzero"`           // since when it refuses the source
+	At              time.Time `json:"at,omitzero"`                 // the time to which the promotion has returned
+	KeysDisabled    bool      `json:"keys_disabled,omitempty"`     // whether the promotion has disabled the copied keys
+	Kept            KeptTally `json:"kept"`                        // a KeptTally
 }
 
 // KeptTally counts what a standby keeps.
@@ -138,7 +140,7 @@ type StandbyKeys struct {
 	Pairing   string   `json:"pairing"`         // the id of the pairing
 	AccessKey string   `json:"access_key"`      // the access key
 	SecretKey string   `json:"secret_key"`      // its secret
-	Prune     bool     `json:"prune,omitempty"` // whether the standby has data of its own, which the first comparison must remove
+	Prune     bool     `json:"prune,omitempty"` // whether the standby has data of its own, which the first comparison hides
 	Notes     []string `json:"notes,omitempty"` // what the operator should know
 }
 

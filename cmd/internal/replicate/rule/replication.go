@@ -31,7 +31,8 @@ type Replication struct {
 	Bandwidth int64 `json:"bandwidth,omitempty"`
 	// Site names the standby that this replication serves, if any. The replications of a site share their bandwidth.
 	Site string `json:"site,omitempty"`
-	// Prune makes the first comparison remove the versions that only the target has. Only a standby allows it, because it keeps them.
+	// Prune makes a comparison that closes a gap remove the versions that only the target has, since deletions may have gone unrecorded.
+	// Only a standby allows it, because it keeps them.
 	Prune    bool `json:"prune,omitempty"`
 	IsPaused bool `json:"paused,omitempty"`
 
@@ -45,6 +46,8 @@ type Replication struct {
 	Revision uint64 `json:"revision"`
 	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
 	History string `json:"history,omitempty"`
+	// Released is the revision that has ended the last hold after a recovery. The comparison that follows prunes nothing.
+	Released uint64 `json:"released,omitempty"`
 }
 
 // Target is a bucket at another store.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,6 +44,10 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	if err != nil {
 		return keys, err
 	}
+	unshared, err := s.unsharedIdentities(ctx, in)
+	if err != nil {
+		return keys, err
+	}
 	key, err := s.becomeStandby(ctx, in, user)
 	if err != nil {
 		return keys, err
@@ -51,32 +56,54 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	if in.Keep > time.Duration(q.KeepSeconds)*time.Second {
 		keys.Notes = append(keys.Notes, "The standby keeps versions for "+in.Keep.String()+" as before, because pairing again never shortens that time.")
 	}
-	if in.FirstAs != "" {
-		keys.Notes = append(keys.Notes, "The source may know the standby's admin credentials from the time when that was in use. An intruder could then "+
-			"operate the standby. Replace them there with `catena secrets replace admin-credentials`.")
+	if len(unshared) > 0 {
+		keys.Notes = append(keys.Notes, "The source may lack these, which were created here. They are then removed and NOT kept, so create them again at the source: "+
+			strings.Join(unshared, ", ")+".")
+	}
+	if in.HadData {
+		keys.Notes = append(keys.Notes, "The source's policies and settings of buckets replace those here, which are not kept.")
 	}
 	return keys, nil
 }
 
-// checkSource refuses a source that would endanger this site, and reports whether the site is in use.
+// checkAdmin refuses admin credentials that another site knows. An intruder there could discard what this site keeps.
+func (s *Service) checkAdmin(ctx context.Context, source *adminapi.SiteIdentity) error {
+	exposed, err := exposedRecord.read(ctx, s.own)
+	if err != nil {
+		return err
+	}
+	key := s.cfg.Admin().ID
+	if key == source.AdminKey || slices.Contains(source.RootKeys, key) || exposed != nil && slices.Contains(*exposed, key) {
+		return refuse("the other site has the access key %s of this site's admin credentials, so an intruder there could operate the standby. "+
+			"Run `catena secrets replace admin-credentials` here, with a new access key, and repeat this command with the new pair. "+
+			"Clients keep the old pair, which comes from the source as an ordinary key", key)
+	}
+	return nil
+}
+
+// checkSource refuses a source that would endanger this site, and reports whether the site is in use. Going back skips checks, so the source's
+// word for it counts only if this site has had it as its standby, or the operator consents. Otherwise it is removed from q.
 func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (hasData bool, err error) {
-	isGoingBack := q.Source.PromotedFrom == s.cfg.Site
 	switch {
 	case q.Source.ID == s.cfg.Site:
 		return false, refuse("a site cannot be its own standby")
 	case q.Source.FirstAccount == s.cfg.FirstAccount:
 		return false, refuse("both sites were created with the same cluster secret, so an intruder at one would have the other too: give the standby its own")
-	case q.Source.AdminKey == s.cfg.Admin().ID && !isGoingBack && !q.TakeOver:
-		return false, refuse("both sites have the access key %s in their admin credentials. The source's becomes an ordinary key at the standby, "+
-			"so give the standby others with `catena secrets replace admin-credentials`", q.Source.AdminKey)
 	}
 	out, err := outboundRecord.read(ctx, s.own)
 	if err != nil {
 		return false, err
 	}
+	if out != nil && out.Standby != q.Source.ID || out == nil && !q.TakeOver {
+		q.Source.PromotedFrom = ""
+	}
+	isGoingBack := q.Source.PromotedFrom == s.cfg.Site
 	if out != nil && !isGoingBack {
 		return false, refuse("the site that is to be the standby has a standby of its own at %s, which has not been promoted to this source: "+
 			"check the direction, or run `catena replicate unpair` there", out.Endpoint)
+	}
+	if err := s.checkAdmin(ctx, &q.Source); err != nil {
+		return false, err
 	}
 	in, err := inboundRecord.read(ctx, s.own)
 	if err != nil {
@@ -87,7 +114,8 @@ func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (ha
 	}
 	use, err := s.describeUse(ctx)
 	if err == nil && use != "" && !isGoingBack && !q.TakeOver {
-		err = refuse("the site that is to be the standby has %s. With --take-over it becomes equal to the source, and keeps what it loses by that", use)
+		err = refuse("the site that is to be the standby has %s. With --take-over it becomes equal to the source. "+
+			"It keeps the objects that it loses by that, but not its identities and settings", use)
 	}
 	return use != "" || isGoingBack || q.TakeOver, err
 }
@@ -148,6 +176,11 @@ func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bo
 	case q.TakeOver: // a migration has made this site's first account that of the source
 		in.FirstAs = q.Source.FirstAccount
 	}
+	if old != nil { // only such a site has copies
+		if in.Unshared = old.Unshared; in.Shared.IsZero() {
+			in.Unshared = append(in.Unshared, now())
+		}
+	}
 	return in, nil
 }
 
@@ -156,7 +189,8 @@ func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Enti
 	if err := s.setSite(ctx, iam.Site{IsReadOnly: true, IsStandby: true, Writer: in.Pairing}); err != nil {
 		return key, err
 	}
-	if err := s.forgetStandby(ctx); err != nil {
+	isShared, err := s.sharedBuckets(ctx, in.Shared)
+	if err != nil {
 		return key, err
 	}
 	err = s.eachReplicaChange(ctx, nil, func(rec *tablet.Record) error {
@@ -164,12 +198,21 @@ func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Enti
 			if err := s.freeze(rec, in.Pairing); err != nil {
 				return err
 			}
-			m.Shared = in.Shared.UnixMilli() - 1
+			switch {
+			case m.State == tablet.ReplicaDeleted: // no source has it, so its only copies stay such
+			case isShared[rec.ID]:
+				m.Shared = in.Shared.UnixMilli() - 1
+			default:
+				m.Shared = nothingShared
+			}
 		}
 		rec.Migration.Keep = in.Keep.Milliseconds()
 		return nil
 	})
 	if err != nil {
+		return key, err
+	}
+	if err := s.forgetStandby(ctx); err != nil { // only now, because a repetition needs the pending changes
 		return key, err
 	}
 	err = s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) (err error) {

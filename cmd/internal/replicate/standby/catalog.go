@@ -112,8 +112,21 @@ func (b *bucket) isValid() bool {
 	return route.ValidBucketName(b.Name) == nil && b.Created != 0 && b.Owner != ""
 }
 
-// readCatalog returns the catalog of this site.
-func (s *Service) readCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record) (catalog, error) {
+// addBucket leaves out the largest settings until the item fits, so that one bucket cannot hold up the whole catalog.
+func (c catalog) addBucket(b *bucket, found *problems) error {
+	bySize := func(x, y string) int { return len(b.Settings[x]) - len(b.Settings[y]) }
+	for {
+		if err := c.add(bucketItem+b.Name, b); err != nil || len(c[bucketItem+b.Name]) <= maxItem || len(b.Settings) == 0 {
+			return err
+		}
+		largest := slices.MaxFunc(slices.Sorted(maps.Keys(b.Settings)), bySize)
+		found.add("bucket %s: the standby lacks its setting %q, which is too large with %d bytes: shorten or remove it", b.Name, largest, len(b.Settings[largest]))
+		delete(b.Settings, largest)
+	}
+}
+
+// readCatalog returns the catalog of this site, which has its admin credentials unless out withholds them.
+func (s *Service) readCatalog(ctx context.Context, out *outbound, admin iam.Key, records map[string]tablet.Record, found *problems) (catalog, error) {
 	c := catalog{}
 	snapshot, err := s.cfg.Directory.Latest(ctx) // an account is older than its buckets, so this follows the records
 	if err != nil {
@@ -127,7 +140,6 @@ func (s *Service) readCatalog(ctx context.Context, out *outbound, records map[st
 		case isFirst && out.WithholdsFirst:
 			e.Entity.Keys, e.Secrets = nil, nil
 		case isFirst && e.Kind == iam.KindAccount:
-			admin := s.cfg.Admin()
 			e.Entity.Keys = append(e.Entity.Keys, iam.AccessKey{ID: admin.ID, Created: e.Entity.Created, Active: true})
 			e.Secrets[admin.ID] = admin.Secret
 		}
@@ -150,7 +162,7 @@ func (s *Service) readCatalog(ctx context.Context, out *outbound, records map[st
 		if err != nil {
 			return nil, fmt.Errorf("bucket %s: %w", name, err)
 		}
-		if err := c.add(bucketItem+name, b); err != nil {
+		if err := c.addBucket(b, found); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -169,6 +170,15 @@ func (s *Service) trimHistory(ctx context.Context, horizon time.Time) error {
 
 // addClaim records the newest claim of the source.
 func (s *Service) addClaim(ctx context.Context, c claim) error {
+	if c.CompleteUpTo.IsZero() {
+		old, err := claimRecord.read(ctx, s.own)
+		if IsTemporary(err) { // a damaged record is replaced
+			return err
+		}
+		if old != nil && old.Pairing == c.Pairing {
+			c.WasCompleteUpTo = cmp.Or(old.CompleteUpTo, old.WasCompleteUpTo)
+		}
+	}
 	if err := claimRecord.write(ctx, s.received, &c); err != nil {
 		return err
 	}

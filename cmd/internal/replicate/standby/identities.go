@@ -193,9 +193,25 @@ func (a *applier) disableKeys(ctx context.Context) error {
 		if !a.isFollowed(account.ID) {
 			continue
 		}
-		if err := a.update(ctx, func(tx *iam.Tx) error { return tx.DisableAccountKeys(account.ID) }); err != nil {
+		if err := a.update(ctx, func(tx *iam.Tx) error { return a.disableAccount(tx, account.ID) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// disableAccount spares the key of the pairing. All that it can still do is learn of the promotion, which makes the old site read-only.
+func (a *applier) disableAccount(tx *iam.Tx, account string) error {
+	if err := tx.DisableAccountKeys(account); err != nil {
+		return err
+	}
+	user := tx.ByID(a.in.User)
+	if user == nil || user.Account != account || !isPairingUser(user) {
+		return nil
+	}
+	user = user.Clone()
+	for i := range user.Keys {
+		user.Keys[i].Generation = tx.Generation(account)
+	}
+	return tx.Put(user)
 }

@@ -26,6 +26,8 @@ type inbound struct {
 	// HadData is set if the site was in use before, and Shared is up to when the source has its writes.
 	HadData bool      `json:"had_data,omitempty"`
 	Shared  time.Time `json:"shared,omitzero"`
+	// Unshared has the times at which the site became a standby without knowing what its source has. Later pairings inherit them.
+	Unshared []time.Time `json:"unshared,omitempty"`
 	// Since is when the first whole catalog had arrived, or when the operator last discarded what was kept.
 	Since time.Time `json:"since,omitzero"`
 
@@ -67,7 +69,6 @@ type outbound struct {
 	CA        string `json:"ca,omitempty"`
 	AccessKey string `json:"access_key"`
 	Bandwidth int64  `json:"bandwidth,omitempty"`
-	Prune     bool   `json:"prune,omitempty"`
 	// WithholdsFirst keeps the keys and users of the first account from the site whose standby this one was. An intruder there
 	// could otherwise operate this site when it is the standby again.
 	WithholdsFirst bool `json:"withholds_first,omitempty"`
@@ -84,6 +85,8 @@ type claim struct {
 	Received     time.Time `json:"received"`
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	IsFinal      bool      `json:"final,omitempty"`
+	// WasCompleteUpTo is the last CompleteUpTo of the pairing, if this one is zero.
+	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"`
 }
 
 // siteSpace is the namespace of the single records.
@@ -98,6 +101,8 @@ const (
 	claimRecord    record[claim]                 = "claim"
 	sentRecord     record[adminapi.SourceStatus] = "sent"
 	tallyRecord    record[adminapi.KeptTally]    = "tally"
+	// exposedRecord has the access keys of all admin credentials that this site has sent to a standby.
+	exposedRecord record[[]string] = "exposed"
 	// roomRecord is never read. Writing it shows that the store is not full.
 	roomRecord record[time.Time] = "room"
 	// keyRecord has the secret of outbound.AccessKey.

@@ -13,20 +13,37 @@ import (
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/replicate/replica"
 	"catena/s3api/edge"
+	"catena/s3api/iam"
 	"catena/s3api/objects"
 )
 
 // This file serves the calls about one replica.
 
-// The source of a single replica has one of these prefixes, so that a caller cannot name that of a pairing.
+// The source of a single replica has one of these prefixes, so that a caller cannot name that of a pairing. The id of the caller
+// that has opened it follows, then a space, and then the source that it has named.
 const (
 	singleSource = "bucket "
 	// startingSource marks a bucket that nobody can write to, until it has proved empty.
 	startingSource = "starting "
 )
 
-func isSingle(m tablet.Migration) bool {
-	return m.IsReplication && strings.HasPrefix(m.Source, singleSource)
+func (c *call) newSource(prefix string) string {
+	return prefix + c.caller.Entity.ID + " " + c.Bucket.Source
+}
+
+// ownSource returns the source that a single replica was opened for, and whether the caller may use it. Only the same user or role
+// may, and the root, which has all rights anyway.
+func (c *call) ownSource(m tablet.Migration, prefix string) (source string, isOwn bool) {
+	rest, hasPrefix := strings.CutPrefix(m.Source, prefix)
+	opener, source, _ := strings.Cut(rest, " ")
+	caller := c.caller.Entity
+	return source, m.IsReplication && hasPrefix && (opener == caller.ID || caller.ID == iam.AccountID(c.cfg.FirstAccount))
+}
+
+// isFrom reports whether a single replica is that of the caller and its source.
+func (c *call) isFrom(m tablet.Migration, prefix string) bool {
+	source, isOwn := c.ownSource(m, prefix)
+	return isOwn && source == c.Bucket.Source
 }
 
 func (c *call) versioning() (tablet.Versioning, tablet.BucketLock) {
@@ -40,11 +57,12 @@ func (c *call) record(ctx context.Context) (*tablet.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	_, isOwn := c.ownSource(rec.Migration, singleSource)
 	switch m := rec.Migration; {
 	case c.in != nil && m.Source != c.in.Pairing:
 		return nil, cmp.Or(c.checkPairing(ctx), conflict("MigrationOtherData", "The standby has a bucket of its own with this name."))
-	case c.in == nil && !isSingle(m):
-		return nil, conflict("NoSuchMigration", "The bucket is not a replica.")
+	case c.in == nil && !isOwn:
+		return nil, conflict("NoSuchMigration", "The bucket is not a replica, or that of another user.")
 	case m.State != tablet.ReplicaFollowing:
 		return nil, errPromoted()
 	}
@@ -68,12 +86,12 @@ func (c *call) check(ctx context.Context) error {
 // checkSingle returns an error unless a bucket is or can become the replica of the call's source.
 func (c *call) checkSingle(ctx context.Context, rec *tablet.Record) error {
 	switch m := rec.Migration; {
-	case m.Source == singleSource+c.Bucket.Source && m.State == tablet.ReplicaFollowing, m.Source == startingSource+c.Bucket.Source && m.IsReplica():
+	case c.isFrom(m, singleSource) && m.State == tablet.ReplicaFollowing, c.isFrom(m, startingSource) && m.IsReplica():
 		return nil
-	case m.Source == singleSource+c.Bucket.Source && m.IsReplication:
+	case c.isFrom(m, singleSource) && m.IsReplication:
 		return errPromoted()
 	case m.IsUnfinished():
-		return conflict("MigrationOtherSource", "The bucket is a copy of another source.")
+		return conflict("MigrationOtherSource", "The bucket is a copy of another source, or another user has begun it.")
 	case c.Bucket.Source == replica.SourceOf(rec.Name, rec.Created): // it has no subscriber yet while its first target is probed
 		return conflict("MigrationOtherData", "The target is the bucket itself, so the copies would form a loop.")
 	case slices.ContainsFunc(rec.Subscribers, func(s tablet.Subscriber) bool { return s.IsReplica }):
@@ -120,14 +138,14 @@ func (c *call) openSingle(ctx context.Context) error {
 	switch {
 	case objects.KindOf(err) == objects.KindNoSuchBucket:
 		err = c.createSingle(ctx)
-	case err == nil && (rec.Migration.Source != singleSource+c.Bucket.Source || !rec.Migration.IsReplica()):
+	case err == nil && (!c.isFrom(rec.Migration, singleSource) || !rec.Migration.IsReplica()):
 		err = c.takeBucket(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	return c.cfg.Backend.ChangeReplica(ctx, name, func(rec *tablet.Record) error {
-		if m := rec.Migration; m.Source != singleSource+c.Bucket.Source || !m.IsReplica() {
+		if m := rec.Migration; !c.isFrom(m, singleSource) || !m.IsReplica() {
 			return errBehind("The bucket has changed. Please try again.")
 		}
 		c.reply.Run = rec.Migration.Run
@@ -139,7 +157,7 @@ func (c *call) openSingle(ctx context.Context) error {
 func (c *call) createSingle(ctx context.Context) error {
 	defer c.cfg.Authorizer.Forget(c.Bucket.Name)
 	rec := tablet.Record{Name: c.Bucket.Name, Owner: c.req.Principal.ID}
-	if err := c.freeze(&rec, singleSource+c.Bucket.Source); err != nil {
+	if err := c.freeze(&rec, c.newSource(singleSource)); err != nil {
 		return err
 	}
 	if err := c.cfg.Backend.CreateReplica(ctx, rec); objects.KindOf(err) != objects.KindBucketExists {
@@ -150,12 +168,11 @@ func (c *call) createSingle(ctx context.Context) error {
 
 // takeBucket makes an empty bucket a replica. It checks again once nobody can write, and opens the bucket if a client was faster.
 func (c *call) takeBucket(ctx context.Context) error {
-	starting := startingSource + c.Bucket.Source
 	err := c.cfg.Backend.ChangeReplica(ctx, c.Bucket.Name, func(rec *tablet.Record) error {
 		if err := c.checkSingle(ctx, rec); err != nil || rec.Migration.IsReplica() {
 			return err
 		}
-		return c.freeze(rec, starting)
+		return c.freeze(rec, c.newSource(startingSource))
 	})
 	if err != nil {
 		return err
@@ -166,11 +183,11 @@ func (c *call) takeBucket(ctx context.Context) error {
 	}
 	return c.cfg.Backend.ChangeReplica(ctx, c.Bucket.Name, func(rec *tablet.Record) error {
 		switch m := &rec.Migration; {
-		case m.Source != starting || !m.IsReplica(): // another request has decided
+		case !c.isFrom(*m, startingSource) || !m.IsReplica(): // another request has decided
 		case used != nil:
 			m.State = tablet.MigrationFinished
 		default:
-			m.Source, m.Keep = singleSource+c.Bucket.Source, 0
+			m.Source, m.Keep = c.newSource(singleSource), 0
 		}
 		return nil
 	})

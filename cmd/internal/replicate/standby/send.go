@@ -183,8 +183,8 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	if isHeld {
 		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`")
 	} else {
-		err = x.sendCatalog(ctx, out, records) // first, so that the standby has a bucket before its versions come
-		found = slices.Clone(x.refused)
+		err = x.sendCatalog(ctx, out, records, &found) // first, so that the standby has a bucket before its versions come
+		found = append(found, x.refused...)
 	}
 	err = errors.Join(err, x.followBuckets(ctx, out, all, records, &found))
 	if status.Problems = found; err != nil || len(found) > 0 {
@@ -244,7 +244,7 @@ func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Re
 			continue
 		}
 		r := rule.Replication{
-			Bucket: name, Site: out.Pairing, Prune: out.Prune, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
+			Bucket: name, Site: out.Pairing, Prune: true, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
 			Target: rule.Target{Endpoint: out.Endpoint, Bucket: name, AccessKey: out.AccessKey, CA: out.CA},
 		}
 		if err := x.putReplication(ctx, r, all); err != nil {
@@ -272,8 +272,9 @@ func (x *sender) putReplication(ctx context.Context, r rule.Replication, all []r
 }
 
 // sendCatalog sends the items that the standby lacks, and has it put them into effect.
-func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record) error {
-	c, err := x.readCatalog(ctx, out, records)
+func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record, found *problems) error {
+	admin := x.cfg.Admin()
+	c, err := x.readCatalog(ctx, out, admin, records, found)
 	if err != nil {
 		return err
 	}
@@ -289,6 +290,11 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[str
 	reply, err := x.client.Call(ctx, replica.OpDigests, replica.Call{})
 	if err != nil {
 		return err
+	}
+	if !out.WithholdsFirst { // only now, because a promoted standby gets nothing more
+		if err := x.noteExposed(ctx, admin.ID); err != nil {
+			return err
+		}
 	}
 	for name, digest := range reply.Digests {
 		if digests[name] == digest {
@@ -309,6 +315,20 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[str
 	}
 	x.applied, x.appliedAt, x.refused = total, time.Now(), refused
 	return nil
+}
+
+// noteExposed records an access key of the admin credentials, before another site gets its secret.
+func (x *sender) noteExposed(ctx context.Context, accessKey string) error {
+	_, err := exposedRecord.update(ctx, x.own, func(keys *[]string) (*[]string, error) {
+		if keys == nil {
+			keys = new([]string)
+		}
+		if !slices.Contains(*keys, accessKey) {
+			*keys = append(*keys, accessKey)
+		}
+		return keys, nil
+	})
+	return err
 }
 
 func (x *sender) sendItems(ctx context.Context, items catalog) error {

@@ -53,7 +53,7 @@ func (s *Service) Pair(ctx context.Context, q adminapi.Pairing) error {
 	}
 	next := outbound{
 		State: adminapi.SiteSending, Pairing: q.Keys.Pairing, Standby: q.Keys.Standby, Endpoint: endpoint, CA: q.CA, AccessKey: q.Keys.AccessKey,
-		Bandwidth: q.Bandwidth, Prune: q.Keys.Prune, WithholdsFirst: in != nil && in.Source == q.Keys.Standby && in.FirstAs == "",
+		Bandwidth: q.Bandwidth, WithholdsFirst: in != nil && in.Source == q.Keys.Standby && in.FirstAs == "",
 	}
 	if err := probe(ctx, &next, q.Keys.SecretKey); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/iam"
 )
 
 // Status describes this site. It reads a few records, and does not contact the other site.
@@ -16,6 +17,13 @@ func (s *Service) Status(ctx context.Context) (site adminapi.Site, err error) {
 	in, err := inboundRecord.read(ctx, s.own)
 	if err != nil {
 		return site, err
+	}
+	snapshot, err := s.cfg.Directory.Latest(ctx)
+	if err != nil {
+		return site, err
+	}
+	for _, k := range snapshot.ByID(iam.AccountID(s.cfg.FirstAccount)).Keys {
+		site.Identity.RootKeys = append(site.Identity.RootKeys, k.ID)
 	}
 	if in != nil && in.State == adminapi.SitePromoted {
 		site.Identity.PromotedFrom, site.Identity.FirstAs, site.Identity.Shared = in.Source, in.FirstAs, in.Claim.CompleteUpTo
@@ -41,7 +49,7 @@ func (s *Service) standbyStatus(ctx context.Context) (*adminapi.StandbyStatus, e
 	}
 	st := &adminapi.StandbyStatus{
 		State: in.State, Source: in.Source, KeepSeconds: int64(in.Keep / time.Second), Earliest: in.earliest(),
-		CompleteUpTo: last.CompleteUpTo, IsFinal: last.IsFinal, LastContact: last.Received,
+		CompleteUpTo: last.CompleteUpTo, WasCompleteUpTo: last.WasCompleteUpTo, IsFinal: last.IsFinal, LastContact: last.Received,
 		Promoted: in.Fenced, At: in.At, KeysDisabled: in.DisableKeys,
 	}
 	tally, err := tallyRecord.read(ctx, s.own)

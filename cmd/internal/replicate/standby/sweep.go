@@ -78,11 +78,11 @@ func (s *Service) sweepBucket(ctx context.Context, in *inbound, name string, m t
 			return err
 		}
 	}
-	left, err := s.dropExpired(ctx, name, tally)
+	left, err := s.dropExpired(ctx, in, name, tally)
 	if err != nil || m.State != tablet.ReplicaDeleted {
 		return err
 	}
-	contents, err := s.countDeleted(ctx, name, m)
+	contents, err := s.countDeleted(ctx, in, name, m)
 	if err != nil {
 		return err
 	}
@@ -105,13 +105,14 @@ func count(tally *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {
 }
 
 // dropExpired returns the number of kept rows whose time is not over. The head decides with its own clocks.
-func (s *Service) dropExpired(ctx context.Context, bucket string, tally *adminapi.KeptTally) (left int, err error) {
+func (s *Service) dropExpired(ctx context.Context, in *inbound, bucket string, tally *adminapi.KeptTally) (left int, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for it, err := range s.cfg.Backend.KeptRows(ctx, bucket, "", tablet.KeptID{}) {
 		if err != nil {
 			return left, errors.Join(g.Wait(), err)
 		}
+		in.markOnlyCopy(&it.Row)
 		if t := it.Row.Trace; t.IsOnlyCopy || t.Expires > now().UnixMilli() {
 			left++
 			if !t.IsNote {
@@ -131,12 +132,12 @@ func (s *Service) dropExpired(ctx context.Context, bucket string, tally *adminap
 }
 
 // countDeleted counts the versions of a deleted bucket.
-func (s *Service) countDeleted(ctx context.Context, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
+func (s *Service) countDeleted(ctx context.Context, in *inbound, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
 	for it, err := range s.cfg.Backend.VersionRows(ctx, name) {
 		if err != nil {
 			return tally, err
 		}
-		count(&tally, &it.Row, !it.Row.Trace.IsCopy && it.Row.Modified > m.Shared)
+		count(&tally, &it.Row, !it.Row.Trace.IsCopy && it.Row.Modified > m.Shared || in.isStranded(&it.Row, m.Finished))
 	}
 	return tally, nil
 }

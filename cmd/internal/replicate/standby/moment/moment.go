@@ -2,19 +2,34 @@ package moment
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"catena/chain/tablet"
 )
 
-// Key collects the rows of one key. It holds only those kept rows that the plan needs.
+// Key collects the rows of one key. It holds only the rows of its time whole, because an intruder chooses the size of later ones.
 type Key struct {
 	at   int64
-	live []*tablet.Object
+	live []liveVersion
 	// wanted has the state of each version at the time, and holders the kept rows with the bytes of those, both by birth.
 	wanted  map[uint64]*tablet.Object
 	holders map[uint64]tablet.KeptID
+}
+
+// liveVersion is what a plan needs of a version that exists now.
+type liveVersion struct {
+	id         string
+	rev, birth uint64
+	state      [sha256.Size]byte
+}
+
+// stateOf returns a digest of what can change in a version.
+func stateOf(o *tablet.Object) [sha256.Size]byte {
+	return sha256.Sum256(fmt.Appendf(nil, "%q %#v %q", o.Meta.Tags, o.Meta.Lock, o.Meta.ACL))
 }
 
 // NewKey returns a Key for a tablet time.
@@ -24,7 +39,7 @@ func NewKey(at int64) *Key {
 
 // AddLive adds a current or version row.
 func (k *Key) AddLive(o *tablet.Object) {
-	k.live = append(k.live, o)
+	k.live = append(k.live, liveVersion{id: strings.Clone(o.VersionID), rev: o.Rev, birth: o.Birth(), state: stateOf(o)})
 	if o.Trace.Since <= k.at {
 		k.wanted[o.Birth()] = o
 	}
@@ -55,14 +70,15 @@ func byRev(a, b *tablet.Object) int { return cmp.Compare(a.Rev, b.Rev) }
 
 // Plan returns the steps. The oldest versions stay in place as far as they are right, and all others become the newest in turn.
 func (k *Key) Plan() (p Plan) {
-	var staying []*tablet.Object
+	var staying []liveVersion
 	isLive := map[uint64]bool{}
-	for _, o := range slices.SortedFunc(slices.Values(k.live), byRev) {
-		if k.wanted[o.Birth()] == nil {
-			p.Remove = append(p.Remove, o.VersionID)
+	slices.SortFunc(k.live, func(a, b liveVersion) int { return cmp.Compare(a.rev, b.rev) })
+	for _, v := range k.live {
+		if k.wanted[v.birth] == nil {
+			p.Remove = append(p.Remove, v.id)
 			continue
 		}
-		staying, isLive[o.Birth()] = append(staying, o), true
+		staying, isLive[v.birth] = append(staying, v), true
 	}
 	for _, o := range slices.SortedFunc(maps.Values(k.wanted), byRev) {
 		holder, isKept := k.holders[o.Birth()]
@@ -72,7 +88,7 @@ func (k *Key) Plan() (p Plan) {
 		}
 		p.NeedsVersioning = p.NeedsVersioning || o.VersionID != tablet.NullVersion || o.DeleteMarker
 		p.NeedsLock = p.NeedsLock || o.Meta.Lock != tablet.Lock{}
-		if len(p.Reinstate) == 0 && len(staying) > 0 && isSameState(staying[0], o) {
+		if len(p.Reinstate) == 0 && len(staying) > 0 && staying[0].birth == o.Birth() && staying[0].state == stateOf(o) {
 			staying = staying[1:]
 			continue
 		}
@@ -81,8 +97,4 @@ func (k *Key) Plan() (p Plan) {
 		})
 	}
 	return p
-}
-
-func isSameState(a, b *tablet.Object) bool {
-	return a.Birth() == b.Birth() && slices.Equal(a.Meta.Tags, b.Meta.Tags) && a.Meta.Lock == b.Meta.Lock && a.Meta.ACL == b.Meta.ACL
 }

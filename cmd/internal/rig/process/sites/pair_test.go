@@ -203,10 +203,12 @@ func TestAPlannedSwitchLosesNoWrite(t *testing.T) {
 	a.run("replicate handover --cancel")
 	require.NotContains(t, b.run("replicate site"), "no write is missing")
 
-	switchUnderLoad(a, b, a.admin(), "there")
+	clients := a.admin()
+	switchUnderLoad(a, b, clients, "there")
 	a.refuses("promoted", "replicate handover --cancel")
+	a.replaceAdmin()
 	a.follow(b, "")
-	switchUnderLoad(b, a, a.admin(), "back")
+	switchUnderLoad(b, a, clients, "back")
 
 	// The first site has never learned the admin credentials of the second.
 	b.follow(a, "")
@@ -235,6 +237,9 @@ func TestGoingBackKeepsWritesThatNeverLeft(t *testing.T) {
 	user := b.newKeys("user add newcomer --policy readonly --bucket plain --account " + copiedRoot(b))
 
 	a.restart()
+	command, env := a.pairing(b, "")
+	a.refuses("secrets replace admin-credentials", command, env...)
+	a.replaceAdmin()
 	a.follow(b, "")
 	a.awaitCopy()
 	require.Equal(t, atB.describe(), atA.describe())
@@ -308,6 +313,7 @@ func TestTheWayBackAfterAMigration(t *testing.T) {
 	next.run("migrate finish --to "+next.Endpoint(), from...)
 	next.client(backup).put("plain", "new", "after the migration")
 
+	old.replaceAdmin()
 	old.follow(next, "--take-over")
 	old.awaitCopy()
 	require.Empty(t, old.kept("").Buckets)

@@ -106,6 +106,14 @@ func (s *site) newKeys(command string) keys {
 	return keys{found[1], found[2]}
 }
 
+// replaceAdmin replaces the admin credentials, as going back demands.
+func (s *site) replaceAdmin() {
+	s.t.Helper()
+	found := regexp.MustCompile(`ACCESS_KEY\w*='?([^\s']+)'?\s+export \w*SECRET\w*='?([^\s']+)`).FindStringSubmatch(s.run("secrets replace admin-credentials"))
+	require.NotNil(s.t, found)
+	s.AccessKey, s.SecretKey = found[1], found[2]
+}
+
 // pairing returns the command and the variables that make s the standby of source.
 func (s *site) pairing(source *site, flags string) (command string, env []string) {
 	return fmt.Sprintf("replicate pair --from %s --to %s %s", source.Admin, s.Endpoint(), flags),
