@@ -1,7 +1,9 @@
 package standby
 
 import (
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +25,14 @@ func TestGoingBackKeepsOldDatesThatNeverLeft(t *testing.T) {
 	a.fill("restored")
 	b.follow(a)
 	b.awaitCopy(a)
+	a.sendUntil(func() bool {
+		isShared, err := a.sharedBuckets(t.Context(), now())
+		require.NoError(t, err)
+		return len(isShared) == 2 && !slices.Contains(slices.Collect(maps.Values(isShared)), false)
+	})
 	b.promote(adminapi.PromoteRequest{})
-	b.remove("data", "deleted")
+	_, err := b.cfg.Backend.Delete(t.Context(), objects.Delete{Bucket: "data", Key: "deleted"})
+	require.NoError(t, err)
 	a.put("data", "late")
 	require.NoError(t, a.cfg.Backend.Revive(t.Context(), objects.Revive{Bucket: "data", Key: "old", Version: tablet.NullVersion, Into: "restored"}))
 	a.goBack(b)
