@@ -243,6 +243,8 @@ func TestTheProbeRefusesWhatCannotWork(t *testing.T) {
 	}
 	r := w.replication(rule.Rule{Deletes: true})
 	requireRefusal(r, "a wrong secret", "SignatureDoesNotMatch")
+	w.refuseIf(http.StatusForbidden, "AccessDenied", func(r *http.Request) bool { return r.URL.Query().Has("list-type") })
+	requireRefusal(r, s3test.SecretKey, "s3:ListBucket") // while the bucket is missing
 	for right, matches := range map[string]func(*http.Request) bool{
 		"s3:PutObject)":         isPut,
 		"s3:PutObjectRetention": func(r *http.Request) bool { return r.Header.Get("X-Amz-Object-Lock-Mode") != "" },

@@ -83,6 +83,9 @@ func (s *Store) readState(ctx context.Context, from objects.Bucket) error {
 	header, err := s.send(ctx, source.Request{Query: url.Values{"versioning": {""}}}, &versions)
 	if isRefusal(err) { // only a listing tells wrong keys from a missing right or feature
 		header, err = s.send(ctx, source.Request{Query: url.Values{"list-type": {"2"}, "max-keys": {"1"}, "prefix": {s.rules.Prefix()}}}, nil)
+		if err != nil && source.AsError(err).Code == "AccessDenied" {
+			return fmt.Errorf("%w (s3:ListBucket)", err)
+		}
 	}
 	if err != nil {
 		return err
