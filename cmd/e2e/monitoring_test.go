@@ -100,8 +100,8 @@ func dashboardQueries(t *testing.T) (queries []string) {
 	return queries
 }
 
-// rareMetric matches the metrics that have no series without TLS, or before their first event.
-var rareMetric = regexp.MustCompile(`tls_certificate|s3_aborted_responses|s3_overload|transport_(dropped|failures)`)
+// rareMetric matches the metrics that have no series without TLS or replication, or before their first event.
+var rareMetric = regexp.MustCompile(`tls_certificate|s3_aborted_responses|s3_overload|transport_(dropped|failures)|s3_replication_`)
 
 func TestPrometheusSeesALostDisk(t *testing.T) {
 	longtest.Skip(t)

@@ -82,6 +82,9 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		return err
 	}
 	sites := g.newStandby(directory, api.Authorizer())
+	if err := g.srv.Metrics.Register(sites.Collector()); err != nil {
+		return err
+	}
 	g.srv.Access.Store(&operator.Access{
 		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites,
 	})

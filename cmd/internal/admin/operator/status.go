@@ -56,6 +56,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	o.addMigrations(ctx, &out)
 	o.addUploads(ctx, &out)
 	o.addEvents(&out)
+	o.addReplication(ctx, &out)
 	out.Notable = o.notableTablets(ctx, st.Notable)
 	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
 	status.OmitOldDiskRemedy(&out)

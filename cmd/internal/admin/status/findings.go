@@ -115,6 +115,7 @@ func Problems(st adminapi.Status) []Finding {
 		masters = Danger
 	}
 	out := slices.Concat(section(printBrokenLinks).findings(st, Danger), section(printMasterProblems).findings(st, masters), Advice(st.Stores), TargetFindings(st.Events))
+	out = append(out, ReplicationFindings(st.Replication)...)
 	for _, s := range problemSections {
 		out = append(out, s.write.findings(st, s.level)...)
 	}

@@ -57,6 +57,7 @@ func printSections(b *strings.Builder, st adminapi.Status, all bool) {
 	printUploadError(b, st)
 	printMigrations(b, st)
 	printEvents(b, st)
+	printReplication(b, st)
 	printPlan(b, st)
 	if st.Paused && CopiesIn(st).Stopped == 0 { // otherwise the summary says so
 		b.WriteString(PausedNote)

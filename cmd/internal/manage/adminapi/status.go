@@ -98,6 +98,8 @@ type Status struct {
 	Migrations []Migration `json:"migrations,omitempty"`
 	// Events is omitted if there is no target. Only a gateway reports it, and its counts are some seconds old.
 	Events *Events `json:"events,omitempty"`
+	// Replication is omitted if the cluster has no copies elsewhere, and has never been a standby. Only a gateway reports it.
+	Replication *ReplicationOverview `json:"replication,omitempty"`
 	// CopySeconds is the estimated time until all planned copies are complete: repairs, drains and moves for balance. Omitted if there are none,
 	// and if they are stalled.
 	CopySeconds int64    `json:"copy_seconds_left,omitempty"`

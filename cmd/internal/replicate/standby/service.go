@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"catena/cmd/internal/events/registry"
@@ -51,6 +52,8 @@ type Service struct {
 	lifetime context.Context
 	stop     context.CancelFunc
 	workers  sync.WaitGroup
+	// observed is the result of LastStatus.
+	observed atomic.Pointer[adminapi.Site]
 
 	// receiving serializes the changes of the catalog that this gateway receives. It guards the next two fields.
 	receiving sync.Mutex
@@ -87,6 +90,7 @@ func (r withoutReserve) CommitRecordsInReserve(ctx context.Context, expect objec
 func (s *Service) Run(ctx context.Context) {
 	s.workers.Go(func() { s.runSender(ctx) })
 	s.workers.Go(func() { s.runSweeper(ctx) })
+	s.workers.Go(func() { s.runObserver(ctx) })
 	<-ctx.Done()
 	s.mu.Lock() // no promotion begins afterwards
 	s.stop()

@@ -1,0 +1,170 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+const (
+	// A copy needs attention from the age lateCopy on, and a site that has not reported from longSilence on. The alerts have about the same figures.
+	lateCopy    = time.Hour
+	longSilence = 10 * time.Minute
+	// maxCopyFindings bounds the paragraphs about single buckets, of which a site can have thousands.
+	maxCopyFindings = 10
+)
+
+// CopyCondition returns the urgency of a replication's state, and a word for it.
+func CopyCondition(r adminapi.ReplicationStatus, now time.Time) (Level, string) {
+	isLate := isOlder(r.CopiedUpTo, lateCopy, now)
+	switch r.State {
+	case adminapi.ReplicationCurrent:
+		if isLate {
+			return Warning, "behind"
+		}
+		return Good, r.State
+	case adminapi.ReplicationCopying, adminapi.ReplicationInactive:
+		return Notice, r.State
+	case adminapi.ReplicationPaused:
+		if !isLate {
+			return Notice, r.State
+		}
+	}
+	return Warning, r.State
+}
+
+// isOlder reports whether a time is known, and has at least an age.
+func isOlder(t time.Time, age time.Duration, now time.Time) bool {
+	return !t.IsZero() && now.Sub(t) >= age
+}
+
+// momentText rounds down, so that it never claims a later time.
+func momentText(t, now time.Time) string {
+	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(time.RFC3339), phrase.AboutTime(int64(now.Sub(t).Seconds())))
+}
+
+func completeText(upTo, now time.Time) string {
+	if upTo.IsZero() {
+		return "not known to be complete"
+	}
+	return "complete up to " + momentText(upTo, now)
+}
+
+func countChanges(n int64) string { return phrase.CountText(n, "change", "changes") }
+
+func nextStep(level Level, title, step string, facts ...string) Finding {
+	return Finding{Level: level, Title: title, Lines: append(slices.Clone(facts), "next: "+step)}
+}
+
+// ReplicationFindings returns a paragraph for each problem of the site and its copies, the most urgent first.
+func ReplicationFindings(o *adminapi.ReplicationOverview) (out []Finding) {
+	if o == nil {
+		return nil
+	}
+	if o.IsStale {
+		out = append(out, nextStep(Notice, "the state of this site's pairing cannot be read now, so an earlier one is shown", "`catena replicate site` has the error"))
+	}
+	if o.Standby != nil {
+		out = append(out, standbyFindings(o.Standby, o.Time)...)
+	}
+	if o.Source != nil {
+		out = append(out, sourceFindings(o)...)
+	}
+	var buckets []Finding
+	for _, r := range o.Buckets {
+		if f, ok := copyFinding(r, o.Time); ok && !isExplainedBySite(r, o.Source) {
+			buckets = append(buckets, f)
+		}
+	}
+	byUrgency := func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) }
+	slices.SortStableFunc(buckets, byUrgency)
+	if more := len(buckets) - maxCopyFindings; more > 1 {
+		rest := nextStep(buckets[maxCopyFindings].Level, fmt.Sprintf("%d more copies need attention", more), "`catena replicate status` shows all")
+		buckets = append(buckets[:maxCopyFindings], rest)
+	}
+	out = append(out, buckets...)
+	slices.SortStableFunc(out, byUrgency)
+	return out
+}
+
+// isExplainedBySite reports whether the finding about the whole site has the cause of a bucket's problem.
+func isExplainedBySite(r adminapi.ReplicationStatus, site *adminapi.SourceStatus) bool {
+	if r.Site == "" || site == nil {
+		return false
+	}
+	return site.State == adminapi.SiteRetired || len(site.Problems) > 0 && r.State == adminapi.ReplicationOffline
+}
+
+// copyFinding returns false for a replication that needs nothing.
+func copyFinding(r adminapi.ReplicationStatus, now time.Time) (Finding, bool) {
+	level, _ := CopyCondition(r, now)
+	names := r.Bucket + " --to " + r.Target
+	var what, step string
+	switch {
+	case r.State == adminapi.ReplicationHeld:
+		what = "is held, because this site was recovered and the target may have what was lost here"
+		step = fmt.Sprintf("fetch that with `catena replicate copy-back %s`, and then run `catena replicate resume %[1]s --overwrite`", names)
+	case r.State == adminapi.ReplicationPaused:
+		what, step = "is paused", fmt.Sprintf("`catena replicate resume %s`. Until then, lifecycle rules remove nothing that has not been copied", names)
+	case r.State == adminapi.ReplicationRefused && r.Site == "":
+		what, step = "is refused by its target", fmt.Sprintf("if the target was promoted on purpose, move the clients there, and run `catena replicate remove %s`", names)
+	case r.State == adminapi.ReplicationRefused:
+		what, step = "is refused by the standby", "see whether it was promoted: run `catena replicate site` there"
+	case r.State == adminapi.ReplicationOffline:
+		what, step = "cannot use its target", "bring the target back. The copy then resumes by itself"
+	case r.State == adminapi.ReplicationFailing && r.Failed > 0:
+		what, step = "lacks some objects", fmt.Sprintf("`catena replicate status %s` lists the keys and the reasons", r.Bucket)
+	case r.State == adminapi.ReplicationFailing:
+		what, step = "fails", fmt.Sprintf("remove the cause. `catena replicate resync %s` then tries again at once", names)
+	case level == Warning:
+		what, step = "is behind", "if its backlog keeps growing, raise the limit of its bandwidth, or make the link or the target faster"
+	default:
+		return Finding{}, false
+	}
+	facts := []string{fmt.Sprintf("it is %s, with %s pending and %d failed", completeText(r.CompleteUpTo, now), countChanges(r.Pending), r.Failed)}
+	if r.Error != "" {
+		facts = append(facts, "error: "+r.Error)
+	}
+	return nextStep(level, fmt.Sprintf("the copy of %s at %s %s", r.Bucket, r.Target, what), step, facts...), true
+}
+
+func printReplication(b *strings.Builder, st adminapi.Status) {
+	o := st.Replication
+	if o == nil {
+		return
+	}
+	b.WriteString("replication:\n")
+	for _, line := range SiteLines(o) {
+		fmt.Fprintf(b, "  %s\n", phrase.Printable(line, ""))
+	}
+	rows := [][]string{{"BUCKET", "TARGET", "STATE", "COMPLETE UP TO", "PENDING", "FAILED"}}
+	for _, r := range o.Buckets {
+		if r.Site != "" && o.Source != nil { // the lines above sum these up
+			continue
+		}
+		_, condition := CopyCondition(r, o.Time)
+		upTo := "unknown"
+		if !r.CompleteUpTo.IsZero() {
+			upTo = momentText(r.CompleteUpTo, o.Time)
+		}
+		rows = append(rows, []string{r.Bucket, r.Target, condition, upTo, fmt.Sprint(r.Pending), fmt.Sprint(r.Failed)})
+	}
+	if len(rows) > 1 {
+		b.WriteString(phrase.FormatTable("  ", rows))
+	}
+	printFindings(b, "  ", ReplicationFindings(o))
+}
+
+func printFindings(b *strings.Builder, indent string, findings []Finding) {
+	for _, f := range findings {
+		fmt.Fprintf(b, "%s%s\n", indent, phrase.Printable(f.Title, ""))
+		for _, line := range f.Lines {
+			fmt.Fprintf(b, "%s  %s\n", indent, phrase.Printable(line, ""))
+		}
+	}
+}

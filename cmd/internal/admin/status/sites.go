@@ -1,0 +1,97 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// SiteLines describes this site's part in a pair. It is empty for a site that has none.
+func SiteLines(o *adminapi.ReplicationOverview) (lines []string) {
+	if o.Standby != nil {
+		lines = standbyLines(o.Standby, o.Time)
+	}
+	switch s := o.Source; {
+	case s == nil:
+	case s.State == adminapi.SiteRetired:
+		lines = append(lines, "this site has been replaced by "+s.Endpoint)
+	default:
+		lines = append(lines, fmt.Sprintf("the standby at %s is %s", s.Endpoint, completeText(s.CompleteUpTo, o.Time)),
+			fmt.Sprintf("it gets %s, with %s pending and %d failed", phrase.CountOf(s.Buckets, "bucket"), countChanges(s.Pending), s.Failed))
+	}
+	return lines
+}
+
+func standbyLines(s *adminapi.StandbyStatus, now time.Time) (lines []string) {
+	switch s.State {
+	case adminapi.SiteStandby:
+		lines = append(lines, "this site is a read-only standby, and is "+completeText(s.CompleteUpTo, now))
+		if !s.LastContact.IsZero() {
+			lines = append(lines, "its source reported that at "+momentText(s.LastContact, now))
+		}
+		if !s.Earliest.IsZero() {
+			lines = append(lines, "`catena replicate promote --at` reaches back to "+momentText(s.Earliest.Add(time.Second-1), now))
+		}
+	case adminapi.SitePromoted:
+		lines = append(lines, "this site was a standby, and was promoted at "+momentText(s.Promoted, now))
+	}
+	if k := s.Kept; k.Versions > 0 || k.Buckets > 0 {
+		lines = append(lines, fmt.Sprintf("at %s it kept %s with %s, and %s", momentText(k.Counted, now),
+			phrase.CountText(k.Versions, "earlier version", "earlier versions"), phrase.FormatSize(k.Bytes), phrase.CountOf(k.Buckets, "deleted bucket")))
+	}
+	return lines
+}
+
+func standbyFindings(s *adminapi.StandbyStatus, now time.Time) (out []Finding) {
+	const askSource = "run `catena status` at the source, which shows what holds up the copy"
+	switch {
+	case s.State == adminapi.SitePromoting:
+		out = append(out, nextStep(Danger, "this site is read-only, because its promotion has not ended", "unless `catena replicate promote` still runs, repeat it with the same flags"))
+	case s.State != adminapi.SiteStandby:
+	case s.IsFinal:
+		out = append(out, nextStep(Warning, "the source has handed over, so neither site accepts writes", "run `catena replicate promote` here"))
+	case s.LastContact.IsZero():
+		out = append(out, nextStep(Warning, "this standby has had no report from its source yet", "if that lasts, "+askSource))
+	case isOlder(s.LastContact, longSilence, now):
+		out = append(out, nextStep(Warning, "this standby has had no report from its source since "+momentText(s.LastContact, now),
+			askSource+". If the source is lost, run `catena replicate promote` here"))
+	case s.CompleteUpTo.IsZero():
+		out = append(out, nextStep(Notice, "this standby may lack anything, because its source reports no complete copy", "unless the first copy is under way, "+askSource))
+	case isOlder(s.CompleteUpTo, lateCopy, now):
+		out = append(out, nextStep(Warning, "this standby is behind its source", askSource))
+	}
+	if n := s.Kept.OnlyCopies; n > 0 {
+		out = append(out, nextStep(Warning, fmt.Sprintf("this site keeps %s that may never have reached the other one", phrase.CountText(n, "hidden version", "hidden versions")),
+			"list them with `catena replicate kept list --only-copies`, and restore or discard them"))
+	}
+	return out
+}
+
+func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
+	s := o.Source
+	one := func(level Level, title, step string) []Finding {
+		return []Finding{nextStep(level, title, step, s.Problems...)}
+	}
+	isHeld := slices.ContainsFunc(o.Buckets, func(r adminapi.ReplicationStatus) bool { return r.Site != "" && r.State == adminapi.ReplicationHeld })
+	switch {
+	case s.State == adminapi.SiteRetired:
+		return one(Danger, "this site is read-only, because its standby has been promoted",
+			"give clients the address "+s.Endpoint+". To go back, run `catena replicate pair` here, which keeps the writes that never left")
+	case s.State == adminapi.SiteHandedOver:
+		return one(Warning, "this site is read-only, because it has handed over", "run `catena replicate promote` at the standby")
+	case s.State == adminapi.SiteHandingOver:
+		return one(Warning, "this site is read-only while it sends its last writes to the standby", "wait, or take it back with `catena replicate handover --cancel`")
+	case s.State == adminapi.SiteResuming:
+		return one(Warning, "this site is read-only until the standby confirms that it was not promoted", "bring the standby back, if it is away")
+	case isHeld:
+		return one(Warning, "the standby gets nothing, because this site was recovered", "resume each bucket that is held, or promote the standby if it has more")
+	case len(s.Problems) > 0:
+		return one(Warning, "this site cannot bring its standby up to date", "run `catena status` at the standby, and bring it back if it is away. The copy resumes by itself")
+	case isOlder(s.Checked, longSilence, o.Time):
+		return one(Warning, "no gateway has checked the standby since "+momentText(s.Checked, o.Time), "read the gateways' logs for lines about the standby")
+	}
+	return nil
+}

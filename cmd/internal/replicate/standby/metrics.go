@@ -1,0 +1,113 @@
+package standby
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// observeEvery is how often each gateway reads the status, and how long it waits for it.
+const observeEvery = 5 * time.Second
+
+// LastStatus returns a recent result of Status, or nil before the first. It does not block. The caller must not change it.
+func (s *Service) LastStatus() *adminapi.Site { return s.observed.Load() }
+
+// runObserver refreshes LastStatus. After a failure the old status stays, and its times make the copy look older.
+func (s *Service) runObserver(ctx context.Context) {
+	for {
+		limited, cancel := context.WithTimeout(ctx, observeEvery)
+		if site, err := s.Status(limited); err == nil {
+			s.observed.Store(&site)
+		}
+		cancel()
+		if !pause(ctx, observeEvery) {
+			return
+		}
+	}
+}
+
+// roles has a site's status in both roles. One that it does not have is zero.
+type roles struct {
+	source  adminapi.SourceStatus
+	standby adminapi.StandbyStatus
+}
+
+type gauge struct {
+	desc  *prometheus.Desc
+	value func(roles) float64
+}
+
+// metrics implements prometheus.Collector.
+type metrics struct {
+	status func() *adminapi.Site
+	gauges []gauge
+}
+
+// Collector returns the metrics of the site. Each gateway reports the cluster.
+func (s *Service) Collector() prometheus.Collector {
+	m := &metrics{status: s.LastStatus}
+	add := func(name, help string, value func(roles) float64) {
+		m.gauges = append(m.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), value})
+	}
+	add("catena_s3_site_failing", "1 if this site cannot bring its standby up to date.",
+		func(r roles) float64 { return flag(len(r.source.Problems) > 0) })
+	add("catena_s3_site_switching", "1 if this site is read-only because of a handover, the promotion of its standby, or its own unfinished promotion.",
+		func(r roles) float64 {
+			return flag(r.source.State != "" && r.source.State != adminapi.SiteSending || r.standby.State == adminapi.SitePromoting)
+		})
+	add("catena_s3_standby", "1 if this site is a standby that has not been promoted. Each gateway reports the cluster.",
+		func(r roles) float64 { return flag(r.standby.State == adminapi.SiteStandby) })
+	add("catena_s3_standby_complete_timestamp_seconds", "Time up to which this standby is complete, as its source has reported, or 0.",
+		func(r roles) float64 { return seconds(r.standby.CompleteUpTo) })
+	add("catena_s3_standby_contact_timestamp_seconds", "Time of the source's last report to this standby, or 0.",
+		func(r roles) float64 { return seconds(r.standby.LastContact) })
+	add("catena_s3_standby_kept_bytes", "Size of the replaced and deleted versions that this site keeps, at the last count.",
+		func(r roles) float64 { return float64(r.standby.Kept.Bytes) })
+	add("catena_s3_standby_kept_versions", "Replaced and deleted versions that this site keeps, at the last count.",
+		func(r roles) float64 { return float64(r.standby.Kept.Versions) })
+	add("catena_s3_standby_only_copies", "Kept versions that were written here, and may never have reached the other site.",
+		func(r roles) float64 { return float64(r.standby.Kept.OnlyCopies) })
+	return m
+}
+
+func flag(isSet bool) float64 {
+	if isSet {
+		return 1
+	}
+	return 0
+}
+
+func seconds(t time.Time) float64 {
+	if t.IsZero() {
+		return 0
+	}
+	return float64(t.UnixMilli()) / 1000
+}
+
+// Describe implements prometheus.Collector.
+func (m *metrics) Describe(out chan<- *prometheus.Desc) {
+	for _, g := range m.gauges {
+		out <- g.desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m *metrics) Collect(out chan<- prometheus.Metric) {
+	site := m.status()
+	if site == nil {
+		return
+	}
+	var r roles
+	if site.Source != nil {
+		r.source = *site.Source
+	}
+	if site.Standby != nil {
+		r.standby = *site.Standby
+	}
+	for _, g := range m.gauges {
+		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(r))
+	}
+}
