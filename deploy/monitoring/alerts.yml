@@ -288,6 +288,64 @@ groups:
         annotations:
           summary: 'Target {{ $labels.target }} has refused {{ $value }} events.'
           runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
+  # Every gateway exports the figures of the whole cluster. A time of 0 stands for a copy that is not complete, or for no report.
+  - name: "Catena: a copy falls behind"
+    rules:
+      - alert: CatenaReplicationFails
+        expr: max by (job, namespace, bucket, target) (catena_s3_replication_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The copy of {{ $labels.bucket }} at {{ $labels.target }} fails.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaReplicationBehind
+        expr: >-
+          time() - max by (job, namespace, bucket, target) (catena_s3_replication_complete_timestamp_seconds) > 1800
+          unless max by (job, namespace, bucket, target) (catena_s3_replication_paused) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The copy of {{ $labels.bucket }} at {{ $labels.target }} is old or incomplete.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaReplicationPaused
+        expr: max by (job, namespace, bucket, target) (catena_s3_replication_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The copy of {{ $labels.bucket }} at {{ $labels.target }} is paused.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaStandbyUnreached
+        expr: max by (job, namespace) (catena_s3_site_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'This site cannot bring its standby up to date.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaSiteReadOnly
+        expr: max by (job, namespace) (catena_s3_site_switching) == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: 'This site refuses writes, because a switch of sites has not been finished.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaSourceSilent
+        expr: >-
+          time() - max by (job, namespace) (catena_s3_standby_contact_timestamp_seconds) > 300
+          and max by (job, namespace) (catena_s3_standby) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'This standby gets no reports from its source.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaStandbyBehind
+        expr: >-
+          time() - max by (job, namespace) (catena_s3_standby_complete_timestamp_seconds) > 1800
+          and max by (job, namespace) (catena_s3_standby) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'This standby is old or incomplete.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
   - name: "Catena: the process needs attention"
     rules:
       - alert: CatenaTLSCertificateExpires

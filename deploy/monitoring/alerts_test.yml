@@ -99,6 +99,22 @@ tests:
       - {series: 'catena_s3_events_target_missing{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
       - {series: 'catena_s3_events_set_aside{job="catena-good", target="hook:webhook"}', values: 0+0x130}
       - {series: 'catena_s3_events_set_aside{job="catena-bad", target="hook:webhook"}', values: 1+0x130}
+      - {series: 'catena_s3_replication_failing{job="catena-good", bucket="photos"}', values: 0+0x127 1+0x2}
+      - {series: 'catena_s3_replication_failing{job="catena-bad", bucket="photos"}', values: 1+0x130}
+      - {series: 'catena_s3_replication_complete_timestamp_seconds{job="catena-good", bucket="photos"}', values: 0+60x130}
+      - {series: 'catena_s3_replication_complete_timestamp_seconds{job="catena-bad", bucket="photos"}', values: 0+0x130}
+      - {series: 'catena_s3_site_failing{job="catena-good"}', values: 0+0x127 1+0x2}
+      - {series: 'catena_s3_site_failing{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_site_switching{job="catena-good"}', values: 0+0x124 1+0x5}
+      - {series: 'catena_s3_site_switching{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_standby{job="catena-good"}', values: 1+0x130}
+      - {series: 'catena_s3_standby{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_standby_contact_timestamp_seconds{job="catena-good"}', values: 0+60x130}
+      - {series: 'catena_s3_standby_contact_timestamp_seconds{job="catena-bad"}', values: 60+0x130}
+      - {series: 'catena_s3_standby_complete_timestamp_seconds{job="catena-good"}', values: 0+60x130}
+      - {series: 'catena_s3_standby_complete_timestamp_seconds{job="catena-bad"}', values: 60+0x130}
+      - {series: 'catena_s3_replication_paused{job="catena-good", bucket="logs"}', values: 0+0x100 1+0x29}
+      - {series: 'catena_s3_replication_paused{job="catena-bad", bucket="logs"}', values: 1+0x130}
       - {series: 'catena_s3_provision_incomplete{job="catena-good"}', values: 0+0x130}
       - {series: 'catena_s3_provision_incomplete{job="catena-bad"}', values: 1+0x130}
       - {series: 'catena_node_file_descriptor_waits_total{job="catena-good"}', values: 5+0x130}
@@ -163,6 +179,13 @@ tests:
           - {labels: '{alertname="CatenaEventTargetFails", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventTargetMissing", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEventsSetAside", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaReplicationFails", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaReplicationBehind", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaReplicationPaused", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaStandbyUnreached", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaSiteReadOnly", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaSourceSilent", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaStandbyBehind", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaTLSCertificateExpires", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaEncryptionKeyUnavailable", job="catena-bad"}', value: 1}
@@ -211,6 +234,19 @@ tests:
             exp_annotations:
               summary: Prometheus cannot scrape any node.
               runbook_url: docs/reference/alerts.md#requests-fail
+
+  - name: a site that is no standby misses no source, and a paused copy is not also behind
+    interval: 1m
+    input_series:
+      - {series: catena_s3_standby, values: 0+0x130}
+      - {series: catena_s3_standby_contact_timestamp_seconds, values: 0+0x130}
+      - {series: catena_s3_standby_complete_timestamp_seconds, values: 0+0x130}
+      - {series: 'catena_s3_replication_paused{bucket="logs"}', values: 1+0x130}
+      - {series: 'catena_s3_replication_complete_timestamp_seconds{bucket="logs"}', values: 60+0x130}
+    alert_rule_test:
+      - {alertname: CatenaSourceSilent, eval_time: 2h, exp_alerts: []}
+      - {alertname: CatenaStandbyBehind, eval_time: 2h, exp_alerts: []}
+      - {alertname: CatenaReplicationBehind, eval_time: 2h, exp_alerts: []}
 
   - name: a filling backlog raises one warning for all gateways, long before events are lost
     interval: 1m

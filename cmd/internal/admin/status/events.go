@@ -151,13 +151,9 @@ func TargetsText(e *adminapi.Events, indent string, wide bool) string {
 			text += fmt.Sprintf("%sthe last error of %s was at %s: %s\n", indent, t.ID, t.LastErrorAt.UTC().Format(time.RFC3339), phrase.Printable(t.LastError, ""))
 		}
 	}
-	for _, f := range TargetFindings(e) {
-		text += indent + phrase.Printable(f.Title, "") + "\n"
-		for _, line := range f.Lines {
-			text += indent + "  " + phrase.Printable(line, "") + "\n"
-		}
-	}
-	return text
+	var findings strings.Builder
+	printFindings(&findings, indent, TargetFindings(e))
+	return text + findings.String()
 }
 
 func bucketsText(names []string) string {
