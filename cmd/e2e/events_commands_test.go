@@ -132,6 +132,9 @@ func TestEventCommandsRefuseMistakesAndHideSecrets(t *testing.T) {
 		{1, "events add x http://ann:hush5@" + closed + "/hush6", "--no-test"},
 		{1, "events add x queue --account nobody", "nobody"},
 		{1, "events add hook " + hook.URL, "--replace"},
+		{2, "events skip hook:webhook photos", "a bucket and a key"},
+		{1, "events skip hook:webhook photos/a", `no event of "photos/a" waits`},
+		{1, "events skip hook:queue photos/a", "let a consumer"},
 		{1, "events test x", `no target "x"`},
 		{1, "events set hook:webhook connections=0", "connections"},
 		{1, "events subscribe photos hook", "hook:KIND"},
@@ -150,6 +153,11 @@ func TestEventCommandsRefuseMistakesAndHideSecrets(t *testing.T) {
 	c.putKeys("photos", "jobs/1")
 	hook.Await(t, "ObjectCreated:Put jobs/1")
 	require.Equal(t, "Bearer hush2", hook.Authorization())
+
+	hook.IsAway.Store(true)
+	c.putKeys("photos", "dir/stuck")
+	require.Contains(t, c.run("events skip hook:webhook photos/dir/stuck"), "set aside 1 event")
+	require.Regexp(t, "photos/dir/stuck .*skipped", c.run("events set-aside hook:webhook"))
 
 	c.fails(1, "events remove hook:queue", "its backlog of 1 event and its rules in photos")
 	require.Contains(t, c.run("events rules photos"), "hook:queue")

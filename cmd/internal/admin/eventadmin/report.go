@@ -57,6 +57,9 @@ func eventsOf(r notify.Report) adminapi.Events {
 			Dropped: int64(from.Dropped), SetAside: int64(from.SetAside), Delivered: int64(from.Delivered),
 			Failing: from.IsFailing, LastError: from.LastError, LastErrorAt: from.LastErrorAt.UTC().Truncate(time.Second), MissingAt: from.MissingAt, Unknown: from.IsUnknown,
 		}
+		if s := from.Stuck; s.Key != "" {
+			t.Stuck = &adminapi.StuckEvent{Bucket: s.Bucket, Key: s.Key, Since: s.Since.UTC().Truncate(time.Second), Reason: s.Reason}
+		}
 		if from.Backlog > 0 && !from.Oldest.IsZero() {
 			t.AgeSeconds = max(int64(r.At.Sub(from.Oldest)/time.Second), 0)
 		}

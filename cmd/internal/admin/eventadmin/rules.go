@@ -158,7 +158,7 @@ func (a Admin) edit(ctx context.Context, bucket string, all []notify.Info, chang
 	if errors.Is(err, errUnchanged) {
 		return false, nil
 	}
-	return err == nil, err
+	return err == nil, refusal("", err)
 }
 
 // rulesOf returns rules with the ids of their targets. A rule keeps its ARN if that names no target.

@@ -100,6 +100,8 @@ func (a Admin) Act(ctx context.Context, in adminapi.TargetRequest) (out adminapi
 		out, err = a.remove(ctx, in)
 	case adminapi.ListSetAside:
 		out, err = a.listSetAside(ctx, in.Target)
+	case adminapi.SkipKey:
+		out, err = a.skip(ctx, in)
 	case adminapi.RetrySetAside:
 		var n int
 		n, err = a.Service.RetrySetAside(ctx, in.Target)
@@ -122,11 +124,11 @@ func countEvents(n int64) string { return phrase.CountText(n, "event", "events")
 
 // test returns what it has checked.
 func (a Admin) test(ctx context.Context, name string) (string, error) {
-	info, err := a.find(ctx, name)
-	if err != nil {
+	if err := a.Service.Test(ctx, name); err != nil {
 		return "", err
 	}
-	if err := a.Service.Test(ctx, name); err != nil {
+	info, err := a.find(ctx, name)
+	if err != nil {
 		return "", err
 	}
 	text := "target " + name + " has accepted a test"
@@ -137,6 +139,16 @@ func (a Admin) test(ctx context.Context, name string) (string, error) {
 		text = "target " + name + " accepts connections. It got no message, because MinIO's form has none for tests"
 	}
 	return strings.Join(append([]string{text}, info.Caveats()...), "; but "), nil
+}
+
+func (a Admin) skip(ctx context.Context, in adminapi.TargetRequest) (adminapi.TargetResponse, error) {
+	n, err := a.Service.Skip(ctx, in.Target, in.Bucket, in.Key)
+	object := fmt.Sprintf("%q", in.Bucket+"/"+in.Key)
+	if n == 0 && err == nil {
+		err = refusef("no event of %s waits for %s; `catena events list --json` has the exact key of a stuck event", object, in.Target)
+	}
+	summary := fmt.Sprintf("set aside %s of %s; `catena events retry %s` sends such events again", countEvents(int64(n)), object, in.Target)
+	return adminapi.TargetResponse{Events: int64(n), Summary: summary}, err
 }
 
 func (a Admin) remove(ctx context.Context, in adminapi.TargetRequest) (adminapi.TargetResponse, error) {
@@ -236,11 +248,14 @@ func refusal(name string, err error) error {
 	switch {
 	case errors.Is(err, notify.ErrNotFound):
 		return refusef("there is no target %.70q; see `catena events list`", name)
+	case errors.Is(err, notify.ErrMissing):
+		return refusef("%v. Restore its MINIO_NOTIFY variables, or add it with `catena events add`", err)
 	case errors.Is(err, notify.ErrAmbiguous):
 		return refusef("targets of several kinds have the name %s: write %[1]s:KIND, as `catena events list` does", name)
 	case errors.Is(err, notify.ErrExists):
 		return refusef("%v. Choose another name. To change that target, use `catena events set`, or its kind and --replace", err)
-	case isInvalid, isUnreachable, errors.Is(err, notify.ErrFromEnvironment), errors.Is(err, registry.ErrNeedsUpgrade):
+	case isInvalid, isUnreachable, errors.Is(err, notify.ErrFromEnvironment), errors.Is(err, registry.ErrNeedsUpgrade),
+		errors.Is(err, notify.ErrSkipInQueue), errors.Is(err, notify.ErrTooManySetAside):
 		return refusef("%v", err)
 	}
 	return err

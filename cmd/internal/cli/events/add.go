@@ -78,7 +78,7 @@ type definition struct {
 func newDefinition(c *cobra.Command, env cli.Env) *definition {
 	d := &definition{session: newSession(c, env)}
 	d.addYes(c)
-	c.Flags().StringVar(&d.in.Form, "form", "", "the `form` of the messages: amazon, which a new target has by default, or minio")
+	c.Flags().StringVar(&d.in.Form, "form", "", "the `form` of the messages: amazon or minio. The default is the form that the target or its rules have, or else amazon")
 	c.Flags().StringArrayVar(&d.in.Accounts, "account", nil, "an `account` whose buckets may send to it, or * for all; repeat it for several (for a new target: the first one)")
 	c.Flags().BoolVar(&d.in.SkipTest, "no-test", false, "accept a target that cannot be reached now")
 	return d
@@ -155,6 +155,9 @@ func (d *definition) send(ctx context.Context) error {
 		d.env.Warn(caveat)
 	}
 	text := fmt.Sprintf("target %s: %s\nARN: %s\n", t.ID, added.Outcome, t.ARN)
+	if d.in.Form == "" && !d.in.Merge && t.Form == "minio" {
+		text += "its messages keep MinIO's form; `--form amazon` changes that\n"
+	}
 	if added.Outcome == adminapi.TargetCreated {
 		text += fmt.Sprintf("next: `catena events subscribe BUCKET %s` sends it the events of a bucket\n", t.Name)
 	}

@@ -24,7 +24,7 @@ func Command(env cli.Env) *cobra.Command {
 	}
 	c.AddCommand(addCommand(env), setCommand(env), optionsCommand(env), listCommand(env), testCommand(env), removeCommand(env))
 	c.AddCommand(subscribeCommand(env), rulesCommand(env), unsubscribeCommand(env))
-	c.AddCommand(setAsideCommand(env), retryCommand(env), discardCommand(env), acknowledgeCommand(env))
+	c.AddCommand(skipCommand(env), setAsideCommand(env), retryCommand(env), discardCommand(env), acknowledgeCommand(env))
 	return c
 }
 

@@ -2,6 +2,7 @@ package events
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,10 +47,18 @@ func removeCommand(env cli.Env) *cobra.Command {
 	})
 }
 
+func skipCommand(env cli.Env) *cobra.Command {
+	return targetCommand(env, adminapi.SkipKey, &cobra.Command{
+		Short: "Set the waiting events of a key aside",
+		Long: "Set aside all events of one key that wait for the target, because it keeps failing on them. They stay until `retry` or `discard`.\n" +
+			"Later events of the key go on within about a minute. The key is not URL-encoded.",
+	})
+}
+
 func setAsideCommand(env cli.Env) *cobra.Command {
 	return targetCommand(env, adminapi.ListSetAside, &cobra.Command{
 		Short: "List the events that a target has refused",
-		Long:  "List up to 1,000 events that the target has refused for good, with its reasons. They stay until `retry` or `discard`.",
+		Long:  "List up to 1,000 events that the target has refused for good, or that were skipped, with the reasons. They stay until `retry` or `discard`.",
 	})
 }
 
@@ -78,12 +87,18 @@ func acknowledgeCommand(env cli.Env) *cobra.Command {
 // targetCommand completes a command for an action of adminapi.TargetRequest, which is also its name.
 func targetCommand(env cli.Env, action string, c *cobra.Command) *cobra.Command {
 	c.Use, c.Args = action+" TARGET", cli.WantArgs(1, 1)
+	if action == adminapi.SkipKey {
+		c.Use, c.Args = c.Use+" BUCKET/KEY", cli.WantArgs(2, 2)
+	}
 	s := newSession(c, env)
 	if action == adminapi.RemoveTarget || action == adminapi.DiscardSetAside {
 		s.addYes(c)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		in := adminapi.TargetRequest{Action: action, Target: args[0]}
+		if action == adminapi.SkipKey {
+			in.Bucket, in.Key, _ = strings.Cut(args[1], "/")
+		}
 		if err := in.Validate(); err != nil {
 			return cli.Usage(err)
 		}

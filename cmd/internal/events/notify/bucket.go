@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/events/rules"
 	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/events/target"
@@ -60,7 +61,11 @@ func (s *Service) EditRules(ctx context.Context, bucket string, edit func(*s3xml
 		return err
 	}
 	change.AllowsFanOut = true
-	return s.changeRules(ctx, b, change, edit)
+	err = s.changeRules(ctx, b, change, edit)
+	if objects.KindOf(err) == objects.KindNeedsUpgrade {
+		return registry.ErrNeedsUpgrade
+	}
+	return err
 }
 
 // newChange returns a change without a document.

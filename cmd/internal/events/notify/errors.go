@@ -15,6 +15,13 @@ var (
 	ErrExists          = errors.New("a target with this name exists")
 	ErrAmbiguous       = errors.New("several targets have this name, so use NAME:KIND")
 	ErrFromEnvironment = errors.New("the target comes from the environment of the server, so change it there")
+	ErrMissing         = errors.New("rules name the target, but this gateway has no definition of it")
+)
+
+// The errors of Skip.
+var (
+	ErrSkipInQueue     = errors.New("the events of a queue cannot be skipped: let a consumer delete them")
+	ErrTooManySetAside = errors.New("the events that are set aside have reached their bound: retry or discard them first")
 )
 
 // UnreachableError means that the test of a target has failed. It has no secrets.

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ const (
 	// maxAsideInARow bounds the messages that are set aside although the target has accepted none since their first refusal.
 	// A receiver that refuses everything is misconfigured, and its backlog must stay in order.
 	maxAsideInARow = 10
-	// maxSuspects bounds the messages whose refusals are counted.
+	// maxSuspects bounds the messages whose refusals or failures are remembered.
 	maxSuspects = 50_000
 	logEvery    = time.Minute
 )
@@ -62,6 +63,8 @@ type health struct {
 	mu sync.Mutex
 	// suspects has the refused messages by their ids.
 	suspects map[string]suspect
+	// failed has the messages that wait for a retry, by their ids.
+	failed map[string]failedMessage
 	// asideInARow counts since the last success.
 	asideInARow int
 	isFailing   bool
@@ -71,21 +74,22 @@ type health struct {
 	isLogged    bool
 }
 
-// succeed records a delivery, and reports whether it ends a failure that was logged.
+// succeed records a delivery, and reports whether it ends a failure that was logged. That lasts while any message waits for a retry.
 func (h *health) succeed(id string) (hasRecovered bool) {
 	h.delivered.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.suspects, id)
+	delete(h.failed, id)
 	h.successes.Add(1)
-	hasRecovered = h.isLogged
-	h.asideInARow, h.isFailing, h.isLogged = 0, false, false
+	hasRecovered = h.isLogged && len(h.failed) == 0
+	h.asideInARow, h.isFailing, h.isLogged = 0, false, h.isLogged && !hasRecovered
 	return hasRecovered
 }
 
 // attempt is one try of a message.
 type attempt struct {
-	id string
+	id, bucket, key string
 	// successes is health.successes before the try. A later success proves nothing, because the target may just have been repaired.
 	successes uint64
 }
@@ -97,6 +101,15 @@ func (h *health) fail(a attempt, f failure, reason string, now time.Time) (next 
 	defer h.mu.Unlock()
 	next = h.decide(a, f)
 	h.isFailing, h.lastError, h.lastErrorAt = next != setAside, reason, now
+	if next != pauseTarget {
+		h.lastError = fmt.Sprintf("%s, for %.200q", reason, a.bucket+"/"+a.key)
+	}
+	switch next {
+	case retryKey:
+		h.noteFailed(a, reason, now)
+	case setAside:
+		delete(h.failed, a.id)
+	}
 	if isNews = now.Sub(h.loggedAt) >= logEvery; isNews {
 		h.loggedAt, h.isLogged = now, h.isFailing
 	}
@@ -126,7 +139,7 @@ func (h *health) countRefusal(a attempt) bool {
 	s, isKnown := h.suspects[a.id]
 	if !isKnown {
 		s.successes = h.successes.Load()
-		h.makeRoom()
+		h.suspects = makeRoom(h.suspects)
 	}
 	s.refusals++
 	h.suspects[a.id] = s
@@ -142,15 +155,16 @@ func (h *health) countRefusal(a attempt) bool {
 	return false
 }
 
-// makeRoom forgets a random suspect if there are too many. That only delays its verdict.
-func (h *health) makeRoom() {
-	if h.suspects == nil {
-		h.suspects = map[string]suspect{}
+// makeRoom returns a map with room for another message. It forgets a random one if there are too many, which only delays its verdict.
+func makeRoom[T any](byID map[string]T) map[string]T {
+	if byID == nil {
+		return map[string]T{}
 	}
-	for id := range h.suspects {
-		if len(h.suspects) < maxSuspects {
-			return
+	for id := range byID {
+		if len(byID) < maxSuspects {
+			break
 		}
-		delete(h.suspects, id)
+		delete(byID, id)
 	}
+	return byID
 }

@@ -33,7 +33,9 @@ type outlet struct {
 	health *health
 	route  pump.Route
 	// slots bounds the batches in flight from all buckets and tablets. A batch's timeout begins once it has a slot.
-	slots   chan struct{}
+	slots chan struct{}
+	// retries bounds the slots that retries of all buckets take, because these may hang until their timeout again and again.
+	retries chan struct{}
 	timeout time.Duration
 	reads   chan sink.Message
 	ctx     context.Context
@@ -50,6 +52,7 @@ func (s *Service) newOutlet(d definition, h *health) *outlet {
 		o.route.BatchSize, o.route.Parallel, o.timeout = 1, max(1, int(d.Number("connections"))), d.Duration("timeout")
 	}
 	o.slots = make(chan struct{}, o.route.Parallel)
+	o.retries = make(chan struct{}, max(1, o.route.Parallel/2))
 	o.ctx, o.close = context.WithCancel(s.ctx)
 	if o.ctx.Err() == nil && o.isPushed() {
 		s.workers.Go(o.run)
@@ -142,6 +145,18 @@ func (o *outlet) deliver(ctx context.Context, f *tablet.Feed, changes []tablet.C
 	for i := range changes {
 		batch[i] = o.s.Message(o.Form, f, &changes[i])
 	}
+	if len(batch) == 1 && o.health.hasFailed(batch[0].ID) { // the pump retries one key at a time
+		select {
+		case o.retries <- struct{}{}:
+			defer func() { <-o.retries }()
+		case <-ctx.Done():
+			return []error{errClosed}
+		}
+		if o.s.hasLeftBacklog(ctx, f, changes[0].ChangeID) {
+			o.health.forget(batch[0].ID)
+			return []error{pump.SetAside(errSkipped)} // unlike a success, this keeps a row that is set aside
+		}
+	}
 	successes := o.health.successes.Load()
 	results, err := o.send(ctx, batch)
 	if err != nil {
@@ -157,21 +172,21 @@ func (o *outlet) deliver(ctx context.Context, f *tablet.Feed, changes []tablet.C
 		case isInterrupted:
 			results[i] = errClosed
 		default:
-			results[i] = o.fail(&batch[i], attempt{id: batch[i].ID, successes: successes}, err)
+			results[i] = o.fail(attempt{id: batch[i].ID, bucket: f.BucketName, key: changes[i].Key, successes: successes}, err)
 		}
 	}
 	return results
 }
 
 // fail records a failure, and returns the result for the pump.
-func (o *outlet) fail(m *sink.Message, a attempt, cause error) error {
+func (o *outlet) fail(a attempt, cause error) error {
 	err := errors.New(describe(o.Target, cause))
 	next, isNews := o.health.fail(a, classify(cause), err.Error(), time.Now())
 	switch {
 	case isNews && next == setAside:
-		o.s.log.Warn("target refuses a message, which is set aside", "target", o.ID(), "bucket", m.Bucket, "key", m.Key, "err", err)
+		o.s.log.Warn("target refuses a message, which is set aside", "target", o.ID(), "bucket", a.bucket, "key", a.key, "err", err)
 	case isNews:
-		o.s.log.Warn("cannot deliver events; they wait and are retried", "target", o.ID(), "err", err)
+		o.s.log.Warn("cannot deliver events; they wait and are retried", "target", o.ID(), "bucket", a.bucket, "key", a.key, "err", err)
 	}
 	switch next {
 	case setAside:

@@ -41,10 +41,12 @@ type TargetReport struct {
 	Oldest time.Time
 	// Dropped counts since the last acknowledgement, and Delivered since the start of each gateway.
 	Dropped, SetAside, Delivered uint64
-	// IsFailing is set if events wait, and the last attempt of a gateway has failed. LastError stays after a success.
+	// IsFailing is set if events wait, and the last attempt of a gateway has failed or an event is stuck. LastError stays after a success.
 	IsFailing   bool
 	LastError   string
 	LastErrorAt time.Time
+	// Stuck is the event that has failed for longest.
+	Stuck Stuck
 	// MissingAt has the gateways whose environment lacks the target. The events of their tablets wait.
 	MissingAt []string
 	// IsUnknown is set if rules name the target, but no gateway that has answered knows it. Info then has only its name and kind.
@@ -63,6 +65,7 @@ type TargetState struct {
 	IsFailing   bool      `json:"failing"`
 	LastError   string    `json:"last_error"`
 	LastErrorAt time.Time `json:"last_error_at"`
+	Stuck       Stuck     `json:"stuck,omitzero"`
 }
 
 // Peer is the answer of a gateway. State is nil if it did not answer.
@@ -81,9 +84,10 @@ func (s *Service) State() (state State) {
 	}
 	for _, o := range set.sorted() {
 		h := o.health
+		stuck := h.findStuck(time.Now(), failureAge+o.timeout)
 		h.mu.Lock()
 		state.Targets = append(state.Targets, TargetState{
-			Info: s.infoOf(o.definition), Delivered: h.delivered.Load(),
+			Info: s.infoOf(o.definition), Delivered: h.delivered.Load(), Stuck: stuck,
 			IsFailing: h.isFailing && time.Since(h.lastErrorAt) < failureAge+o.timeout, LastError: h.lastError, LastErrorAt: h.lastErrorAt,
 		})
 		h.mu.Unlock()
@@ -202,7 +206,10 @@ func (t *TargetReport) addGateway(g Peer) {
 	state := g.State.Targets[i]
 	t.Delivered += state.Delivered
 	t.Problem = cmp.Or(t.Problem, state.Info.Problem)
-	t.IsFailing = t.IsFailing || state.IsFailing && t.Backlog > 0
+	if t.Backlog > 0 {
+		t.Stuck = older(t.Stuck, state.Stuck)
+		t.IsFailing = t.IsFailing || state.IsFailing || t.Stuck.Key != ""
+	}
 	if state.LastErrorAt.After(t.LastErrorAt) {
 		t.LastError, t.LastErrorAt = state.LastError, state.LastErrorAt
 	}

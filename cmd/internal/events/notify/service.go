@@ -89,6 +89,7 @@ type Service struct {
 	backlogs *cache[[]cluster.FeedBacklog]
 	reads    readIndex
 	report   atomic.Pointer[Report]
+	losses   lossLog
 	// hasFollowedEnvironment belongs to the goroutine of the surveys.
 	hasFollowedEnvironment bool
 }

@@ -14,9 +14,14 @@ import (
 
 // survey refreshes the report, and completes the changes that were left to it. Several gateways may do that at once.
 func (s *Service) survey(ctx context.Context) {
-	if s.isIdle(ctx) || s.refreshReport(ctx).Problem != "" {
+	if s.isIdle(ctx) {
 		return
 	}
+	r := s.refreshReport(ctx)
+	if r.Problem != "" {
+		return
+	}
+	s.losses.log(s.log, r, s.cfg.Host)
 	if err := errors.Join(s.removeDrained(ctx), s.followTargets(ctx)); err != nil && ctx.Err() == nil {
 		s.log.Debug("cannot update the subscribers of buckets; retrying", "err", err)
 	}

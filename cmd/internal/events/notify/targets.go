@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/events/rules"
 	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/events/target"
 	"catena/s3api/cluster"
@@ -78,6 +79,7 @@ type AddOptions struct {
 }
 
 // Add validates a target, connects to it, and stores it. Adding the same target again is no error.
+// Without a form, it keeps the one that its consumers have got so far.
 func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) (Info, error) {
 	t, err := given.Normalize()
 	if err != nil {
@@ -93,6 +95,11 @@ func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) 
 	if err != nil {
 		return Info{}, err
 	}
+	if given.Form == "" {
+		if t.Form, err = s.formInUse(ctx, t.ID(), set[t.ID()]); err != nil {
+			return Info{}, err
+		}
+	}
 	outcome, err := planAdd(set, t, opt)
 	if err != nil {
 		return Info{}, err
@@ -106,6 +113,23 @@ func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) 
 	info.Outcome = outcome
 	s.nameAccounts(ctx, &info)
 	return info, nil
+}
+
+// formInUse returns the form of old, which may be nil, or else the one that the feeds of the target record. The default is Amazon's.
+func (s *Service) formInUse(ctx context.Context, id target.ID, old *outlet) (target.Form, error) {
+	if old != nil && old.Form != "" {
+		return old.Form, nil
+	}
+	feeds, err := s.feedsOf(ctx, id)
+	if err != nil {
+		return "", fmt.Errorf("find the form of earlier messages, because the target has none: %w", err)
+	}
+	for i := range feeds {
+		if form := rules.FormOf(&feeds[i].Subscriber); form != "" && !isDrained(&feeds[i]) {
+			return form, nil
+		}
+	}
+	return target.Amazon, nil
 }
 
 func planAdd(set outletSet, t target.Target, opt AddOptions) (Outcome, error) {
@@ -187,6 +211,11 @@ func (s *Service) Test(ctx context.Context, name string) error {
 		return err
 	}
 	id, err := findID(name, slices.Collect(maps.Keys(set)))
+	if errors.Is(err, ErrNotFound) {
+		if missing, _, findErr := s.find(ctx, name); findErr == nil {
+			return fmt.Errorf("%w: %s", ErrMissing, missing)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -106,6 +106,9 @@ func Document(subs []tablet.Subscriber) (n s3xml.Notification) {
 // IsRetired reports whether a subscriber only waits for the delivery of its backlog.
 func IsRetired(sub *tablet.Subscriber) bool { return settingsOf(sub).Ended != 0 }
 
+// FormOf returns the form that the target of a subscriber had last, or "" if that is unknown.
+func FormOf(sub *tablet.Subscriber) target.Form { return settingsOf(sub).Form }
+
 // Follows reports whether a subscriber has the form and the bound of its target, or cannot get them.
 func Follows(sub *tablet.Subscriber, t target.Target) bool {
 	s := settingsOf(sub)

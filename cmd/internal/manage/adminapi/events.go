@@ -64,18 +64,28 @@ type TargetState struct {
 	Dropped      int64     `json:"dropped"`                // the events that were lost since the last acknowledgement
 	SetAside     int64     `json:"set_aside"`              // the events that it has refused, and that are kept
 	Delivered    int64     `json:"delivered"`              // since the gateways started
-	Failing      bool      `json:"failing,omitempty"`      // true if the last attempt of a gateway failed
+	Failing      bool      `json:"failing,omitempty"`      // true if the last attempt of a gateway failed, or an event is stuck
 	LastError    string    `json:"last_error,omitempty"`   // it stays after a success
 	LastErrorAt  time.Time `json:"last_error_at,omitzero"` // its time
 	MissingAt    []string  `json:"missing_at,omitempty"`   // the hosts whose gateways lack the target
 	Unknown      bool      `json:"unknown,omitempty"`      // true if rules name it, but no gateway has it
+
+	Stuck *StuckEvent `json:"stuck,omitempty"` // the event that has failed for longest, if that is 30 seconds or more
+}
+
+// StuckEvent is an event that keeps failing, and so holds back its key.
+type StuckEvent struct {
+	Bucket string    `json:"bucket"`
+	Key    string    `json:"key"`
+	Since  time.Time `json:"since"`  // its first failure since the gateway started
+	Reason string    `json:"reason"` // of its last failure, for people
 }
 
 // TargetSpec defines a target of events.
 type TargetSpec struct {
 	Name     string            `json:"name"`
 	Kind     string            `json:"kind"`               // `webhook`, `kafka`, `amqp`, `nats`, `redis` or `queue`
-	Form     string            `json:"form,omitempty"`     // of its messages: `amazon`, which is the default, or `minio`
+	Form     string            `json:"form,omitempty"`     // of its messages: `amazon` or `minio`. The default is that of the target or its rules, or else `amazon`
 	Accounts []string          `json:"accounts,omitempty"` // those whose buckets may send to it, or `*`. The default is the first account
 	Options  map[string]string `json:"options,omitempty"`  // `catena events options` lists them. Responses hide secrets
 }
@@ -118,6 +128,7 @@ type AddedTarget struct {
 const (
 	TestTarget       = "test"
 	RemoveTarget     = "remove"
+	SkipKey          = "skip"
 	ListSetAside     = "set-aside"
 	RetrySetAside    = "retry"
 	DiscardSetAside  = "discard"
@@ -129,19 +140,24 @@ const MaxSetAside = 1000
 
 // TargetRequest is the body of POST /v1/events/target. The node writes it to its audit log.
 type TargetRequest struct {
-	// Action is `test`, `remove`, `acknowledge` for the dropped events, or one of `set-aside`, `retry` and `discard` for those that were set aside.
+	// Action is `test`, `remove`, `skip`, `acknowledge` for the dropped events, or one of `set-aside`, `retry` and `discard` for those that were set aside.
 	Action string `json:"action"`
-	Target string `json:"target"`          // its name or id
-	Force  bool   `json:"force,omitempty"` // without it, a request that would remove events or rules is refused with the cause `NeedsForce`
+	Target string `json:"target"`           // its name or id
+	Force  bool   `json:"force,omitempty"`  // without it, a request that would remove events or rules is refused with the cause `NeedsForce`
+	Bucket string `json:"bucket,omitempty"` // for `skip`
+	Key    string `json:"key,omitempty"`    // for `skip`, which sets the waiting events of this key aside
 }
 
 // Validate returns an error if the request is malformed.
 func (r TargetRequest) Validate() error {
-	if !slices.Contains([]string{TestTarget, RemoveTarget, ListSetAside, RetrySetAside, DiscardSetAside, AcknowledgeDrops}, r.Action) {
-		return errors.New("unknown action: want test, remove, set-aside, retry, discard or acknowledge")
+	if !slices.Contains([]string{TestTarget, RemoveTarget, SkipKey, ListSetAside, RetrySetAside, DiscardSetAside, AcknowledgeDrops}, r.Action) {
+		return errors.New("unknown action: want test, remove, skip, set-aside, retry, discard or acknowledge")
 	}
 	if r.Target == "" {
 		return errors.New("the name of the target is empty")
+	}
+	if r.Action == SkipKey && (r.Bucket == "" || r.Key == "") {
+		return errors.New("skip needs a bucket and a key, as in photos/cat.jpg")
 	}
 	return nil
 }
@@ -154,7 +170,7 @@ type TargetResponse struct {
 	SetAside []SetAsideEvent `json:"set_aside,omitempty"` // up to 1,000, for `set-aside`
 }
 
-// SetAsideEvent is an event that its target has refused.
+// SetAsideEvent is an event that its target has refused, or that an operator has skipped.
 type SetAsideEvent struct {
 	Time      time.Time `json:"time"`  // of the change
 	Event     string    `json:"event"` // its name, such as `s3:ObjectCreated:Put`
