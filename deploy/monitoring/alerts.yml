@@ -273,7 +273,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Target {{ $labels.target }} takes no events.'
+          summary: 'Target {{ $labels.target }} fails to take some or all events.'
           runbook_url: docs/reference/alerts.md#events-wait-or-are-lost
       - alert: CatenaEventTargetMissing
         expr: max by (job, namespace, target) (catena_s3_events_target_missing) == 1

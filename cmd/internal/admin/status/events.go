@@ -80,9 +80,12 @@ func targetFacts(t adminapi.Target) (facts []string) {
 	add(!t.Unknown && len(t.MissingAt) > 0, "is not defined at the gateway of %s, where its events wait", strings.Join(t.MissingAt, ", "))
 	add(t.Problem != "", "cannot be used: %s", t.Problem)
 	add(t.Failing, "fails: %s (at %s)", t.LastError, t.LastErrorAt.UTC().Format(time.RFC3339))
+	if s := t.Stuck; s != nil {
+		add(true, "has failed on an event of %q since %s, which holds back that key: %s", s.Bucket+"/"+s.Key, s.Since.UTC().Format(time.RFC3339), s.Reason)
+	}
 	add(t.Backlog > 0 || isBehind(t), "has %s waiting, for up to %s%s", countEvents(t.Backlog), phrase.AboutTime(t.AgeSeconds), boundText(t.Fill))
 	add(t.LacksSpace, "has its backlog on disks with little free space. That lowers the bound, most of all after 30 minutes without a delivery")
-	add(t.SetAside > 0, "has refused %s for good. Such events are set aside, and block no others", countEvents(t.SetAside))
+	add(t.SetAside > 0, "has refused %s for good. Such events, like skipped ones, are set aside, and block no others", countEvents(t.SetAside))
 	return facts
 }
 
@@ -108,13 +111,16 @@ func targetStep(t adminapi.Target) string {
 	case t.LacksSpace:
 		return "make the target or its consumers take the events, or free disk space. A higher max_backlog does not help"
 	case t.Unknown:
-		return fmt.Sprintf("restore its variables, or add it with `catena events add`. If it is gone for good, run `catena events remove %s`", t.ID)
+		return fmt.Sprintf("restore its variables, or add it with `catena events add`, which keeps the form of its messages. If it is gone for good, run `catena events remove %s`", t.ID)
 	case len(t.MissingAt) > 0:
 		return "start these gateways with the same MINIO_NOTIFY variables as the others"
 	case t.Problem != "":
 		return "correct it with `catena events set` or `catena events add --replace`. Its rules and its backlog stay"
 	case t.Failing && t.Fill >= fillWarning:
 		return "bring the target back. If that takes long, " + raise
+	case t.Stuck != nil:
+		return fmt.Sprintf("bring the target back, if `catena events test %s` fails. Otherwise fix the receiver for this event, or set the events of its key aside "+
+			"with `catena events skip %[1]s %s`", t.ID, phrase.ShellQuote(t.Stuck.Bucket+"/"+t.Stuck.Key))
 	case t.Failing:
 		return fmt.Sprintf("bring the target back, and check it with `catena events test %s`. Delivery then resumes by itself", t.ID)
 	case isBehind(t) && t.Kind == "queue":

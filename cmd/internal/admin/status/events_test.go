@@ -53,6 +53,13 @@ func TestAWorkingTargetNeedsNoAttention(t *testing.T) {
 	require.Regexp(t, `hook:webhook +ok +photos +40 +2 seconds +0 +0\n.*last error.*503\?forged line\n$`, TargetsText(e, "", false))
 }
 
+func TestAStuckEventIsNamedWithTheCommandThatSkipsIt(t *testing.T) {
+	stuck := &adminapi.StuckEvent{Bucket: "photos", Key: "my $cat.jpg", Reason: "500"}
+	text := TargetsText(eventsWith("webhook", adminapi.TargetState{Backlog: 1, Failing: true, Stuck: stuck}), "", false)
+	require.Contains(t, text, `an event of "photos/my $cat.jpg"`)
+	require.Contains(t, text, "`catena events skip hook:webhook 'photos/my $cat.jpg'`")
+}
+
 func TestAFillingQueueAsksForAConsumer(t *testing.T) {
 	require.Contains(t, TargetsText(eventsWith("queue", adminapi.TargetState{Backlog: 9, Fill: 0.3}), "", false), "start a consumer")
 }
