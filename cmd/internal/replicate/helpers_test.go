@@ -270,8 +270,8 @@ func newWorld(t *testing.T, k kind) *world {
 	w.target.Store(newSite(t, k))
 	transport := &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 256}
 	t.Cleanup(transport.CloseIdleConnections)
-	forward := &httputil.ReverseProxy{Transport: transport, ErrorLog: log.New(io.Discard, "", 0), Director: func(r *http.Request) {
-		r.URL.Scheme, r.URL.Host = "http", strings.TrimPrefix(w.to().Endpoint, "http://")
+	forward := &httputil.ReverseProxy{Transport: transport, ErrorLog: log.New(io.Discard, "", 0), Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(w.to().Endpoint, "http://")
 	}}
 	w.proxy = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		w.mu.Lock()

@@ -72,7 +72,7 @@ func TestFromVariables(t *testing.T) {
 	}
 	require.Equal(t, []Entry{
 		{"notify_kafka", "_", values{"enable": "on", "tls_skip_verify": "on"}},
-		{"notify_kafka", "my_Name", values{"enable": "off", "tls": "on", "compression_codec": "gzip"}},
+		{"notify_kafka", "my_Name", values{"enable": "off", "tls": "on", "producer_compression_codec": "gzip"}},
 		{"notify_mqtt", "m", values{"enable": "on"}},
 	}, entries)
 }

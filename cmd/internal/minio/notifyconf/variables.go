@@ -12,12 +12,6 @@ import (
 // enableVariable matches the variable that declares a target. A name keeps its case.
 var enableVariable = regexp.MustCompile(`^MINIO_NOTIFY_([A-Z]+)_ENABLE(?:_(.+))?$`)
 
-// otherSpellings has the keys whose variable is not the key in upper case.
-var otherSpellings = map[string]string{
-	"compression_codec": "PRODUCER_COMPRESSION_CODEC",
-	"compression_level": "PRODUCER_COMPRESSION_LEVEL",
-}
-
 // Declared is a target that variables describe.
 type Declared struct {
 	Entry
@@ -39,18 +33,15 @@ func FromVariables(variables map[string]string) (all []Declared) {
 		if m[2] != "" {
 			d.Name, suffix = m[2], "_"+m[2]
 		}
-		read := func(key, word string) {
-			variable := "MINIO_NOTIFY_" + m[1] + "_" + word + suffix
+		read := func(key string) {
+			variable := "MINIO_NOTIFY_" + m[1] + "_" + strings.ToUpper(key) + suffix
 			if value := variables[variable]; value != "" {
 				d.Values[key], d.Variables[key] = value, variable
 			}
 		}
-		read(EnableKey, "ENABLE")
+		read(EnableKey)
 		for _, o := range target.Options(kind) {
-			read(o.Name, strings.ToUpper(o.Name))
-			if word, ok := otherSpellings[o.Name]; ok {
-				read(o.Name, word)
-			}
+			read(o.Name)
 		}
 		if d.Values[EnableKey] != "" {
 			all = append(all, d)
