@@ -1,6 +1,6 @@
 // Package standby receives replicas, pairs two sites, and promotes a standby. DESIGN.md has the states and the reasons.
 //
-// At the source, a [Service] gives each bucket a replication, and sends a catalog of buckets, identities and named keys. At the standby,
+// At the source, a [Service] adds a replication to each bucket, and sends a catalog of buckets, identities and named keys. At the standby,
 // it records each catalog in a history, puts it into effect, and frees what has been kept long enough.
 //
 // Invariants:

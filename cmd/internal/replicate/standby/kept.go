@@ -217,7 +217,7 @@ func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, page *adm
 	return refuse("the key has no kept version %s", q.ID)
 }
 
-// restoreBucket gives a deleted bucket its name again. It is private, and has no settings but versioning and object lock.
+// restoreBucket moves a deleted bucket back to its name. It is private, and has no settings but versioning and object lock.
 func (s *Service) restoreBucket(ctx context.Context, hidden string, page *adminapi.KeptPage) error {
 	name, _, _ := strings.Cut(hidden, hiddenMark)
 	defer s.cfg.Authorizer.Forget(name)

@@ -231,7 +231,7 @@ func (x *sender) addReports(ctx context.Context, out *outbound, all []rule.Repli
 	return isHeld, nil
 }
 
-// followBuckets gives each bucket a replication, and removes the others. A held one stays, because its bucket may have been lost.
+// followBuckets adds a replication to each bucket, and removes the others. A held one stays, because its bucket may have been lost.
 func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record, found *problems) error {
 	isDone := map[string]bool{}
 	for i := range all {
