@@ -24,7 +24,7 @@ func TestEachFolderIsALayer(t *testing.T) {
 			folders = append(folders, e.Name())
 		}
 	}
-	require.Subset(t, layers, folders, "a new package belongs in one of the layers")
+	require.ElementsMatch(t, layers, folders, "a new package belongs in one of the layers")
 }
 
 func TestLayersImportOnlyLowerOnes(t *testing.T) {
