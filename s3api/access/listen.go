@@ -39,7 +39,7 @@ func (p *Permit) AuthorizeListener(ctx context.Context, bucket string) (objects.
 	return l.p.Bucket().ID(), nil
 }
 
-// Listener decides anew whether a listen request may see the events of a bucket, or of its account if the name is empty.
+// Listener decides again whether a listen request may see the events of a bucket, or of its account if the name is empty.
 func (p *Permit) Listener(ctx context.Context, bucket string) (*Listener, error) {
 	if !p.req.Op.IsListen() {
 		return nil, errOtherBucket

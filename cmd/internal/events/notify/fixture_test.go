@@ -176,7 +176,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	status := r.status(key)
-	if w.WriteHeader(status); status != http.StatusOK {
+	w.WriteHeader(status)
+	if status != http.StatusOK {
 		return
 	}
 	if r.events = append(r.events, doc.Records...); doc.Event == "s3:TestEvent" {
