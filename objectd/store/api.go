@@ -147,6 +147,8 @@ type Stats struct {
 	// reserved for deletes, flushes and the log. Total is the size of the file system,
 	// which may hold other files too, or 0 if unknown.
 	Free, Kept, Total int64
+	// Withheld is the part of Total that is free, but that the file system does not offer to this process.
+	Withheld int64
 	// Dead is the part of Used that compaction of the log can free. It is as old as the last scan of the rows.
 	Dead int64
 	// NearlyFull is the result of Store.NearlyFull.

@@ -42,6 +42,8 @@ type freeSpace struct {
 	// bytes is the result of Free. kept is the free space beyond it. total is the size of the file
 	// system.
 	bytes, kept, total int64
+	// withheld is vfs.Usage.Withheld.
+	withheld int64
 	// lacksInodes is set if the store is full only because of its file system's inodes.
 	lacksInodes bool
 }
@@ -215,5 +217,5 @@ func (r *freeReading) split(u vfs.Usage) freeSpace {
 	if lacksInodes {
 		free = 0
 	}
-	return freeSpace{bytes: free, kept: left - max(free, 0), total: int64(u.Total), lacksInodes: lacksInodes}
+	return freeSpace{bytes: free, kept: left - max(free, 0), total: int64(u.Total), withheld: int64(u.Withheld), lacksInodes: lacksInodes}
 }

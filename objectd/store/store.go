@@ -271,6 +271,7 @@ func (s *Store) Stats() Stats {
 	st.Used = s.segs.Allocated(segment.Record, segment.Chunk) + st.RowBytes
 	f := s.free.last.Load()
 	st.Free, st.Kept, st.Total, st.LacksInodes = f.bytes, f.kept, f.total, f.lacksInodes
+	st.Withheld = f.withheld
 	st.Dead, st.NearlyFull = s.maintenance.dead.Load(), f.isNearlyFull()
 	st.LogWaits, st.Failing = s.WaitingForSpace(), s.IsFailing()
 	return st

@@ -35,5 +35,7 @@ func (o *OS) usageOf(st *syscall.Statfs_t) Usage {
 	}
 	u.Available = min(uint64(st.Bavail), maxSpace/unit) * unit
 	u.Total = max(min(st.Blocks, maxSpace/unit)*unit, u.Available)
+	free := min(min(st.Bfree, maxSpace/unit)*unit, u.Total)
+	u.Withheld = max(free, u.Available) - u.Available
 	return u
 }

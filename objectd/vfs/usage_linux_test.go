@@ -33,6 +33,7 @@ func TestUsageOfAbsurdFigures(t *testing.T) {
 		"no block size":        {syscall.Statfs_t{Blocks: 8}, Usage{Total: assumedSpace, Available: assumedSpace}},
 		"overflow":             {syscall.Statfs_t{Bsize: 4096, Blocks: huge, Bavail: huge}, Usage{Total: maxSpace, Available: maxSpace}},
 		"more free than total": {syscall.Statfs_t{Bsize: 512, Blocks: 1, Bavail: 2}, Usage{Total: 1024, Available: 1024}},
+		"too many for root":    {syscall.Statfs_t{Bsize: 512, Blocks: 3, Bfree: huge, Bavail: 1}, Usage{Total: 1536, Available: 512, Withheld: 1024}},
 		"full":                 {syscall.Statfs_t{Bsize: 512, Blocks: 1, Files: 9}, Usage{Total: 512, Inodes: 9}},
 		"FUSE without inodes":  {syscall.Statfs_t{Type: unix.FUSE_SUPER_MAGIC, Bsize: 512, Blocks: 1, Files: 9}, Usage{Total: 512}},
 	} {

@@ -111,6 +111,8 @@ type Usage struct {
 	// Total and Available are in bytes. Available is the space that this process can still use.
 	// Total is 0 if unknown.
 	Total, Available uint64
+	// Withheld is the free space that is not available, such as the blocks reserved for root.
+	Withheld uint64
 	// Inodes and FreeInodes limit the number of files. Inodes is 0 if there is no such limit.
 	Inodes, FreeInodes uint64
 	// ReadOnly is set if the file system is mounted read-only. Linux does that after an error.

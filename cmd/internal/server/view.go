@@ -145,7 +145,7 @@ func spaceFor(sp store.Stats, on device, grace time.Duration) *adminapi.Space {
 		Used: sp.Used, Free: max(sp.Free, 0), Kept: sp.Kept, Total: sp.Total, LogWaits: sp.LogWaits, Device: on.number, Disk: on.disk, Machine: on.machine,
 		Chunks: sp.Chunks, ChunkBytes: sp.ChunkBytes, Damaged: sp.Damaged, DamagedReads: sp.DamagedReads, Quarantined: sp.Quarantined,
 		QuarantinedBytes: sp.QuarantinedBytes, Reserved: sp.ReservedBytes, FreeSegments: sp.FreeSegmentBytes, Failing: sp.Failing,
-		Dead: sp.Dead, NearlyFull: sp.NearlyFull,
+		Dead: sp.Dead, NearlyFull: sp.NearlyFull, Withheld: sp.Withheld,
 	}
 	if sp.Quarantined > 0 {
 		out.QuarantinedUntil = status.ToSecond(sp.QuarantinedLast.Add(grace))

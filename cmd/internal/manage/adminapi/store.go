@@ -11,6 +11,8 @@ type Store struct {
 	Node string `json:"node,omitempty"` // its node; omitted without a network
 	Host string `json:"host,omitempty"` // the host of that node
 	Path string `json:"path"`           // its directory; empty if its node does not respond
+	// LastPath is its directory when its node last responded to this one. Omitted if `path` is known, or if that was before this node's start.
+	LastPath string `json:"last_path,omitempty"`
 	// State is `live`; `absent` (away without an I/O error, so it may return with its data); `failed` (stopped by an I/O error, or by damaged or
 	// lost files: see `reason`); `replaced` (permanently, by another store); `unknown`.
 	State  string `json:"state"`
@@ -48,6 +50,8 @@ type Store struct {
 	AwayOrLonger bool `json:"away_or_longer,omitempty"`
 	// WaitedUntil is when the chains of a store that is absent, or that failed at the start, stop waiting for it and get copies elsewhere.
 	WaitedUntil time.Time `json:"waited_until,omitzero"`
+	// Remedy is the short form of `next`. Omitted if the case is so rare that all of `next` should be read.
+	Remedy *Remedy `json:"remedy,omitempty"`
 	// Next is advice about a store that is away, is full, is slow, hangs, is inaccessible, has damaged chunks, has the only working copy of some
 	// chains, or has a dead master in its directory, for people.
 	Next          string    `json:"next,omitempty"`
@@ -65,6 +69,14 @@ type Store struct {
 	// GivenUp is the number of chains of which the store may have the only copies of writes that a forced start gave up.
 	GivenUp int    `json:"given_up_chains,omitempty"`
 	Space   *Space `json:"space"` // null if it is unknown
+}
+
+// Remedy is the one next step for a store, and what must be known before it.
+type Remedy struct {
+	Step     string   `json:"step,omitempty"`     // for people; omitted if the store itself needs nothing, as when its host is down
+	Command  string   `json:"command,omitempty"`  // the command that takes the step, if there is one
+	Action   string   `json:"action,omitempty"`   // `replace`, `remove` or `scrub`, if that is the step
+	Cautions []string `json:"cautions,omitempty"` // what can cost data, and other ways out, for people
 }
 
 // OnlyChains returns the part of OnlyCopy that are tablets and data chains.
@@ -91,6 +103,8 @@ type Space struct {
 	Free  int64 `json:"free_bytes"`
 	Kept  int64 `json:"kept_bytes"`  // free space that is reserved so that deletes always work
 	Total int64 `json:"total_bytes"` // the size of the file system, which other stores and files may share; 0 if it is unknown
+	// Withheld is the part of `total_bytes` that is free, but reserved by the file system, usually for root. `df` leaves it out of its percentage.
+	Withheld int64 `json:"withheld_bytes,omitempty"`
 	// FreeSegments is the part of `free_bytes` and `kept_bytes` that is in empty files of the store, so that other stores cannot use it.
 	FreeSegments int64 `json:"free_segment_bytes,omitempty"`
 	// LogWaits is true while the store accepts no writes, not even deletes, because its log waits for disk space.
