@@ -196,7 +196,6 @@ func (w *window) run(ctx context.Context) (progress, error) {
 			p.MarkedAt = time.Now().UTC()
 		}
 		if isLast {
-			p.Released = w.Released
 			p.finish(time.Now().UTC())
 		}
 	})
@@ -257,7 +256,7 @@ func (w *window) scan(ctx context.Context) (isLast bool, err error) {
 func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 	w.pass.Keys++
 	if w.prunes() {
-		if t := surplusOf(pair); len(t.Removed) > 0 {
+		if t := w.surplusOf(pair); len(t.Removed) > 0 {
 			w.surplus = append(w.surplus, t)
 		}
 	}
@@ -278,15 +277,18 @@ func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 	}
 }
 
-// prunes reports whether the versions that only the target has count as deleted. After a recovery they may be lost here instead.
+// prunes reports whether the versions that only the target has count as deleted.
 func (w *window) prunes() bool {
-	return w.Prune && w.Target.IsCatena && w.from.Gap != "" && w.from.Released == w.Released
+	return w.Prune && w.Target.IsCatena && w.from.Gap != ""
 }
 
-func surplusOf(pair plan.Pair) remote.Task {
+// surplusOf returns the versions to prune. The target may have the last copy of one from before a recovery, so that stays.
+func (w *window) surplusOf(pair plan.Pair) remote.Task {
 	t := remote.Task{Key: pair.Key}
 	for _, v := range plan.NewHistory(pair).Unlisted() {
-		t.Removed = append(t.Removed, v.ID)
+		if v.Modified.After(w.Released) {
+			t.Removed = append(t.Removed, v.ID)
+		}
 	}
 	return t
 }

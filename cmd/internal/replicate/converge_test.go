@@ -142,6 +142,93 @@ func TestALateWriteBringsNothingBack(t *testing.T) {
 	})
 }
 
+func TestALateWriteOfACrashedGatewayBringsNothingBack(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		w.add(rule.Rule{Deletes: true})
+		w.awaitComplete()
+		var isTaken atomic.Bool
+		await := w.delayOnce(func(r *http.Request, _ []byte) bool {
+			if isPut(r) && isTaken.Swap(true) {
+				panic(http.ErrAbortHandler) // no repetition succeeds before the crash
+			}
+			return isPut(r)
+		})
+		w.from.do("PUT k", "purged")
+		deliver := await()
+		w.stop()
+		w.from.do("DELETE k", "")
+		w.restart(rarely)
+		w.requireEqual()
+		deliver()
+		w.awaitEqual()
+	})
+}
+
+func TestAResyncChangesNothingThatIsEqual(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		w.from.enableVersions()
+		w.add(rule.Rule{Deletes: true})
+		w.from.do("PUT deleted", "v")
+		w.from.do("PUT written again", "v")
+		w.requireEqual()
+		w.from.do("DELETE deleted", "")
+		w.from.do("DELETE written again", "")
+		w.requireEqual()
+		w.from.do("PUT written again", "w")
+		w.requireEqual()
+		want := w.to().describe(catena)
+
+		_, err := w.Resync(t.Context(), bucket, "")
+		require.NoError(t, err)
+		w.awaitComparison()
+		w.requireEqual()
+		require.Equal(t, want, w.to().describe(catena))
+	})
+}
+
+// Another store confirms the deletion of an id that it has never used, and keeps the object.
+func TestAPurgeReachesAStoreWithIDsOfItsOwn(t *testing.T) {
+	w := newWorld(t, plain)
+	w.from.enableVersions()
+	w.add(rule.Rule{Deletes: true})
+	older := w.from.do("PUT k", "older")
+	newer := w.from.do("PUT k", "newer")
+	w.requireEqual()
+	require.NotEqual(t, newer, w.to().versions()[0].VersionID)
+
+	w.from.do("DELETE k?versionId="+newer, "")
+	w.requireEqual()
+	w.from.do("DELETE k?versionId="+older, "")
+	w.awaitComplete()
+	require.Empty(t, w.to().keys())
+}
+
+func TestNoGapPrunesWhatARecoveryMayHaveLost(t *testing.T) {
+	w := newWorld(t, catena)
+	r := w.replication(rule.Rule{Deletes: true})
+	r.Prune = true
+	_, err := w.put(r)
+	require.NoError(t, err)
+	deleteUnrecorded := func(key string) {
+		w.stop()
+		require.NoError(t, w.from.backend.ChangeSubscribers(t.Context(), bucket, func([]tablet.Subscriber) ([]tablet.Subscriber, error) { return nil, nil }))
+		w.from.do("DELETE "+key, "")
+		w.restart(nil)
+	}
+	w.from.do("PUT lost", "v")
+	w.requireEqual()
+	require.NoError(t, w.Hold(t.Context()))
+	deleteUnrecorded("lost")
+	require.NoError(t, w.Release(t.Context(), bucket, ""))
+	w.awaitComplete()
+
+	w.from.do("PUT deleted", "v")
+	w.awaitComplete()
+	deleteUnrecorded("deleted")
+	w.awaitComplete()
+	require.Equal(t, []string{"lost"}, w.to().keys())
+}
+
 func TestALateMarkerIsPurgedAgain(t *testing.T) {
 	w := newWorld(t, catena)
 	w.restart(rarely)
@@ -269,7 +356,7 @@ func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 
 func TestRandomHistoriesEndEqual(t *testing.T) {
 	longtest.Skip(t)
-	for seed := range uint64(2) {
+	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { eachKind(t, func(_ *testing.T, w *world) { runRandom(w, seed) }) })
 	}
 }

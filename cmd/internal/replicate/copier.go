@@ -78,6 +78,9 @@ func (s *Service) startCopier(r record, history string, previous *copier) *copie
 	}
 	if previous != nil && previous.Created.Equal(r.Created) && previous.history == history {
 		c.ledger = previous.ledger
+		if !isSameJSON(previous.Rules, r.Rules) {
+			c.forgetDoubtedIDs()
+		}
 	}
 	c.ctx, c.stop = context.WithCancel(s.ctx)
 	c.checked.Store(&check{})
@@ -181,6 +184,7 @@ func (c *copier) handle(ctx context.Context, _ *tablet.Feed, changes []tablet.Ch
 
 func (c *copier) taskOf(changes []tablet.Change) remote.Task {
 	t := remote.Task{Key: changes[0].Key, IsNew: !c.hasDoubt(changes[0].Key)}
+	t.IsInherited = changes[0].Time < c.service.served.Load().since.UnixMilli()
 	for i := range changes {
 		change := &changes[i]
 		if change.Kind&tablet.Removals != 0 {
@@ -287,14 +291,17 @@ func (c *copier) sync(ctx context.Context, t remote.Task) error {
 	work, err := c.store.Sync(ctx, t)
 	c.count(work)
 	every := c.service.cfg.CheckEvery
+	if t.IsInherited && c.hasSpareDoubts() {
+		c.addDoubt(t, 3*every, 30*every)
+	}
 	switch {
 	case isLasting(err):
 	case err != nil: // a request that has timed out may still land
-		c.addDoubt(t.Key, t.Versions, 3*every, 30*every)
+		c.addDoubt(t, 3*every, 30*every)
 	case work.HasWritten:
 		// Another gateway may have sent a newer state, which this write has then replaced.
 		if now, err := c.versions(ctx, t.Key); err != nil || !slices.EqualFunc(now, t.Versions, isSameVersion) {
-			c.addDoubt(t.Key, t.Versions, every/5)
+			c.addDoubt(t, every/5)
 		}
 	}
 	return err

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/replicate/remote"
 )
 
@@ -78,22 +77,26 @@ func (l *ledger) lock(ctx context.Context, key string) (unlock func(), err error
 	}
 }
 
-// addDoubt makes the copier look at a key again after each of the delays.
-func (l *ledger) addDoubt(key string, sent []plan.Version, delays ...time.Duration) {
+// addDoubt makes the copier look at the key of a task again after each of the delays.
+func (l *ledger) addDoubt(t remote.Task, delays ...time.Duration) {
+	ids := slices.Clone(t.Removed)
+	for _, v := range t.Versions {
+		ids = append(ids, v.ID)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	d := l.doubts[key]
+	d := l.doubts[t.Key]
 	if d == nil && len(l.doubts) >= maxDoubts {
 		l.wantsComparison = true
 		return
 	}
 	if d == nil {
 		d = &doubt{}
-		l.doubts[key] = d
+		l.doubts[t.Key] = d
 	}
-	for _, v := range sent[max(0, len(sent)-maxDoubtedIDs):] {
-		if !slices.Contains(d.ids, v.ID) {
-			d.ids = append(d.ids, v.ID)
+	for _, id := range ids[max(0, len(ids)-maxDoubtedIDs):] {
+		if !slices.Contains(d.ids, id) {
+			d.ids = append(d.ids, id)
 		}
 	}
 	d.ids = slices.Delete(d.ids, 0, max(0, len(d.ids)-maxDoubtedIDs))
@@ -104,6 +107,21 @@ func (l *ledger) addDoubt(key string, sent []plan.Version, delays ...time.Durati
 	if len(d.due) > 3 { // the first look is soon, and the last one comes after all writes
 		d.due = slices.Delete(d.due, 1, len(d.due)-2)
 	}
+}
+
+// forgetDoubtedIDs keeps new rules from following the deletions that the old ones did not follow.
+func (l *ledger) forgetDoubtedIDs() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, d := range l.doubts {
+		d.ids = nil
+	}
+}
+
+// hasSpareDoubts reports whether a doubt fits that has no failure as its cause. Half of them are reserved for failures.
+func (l *ledger) hasSpareDoubts() (has bool) {
+	l.with(func() { has = len(l.doubts) < maxDoubts/2 })
+	return has
 }
 
 func (l *ledger) hasDoubt(key string) (has bool) {

@@ -281,6 +281,13 @@ func heldReason(r *rule.Replication) string {
 		"`, and then go on with `catena replicate resume " + names + " --overwrite`"
 }
 
+// Hold pauses all replications as after a recovery. It is for a caller that has found this cluster in an older state.
+func (s *Service) Hold(ctx context.Context) error {
+	err := s.holdAll(ctx)
+	s.refresh(ctx)
+	return err
+}
+
 // Release resumes a replication even after a recovery. The versions here then replace those at the target.
 func (s *Service) Release(ctx context.Context, bucket, name string) error {
 	r, err := s.find(ctx, bucket, name)
@@ -290,7 +297,7 @@ func (s *Service) Release(ctx context.Context, bucket, name string) error {
 	return s.change(ctx, &r, func(r *rule.Replication) error {
 		if s.isHeld(r) {
 			r.Revision++ // change rows may be lost too
-			r.Released = r.Revision
+			r.Released = time.Now().UTC()
 		}
 		r.IsPaused, r.History = false, s.cfg.History()
 		return nil

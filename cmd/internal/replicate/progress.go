@@ -37,8 +37,6 @@ type progress struct {
 	// Pass is the comparison under way, and Last the one before.
 	Pass *pass `json:"pass,omitempty"`
 	Last *pass `json:"last,omitempty"`
-	// Released is that of the replication when a comparison last ended.
-	Released uint64 `json:"released,omitempty"`
 
 	Copied  adminapi.Tally `json:"copied"`
 	Trouble *trouble       `json:"trouble,omitempty"`

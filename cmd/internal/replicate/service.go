@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,6 +74,8 @@ type Service struct {
 	reports    atomic.Pointer[[]adminapi.ReplicationStatus]
 	// sweptAt belongs to survey.
 	sweptAt time.Time
+	// served has the tablets whose rows the pump last got.
+	served atomic.Pointer[tabletSet]
 
 	mu       sync.Mutex
 	links    map[linkID]*link
@@ -86,6 +89,12 @@ type view struct {
 	copiers map[string]*copier
 	// byBucket has those with an enabled rule.
 	byBucket map[chain.BucketID][]*copier
+}
+
+// tabletSet is the share of this gateway since a time. It is immutable.
+type tabletSet struct {
+	tablets []chain.Tablet
+	since   time.Time
 }
 
 // linkID identifies a server.
@@ -115,6 +124,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.view.Store(&view{})
+	s.served.Store(&tabletSet{})
 	s.mustHold.Store(cfg.HasGoneBack)
 	s.metrics = newMetrics(s.LastReports)
 	if cfg.Registerer == nil {
@@ -164,7 +174,11 @@ func (s *Service) tablets() []chain.Tablet {
 	if len(s.view.Load().copiers) == 0 {
 		return nil
 	}
-	return s.cfg.Tablets()
+	tablets := s.cfg.Tablets()
+	if !slices.EqualFunc(tablets, s.served.Load().tablets, func(a, b chain.Tablet) bool { return a.ID == b.ID }) {
+		s.served.Store(&tabletSet{tablets: tablets, since: time.Now()})
+	}
+	return tablets
 }
 
 // isInCharge reports whether this gateway compares a bucket. It is the one that serves the bucket's first tablet.

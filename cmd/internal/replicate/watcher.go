@@ -93,7 +93,7 @@ func (w *watcher) resolveDoubts(ctx context.Context) {
 			if w.isSettled(ctx, t.Key) {
 				_ = w.sync(ctx, t) // a failure renews the doubt
 			} else {
-				w.addDoubt(t.Key, nil, 3*w.service.cfg.CheckEvery)
+				w.addDoubt(t, 3*w.service.cfg.CheckEvery)
 			}
 			w.resolveDoubt(t.Key, now)
 			return nil

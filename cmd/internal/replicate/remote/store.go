@@ -65,6 +65,8 @@ type Task struct {
 	Damaged []string
 	// IsNew is set if the target probably lacks the newest version, so that asking is a waste of time.
 	IsNew bool
+	// IsInherited is set if another process may have begun the task. Its request may still be on its way.
+	IsInherited bool
 }
 
 // Work is what Sync has done. It is also valid with an error.

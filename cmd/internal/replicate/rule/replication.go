@@ -46,8 +46,8 @@ type Replication struct {
 	Revision uint64 `json:"revision"`
 	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
 	History string `json:"history,omitempty"`
-	// Released is the revision that has ended the last hold after a recovery. The comparison that follows prunes nothing.
-	Released uint64 `json:"released,omitempty"`
+	// Released is when the last hold after a recovery ended. An older version is never pruned, because it may have been lost here.
+	Released time.Time `json:"released_at,omitzero"`
 }
 
 // Target is a bucket at another store.
