@@ -112,6 +112,14 @@ catena_on() (
   CATENA_ADMIN=${admin[$1]:-} exec "$catena" "${@:2}"
 )
 
+# use SIDE makes a side the remote of that name for rclone, and the server for catena.
+use() {
+  local remote=RCLONE_CONFIG_${1^^}
+  eval "${keys[$1]}"
+  export "${remote}_TYPE=s3" "${remote}_PROVIDER=Minio" "${remote}_ENDPOINT=http://${s3[$1]}" CATENA_ADMIN=${admin[$1]:-} \
+    "${remote}_ACCESS_KEY_ID=$AWS_ACCESS_KEY_ID" "${remote}_SECRET_ACCESS_KEY=$AWS_SECRET_ACCESS_KEY" RCLONE_CONFIG=/dev/null
+}
+
 # scrape SIDE prints the metrics of the processes with stores, each after the address of its process.
 scrape() {
   local address
