@@ -108,9 +108,15 @@ func (tx *Tx) CreateKeyWith(owner *Entity, key Key, o KeyOptions, now time.Time)
 	return key, tx.Put(owner)
 }
 
+// HasSecret reports whether a key of owner has the secret.
+func (tx *Tx) HasSecret(owner *Entity, k *AccessKey, secret string) bool {
+	stored, _, err := tx.dir.openSecret(owner, k)
+	return err == nil && subtle.ConstantTimeCompare(stored, []byte(secret)) == 1
+}
+
 // SetSecret changes the secret of a key in a cloned owner. If that differs from the old one, it ends the key's sessions and returns true.
 func (tx *Tx) SetSecret(owner *Entity, k *AccessKey, secret string) bool {
-	if old, _, err := tx.dir.openSecret(owner, k); err == nil && subtle.ConstantTimeCompare(old, []byte(secret)) == 1 {
+	if tx.HasSecret(owner, k, secret) {
 		return false
 	}
 	k.Sealed = tx.dir.sealSecret(owner, k.ID, []byte(secret))

@@ -28,6 +28,7 @@ var userActions = []iamAction{
 	{"UpdateAccessKey", writes, resolveKeyOwner, updateAccessKey, "UserName? AccessKeyId Status? DryRun?" + keyOptions},
 	{"DeleteAccessKey", writes, resolveKeyOwner, deleteAccessKey, "UserName? AccessKeyId"},
 	{"ListAccessKeys", reads, resolveName, listAccessKeys, "UserName?" + paged},
+	{"ChangePassword", writes, resolveCaller, changePassword, "OldPassword NewPassword"},
 	{"ListUsers", reads, noTarget, listEntities, "PathPrefix?" + paged},
 	{"DeleteUser", writes, resolveName, deleteEntity, "UserName"},
 	{"PutUserPolicy", writes, resolveName, putInlinePolicy, "UserName PolicyName PolicyDocument"},

@@ -40,6 +40,7 @@ func sampleParams(action, keyID string, name func() string) (params []string) {
 		"PolicyDocument": "=" + allowAll, "AssumeRolePolicyDocument": "=" + trustAccount, "VersionId": "=v2",
 		"AccessKeyId": "=" + keyID, "Status": "=Inactive", "Description": "=text", "ClientID": "=app", "ThumbprintList": "=",
 		"Tags": ".member.1.Key=k", "TagKeys": ".member.1=k", "RoleSessionName": "=test", "WebIdentityToken": "=a.b.c",
+		"OldPassword": "=old-password", "NewPassword": "=new-password",
 	}
 	if action == "UpdateAssumeRolePolicy" {
 		samples["PolicyDocument"] = "=" + doc(trust("AWS", "*", "sts:*"))
@@ -88,6 +89,7 @@ var expectedErrors = map[string]s3err.Code{
 	"CreatePolicy": iam.EntityAlreadyExists, "CreateOpenIDConnectProvider": iam.EntityAlreadyExists,
 	"DeleteUser": iam.DeleteConflict, "DeleteGroup": iam.DeleteConflict, "DeleteRole": iam.DeleteConflict, "DeletePolicy": iam.DeleteConflict,
 	"GetLoginProfile": iam.NoSuchEntity, "DeleteLoginProfile": iam.NoSuchEntity, "AssumeRoleWithWebIdentity": iam.InvalidIdentityToken,
+	"ChangePassword": iam.ValidationError,
 }
 
 // eachAction runs a test for each action in a new directory, with parameters that name the victims.

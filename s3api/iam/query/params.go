@@ -43,6 +43,7 @@ var (
 	tagValue  = newRule(0, 256, tagText)
 	// chosenKeyID has no character that separates the parts of a signature.
 	chosenKeyID = newRule(3, 128, `[\w+.@-]*`)
+	secretRule  = newRule(8, 128, lineText)
 	clientID    = newRule(1, 255, freeText)
 )
 
@@ -55,6 +56,7 @@ var scalarRules = map[string]rule{
 	"PolicyDocument": document, "AssumeRolePolicyDocument": document, "Policy": document,
 	"MaxItems": number, "MaxSessionDuration": number, "DurationSeconds": number,
 	"OnlyAttached": boolean, "SetAsDefault": boolean, "DryRun": boolean,
+	"SecretAccessKey": secretRule, "NewPassword": secretRule, "OldPassword": newRule(1, secretRule.max, lineText),
 
 	"AccessKeyId":       newRule(1, 128, asciiText),
 	"AssignmentStatus":  newRule(1, 32, `Assigned|Unassigned|Any`),
@@ -70,7 +72,6 @@ var scalarRules = map[string]rule{
 	"PolicyUsageFilter": newRule(1, 32, `PermissionsPolicy`),
 	"RoleSessionName":   newRule(2, 64, nameText),
 	"Scope":             newRule(1, 32, `All|AWS|Local`),
-	"SecretAccessKey":   newRule(8, 128, lineText),
 	"SourceIdentity":    newRule(2, 64, nameText),
 	"Status":            newRule(1, 32, `Active|Inactive`),
 	"Url":               newRule(1, 255, asciiText),
