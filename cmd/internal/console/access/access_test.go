@@ -74,7 +74,7 @@ func TestLimitedKeysCreateNoWiderOnes(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, narrow.Post("restore?bucket=data&at=1h").Status)
 		for _, page := range create(s.SignIn(t, newKey(t, full.Post("key-add", "lifetime", "1d")))) {
 			key := newKey(t, page)
-			row := find(t, s.SignIn(t, key).Get("keys"), `(?s)>`+key.Access+`<(.*?)</td>`)
+			row := find(t, s.SignIn(t, key).Get("keys"), `(?s)"mono">`+key.Access+`<(.*?)</td>`)
 			require.Contains(t, row, "Valid until", page.URL)
 			expires, err := time.Parse(time.RFC3339, find(t, consoletest.Page{Body: row}, `datetime="([^"]+)`))
 			require.NoError(t, err)
@@ -86,7 +86,7 @@ func TestLimitedKeysCreateNoWiderOnes(t *testing.T) {
 func TestEditorsOverwriteNothingUnseen(t *testing.T) {
 	s := consoletest.Start(t)
 	root := s.SignIn(t, consoletest.Root)
-	root.Post("user-add", "name", "ann", "preset", "readonly", "buckets", "data")
+	root.Post("user-add", "name", "ann", "preset", "readonly", "buckets", "data", "unknown-buckets", "data")
 	managed, err := s.IAM.AddPolicy(t.Context(), "shared", document(allow("s3:GetObject")))
 	require.NoError(t, err)
 

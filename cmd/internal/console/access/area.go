@@ -35,6 +35,8 @@ func Area(cfg Config) web.Area {
 		{Pattern: "POST /policy-delete", Nav: "policies", Handle: deletePolicy, Form: editor(managedDocument).show},
 		{Pattern: "POST /policy-check", Handle: checkPolicy},
 		{Pattern: "GET /keys", Nav: "keys", Handle: cfg.ownKeys},
+		{Pattern: "GET /password", Nav: "password", Handle: showOwnPassword},
+		{Pattern: "POST /password", Nav: "password", Handle: changeOwnPassword, Form: showOwnPassword},
 		{Pattern: "GET /why", Nav: "why", Handle: cfg.why},
 	}
 	routes = append(routes, keyRoutes("key", "keys", cfg.ownKeys)...)
@@ -51,11 +53,12 @@ func Area(cfg Config) web.Area {
 		Name: "access", Files: files, Routes: routes,
 		Funcs: template.FuncMap{
 			"base": path.Base, "words": strings.Fields, "indent": indent, "isBuiltin": isBuiltin,
-			"isPast": func(t time.Time) bool { return !t.IsZero() && t.Before(time.Now()) },
+			"isPast": isPast, "shortList": shortList, "presetLabels": func() map[string]string { return presetLabels },
 		},
 		Nav: []web.Link{
 			list("Users", "user"), list("Groups", "users"), list("Roles", "shield"), list("Policies", "file"),
-			{Group: "Access", Label: "My keys", Page: "keys", Icon: "key"},
+			{Group: "Access", Label: "My keys", Page: "keys", Icon: "key", Show: hasOwnKeysPage},
+			{Group: "Access", Label: "My password", Page: "password", Icon: "lock", Show: mayChangePassword},
 			{Group: "Access", Label: "Check access", Page: "why", Icon: "help"},
 		},
 	}
@@ -83,25 +86,4 @@ func partialView(r *web.Request) (iamclient.Client, map[string]bool) {
 	return c, denied
 }
 
-// maxRows limits a list. An account can have 20,000 users, and a search finds the others.
-const maxRows = 200
-
-type entryList struct {
-	Entries []iamclient.Entry
-	Search  string
-	// Matches counts the entries that the search finds, including those that are not shown.
-	Matches int
-}
-
-func search(r *web.Request, all []iamclient.Entry) entryList {
-	l := entryList{Search: field(r, "search")}
-	for _, e := range all {
-		if !strings.Contains(strings.ToLower(e.Name), strings.ToLower(l.Search)) {
-			continue
-		}
-		if l.Matches++; l.Matches <= maxRows {
-			l.Entries = append(l.Entries, e)
-		}
-	}
-	return l
-}
+func isPast(t time.Time) bool { return !t.IsZero() && t.Before(time.Now()) }

@@ -28,7 +28,7 @@ func TestFindingsHaveTheirLines(t *testing.T) {
 }
 
 func TestExamplesHaveNoMistakes(t *testing.T) {
-	for _, e := range append(identityExamples(), example{Text: ownKeysPolicy}) {
+	for _, e := range append(identityExamples(), example{Text: ownKeys.document}) {
 		require.Empty(t, check(e.Text, policy.IdentityPolicy, ""), e.Text)
 	}
 	for _, e := range bucketExamples("site") {
@@ -47,4 +47,11 @@ func FuzzCheck(f *testing.F) {
 		source, _ := statementAt(text, n)
 		require.Contains(t, text, source)
 	})
+}
+
+func TestTheGrantOfEarlierReleasesIsRecognized(t *testing.T) {
+	const stored = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
+		`"Action":["iam:ListAccessKeys","iam:CreateAccessKey","iam:UpdateAccessKey","iam:DeleteAccessKey"],` +
+		`"Resource":["arn:aws:iam::*:user/${aws:username}","arn:aws:iam::*:user/*/${aws:username}"]}]}`
+	require.Equal(t, stored, ownKeys.document)
 }

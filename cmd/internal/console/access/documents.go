@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/iamclient"
@@ -24,20 +23,21 @@ func listPolicies(r *web.Request) error {
 		return err
 	}
 	slices.SortFunc(all, func(a, b iamclient.Entry) int { return cmp.Compare(a.ARN, b.ARN) }) // the account's own come first
-	return r.Render("policies", search(r, all))
+	return r.Render("policies", openList(r, "policies", "", all))
 }
 
 type managed struct {
 	iamclient.Policy
-	HidesUsers bool
+	HidesUsers, MayDelete bool
 }
 
 func managedDocument(r *web.Request) (document, error) { return loadManaged(r, r.FormValue("arn")) }
 
 func loadManaged(r *web.Request, arn string) (document, error) {
-	d := document{URL: web.URL("policy", "arn", arn), Back: "policies", Parent: "Policies"}
+	d := document{URL: web.URL("policy", "arn", arn), Back: r.Place("policies"), Parent: "Policies"}
 	if arn == "" {
 		d.Title, d.About, d.NeedsName, d.Examples = "New policy", "It has no effect until you grant it to a user, group or role.", true, identityExamples()
+		d.IsReadOnly = !r.CouldAllow("iam:CreatePolicy")
 		d.save = func(text string) error {
 			e, err := r.IAM().AddPolicy(r.Context(), field(r, "new-name"), text)
 			return saved(r, web.URL("policy", "arn", e.ARN), err)
@@ -46,8 +46,9 @@ func loadManaged(r *web.Request, arn string) (document, error) {
 	}
 	c, denied := partialView(r)
 	p, err := c.ShowPolicy(r.Context(), arn)
-	d.Title, d.About, d.Stored, d.IsReadOnly = p.Name, p.ARN, string(p.Document), isBuiltin(p.ARN)
-	d.Managed = &managed{p, denied["ListEntitiesForPolicy"]}
+	may := permits{r: r, target: findEntity(r, iam.KindPolicy, p.Name)}
+	d.Title, d.About, d.Stored, d.IsReadOnly = p.Name, p.ARN, string(p.Document), isBuiltin(p.ARN) || !may.Do("CreatePolicyVersion")
+	d.Managed = &managed{Policy: p, HidesUsers: denied["ListEntitiesForPolicy"], MayDelete: !isBuiltin(p.ARN) && may.Do("DeletePolicy")}
 	d.save = func(text string) error { return saved(r, d.URL, r.IAM().UpdatePolicy(r.Context(), p.ARN, text)) }
 	return d, err
 }
@@ -65,7 +66,7 @@ func deletePolicy(r *web.Request) error {
 	case err != nil:
 		return err
 	case len(p.AttachedTo) > 0:
-		return invalid("This policy is in use. First remove it from %s.", phrase.ShortList(p.AttachedTo))
+		return invalid("This policy is in use. First remove it from %s.", shortList(p.AttachedTo))
 	case !r.Confirmed():
 		return r.Confirm(web.Confirmation{
 			Title: "Delete policy " + p.Name + "?", Text: "No user, group or role has it. You will lose:", Lost: []string{"Its text and all its earlier versions"},
@@ -75,7 +76,7 @@ func deletePolicy(r *web.Request) error {
 	if err := r.IAM().RemovePolicy(r.Context(), p.ARN); err != nil {
 		return err
 	}
-	return r.Done("policies", "Deleted policy "+p.Name+".")
+	return r.Done(r.Place("policies"), "Deleted policy "+p.Name+".")
 }
 
 func (k identities) inlineDocument(r *web.Request) (document, error) {
@@ -85,7 +86,8 @@ func (k identities) inlineDocument(r *web.Request) (document, error) {
 func loadInline(r *web.Request, id iamclient.Identity, name string) (document, error) {
 	d := document{
 		Title: name, About: "This policy belongs to " + id.String() + " alone.", Back: urlOf(id), Parent: id.Name,
-		URL: web.URL(id.Kind.String()+"-policy", "name", id.Name, "policy", name),
+		URL:  web.URL(id.Kind.String()+"-policy", "name", id.Name, "policy", name),
+		List: r.Place(id.Kind.String() + "s"), ListTitle: string(id.Kind) + "s", IsReadOnly: !permitsOn(r, id).WriteInline(),
 	}
 	put := func(text string) error { return saved(r, d.Back, r.IAM().PutInlinePolicy(r.Context(), id, name, text)) }
 	if name != "" {
@@ -109,6 +111,7 @@ func trustDocument(r *web.Request) (document, error) {
 	return document{
 		Title: "Trust policy", About: "It decides who may assume " + id.String() + ". Sessions that have begun continue.", Kind: policy.TrustPolicy,
 		URL: web.URL("role-trust", "name", id.Name), Back: urlOf(id), Parent: id.Name, Stored: string(text),
+		List: r.Place("roles"), ListTitle: "Roles", IsReadOnly: !permitsOn(r, id).Do("UpdateAssumeRolePolicy"),
 		save: func(text string) error { return saved(r, urlOf(id), r.IAM().SetTrust(r.Context(), id.Name, text)) },
 	}, err
 }
@@ -123,7 +126,7 @@ func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
 	}
 	d = document{
 		Title: "Bucket policy", About: "It applies to every request for " + bucket + ". Save an empty text to delete it.", Kind: policy.BucketPolicy, Bucket: bucket,
-		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket,
+		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket, List: "buckets", ListTitle: "Buckets",
 		IsReadOnly: !r.Allows(bucketsetting.Policy.PutAction, bucket) && !r.Allows(bucketsetting.Policy.Action("DELETE"), bucket),
 	}
 	if d.Stored, err = r.S3().GetBucketPolicy(r.Context(), bucket); d.Stored == "" {
@@ -132,7 +135,7 @@ func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
 	d.save = func(text string) error {
 		if text == "" && !r.Confirmed() {
 			return r.Confirm(web.Confirmation{
-				Title: "Delete the policy of " + bucket + "?", Text: "You will lose:", Lost: []string{"Its text", "All that it allows, and all that it denies"},
+				Title: "Delete the policy of " + bucket + "?", Effects: []string{"It no longer allows or denies anything.", "Its text is deleted."},
 				Action: "Delete policy", Back: d.URL,
 			})
 		}

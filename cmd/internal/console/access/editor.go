@@ -17,8 +17,10 @@ type document struct {
 	Title, About string
 	// URL is the editor's page. Back is the page above it, which is called Parent.
 	URL, Back, Parent string
-	Kind              policy.Kind
-	Bucket            string
+	// List is the address of the list above Parent, which is called ListTitle. It is empty if Parent is a list itself.
+	List, ListTitle string
+	Kind            policy.Kind
+	Bucket          string
 	// Stored is empty if the policy does not exist yet.
 	Stored                string
 	NeedsName, IsReadOnly bool

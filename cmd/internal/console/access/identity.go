@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"path"
+	"slices"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
@@ -17,7 +18,7 @@ type identities struct {
 
 func (k identities) routes() []web.Route {
 	one := k.kind.String()
-	all := one + "s"
+	all := k.listName()
 	add, changes := k.add, map[string]func(*web.Request) error{"attach": k.attach, "detach": k.detach, "delete": k.remove}
 	if k.kind == iamclient.Role {
 		add = k.addRole
@@ -34,6 +35,7 @@ func (k identities) routes() []web.Route {
 	}
 	if k.kind == iamclient.User {
 		routes = append(routes, keyRoutes("user-key", all, k.show)...)
+		routes = append(routes, web.Route{Pattern: "POST /user-password", Nav: all, Handle: k.setPassword, Form: k.show})
 	}
 	return routes
 }
@@ -44,12 +46,24 @@ func (k identities) named(r *web.Request) iamclient.Identity {
 
 func urlOf(id iamclient.Identity) string { return web.URL(id.Kind.String(), "name", id.Name) }
 
-// choices are what a form suggests. They are empty if the user cannot list them, and the fields take any name.
-type choices struct{ Policies, Groups []iamclient.Entry }
+// choices are what a form for rights offers. The lists are empty if the user cannot read them, and the fields then take any name.
+type choices struct {
+	Policies, Groups []iamclient.Entry
+	Buckets          bucketField
+	MayAttach        bool
+	// HasCluster is set in the first account, whose administrators also operate the cluster.
+	HasCluster bool
+}
 
-func (k identities) choices(r *web.Request) (c choices) {
-	if r.AllowsIAM("iam:ListPolicies") {
+func (k identities) choices(r *web.Request, may permits) choices {
+	c := choices{
+		Buckets: bucketFieldOf(r), MayAttach: permits{r: r, kind: k.kind}.Do("Attach{Kind}Policy"),
+		HasCluster: r.User.Identity.Principal.Account == k.SSOAccount,
+	}
+	if c.MayAttach && r.AllowsIAM("iam:ListPolicies") {
 		c.Policies, _ = r.IAM().Policies(r.Context())
+		c.Policies = slices.DeleteFunc(c.Policies, func(p iamclient.Entry) bool { return !may.DoWithPolicy("Attach{Kind}Policy", p.ARN) })
+		c.MayAttach = len(c.Policies) > 0
 	}
 	if k.kind == iamclient.User && r.AllowsIAM("iam:ListGroups") {
 		c.Groups, _ = r.IAM().List(r.Context(), iamclient.Group)
@@ -59,26 +73,48 @@ func (k identities) choices(r *web.Request) (c choices) {
 
 type listPage struct {
 	entryList
+	Rows        []summary
 	Kind, Title string
 	Choices     choices
 	SSO         *provider
 }
+
+func (k identities) listName() string { return k.kind.String() + "s" }
 
 func (k identities) list(r *web.Request) error {
 	all, err := r.IAM().List(r.Context(), k.kind)
 	if err != nil {
 		return err
 	}
-	return r.Render("identities", listPage{search(r, all), k.kind.String(), string(k.kind) + "s", k.choices(r), k.provider(r)})
+	list := openList(r, k.listName(), k.kind, all)
+	rows, err := summarize(r, k.kind, list.Entries)
+	if err != nil {
+		return err
+	}
+	return r.Render("identities", listPage{
+		entryList: list, Rows: rows, Kind: k.kind.String(), Title: string(k.kind) + "s", Choices: k.choices(r, list.May), SSO: k.provider(r),
+	})
 }
 
 type identityPage struct {
 	iamclient.Details
 	Kind, Title, Trust string
-	Choices            choices
-	KeyList            keyList
+	// List is the user's place in the list above.
+	List    string
+	Choices choices
+	KeyList keyList
+	May     permits
 
 	HidesPolicies, HidesGroups, MayExplain bool
+}
+
+// HasPassword reports whether the user signs in by name.
+func (p identityPage) HasPassword() bool { return passwordIndex(p.Name, p.Keys) >= 0 }
+
+// MaySetPassword reports whether setPassword can succeed. IAM lets no limited key change a secret.
+func (p identityPage) MaySetPassword() bool {
+	mayReset := p.May.Do("UpdateAccessKey") && !p.May.r.User.Identity.IsRestricted()
+	return p.May.kind == iamclient.User && !p.KeyList.IsHidden && p.May.Do("CreateAccessKey") && (mayReset || !p.HasPassword())
 }
 
 func (k identities) show(r *web.Request) error {
@@ -87,10 +123,12 @@ func (k identities) show(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	kind := string(k.kind)
+	kind, may := string(k.kind), permitsOn(r, k.named(r))
+	offered := k.choices(r, may)
 	p := identityPage{
-		Details: d, Kind: k.kind.String(), Title: kind + "s", Choices: k.choices(r), MayExplain: k.kind != iamclient.Group && mayExplainOthers(r),
-		KeyList:       keyList{Page: "user-key", Owner: d.Name, Keys: d.Keys, IsHidden: denied["ListAccessKeys"], InUse: r.User.Principal.Origin},
+		Details: d, Kind: k.kind.String(), Title: kind + "s", List: r.Place(k.listName()), Choices: offered,
+		May: may, MayExplain: k.kind != iamclient.Group && mayExplainOthers(r),
+		KeyList:       keyList{Page: "user-key", Owner: d.Name, Keys: d.Keys, IsHidden: denied["ListAccessKeys"], InUse: r.User.Principal.Origin, May: may, Buckets: offered.Buckets},
 		HidesPolicies: denied["List"+kind+"Policies"] || denied["ListAttached"+kind+"Policies"], HidesGroups: denied["ListGroupsForUser"],
 	}
 	if k.kind == iamclient.Role {
@@ -113,16 +151,27 @@ func (k identities) add(r *web.Request) error {
 	if group := field(r, "group"); group != "" {
 		groups = []string{group}
 	}
+	c, grants, password := removingClient(r, id), checkedGrants(r), r.PostFormValue("password")
+	if password != "" {
+		if err := checkPassword(id.Name, password); err != nil {
+			return err
+		}
+		c = withPassword(c, password)
+	} else if k.kind == iamclient.User { // the form has this box checked, but shows it only with a password
+		grants = slices.DeleteFunc(grants, func(g grant) bool { return g == ownPassword })
+	}
 	var key iamclient.Key
-	err = removingClient(r, id).Add(r.Context(), id, rights, groups, func(added iamclient.AddResult) error {
+	err = c.Add(r.Context(), id, rights, groups, func(added iamclient.AddResult) error {
 		key = iamclient.Key{ID: added.AccessKey, Secret: added.SecretKey, Expires: r.User.Identity.KeyExpires}
-		return allowOwnKeys(r, id)
+		return addGrants(r, id, grants)
 	})
 	switch {
 	case err != nil:
 		return err
+	case password != "":
+		return r.Done(urlOf(id), "Created "+id.String()+", who can now sign in with this name and password.")
 	case k.kind == iamclient.User:
-		return showSecret(r, "Created "+id.String(), key, urlOf(id))
+		return showSecret(r, "Created "+id.String(), key, id.Name)
 	}
 	return r.Done(urlOf(id), "Created "+id.String()+".")
 }
@@ -152,7 +201,7 @@ func (k identities) remove(r *web.Request) error {
 	if err := removingClient(r, id).Remove(r.Context(), id); err != nil {
 		return err
 	}
-	return r.Done(k.kind.String()+"s", "Deleted "+id.String()+".")
+	return r.Done(r.Place(k.listName()), "Deleted "+id.String()+".")
 }
 
 func losses(kind iamclient.Kind, d iamclient.Details) []string {
@@ -164,10 +213,10 @@ func losses(kind iamclient.Kind, d iamclient.Details) []string {
 		lost = append(lost, phrase.CountOf(len(d.Keys), "access key")+", and all sessions and share links made with one")
 	}
 	if len(d.Members) > 0 {
-		lost = append(lost, "What it allows or denies its members: "+phrase.ShortList(d.Members))
+		lost = append(lost, "What it allows or denies its members: "+shortList(d.Members))
 	}
 	if len(d.Groups) > 0 {
-		lost = append(lost, "The membership of "+phrase.ShortList(d.Groups))
+		lost = append(lost, "The membership of "+shortList(d.Groups))
 	}
 	for _, p := range d.Inline {
 		lost = append(lost, "The inline policy "+p.Name)
@@ -178,16 +227,26 @@ func losses(kind iamclient.Kind, d iamclient.Details) []string {
 	return lost
 }
 
+var effectsOfDisabling = map[iamclient.Kind][]string{
+	iamclient.User: {
+		"The user's password, keys and share links stop working until you enable the user again.",
+		"Sign-ins and temporary keys end now, and do not come back.",
+	},
+	iamclient.Group: {"Its members are denied everything, even what their own policies allow, until you enable the group again."},
+}
+
 func (k identities) setStatus(r *web.Request) error {
 	id, disable, verb := k.named(r), r.FormValue("status") != "Active", "Enabled "
 	if disable {
-		if verb = "Disabled "; !r.Confirmed() {
-			lost := map[iamclient.Kind]string{iamclient.User: "The use of its keys and share links. Its sessions end for good", iamclient.Group: "What it allows or denies its members"}
-			return r.Confirm(web.Confirmation{
-				Title: "Disable " + id.String() + "?", Text: "Until you enable it again, this stops:", Lost: []string{lost[k.kind]},
-				Action: "Disable " + k.kind.String(), Back: urlOf(id),
-			})
+		verb = "Disabled "
+	}
+	if disable && !r.Confirmed() {
+		ask := web.Confirmation{Title: "Disable " + id.String() + "?", Effects: effectsOfDisabling[k.kind], Action: "Disable " + k.kind.String(), Back: urlOf(id)}
+		self, target := r.User.Identity.Entity, permitsOn(r, id).target
+		if target != nil && (target.ID == self.ID || slices.Contains(self.Groups, target.ID)) {
+			ask.Text = "This locks you out. Only another administrator can undo it."
 		}
+		return r.Confirm(ask)
 	}
 	if err := r.IAM().SetDisabled(r.Context(), id, disable); err != nil {
 		return err
@@ -215,7 +274,7 @@ func (k identities) leave(r *web.Request) error {
 	group, user := k.membership(r)
 	if !r.Confirmed() {
 		return r.Confirm(web.Confirmation{
-			Title: "Remove " + user + " from " + group + "?", Text: "This removes:", Lost: []string{"What the group's policies allow or deny " + user},
+			Title: "Remove " + user + " from " + group + "?", Effects: []string{"The group's policies no longer allow or deny anything for " + user + "."},
 			Action: "Remove from group", Back: urlOf(k.named(r)),
 		})
 	}

@@ -1,7 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"net/http"
 	"time"
 
@@ -26,6 +28,34 @@ type keyList struct {
 	IsHidden    bool
 	// InUse is the key of this sign-in, and Configured the one that only the servers' settings can change.
 	InUse, Configured string
+	May               permits
+	Buckets           bucketField
+}
+
+// NewID returns the id for the key that the form will create. The form carries it, so sending that twice cannot create two keys.
+func (keyList) NewID() string { return "AKIA" + rand.Text()[:16] }
+
+// IsPassword reports whether a key is the owner's name and password.
+func (l keyList) IsPassword(key iamclient.Key) bool {
+	owner := l.May.target
+	return owner != nil && owner.Kind == iam.KindUser && key.ID == owner.Name
+}
+
+// Rights describes what a key may do.
+func (l keyList) Rights(key iamclient.Key) string { return describeRights(l.May.r, key, l.Owner) }
+
+func describeRights(r *web.Request, key iamclient.Key, owner string) string {
+	switch {
+	case key.Policy != "":
+		return cmp.Or(describePreset(r, key.Policy), "Limited by a policy")
+	case len(key.Inherited) > 0:
+		return "Limited like the key that created it"
+	}
+	return "All rights of " + cmp.Or(owner, r.User.Name)
+}
+
+func hasOwnKeysPage(r *web.Request) bool {
+	return r.User.Identity.Entity.Kind == iam.KindRole || ownPermits(r).Do("ListAccessKeys")
 }
 
 func ownerURL(owner string) string {
@@ -43,7 +73,9 @@ func (c Config) ownKeys(r *web.Request) error {
 	if err != nil && !web.IsDenied(err) {
 		return err
 	}
-	return r.Render("keys", object{"List": keyList{Page: "key", Keys: keys, IsHidden: err != nil, InUse: r.User.Principal.Origin, Configured: c.RootKey}})
+	return r.Render("keys", object{"List": keyList{
+		Page: "key", Keys: keys, IsHidden: err != nil, InUse: r.User.Principal.Origin, Configured: c.RootKey, May: ownPermits(r), Buckets: bucketFieldOf(r),
+	}})
 }
 
 func keySpec(r *web.Request) (spec iamclient.KeySpec, err error) {
@@ -83,17 +115,28 @@ func addKey(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	key, err := issuingClient(r).CreateKey(r.Context(), field(r, "name"), spec)
+	snapshot, err := r.Identities()
 	if err != nil {
 		return err
 	}
-	return showSecret(r, "Created an access key", key, ownerURL(field(r, "name")))
+	owner, formID := field(r, "name"), field(r, "new-id")
+	if snapshot.CheckKeyOptions() == nil { // a cluster with an older format takes no chosen id
+		spec.ID = cmp.Or(spec.ID, formID)
+	}
+	key, err := issuingClient(r).CreateKey(r.Context(), owner, spec)
+	switch {
+	case web.Code(err) == "EntityAlreadyExists" && spec.ID == formID:
+		return r.Done(ownerURL(owner), "This form has already created the key "+formID+". If you have not saved its secret, delete it and create another.")
+	case err != nil:
+		return err
+	}
+	return showSecret(r, "Created an access key", key, owner)
 }
 
 // showSecret answers the POST itself, because a redirect would have to store the secret somewhere.
-func showSecret(r *web.Request, title string, key iamclient.Key, back string) error {
+func showSecret(r *web.Request, title string, key iamclient.Key, owner string) error {
 	exports := r.Exports(web.Credentials{AccessKey: key.ID, SecretKey: key.Secret})
-	return r.Render("secret", object{"Title": title, "Key": key, "Exports": exports, "Back": back})
+	return r.Render("secret", object{"Title": title, "Key": key, "Rights": describeRights(r, key, owner), "Exports": exports, "Back": ownerURL(owner)})
 }
 
 // keysOf returns a client whose calls name the owner of a key, which only a root and the owner may omit.
@@ -117,17 +160,17 @@ func changeKey(r *web.Request) error {
 	case "Enable":
 		change = c.EnableKey
 	case "Disable":
-		change, ask.Text = c.DisableKey, "Programs and share links that use it stop working until you enable it again. You will lose:"
-		ask.Lost = []string{"The sessions that were made with it"}
+		change = c.DisableKey
+		ask.Effects = []string{"Programs and share links that use it stop working until you enable it again.", "Its sign-ins and temporary keys end now, and do not come back."}
 	case "Delete":
-		change, ask.Text = c.RemoveKey, "Programs that use it stop working. If you are unsure which do, disable it first. You will lose:"
-		ask.Lost = []string{"The key and its secret", "The sessions and share links that were made with it"}
+		change, ask.Text = c.RemoveKey, "This cannot be undone. If you are unsure what uses the key, disable it first."
+		ask.Effects = []string{"Programs and share links that use it stop working.", "Its sign-ins and temporary keys end."}
 	default:
 		return invalid("A key can be enabled, disabled or deleted.")
 	}
-	if ask.Lost != nil && !r.Confirmed() {
+	if ask.Effects != nil && !r.Confirmed() {
 		if id == r.User.Principal.Origin {
-			ask.Lost = append(ask.Lost, "Your sign-in to this console, which uses this key")
+			ask.Effects = append(ask.Effects, "Your sign-in to this console ends, because it uses this key.")
 		}
 		return r.Confirm(ask)
 	}

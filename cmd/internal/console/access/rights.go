@@ -8,26 +8,6 @@ import (
 	"catena/cmd/internal/manage/iamclient"
 )
 
-// ownKeysPolicy lets a user with any path manage its own keys.
-const ownKeysPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
-	`"Action":["iam:ListAccessKeys","iam:CreateAccessKey","iam:UpdateAccessKey","iam:DeleteAccessKey"],` +
-	`"Resource":["arn:aws:iam::*:user/${aws:username}","arn:aws:iam::*:user/*/${aws:username}"]}]}`
-
-// presetOf returns the preset and the buckets in a form, if it has any.
-func presetOf(r *web.Request) (iamclient.Rights, error) {
-	preset, buckets := r.FormValue("preset"), strings.Fields(strings.ReplaceAll(r.FormValue("buckets"), ",", " "))
-	switch {
-	case preset == "" && len(buckets) == 0:
-		return iamclient.Rights{}, nil
-	case !iamclient.IsPreset(preset):
-		return iamclient.Rights{}, invalid("Choose the kind of access to these buckets, or leave them empty.")
-	case len(buckets) == 0:
-		return iamclient.Rights{}, invalid("Name the buckets that this access is for, or write * for all.")
-	}
-	rights := iamclient.Rights{Policies: []string{preset}, Buckets: buckets}
-	return rights, rights.Validate()
-}
-
 // rightsOf is like presetOf, but includes the form's managed policy.
 func rightsOf(r *web.Request) (iamclient.Rights, error) {
 	rights, err := presetOf(r)
@@ -39,31 +19,17 @@ func rightsOf(r *web.Request) (iamclient.Rights, error) {
 	return rights, err
 }
 
-// allowOwnKeys adds ownKeysPolicy if the form asks for it.
-func allowOwnKeys(r *web.Request, id iamclient.Identity) error {
-	const name = "own-keys"
-	if r.FormValue(name) == "" {
-		return nil
-	}
-	switch old, err := r.IAM().InlinePolicy(r.Context(), id, name); {
-	case err == nil && string(old.Document) != ownKeysPolicy:
-		return invalid("The %s has another inline policy named %s. Edit or remove that one.", id, name)
-	case web.Code(err) != "NoSuchEntity":
-		return err
-	}
-	return r.IAM().PutInlinePolicy(r.Context(), id, name, ownKeysPolicy)
-}
-
 func (k identities) attach(r *web.Request) error {
 	id := k.named(r)
 	rights, err := rightsOf(r)
 	if err != nil {
 		return err
 	}
-	if len(rights.Policies) == 0 && r.FormValue("own-keys") == "" {
+	grants := checkedGrants(r)
+	if len(rights.Policies) == 0 && len(grants) == 0 {
 		return invalid("Choose what to grant.")
 	}
-	if err := allowOwnKeys(r, id); err != nil {
+	if err := addGrants(r, id, grants); err != nil {
 		return err
 	}
 	if err := r.IAM().Attach(r.Context(), id, rights); err != nil {
@@ -75,18 +41,18 @@ func (k identities) attach(r *web.Request) error {
 // detach removes a managed policy by its ARN, an inline policy by its name, or one bucket from a preset.
 func (k identities) detach(r *web.Request) (err error) {
 	id, name, bucket := k.named(r), r.FormValue("policy"), r.FormValue("bucket")
-	what, lost := path.Base(name), []string{"What this policy allows or denies " + id.String()}
+	what, effects := path.Base(name), []string{"The policy no longer allows or denies anything for " + id.String() + "."}
 	isManaged := strings.HasPrefix(name, "arn:")
 	if bucket != "" {
 		what += " on " + bucket
-		lost = []string{"What " + name + " allows in the bucket " + bucket}
+		effects = []string{"The policy " + name + " no longer applies to the bucket " + bucket + "."}
 	} else if !isManaged {
-		lost = append(lost, "Its text, which is stored nowhere else")
+		effects = append(effects, "Its text is deleted, and is stored nowhere else.")
 	}
 	switch {
 	case !r.Confirmed():
 		return r.Confirm(web.Confirmation{
-			Title: "Remove " + what + " from " + id.Name + "?", Text: "This removes:", Lost: lost, Action: "Remove policy", Back: urlOf(id),
+			Title: "Remove " + what + " from " + id.Name + "?", Effects: effects, Action: "Remove policy", Back: urlOf(id),
 		})
 	case bucket != "":
 		err = r.IAM().DetachBuckets(r.Context(), id, name, []string{bucket})

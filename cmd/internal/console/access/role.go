@@ -74,7 +74,7 @@ func (p *provider) register(r *web.Request) (bool, error) {
 		return true, err
 	case !r.Confirmed():
 		return false, r.Confirm(web.Confirmation{
-			Title: "Accept the console's tokens from " + p.name + "?", Action: "Add the client", Back: "roles",
+			Title: "Accept the console's tokens from " + p.name + "?", Action: "Add the client", Back: r.Place("roles"),
 			Text: "This provider is registered for other clients. Existing roles that trust it without a condition on aud will also accept tokens for " + p.ClientID + ".",
 		})
 	}
@@ -109,6 +109,9 @@ func (k identities) addRole(r *web.Request) error {
 	id := k.named(r)
 	if err := r.IAM().AddRole(r.Context(), id.Name, trust, maxSession, rights); err != nil {
 		return err
+	}
+	if err := addGrants(r, id, checkedGrants(r)); err != nil {
+		return web.Errorf(web.Status(err), "The %s was created, but is not an administrator. %s", id, web.Message(err))
 	}
 	return r.Done(urlOf(id), "Created "+id.String()+".")
 }

@@ -10,6 +10,8 @@ type Confirmation struct {
 	Title, Text string
 	// Lost lists what the action destroys.
 	Lost []string
+	// Effects lists its other consequences. Each is a whole sentence, so Text need not introduce them.
+	Effects []string
 	// Action is the label of the button.
 	Action string
 	// Phrase must be typed, if it is set.

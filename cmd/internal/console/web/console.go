@@ -76,7 +76,7 @@ func New(cfg Config, areas ...Area) (*Console, error) {
 	}
 	c.areas = append([]Area{frameArea()}, areas...)
 	for _, area := range c.areas {
-		for _, route := range area.Routes {
+		for _, route := range withReopened(area.Routes) {
 			c.audiences[route.Pattern] = route.Audience
 			c.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { c.serve(w, r, &area, &route) })
 		}
@@ -99,7 +99,7 @@ func frameArea() Area {
 // securityHeaders assume that users' pages on the S3 port count as the same site, so that their requests carry the cookie.
 var securityHeaders = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; " +
-		"connect-src 'self'; frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+		"connect-src 'self'; frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'self'",
 	"Cross-Origin-Opener-Policy":   "same-origin",
 	"Cross-Origin-Resource-Policy": "same-origin",
 	"Referrer-Policy":              "same-origin",
@@ -145,8 +145,8 @@ func (c *Console) serve(w http.ResponseWriter, req *http.Request, area *Area, ro
 	r := &Request{Request: req.WithContext(ctx), W: out, console: c, area: area, route: route}
 	err := r.admit()
 	if err == nil {
-		err = route.Handle(r)
-		if err != nil && route.Form != nil && !out.hasBegun && !r.wantsJSON() {
+		err = r.explainRefusal(route.Handle(r))
+		if err != nil && route.Form != nil && !isSignedOut(err) && !out.hasBegun && !r.wantsJSON() {
 			r.refusal = err
 			if route.Form(r) == nil { // otherwise the first error matters more
 				return

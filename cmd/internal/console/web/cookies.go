@@ -82,6 +82,10 @@ func (r *Request) TakeSealed(name string, v any) bool {
 	return r.readSealed(name, v)
 }
 
+func (r *Request) hasCookie(name string) bool {
+	return len(r.CookiesNamed(r.console.cookies.pieceName(name, 0))) > 0
+}
+
 func (r *Request) readSealed(name string, v any) bool {
 	text := ""
 	for i := range cookiePieces {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"catena/s3api/access"
+	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
 
@@ -37,12 +38,34 @@ func (r *Request) Require(action, bucket string) error {
 func (r *Request) Allows(action, bucket string) bool { return r.Require(action, bucket) == nil }
 
 // AllowsIAM reports whether the user may perform an action of IAM that has no resource, such as iam:ListUsers.
-func (r *Request) AllowsIAM(action string) bool {
+func (r *Request) AllowsIAM(action string) bool { return r.AllowsIAMOn(action, nil, nil) }
+
+// AllowsIAMOn is like AllowsIAM for an entity of the user's account. params has the condition keys of the call, and may be nil.
+func (r *Request) AllowsIAMOn(action string, target *iam.Entity, params policy.Keys) bool {
 	id := r.User.Identity
 	set := id.PolicySet()
 	req := policy.Request{Principal: id.Principal, Action: action, Resource: "*", ResourceAccount: id.Principal.Account}
-	req.Context = contexts{policy.Keys{"aws:useragent": {userAgent}, "aws:resourceaccount": {req.ResourceAccount}}, r.Conditions(), id}
+	keys := policy.Keys{"aws:useragent": {userAgent}, "aws:resourceaccount": {req.ResourceAccount}}
+	if target != nil {
+		req.Resource = target.ARN()
+		for name, value := range target.Tags {
+			keys["aws:ResourceTag/"+name] = []string{value}
+			keys["iam:ResourceTag/"+name] = []string{value}
+		}
+	}
+	req.Context = contexts{keys, params, r.Conditions(), id}
 	return policy.Evaluate(&req, &set).Effect == policy.Allow
+}
+
+// CouldAllow reports whether the user might perform an action on something that a form has yet to name.
+func (r *Request) CouldAllow(action string) bool {
+	set := r.User.Identity.PolicySet()
+	return set.CouldAllow(r.User.Identity.Principal, action)
+}
+
+// Identities returns the gateway's copy of all accounts. A page must authorize whatever it shows of them.
+func (r *Request) Identities() (*iam.Snapshot, error) {
+	return r.console.cfg.Directory.Current(r.Context())
 }
 
 type contexts []policy.Context

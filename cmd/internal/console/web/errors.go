@@ -74,12 +74,15 @@ func (r *Request) showError(err error) {
 	switch p := problemOf(err); {
 	case r.wantsJSON():
 		err = r.writeJSON(p.Status, p)
-	case errors.Is(err, errSignedOut) && r.Method == http.MethodGet:
+	case isSignedOut(err) && r.Method == http.MethodGet:
 		err = r.Redirect(URL("sign-in", "next", r.self()))
-	case errors.Is(err, errSignedOut):
-		err = r.Done("sign-in", "You were signed out, so nothing was changed.")
+	case isSignedOut(err):
+		err = r.Done(URL("sign-in", "next", r.self()), "You were signed out, so your change was not completed.")
 	default:
-		err = r.renderPage(r.console.frame(), "error", p.Status, map[string]any{"Title": cmp.Or(errorTitles[p.Status], "That did not work"), "Problem": p})
+		err = r.renderPage(r.console.frame(), "error", p.Status, map[string]any{
+			"Title": cmp.Or(errorTitles[p.Status], "That did not work"), "Problem": p,
+			"Retries": p.Status == http.StatusServiceUnavailable && r.Method == http.MethodGet,
+		})
 	}
 	if err != nil {
 		r.console.cfg.Log.Debug("cannot send console error", "err", err)

@@ -79,6 +79,11 @@ func TestFailedSignInsAreLimited(t *testing.T) {
 
 func TestARevokedKeyIsSignedOut(t *testing.T) {
 	s, ctx := start(t), t.Context()
+	reasons := map[string]string{
+		"removed": "key was deleted", "disabled": "your key was disabled", "enabled-again": "was disabled for a while",
+		"new-secret": "your key was changed", "new-owner": "your key was changed", "user-disabled": "your user was disabled",
+	}
+	require.NotContains(t, s.Browser(t).Get(folder).Body, "signed out")
 	for name, revoke := range map[string]func(user string, k consoletest.Key) error{
 		"removed":  func(_ string, k consoletest.Key) error { return s.IAM.RemoveKey(ctx, k.Access) },
 		"disabled": func(_ string, k consoletest.Key) error { return s.IAM.DisableKey(ctx, k.Access) },
@@ -103,6 +108,7 @@ func TestARevokedKeyIsSignedOut(t *testing.T) {
 		b := s.SignIn(t, key)
 		require.NoError(t, revoke(name, key), name)
 		require.Contains(t, b.Get(folder).URL, "sign-in", name)
+		require.Contains(t, b.Get(folder).Body, reasons[name], name)
 		require.Contains(t, b.Post(addFolder, "name", "x").Body, "You were signed out", name)
 	}
 }
@@ -117,7 +123,7 @@ func TestRequestsFromOtherSitesChangeNothing(t *testing.T) {
 		for _, p := range []consoletest.Page{b.Post(addFolder, "name", "x"), b.Do("PUT", "upload?bucket=first&key=k", "", nil), b.Post("sign-out"), b.SignIn(consoletest.Root)} {
 			require.Contains(t, p.Body, "came from another site", b.Header)
 		}
-		require.Equal(t, http.StatusNotFound, b.Get(addFolder+"&name=x").Status)
+		require.Contains(t, b.Get(addFolder+"&name=x").Body, "This bucket is empty")
 	}
 	require.Contains(t, b.Get(folder).Body, "This bucket is empty")
 }

@@ -132,6 +132,7 @@ func (v *view) send(status int, body template.HTML) error {
 // funcs returns the template functions that depend on the request.
 func (v *view) funcs() template.FuncMap {
 	return template.FuncMap{
+		"allows":    v.r.Allows,
 		"include":   v.include,
 		"user":      func() *User { return v.r.User },
 		"static":    func(name string) (string, error) { return v.r.console.assets().url(name) },

@@ -27,6 +27,8 @@ type Request struct {
 	route   *Route
 	// refusal is the error of Route.Handle while Route.Form runs.
 	refusal error
+	// signInErr is why User is nil.
+	signInErr error
 }
 
 // URL returns the relative address of a page. params alternates names and values. Empty values are left out.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -15,8 +16,6 @@ import (
 // sessionLifetime is the longest that a sign-in lasts.
 const sessionLifetime = 12 * time.Hour
 
-var errSignedOut = Errorf(http.StatusUnauthorized, "You are signed out. Sign in again.")
-
 // User is who has signed in.
 type User struct {
 	Name      string
@@ -28,6 +27,36 @@ type User struct {
 	IsOperator bool
 
 	credentials Credentials
+}
+
+// hasLimitedKey reports whether the user has signed in with a key that has fewer rights than its owner.
+func (u *User) hasLimitedKey() bool {
+	return u.Identity.Session == nil && len(u.Identity.KeyPolicies) > 0
+}
+
+// Title names who has signed in. A limited key goes by its own label, because it does not stand for its owner.
+func (u *User) Title() string {
+	if !u.hasLimitedKey() {
+		return u.Name
+	}
+	owner := u.Identity.Entity
+	key := owner.Keys[owner.KeyIndex(u.credentials.AccessKey)]
+	return Visible(cmp.Or(key.Name, key.ID))
+}
+
+// Subtitle describes the kind of the sign-in.
+func (u *User) Subtitle() string {
+	switch {
+	case u.hasLimitedKey():
+		return "Limited key of " + u.Name
+	case u.IsOperator:
+		return "Operator"
+	case u.Identity.Principal.Root:
+		return "Account root"
+	case u.Identity.Session != nil:
+		return "Role " + u.Identity.Entity.Name
+	}
+	return "User"
 }
 
 // session is the content of the session cookie. It grants nothing itself: each request looks up the key again.
@@ -56,9 +85,9 @@ func (c *Console) findUser(ctx context.Context, accessKey, token string) (*User,
 	}
 	if err != nil {
 		if s3err.From(err).Status < http.StatusInternalServerError {
-			err = errSignedOut
+			return nil, errSignedOut
 		}
-		return nil, err
+		return nil, errUsersUnreadable
 	}
 	u := &User{
 		Name: id.Entity.Name, Identity: id, Principal: cred.Principal, credentials: Credentials{accessKey, cred.SecretKey, token},
@@ -75,6 +104,7 @@ func (r *Request) identify() (err error) {
 	if r.User, err = r.signedInUser(); err == nil {
 		r.User.IsOperator = isOperator(r)
 	}
+	r.signInErr = err
 	switch {
 	case r.route.Audience == Anybody:
 		return nil
@@ -87,11 +117,14 @@ func (r *Request) identify() (err error) {
 func (r *Request) signedInUser() (*User, error) {
 	var s session
 	if !r.readSealed(sessionCookie, &s) {
+		if r.hasCookie(sessionCookie) {
+			return nil, signedOutBecause(fmt.Sprintf("a sign-in lasts %.0f hours", sessionLifetime.Hours()))
+		}
 		return nil, errSignedOut
 	}
 	u, err := r.console.findUser(r.Context(), s.AccessKey, s.Token)
-	if err == nil && u.stamp() != s.Stamp {
-		return nil, errSignedOut
+	if isSignedOut(err) || err == nil && u.stamp() != s.Stamp {
+		return nil, r.explainEnd(s)
 	}
 	return u, err
 }

@@ -12,7 +12,7 @@ import (
 // auditTimeout is short, because the first root must be able to sign in while the cluster is down.
 const auditTimeout = 2 * time.Second
 
-var errWrongKey = Errorf(http.StatusForbidden, "The access key or the secret key is wrong, or the key is disabled or has expired.")
+var errWrongKey = Errorf(http.StatusForbidden, "The name, the password or the secret key is wrong, or your access is disabled or has expired.")
 
 func showSignIn(r *Request) error {
 	next := r.FormValue("next")
@@ -26,7 +26,11 @@ func showSignIn(r *Request) error {
 			others = append(others, area.SignIn(r)...)
 		}
 	}
-	return r.Render("sign-in", map[string]any{"Next": next, "Others": others})
+	data := map[string]any{"Next": next, "Others": others}
+	if r.refusal == nil && !errors.Is(r.signInErr, errSignedOut) {
+		data["Ended"] = r.signInErr
+	}
+	return r.Render("sign-in", data)
 }
 
 func signInWithKey(r *Request) error {
@@ -55,6 +59,13 @@ func (r *Request) auditSignIn(c Credentials) {
 
 // SignIn checks credentials, sets the cookie, and redirects to next if that is a page of the console.
 func (r *Request) SignIn(c Credentials, next string) error {
+	if err := r.beginSession(c); err != nil {
+		return err
+	}
+	return r.Redirect(r.console.pageOrHome(next))
+}
+
+func (r *Request) beginSession(c Credentials) error {
 	u, err := r.console.findUser(r.Context(), c.AccessKey, c.Token)
 	if errors.Is(err, errSignedOut) || err == nil && subtle.ConstantTimeCompare([]byte(c.SecretKey), []byte(u.credentials.SecretKey)) != 1 {
 		return errWrongKey
@@ -62,8 +73,30 @@ func (r *Request) SignIn(c Credentials, next string) error {
 	if err != nil {
 		return err
 	}
-	r.SetSealed(sessionCookie, session{c.AccessKey, c.Token, u.stamp()}, sessionLifetime)
-	return r.Redirect(r.console.pageOrHome(next))
+	sealed := r.console.cookies.seal(sessionCookie, session{c.AccessKey, c.Token, u.stamp()}, time.Now().Add(sessionLifetime))
+	// The cookie outlasts its content, so that the form can say why the sign-in has ended.
+	r.setCookie(sessionCookie, sealed, 3*sessionLifetime)
+	return nil
+}
+
+// ChangePassword replaces the password of this sign-in, which continues while all others end. A wrong old password counts as a
+// failed sign-in, because anybody at an open browser could otherwise guess it.
+func (r *Request) ChangePassword(oldPassword, newPassword string) error {
+	c := r.credentials()
+	refund, ok := r.console.attempts.take(r.Client.Addr, c.AccessKey)
+	if !ok {
+		return Errorf(http.StatusTooManyRequests, "Too many attempts have failed. Try again in a minute.")
+	}
+	if subtle.ConstantTimeCompare([]byte(oldPassword), []byte(c.SecretKey)) != 1 {
+		return Errorf(http.StatusForbidden, "The current password is wrong.")
+	}
+	refund()
+	_, err := r.Query(r.Context(), "iam", "ChangePassword", map[string]string{"OldPassword": oldPassword, "NewPassword": newPassword})
+	if err != nil {
+		return err
+	}
+	c.SecretKey = newPassword
+	return r.beginSession(c)
 }
 
 func (c *Console) pageOrHome(address string) string {
@@ -76,5 +109,6 @@ func (c *Console) pageOrHome(address string) string {
 
 func signOut(r *Request) error {
 	r.setCookie(sessionCookie, "", 0)
+	r.setCookie(placeCookie, "", 0)
 	return r.Redirect("sign-in")
 }

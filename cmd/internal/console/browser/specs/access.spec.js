@@ -42,7 +42,7 @@ async function setUpTeam(page, look) {
 
   await page.goto("users");
   const fields = { Name: "ann", Group: "analyst", "In the buckets": "reports, datasets", "May manage": true };
-  await fill(await dialog(page, "Create user"), { ...fields, Access: ["Read and write"] });
+  await fill(await dialog(page, "Create user"), { ...fields, "Read and write": true });
   await press(page, "Create");
   await see(page, "analyst cannot be found");
   await look(page, "user-add-refused");
@@ -77,7 +77,7 @@ async function removeTeam(page) {
 test("access: root and a delegated administrator manage a team", async (t) => {
   const on = await startServer();
   t.after(on.stop);
-  await on.s3("PUT", "reports");
+  for (const bucket of ["reports", "datasets"]) await on.s3("PUT", bucket);
   const page = await open(t, "keys", { on });
   const ann = await open(t, "why", { on, as: await setUpTeam(page, check) });
 
@@ -112,7 +112,7 @@ test("access: root and a delegated administrator manage a team", async (t) => {
   }
   await removeTeam(page);
   await ann.reload();
-  await see(ann, "Secret key");
+  await see(ann, "your user, password or key was deleted");
 
   const delegate = await open(t, "why?who=helpdesk", { on, as: admin });
   await see(delegate, "catena:TraceRequests");
@@ -124,19 +124,19 @@ test("access: a user manages its own keys, and nobody else", async (t) => {
   const as = await server.addUser("key-owner", "--policy", "readwrite", "--bucket", "*");
   const page = await open(t, "keys", { as });
   await see(page, "You may not manage your keys");
-  assert.deepEqual(await page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "My keys", "Check access"]);
+  assert.deepEqual(await page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "Check access"]);
   const admin = await open(t, "user?name=key-owner");
   await fill(await dialog(admin, "Grant access"), { "May manage": true });
   await press(admin, "Grant");
 
   await page.reload();
-  await fill(await dialog(page, "Create key"), { Label: markup, Expires: ["In 30 days"], Access: ["Read only"], "In the buckets": "reports" });
+  await fill(await dialog(page, "Create key"), { Label: markup, Expires: ["In 30 days"], "Read only": true, "In the buckets": "*" });
   await check(page, "key-add");
   await press(page, "Create");
   const key = await newKey(page);
   await press(page, "Done");
   const row = page.getByRole("row", { name: key.access });
-  for (const text of [markup, "Valid until", "Limited by a policy"]) await see(row, text);
+  for (const text of [markup, "Valid until", "Read only: all buckets"]) await see(row, text);
   await check(page, "keys");
   await press(row, "Disable");
   await press(page, "Disable key");

@@ -127,8 +127,7 @@ test("buckets: a user with all of S3 changes the owner's settings, but not the o
   await press(page, "Create");
   await configure(page, "owned", async () => {});
   assert.equal(await region(page, "Quota").or(region(page, "Storage class")).count(), 0);
-  await press(page, "Restore");
-  await see(page, "Only the first root");
+  assert.equal(await page.getByRole("link", { name: "Restore", exact: true }).count(), 0);
 });
 
 test("buckets: a reader sees its bucket, and can change nothing", async (t) => {

@@ -47,7 +47,7 @@ async function start(t, secret) {
   await on.s3("PUT", "wiki");
 
   const admin = await open(t, "roles", { on });
-  await fill(await dialog(admin, "Create role"), { Name: "readers", "Has the value": "staff", Access: ["Read only"], "In the buckets": "wiki" });
+  await fill(await dialog(admin, "Create role"), { Name: "readers", "Has the value": "staff", "Read only": true, "In the buckets": "wiki" });
   if (secret) await check(admin, "role-add");
   await press(admin, "Create");
   await see(admin, "Created role readers");
@@ -74,6 +74,8 @@ test("sso: claims decide the role", async (t) => {
   await check(ann, "keys-role");
   await press(ann, "Get temporary keys");
   await check(ann, "sso-keys");
+  const [file] = await Promise.all([ann.waitForEvent("download"), ann.getByRole("button", { name: "Download as a file" }).click()]);
+  assert.equal(file.suggestedFilename(), "catena-readers.env");
   const [accessKeyId, secretAccessKey, sessionToken] = [...(await ann.locator("pre").innerText()).matchAll(/='?([^'\n]+)/g)].map((m) => m[1]);
   const client = new AwsClient({ accessKeyId, secretAccessKey, sessionToken, service: "s3" });
   assert.equal((await client.fetch(`${on.s3URL}wiki`)).status, 200);

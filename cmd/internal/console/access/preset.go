@@ -1,0 +1,92 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/iamclient"
+)
+
+// maxSuggestions keeps a form small. Its field also takes the buckets that it does not suggest.
+const maxSuggestions = 200
+
+var presetLabels = map[string]string{"readonly": "Read only", "readwrite": "Read and write", "writeonly": "Upload only"}
+
+// describePreset returns what a policy allows in a few words, or "" if it is not a preset.
+func describePreset(r *web.Request, document string) string {
+	name, buckets := iamclient.PresetOf(document, r.User.Identity.Principal.Canonical)
+	switch {
+	case buckets == nil:
+		return ""
+	case slices.Contains(buckets, iamclient.AllBuckets):
+		return presetLabels[name] + ": all buckets"
+	}
+	return presetLabels[name] + ": " + strings.Join(buckets, ", ")
+}
+
+func typedBuckets(r *web.Request) []string {
+	return strings.Fields(strings.ReplaceAll(r.FormValue("buckets"), ",", " "))
+}
+
+// presetOf returns the preset and the buckets in a form, if it has any.
+func presetOf(r *web.Request) (iamclient.Rights, error) {
+	preset, buckets := r.FormValue("preset"), typedBuckets(r)
+	switch {
+	case preset == "" && len(buckets) == 0:
+		return iamclient.Rights{}, nil
+	case !iamclient.IsPreset(preset):
+		return iamclient.Rights{}, invalid("Choose the kind of access to these buckets, or leave them empty.")
+	case len(buckets) == 0:
+		return iamclient.Rights{}, invalid("Name the buckets that this access is for, or write * for all.")
+	}
+	rights := iamclient.Rights{Policies: []string{preset}, Buckets: buckets}
+	if err := rights.Validate(); err != nil {
+		return rights, err
+	}
+	unknown := bucketFieldOf(r).Unknown
+	if unknown != "" && r.FormValue("unknown-buckets") != unknown {
+		return rights, invalid("None of your buckets is called %s. Correct the spelling, or confirm it below.", unknown)
+	}
+	return rights, nil
+}
+
+// bucketField is the state of the field that names the buckets of a preset.
+type bucketField struct {
+	Suggestions []string
+	// Unknown lists the typed names that look misspelt. They need a confirmation, because a bucket may be created later.
+	Unknown string
+}
+
+func bucketFieldOf(r *web.Request) bucketField {
+	known, isComplete := knownBuckets(r)
+	f := bucketField{Suggestions: known[:min(len(known), maxSuggestions)]}
+	if !isComplete && len(known) == 0 { // a user who manages only identities cannot tell
+		return f
+	}
+	unknown := slices.DeleteFunc(typedBuckets(r), func(name string) bool {
+		return name == iamclient.AllBuckets || slices.Contains(known, name) || !isComplete && r.Allows("s3:ListBucket", name)
+	})
+	f.Unknown = strings.Join(unknown, ", ")
+	return f
+}
+
+// knownBuckets returns all buckets of the account if the user can list them. Otherwise it returns those that the user's policies name.
+func knownBuckets(r *web.Request) (names []string, isComplete bool) {
+	if r.Allows("s3:ListAllMyBuckets", "") {
+		buckets, err := r.S3().ListBuckets(r.Context())
+		for _, b := range buckets {
+			names = append(names, b.Name)
+		}
+		return names, err == nil
+	}
+	id := r.User.Identity
+	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
+		for _, folder := range p.Policy.Folders(id) {
+			bucket, _, _ := strings.Cut(folder, "/")
+			names = append(names, bucket)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), false
+}

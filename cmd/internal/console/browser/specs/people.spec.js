@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { AwsClient } from "aws4fetch";
+import { dialog, fill, press, region, see } from "../forms.js";
+import { check, eventually, freeAddresses, open, root, server, startServer } from "../rig.js";
+
+/** @typedef {import("../rig.js").Page} Page */
+
+/** @param {Page} page */
+const menu = (page) => page.getByRole("navigation", { name: "Main" });
+
+/** @param {Page} page @param {string} name @param {string} password */
+async function signIn(page, name, password) {
+  await fill(page, { Name: name, Password: password });
+  await press(page, "Sign in");
+}
+
+test("people: a second administrator is one choice, and looks after a person's password", async (t) => {
+  await server.s3("PUT", "people-files");
+  const page = await open(t, "users");
+  await fill(await dialog(page, "Create user"), { Name: "people-deputy", Password: "the deputy's password", Administrator: true });
+  await check(page, "user-add");
+  await press(page, "Create");
+  await press(page, "Sign out");
+  await signIn(page, "people-deputy", "the deputy's password");
+  await press(menu(page), "Graphs");
+  await page.goto("bucket?bucket=people-files");
+  await region(page, "Quota").getByRole("button").waitFor();
+  await page.goto("bucket-policy?bucket=people-files");
+  assert.deepEqual(await page.getByLabel("Breadcrumb").getByRole("link").allInnerTexts(), ["Buckets", "people-files"]);
+
+  const as = { access: "people-ann", secret: "her first password" };
+  await page.goto("users?search=people-");
+  await fill(await dialog(page, "Create user"), { Name: as.access, Password: as.secret, "Read only": true, "In the buckets": "people-files" });
+  await press(page, "Create");
+  const [ann, elsewhere] = [await open(t, "buckets", { as }), await open(t, "buckets", { as })];
+  assert.deepEqual(await menu(ann).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "My password", "Check access"]);
+  await press(ann, "My password");
+  for (const [Current, Repeat, answer] of [
+    [as.secret, "a slip", "passwords differ"], ["a guess", "her own password", "current password is wrong"], [as.secret, "her own password", "Changed your password"],
+  ]) {
+    await fill(ann, { Current, New: "her own password", Repeat });
+    await press(ann, "Change password");
+    await see(ann, answer);
+    if (Current !== as.secret) await check(ann, "password-refused");
+  }
+  await press(ann, "Buckets");
+  await elsewhere.reload();
+  await see(elsewhere, "your password was changed");
+  await check(elsewhere, "signed-out");
+
+  await fill(await dialog(page, "Reset password"), { New: "a reset password" });
+  await check(page, "password-reset");
+  await press(page, "Save password");
+  await ann.reload();
+  await signIn(ann, as.access, "a reset password");
+  await see(ann, "people-files");
+
+  await press(page, "Disable user");
+  await check(page, "user-disable");
+  await page.goto(page.url());
+  await press(page, "Disable user");
+  await press(page, "Disable user");
+  await ann.reload();
+  await see(ann, "your user was disabled");
+  await press(page.getByLabel("Breadcrumb"), "Users");
+  assert.equal(await page.getByRole("searchbox").inputValue(), "people-");
+  assert.match(await page.getByRole("row", { name: as.access }).innerText(), /Disabled.*Read only: people-files.*Password/s);
+});
+
+test("people: a key for one bucket takes four clicks, is made once, and can be saved", async (t) => {
+  for (const bucket of ["people-photos", "people-other"]) await server.s3("PUT", bucket);
+  const user = await server.addUser("people-owner", "--policy", "readwrite", "--bucket", "people-photos", "--bucket", "people-other");
+  const admin = await open(t, "user?name=people-owner");
+  await fill(await dialog(admin, "Grant access"), { "May manage": true });
+  await press(admin, "Grant");
+
+  for (const as of [root, user]) {
+    const page = await open(t, "./", { as });
+    await press(page, "My keys");
+    await dialog(page, "Create key");
+    await page.keyboard.type("Camera");
+    await page.getByLabel("Read and write").click();
+    await page.keyboard.press("Tab");
+    await page.keyboard.type("people-photos");
+    await press(page, "Create");
+    await see(page, "Read and write: people-photos");
+
+    const [file] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "Download as a file" }).click()]);
+    const [access, secret] = [...readFileSync(await file.path(), "utf8").matchAll(/='?([^'\n]+)/g)].map((m) => m[1]);
+    const client = new AwsClient({ accessKeyId: access, secretAccessKey: secret, service: "s3" });
+    assert.equal((await client.fetch(`${server.s3URL}people-photos`)).status, 200);
+    assert.equal((await client.fetch(`${server.s3URL}people-other`)).status, 403);
+    await page.reload();
+    await see(page, `already created the key ${access}`);
+    assert.equal(await page.getByRole("row", { name: "Camera" }).count(), 1);
+
+    await fill(await dialog(page, "Create key"), { "Read only": true, "In the buckets": "people-fotos" });
+    await press(page, "Create");
+    await see(page, "None of your buckets is called people-fotos");
+    if (as === root) await check(page, "key-misspelt");
+    await fill(page, { "The spelling is right": true });
+    await press(page, "Create");
+    await see(page, "Read only: people-fotos");
+
+    const limited = await open(t, "objects?bucket=people-photos", { as: { access, secret } });
+    assert.match(await limited.locator(".whoami").innerText(), /Camera\s+Limited key of/);
+    assert.equal(await limited.getByRole("link", { name: /^(My keys|Users|Changes|Restore)$/ }).count(), 0);
+  }
+});
+
+test("people: one who may only look is offered no action", async (t) => {
+  await server.cli("group", "add", "people-auditors", "--policy", "IAMReadOnlyAccess");
+  const as = await server.addUser("people-auditor", "--group", "people-auditors", "--policy", "readonly", "--bucket", "*");
+  const page = await open(t, "./", { as });
+  for (const address of ["users", "groups", "roles", "policies", "keys", "group?name=people-auditors", "user-policy?name=people-auditor&policy=readonly", "user?name=people-auditor"]) {
+    assert.equal((await page.goto(address))?.status(), 200, address);
+    assert.deepEqual(await page.locator("main :is(button, .button):visible").allInnerTexts(), [], address);
+  }
+});
+
+test("people: an outage names the way in, and the page returns afterwards", async (t) => {
+  const [first, second] = await freeAddresses(2);
+  const main = await startServer({ args: ["--host", "alpha", "--listen", first] });
+  t.after(main.stop);
+  const as = await main.addUser("ann");
+  const token = (await main.cli("token", "create")).trim();
+  const on = await startServer({ args: ["--host", "beta", "--listen", second, "--join", `${token}@${first}`, "--access-grace", "5s"] });
+  t.after(on.stop);
+  const page = await open(t, "why", { on, as });
+
+  assert.ok(main.pid);
+  process.kill(main.pid, "SIGSTOP");
+  await eventually("the grace ends", async () => (await page.reload())?.status() === 503);
+  await see(page, /root's key.*catena status/);
+  await check(page, "users-unreadable");
+  process.kill(main.pid, "SIGCONT");
+  await page.getByRole("heading", { name: "Check access" }).waitFor();
+});
