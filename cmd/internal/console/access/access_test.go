@@ -69,6 +69,7 @@ func TestLimitedKeysCreateNoWiderOnes(t *testing.T) {
 		full := s.SignIn(t, owner)
 		narrow := s.SignIn(t, newKey(t, full.Post("key-add", "document", document(allow("iam:*")))))
 		for _, page := range create(narrow) {
+			require.NotContains(t, page.Body, "All rights", page.URL)
 			require.Equal(t, http.StatusForbidden, s.SignIn(t, newKey(t, page)).Post("bucket-create", "name", "wider").Status, page.URL)
 		}
 		require.Equal(t, http.StatusForbidden, narrow.Post("restore?bucket=data&at=1h").Status)

@@ -8,6 +8,7 @@ import (
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/iamclient"
+	"catena/s3api/iam"
 )
 
 // identities serves the pages of users, of groups or of roles.
@@ -163,6 +164,7 @@ func (k identities) add(r *web.Request) error {
 	var key iamclient.Key
 	err = c.Add(r.Context(), id, rights, groups, func(added iamclient.AddResult) error {
 		key = iamclient.Key{ID: added.AccessKey, Secret: added.SecretKey, Expires: r.User.Identity.KeyExpires}
+		key.Inherited = r.User.Identity.Inherit(r.User.Identity.Entity, iam.KeyOptions{}).Inherited
 		return addGrants(r, id, grants)
 	})
 	switch {

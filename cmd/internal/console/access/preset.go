@@ -33,6 +33,8 @@ func typedBuckets(r *web.Request) []string {
 func presetOf(r *web.Request) (iamclient.Rights, error) {
 	preset, buckets := r.FormValue("preset"), typedBuckets(r)
 	switch {
+	case r.FormValue(administrator.name) != "": // the form hides the preset, which would look like a limit
+		return iamclient.Rights{}, nil
 	case preset == "" && len(buckets) == 0:
 		return iamclient.Rights{}, nil
 	case !iamclient.IsPreset(preset):

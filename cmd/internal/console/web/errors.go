@@ -77,7 +77,11 @@ func (r *Request) showError(err error) {
 	case isSignedOut(err) && r.Method == http.MethodGet:
 		err = r.Redirect(URL("sign-in", "next", r.self()))
 	case isSignedOut(err):
-		err = r.Done(URL("sign-in", "next", r.self()), "You were signed out, so your change was not completed.")
+		next := r.self()
+		if r.route.Stream { // its GET may be a download
+			next = ""
+		}
+		err = r.Done(URL("sign-in", "next", next), "You were signed out, so your change was not completed.")
 	default:
 		err = r.renderPage(r.console.frame(), "error", p.Status, map[string]any{
 			"Title": cmp.Or(errorTitles[p.Status], "That did not work"), "Problem": p,

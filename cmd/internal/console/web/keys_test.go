@@ -107,6 +107,13 @@ func TestOneCookieServesAllGatewaysOfOneCluster(t *testing.T) {
 	link := between(t, b.Post("share?bucket=first&key=x/", "lifetime", "1h"), `data-relative="`, `"`)
 	require.Equal(t, http.StatusOK, first.Browser(t).Get(link).Status)
 
+	const password = "the first password"
+	root.Post("user-password?name=ann", "password", password)
+	person := first.SignIn(t, consoletest.Key{Access: "ann", Secret: password})
+	require.Equal(t, http.StatusOK, person.Post("password", "current", password, "password", "the next one", "repeated", "the next one").Status)
+	person.Base = second.URL
+	require.Equal(t, folder, person.Get(folder).URL, "a new password works at once on the other gateway")
+
 	require.NoError(t, first.IAM.DisableKey(t.Context(), key.Access))
 	require.Eventually(t, func() bool { return strings.HasPrefix(b.Get(folder).URL, "sign-in") }, time.Minute, 100*time.Millisecond)
 	root.Base = start(t).URL

@@ -71,14 +71,24 @@ func (u *User) stamp() string {
 	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%s %d %s", u.Identity.Entity.ID, u.Principal.Serial, u.credentials.SecretKey)))
 }
 
-// findUser returns the owner of a credential, or errSignedOut if the credential is not valid.
-func (c *Console) findUser(ctx context.Context, accessKey, token string) (*User, error) {
+// findUser returns the owner of a credential, or errSignedOut unless the credential is valid and the browser has proven that it holds it.
+func (c *Console) findUser(ctx context.Context, accessKey, token string, isProven func(*User) bool) (*User, error) {
+	u, err := c.cachedUser(ctx, accessKey, token)
+	if err == nil && isProven(u) {
+		return u, nil
+	}
+	// Another gateway may just have created the key, or changed its secret.
+	c.cfg.Directory.Reload(ctx)
+	u, err = c.cachedUser(ctx, accessKey, token)
+	if err == nil && !isProven(u) {
+		return nil, errSignedOut
+	}
+	return u, err
+}
+
+func (c *Console) cachedUser(ctx context.Context, accessKey, token string) (*User, error) {
 	dir := c.cfg.Directory
 	cred, err := dir.Lookup(accessKey, token)
-	if err != nil { // another gateway may just have created the key
-		dir.Reload(ctx)
-		cred, err = dir.Lookup(accessKey, token)
-	}
 	var id *iam.Identity
 	if err == nil {
 		id, err = dir.Identify(ctx, cred.Principal)
@@ -122,8 +132,8 @@ func (r *Request) signedInUser() (*User, error) {
 		}
 		return nil, errSignedOut
 	}
-	u, err := r.console.findUser(r.Context(), s.AccessKey, s.Token)
-	if isSignedOut(err) || err == nil && u.stamp() != s.Stamp {
+	u, err := r.console.findUser(r.Context(), s.AccessKey, s.Token, func(u *User) bool { return u.stamp() == s.Stamp })
+	if isSignedOut(err) {
 		return nil, r.explainEnd(s)
 	}
 	return u, err

@@ -66,8 +66,8 @@ func (r *Request) SignIn(c Credentials, next string) error {
 }
 
 func (r *Request) beginSession(c Credentials) error {
-	u, err := r.console.findUser(r.Context(), c.AccessKey, c.Token)
-	if errors.Is(err, errSignedOut) || err == nil && subtle.ConstantTimeCompare([]byte(c.SecretKey), []byte(u.credentials.SecretKey)) != 1 {
+	u, err := r.console.findUser(r.Context(), c.AccessKey, c.Token, func(u *User) bool { return u.hasSecret(c.SecretKey) })
+	if isSignedOut(err) {
 		return errWrongKey
 	}
 	if err != nil {
@@ -79,6 +79,10 @@ func (r *Request) beginSession(c Credentials) error {
 	return nil
 }
 
+func (u *User) hasSecret(secret string) bool {
+	return subtle.ConstantTimeCompare([]byte(secret), []byte(u.credentials.SecretKey)) == 1
+}
+
 // ChangePassword replaces the password of this sign-in, which continues while all others end. A wrong old password counts as a
 // failed sign-in, because anybody at an open browser could otherwise guess it.
 func (r *Request) ChangePassword(oldPassword, newPassword string) error {
@@ -87,7 +91,7 @@ func (r *Request) ChangePassword(oldPassword, newPassword string) error {
 	if !ok {
 		return Errorf(http.StatusTooManyRequests, "Too many attempts have failed. Try again in a minute.")
 	}
-	if subtle.ConstantTimeCompare([]byte(oldPassword), []byte(c.SecretKey)) != 1 {
+	if !r.User.hasSecret(oldPassword) {
 		return Errorf(http.StatusForbidden, "The current password is wrong.")
 	}
 	refund()

@@ -20,6 +20,7 @@ test("people: a second administrator is one choice, and looks after a person's p
   await server.s3("PUT", "people-files");
   const page = await open(t, "users");
   await fill(await dialog(page, "Create user"), { Name: "people-deputy", Password: "the deputy's password", Administrator: true });
+  assert.ok(await page.getByLabel("In the buckets").isHidden());
   await check(page, "user-add");
   await press(page, "Create");
   await press(page, "Sign out");
@@ -71,10 +72,13 @@ test("people: a second administrator is one choice, and looks after a person's p
 
 test("people: a key for one bucket takes four clicks, is made once, and can be saved", async (t) => {
   for (const bucket of ["people-photos", "people-other"]) await server.s3("PUT", bucket);
-  const user = await server.addUser("people-owner", "--policy", "readwrite", "--bucket", "people-photos", "--bucket", "people-other");
+  const user = { access: "people-owner", secret: "the owner's password" };
+  await server.addUser(user.access, "--policy", "readwrite", "--bucket", "people-photos", "--bucket", "people-other");
   const admin = await open(t, "user?name=people-owner");
   await fill(await dialog(admin, "Grant access"), { "May manage": true });
   await press(admin, "Grant");
+  await fill(await dialog(admin, "Set password"), { New: user.secret });
+  await press(admin, "Save password");
 
   for (const as of [root, user]) {
     const page = await open(t, "./", { as });
@@ -110,7 +114,7 @@ test("people: a key for one bucket takes four clicks, is made once, and can be s
   }
 });
 
-test("people: one who may only look is offered no action", async (t) => {
+test("people: one who may only look can page and search, and is offered no action", async (t) => {
   await server.cli("group", "add", "people-auditors", "--policy", "IAMReadOnlyAccess");
   const as = await server.addUser("people-auditor", "--group", "people-auditors", "--policy", "readonly", "--bucket", "*");
   const page = await open(t, "./", { as });
@@ -118,6 +122,15 @@ test("people: one who may only look is offered no action", async (t) => {
     assert.equal((await page.goto(address))?.status(), 200, address);
     assert.deepEqual(await page.locator("main :is(button, .button):visible").allInnerTexts(), [], address);
   }
+  const admin = await open(t, "why");
+  for (let i = 10; i <= 60; i++) await admin.request.post("group-add", { form: { name: `people-team-${i}` }, maxRedirects: 0 });
+  await page.goto("groups?search=people-team");
+  await press(page, "Next page");
+  await press(page, "people-team-60");
+  await press(page.getByLabel("Breadcrumb"), "Groups");
+  await check(page, "groups-paged");
+  await press(page, "Previous page");
+  await see(page, "people-team-10");
 });
 
 test("people: an outage names the way in, and the page returns afterwards", async (t) => {
