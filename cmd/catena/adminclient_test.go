@@ -130,7 +130,7 @@ func TestStatusCommand(t *testing.T) {
 	c := newFakeCluster()
 	addr := listen(t, c, fixture.OperatorKeys(), "")
 	env := operatorEnv(addr)
-	code, out, errOut := command(t, env, "status")
+	code, out, errOut := command(t, env, "status", "--verbose")
 	require.Equal(t, cli.ExitOK, code, errOut)
 	for _, want := range []string{
 		"factor 3", "masters: 2 of 3 voters ready; do not remove a disk until all are ready", "leader", "(input/output error)",

@@ -167,7 +167,7 @@ store aaaa2000 is drained: it is safe to unplug its disk
 	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
 	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
 
-	out := succeed("status")
+	out := succeed("status --verbose")
 	require.Regexp(t, `22220000 .* removing\n(?s:.*)aaaa2000 +drained`, out)
 	require.Contains(t, out, status.PausedNote)
 	require.NotContains(t, out, "cccc0000")

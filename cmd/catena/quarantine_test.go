@@ -91,18 +91,18 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	sp.Quarantined, sp.QuarantinedBytes = 3, 5<<20
 	sp.QuarantinedUntil = time.Date(2026, 11, 26, 12, 0, 0, 0, time.UTC)
 	env := operatorEnv(listen(t, c, fixture.OperatorKeys(), ""))
-	_, out, _ := command(t, env, "status")
+	_, out, _ := command(t, env, "status", "--verbose")
 	require.NotContains(t, out, "damaged")
 	require.Contains(t, out, "store 01ab0000 has 3 copies (5.0MiB in total) in quarantine: dropped by 2026-11-26T12:00:00Z")
 	c.st.Stores[0].Leftover, c.st.Stores[0].LeftoverUntil = 9, sp.QuarantinedUntil
 	c.st.Stores[1].Leftover = 4
 	sp.Damaged = 1
-	_, out, _ = command(t, env, "status")
+	_, out, _ = command(t, env, "status", "--verbose")
 	require.Contains(t, out, "live, 1 damaged")
 	require.Contains(t, out, "store 01ab0000 still has copies of 9 chains that it has left; each is removed by 2026-11-26T12:00:00Z if")
 	require.NotContains(t, out, "store 02ab0000 still has", "a failed store removes nothing")
 	c.st.Stores[1].State, c.st.Stores[1].Alive = "live", true
-	_, out, _ = command(t, env, "status")
+	_, out, _ = command(t, env, "status", "--verbose")
 	const left = "store 02ab0000 still has copies of 4 chains that it has left; each is removed some time (--quarantine-grace) after"
 	require.Contains(t, out, left)
 	_, out, _ = command(t, env, "quarantine", "list")

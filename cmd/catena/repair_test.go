@@ -34,7 +34,7 @@ func TestBadSettingsOfRepairAreExplained(t *testing.T) {
 func TestStatusMentionsACapWhileCopiesRun(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
 	c.st.Repair.Cap = 100 << 20
-	require.NotContains(t, succeed("status"), "--cap none")
+	require.NotContains(t, succeed("status --verbose"), "--cap none")
 	c.st.Copies = &adminapi.Copies{Repairs: 1}
-	require.Contains(t, succeed("status"), "a cap limits each disk to 100.0MiB/s")
+	require.Contains(t, succeed("status --verbose"), "a cap limits each disk to 100.0MiB/s")
 }

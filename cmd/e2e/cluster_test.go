@@ -109,7 +109,7 @@ func (n *clusterNode) await(met func(adminapi.Status) bool) adminapi.Status {
 
 func (n *clusterNode) statusText() string {
 	n.t.Helper()
-	out, err := operate(n.t, n.Server, "status")
+	out, err := operate(n.t, n.Server, "status", "--verbose")
 	require.NoError(n.t, err, out)
 	return out
 }

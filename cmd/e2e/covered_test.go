@@ -124,7 +124,7 @@ func TestClusterBelowTheDisks(t *testing.T) {
 	m.start()
 	const last = "which was last started at 20"
 	require.Contains(t, m.log.String(), last)
-	out, err := operate(t, m.srv, "status")
+	out, err := operate(t, m.srv, "status", "--verbose")
 	require.NoError(t, err)
 	require.Contains(t, out, last)
 	require.Contains(t, out, "unmount the disks, and start once with --new-cluster")

@@ -67,7 +67,7 @@ func TestStoresOutlastALossOfPermissions(t *testing.T) {
 		big <- err
 	}()
 	time.Sleep(4 * time.Second)
-	out, err := operate(t, srv, "status")
+	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err)
 	require.Contains(t, out, "permission denied")
 	require.Contains(t, out, "give it access again")

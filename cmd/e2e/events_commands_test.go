@@ -178,13 +178,13 @@ func TestStatusFollowsATargetThroughLossAndRefusal(t *testing.T) {
 	hook.IsAway.Store(true)
 	c.fails(1, "events test hook", "503")
 	c.putKeys("photos", "1", "2")
-	c.awaitOutput("status", `(?s)hook:webhook fails: .*503.*2 events waiting.*50% of its bound.*next: bring the target back`)
+	c.awaitOutput("status --verbose", `(?s)hook:webhook fails: .*503.*2 events waiting.*50% of its bound.*next: bring the target back`)
 	c.putKeys("photos", "3", "4", "5")
 	c.awaitOutput("events list", `(?s)has lost 1 event.*NEW EVENTS ARE LOST`)
 	hook.IsAway.Store(false)
 	c.awaitOutput("events list", "next: .*events acknowledge hook:webhook")
 	require.Contains(t, c.run("events acknowledge hook"), "1 event")
-	require.Regexp(t, `hook:webhook +ok `, c.run("status"))
+	require.Regexp(t, `hook:webhook +ok `, c.run("status --verbose"))
 
 	setAside := func(key string) {
 		hook.IsPicky.Store(true)
@@ -192,14 +192,14 @@ func TestStatusFollowsATargetThroughLossAndRefusal(t *testing.T) {
 		c.awaitOutput("events set-aside hook", "photos/"+key+" .*422")
 	}
 	setAside("bad1")
-	c.awaitOutput("status", "has refused 1 event")
+	c.awaitOutput("status --verbose", "has refused 1 event")
 	hook.IsPicky.Store(false)
 	require.Contains(t, c.run("events retry hook"), "1 event")
 	hook.Await(t, "ObjectCreated:Put bad1")
 	setAside("bad2")
 	c.fails(1, "events discard hook", "deletes 1 event")
 	require.Contains(t, c.run("events discard hook --yes --json"), `"events": 1`)
-	c.awaitOutput("status", `hook:webhook +ok `)
+	c.awaitOutput("status --verbose", `hook:webhook +ok `)
 	require.NotContains(t, hook.Events(), "ObjectCreated:Put bad2")
 }
 

@@ -48,7 +48,7 @@ func TestFsck(t *testing.T) {
 
 	t.Run("a replaced object is not called damaged", func(t *testing.T) {
 		awaitStatus := func(want string) (out string) {
-			require.Eventually(t, func() bool { out, _ = operate(t, srv, "status"); return strings.Contains(out, want) }, time.Minute, 100*time.Millisecond)
+			require.Eventually(t, func() bool { out, _ = operate(t, srv, "status", "--verbose"); return strings.Contains(out, want) }, time.Minute, 100*time.Millisecond)
 			return out
 		}
 		require.NotContains(t, awaitStatus("DAMAGED OBJECTS"), "chunk damaged", "the list has all the advice")

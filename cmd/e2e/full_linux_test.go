@@ -40,11 +40,14 @@ func TestFullDiskIsReported(t *testing.T) {
 		require.True(t, time.Now().Before(until), "status does not report the full disk\n%s", log)
 		time.Sleep(100 * time.Millisecond)
 	}
-	out, err := operate(t, srv, "status")
+	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err)
 	for _, want := range []string{": full\n", "refuse new objects with 507", "to free space, delete objects", "full 45", "see the advice about the full stores"} {
 		require.Contains(t, out, want)
 	}
+	out, err = operate(t, srv, "status")
+	require.NoError(t, err)
+	require.Regexp(t, `^Disks? .* full\. .*Files can be read, but uploads can fail\.\n(?s:.*)  Next: `, out)
 	for _, s := range status(t, srv).Stores {
 		require.LessOrEqual(t, s.Space.Used+s.Space.Free+s.Space.Kept, s.Space.Total)
 	}

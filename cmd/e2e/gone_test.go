@@ -139,12 +139,18 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		for until := time.Now().Add(time.Minute); failed() <= i; time.Sleep(100 * time.Millisecond) {
 			require.True(t, time.Now().Before(until), "status does not report it\n%s", log)
 		}
-		out, err := operate(t, srv, "status")
+		out, err := operate(t, srv, "status", "--verbose")
 		require.NoError(t, err)
 		require.Equal(t, i == 0, strings.Contains(out, "put an empty directory in its place"), out)
 		require.Equal(t, i == 1, strings.Contains(out, "it has the only working copy of 45 chains: do not touch"), out)
 		require.Equal(t, i == 1, strings.Contains(out, "reads and writes of the objects in 13 of 13 tablets are down"), out)
 		require.Equal(t, 2*i, strings.Count(out, "do not empty or replace its directory yet: a start needs 2 of the 3 recorded masters"), out)
+
+		out, err = operate(t, srv, "status")
+		require.NoError(t, err)
+		require.Equal(t, i == 0, strings.Contains(out, "catena store replace"), out)
+		require.Equal(t, i == 1, strings.Contains(out, "Do not touch disk "+opts.Dirs[2]), out)
+		require.Equal(t, 2*i, strings.Count(out, "Do not empty or replace its directory"), out)
 	}
 	missing, err := srv.Metric(t.Context(), "catena_master_voters_missing")
 	require.NoError(t, err)

@@ -96,7 +96,7 @@ func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 	repairs := func() int { return strings.Count(f.log.String(), "repairing damaged store") }
 	var out string
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		out, _ = operate(t, f.Server, "status")
+		out, _ = operate(t, f.Server, "status", "--verbose")
 		assert.Equal(c, removed, strings.Count(out, "do not stop the server yet")+repairs(), "%s\n%s", out, f.log)
 	}, time.Minute, 100*time.Millisecond)
 	require.Less(t, repairs(), removed-1, "two complete copies stay open\n%s", f.log)

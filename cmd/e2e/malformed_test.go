@@ -82,7 +82,7 @@ func TestMalformedRowIsReported(t *testing.T) {
 	out, err := operate(t, n.Server, "scrub", "--wait", "--repair-timeout", "1s")
 	require.Error(t, err, out)
 	require.Contains(t, out, "rows that cannot be decoded: 1")
-	out, _ = operate(t, n.Server, "status")
+	out, _ = operate(t, n.Server, "status", "--verbose")
 	require.Regexp(t, named, out, "the scrub finds the row before any client does")
 	require.NoError(t, n.WaitMetric(ctx, "catena_node_malformed_rows", 1))
 
@@ -98,7 +98,7 @@ func TestMalformedRowIsReported(t *testing.T) {
 		_, err := read(part)
 		require.Equal(t, "InternalError", minio.ToErrorResponse(err).Code, "part %d: %v", part, err)
 	}
-	out, _ = operate(t, n.Server, "status")
+	out, _ = operate(t, n.Server, "status", "--verbose")
 	require.Regexp(t, named, out, "a read is enough")
 	out, err = operate(t, n.Server, "status", "--wait", "1s")
 	require.Error(t, err, out)

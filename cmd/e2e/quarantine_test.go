@@ -57,7 +57,7 @@ func TestQuarantineOfARealServer(t *testing.T) {
 	bytes, err := srv.Metric(t.Context(), "catena_store_quarantined_bytes")
 	require.NoError(t, err)
 	require.EqualValues(t, mib, bytes)
-	out, err := operate(t, srv, "status")
+	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err, out)
 	require.NotContains(t, out, "damaged")
 	out, err = operate(t, srv, "quarantine", "list", "--store", dirs[2])

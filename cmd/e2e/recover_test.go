@@ -127,7 +127,7 @@ func TestRecoverShowsTheTimeOfTheNewestWrite(t *testing.T) {
 	srv, err := harness.Launch(h.opts)
 	require.NoError(t, err)
 	h.srv = srv
-	require.Eventually(t, func() bool { out, _ := h.try("catena status"); return strings.Contains(out, "NO LEADER") }, time.Minute, 200*time.Millisecond)
+	require.Eventually(t, func() bool { out, _ := h.try("catena status --verbose"); return strings.Contains(out, "NO LEADER") }, time.Minute, 200*time.Millisecond)
 	_, rest, _ := strings.Cut(h.run("systemctl stop catena\ncatena recover --dry-run /data/disk1"), "these directories is from ")
 	shown, _, _ := strings.Cut(rest, ";")
 	at, err := time.Parse(time.RFC3339, shown)

@@ -274,7 +274,7 @@ END
   [ ! -e /var/lib/catena/data ]
   curl -fs -o /dev/null http://127.0.0.2:9001/
   not logged "$password"
-  [[ $(MINIO_CONFIG_ENV_FILE=/etc/default/minio catena status --wait 3m) == *"factor 3"* ]]
+  [[ $(MINIO_CONFIG_ENV_FILE=/etc/default/minio catena status --verbose --wait 3m) == *"factor 3"* ]]
 
   mv /etc/default/minio{,.away}
   not systemctl restart catena 2>/dev/null

@@ -180,7 +180,7 @@ func (w *Waiter) checkBlocked() error {
 	for _, note := range waitReasons(st) {
 		text += "\n  " + note
 	}
-	return errors.New(text + "\nThe masters keep trying. `catena plan` and `catena status` say what they lack")
+	return errors.New(text + "\nThe masters keep trying. `catena plan` and `catena status --verbose` say what they lack")
 }
 
 // waitReasons returns the masters' notes, and what the first chain with a problem waits for.

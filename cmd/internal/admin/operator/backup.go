@@ -21,7 +21,7 @@ func (o *Operator) Backup(ctx context.Context, _ adminapi.NoBody) (out adminapi.
 		return out, adminapi.ErrUnavailable
 	}
 	if srv.Masters == nil || !srv.Masters.HasVoter() {
-		return out, &adminapi.Refusal{Reason: "this node has no voter, so it lacks the masters' state: ask a node that `catena status` lists under masters"}
+		return out, &adminapi.Refusal{Reason: "this node has no voter, so it lacks the masters' state: ask a node that `catena status --verbose` lists under masters"}
 	}
 	if srv.Keys.IsOutdated() {
 		return out, &adminapi.Refusal{Reason: "this node lacks the cluster's newest keys: ask another one, or see docs/secrets.md#lost-keys"}

@@ -58,6 +58,7 @@ func (srv *Server) askNodes(ctx context.Context, nodes []master.NodeStatus) *sta
 	local := srv.Local.View(ctx)
 	calls.Wait()
 	out.Nodes[out.Self] = local
+	srv.paths.remember(out)
 	return out
 }
 

@@ -51,6 +51,7 @@ type Server struct {
 
 	tracer  *activity.Tracer
 	history *activity.History
+	paths   knownPaths
 }
 
 // Local is the access to the directories of this node.

@@ -177,5 +177,5 @@ func refuseKept(n int) error {
 		return nil
 	}
 	return &adminapi.Refusal{Reason: fmt.Sprintf("kept %d copies that objects may need, and dropped any others: "+
-		"repeat this when `catena status` shows no chain that is down or below its factor", n)}
+		"repeat this when `catena status --verbose` shows no chain that is down or below its factor", n)}
 }

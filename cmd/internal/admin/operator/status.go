@@ -49,6 +49,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	if rec := srv.Identity.Record(); !rec.Shared { // otherwise the recorded voters are not those of the masters
 		out.VotersRecorded, out.Witness = len(rec.Voters()), srv.witness()
 	}
+	srv.paths.fill(out.Stores)
 	out.AwaitedPeers = srv.Coding().Wish.Nodes
 	status.AddRestore(&out, srv.Restore())
 	status.AddCapacity(&out, views)

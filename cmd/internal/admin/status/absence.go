@@ -110,6 +110,16 @@ func (a *absence) hasTooFewStores() bool { return countUsable(a.stores) < stores
 // hasOnlyCopy reports whether the store may have the last copy of a chain, or shards that a coding group needs.
 func (a *absence) hasOnlyCopy() bool { return a.store.OnlyCopy > 0 }
 
+// nodeHasOnlyCopy is like hasOnlyCopy for all stores of the node.
+func (a *absence) nodeHasOnlyCopy() bool {
+	return a.hasOnlyCopy() || slices.ContainsFunc(a.cluster.Stores, func(o master.StoreStatus) bool { return o.Node == a.store.Node && o.OnlyCopy > 0 })
+}
+
+// hasRejoined reports whether the silent node has a successor, and the cluster works without the old one.
+func (a *absence) hasRejoined() bool {
+	return a.successor() != nil && !a.isLeaderless() && a.stuck == ""
+}
+
 func (a *absence) isDrained() bool {
 	return a.store.Intent == chain.IntentDrain && a.store.Replicas == 0
 }

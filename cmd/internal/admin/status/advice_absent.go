@@ -5,7 +5,6 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/node/datadir"
-	"catena/master"
 	"catena/master/state"
 )
 
@@ -210,10 +209,8 @@ var nodeReturns = table[*absence]{
 // nodeReplacements describes whether and how to go on without that node. Its return comes first, unless it has a successor.
 var nodeReplacements = table[*absence]{
 	{"it has only copies", (*absence).hasOnlyCopy, inOrder(nodeReturns.all, text(neverEmpty+"; if it is lost for good, $loss"))},
-	{"its node has only copies", func(a *absence) bool {
-		return slices.ContainsFunc(a.cluster.Stores, func(o master.StoreStatus) bool { return o.Node == a.store.Node && o.OnlyCopy > 0 })
-	}, inOrder(nodeReturns.all, text("do not remove its node: see the advice about its other stores"))},
-	{"its host has joined again", func(a *absence) bool { return a.successor() != nil && !a.isLeaderless() && a.stuck == "" },
+	{"its node has only copies", (*absence).nodeHasOnlyCopy, inOrder(nodeReturns.all, text("do not remove its node: see the advice about its other stores"))},
+	{"its host has joined again", (*absence).hasRejoined,
 		text("host $host has joined again as node $successor; `catena node remove $node` takes the old node out, and starts the repair if it still waits; " +
 			"keep the old directories, if they still exist, until catena_master_chains_below_factor is 0")},
 	{"a removal would not help", func(a *absence) bool {

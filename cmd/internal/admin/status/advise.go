@@ -80,6 +80,7 @@ func (d *adviser) advise(plan *replacements) {
 		if len(d.st.Nodes) > 1 && (s.store.Away == nil || d.silentNode(s.store) == nil) {
 			s.api.Next = withHost(s.api.Next, s.api.Host, s.view.NeedsJoin && slices.Contains(plan.emptied, i))
 		}
+		s.api.Remedy = s.remedy()
 	}
 }
 

@@ -16,13 +16,13 @@ import (
 
 // printSummary prints the state of the data in a few lines. Later sections of the status print the details and the advice.
 func printSummary(b *strings.Builder, st adminapi.Status, now time.Time) {
-	printDataState(b, st, now, false)
+	printDataState(b, st, now)
 	if KnowsChains(st) {
 		printCopies(b, withoutPositions(st))
 	}
 }
 
-func printDataState(b *strings.Builder, st adminapi.Status, now time.Time, addsToVerdict bool) {
+func printDataState(b *strings.Builder, st adminapi.Status, now time.Time) {
 	if hasUnreleasedLoss(st.Forced) {
 		printGivenUp(b, st.Forced)
 	}
@@ -43,9 +43,9 @@ func printDataState(b *strings.Builder, st adminapi.Status, now time.Time, addsT
 	chains := withoutPositions(st)
 	if isCodingWorst(st) {
 		PrintCoding(b, st)
-		printReplicated(b, chains, now, addsToVerdict)
+		printReplicated(b, chains, now)
 	} else {
-		printReplicated(b, chains, now, addsToVerdict)
+		printReplicated(b, chains, now)
 		PrintCoding(b, st)
 	}
 	printStalledDisks(b, st.Stores)
@@ -58,8 +58,8 @@ func printDataState(b *strings.Builder, st adminapi.Status, now time.Time, addsT
 	}
 }
 
-// printReplicated prints the state of the tablets and the data chains. With addsToVerdict, it omits that all objects are complete.
-func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time, addsToVerdict bool) {
+// printReplicated prints the state of the tablets and the data chains.
+func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time) {
 	if st.Below > 0 || st.Uncounted > 0 || IsDegraded(st) {
 		text := belowText(st)
 		if st.Unwritable > 0 && !IsDegraded(st) { // belowText has a label only if it can name what is missing
@@ -70,9 +70,6 @@ func printReplicated(b *strings.Builder, st adminapi.Status, now time.Time, adds
 		return
 	}
 	hasDamage := len(st.DamagedObjects) > 0 || len(st.MalformedRows) > 0 || hasUnreleasedLoss(st.Forced)
-	if addsToVerdict && !hasDamage && st.Coding == nil {
-		return
-	}
 	which := "all"
 	if hasDamage {
 		which = "all other"
@@ -347,8 +344,7 @@ func printCopies(b *strings.Builder, st adminapi.Status) {
 	default:
 		fmt.Fprintf(b, "copies: %s, %s left: %s\n", workText(c), phrase.FormatSize(c.BytesLeft), EstimateText(st.CopySeconds, c))
 	}
-	// Status.Below also counts chains that have all members, but await their confirmation.
-	if n := countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves); n > 0 && c.Repairs > 0 && IsDegraded(st) {
+	if n := countUnplanned(st); n > 0 {
 		fmt.Fprintf(b, "  with the present stores and free space, that leaves at least %s below the factor\n", phrase.CountText(n, "chain", "chains"))
 	}
 	if obstacle == "" && c.Repairs > 0 && c.Moves > 0 && c.RepairSeconds > 0 && redundancy.Basis(c.Basis) != redundancy.Measuring {
@@ -360,6 +356,16 @@ func printCopies(b *strings.Builder, st adminapi.Status) {
 	if c.Stopped > 0 {
 		fmt.Fprintf(b, "copies: %s stopped; `catena plan resume` continues\n", phrase.CountText(int64(c.Stopped), "move is", "moves are"))
 	}
+}
+
+// countUnplanned returns a lower bound for the chains that a running repair leaves below the factor.
+func countUnplanned(st adminapi.Status) int64 {
+	c := CopiesIn(st)
+	if c.Repairs == 0 || !IsDegraded(st) {
+		return 0
+	}
+	// Status.Below also counts chains that have all members, but await their confirmation.
+	return countChainsBelow(st, st.Factor) - int64(c.Repairs+c.Moves)
 }
 
 func workText(c *adminapi.Copies) string {
@@ -378,7 +384,7 @@ func EstimateText(seconds int64, c *adminapi.Copies) string {
 	text := "about " + phrase.AboutTime(seconds)
 	switch basis := redundancy.Basis(c.Basis); {
 	case basis == redundancy.Stalled:
-		return "STALLED: a store has received nothing for half a minute; the chains in `catena status` say what they wait for"
+		return "STALLED: a store has received nothing for half a minute; the chains in `catena status --verbose` say what they wait for"
 	case c.Rate == 0: // there is almost nothing to copy
 		return text
 	case basis == redundancy.Measuring:

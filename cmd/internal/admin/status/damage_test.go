@@ -20,7 +20,7 @@ func TestForcedStartsShareALine(t *testing.T) {
 }
 
 func TestNextPassIsNotInThePast(t *testing.T) {
-	require.Contains(t, scheduleText([]adminapi.Store{{Scrub: &adminapi.Scrub{Next: time.Now().Add(-time.Hour)}}}), "about to begin")
+	require.Contains(t, scheduleText([]adminapi.Store{{Scrub: &adminapi.Scrub{Next: time.Now().Add(-time.Hour)}}}, "store"), "about to begin")
 }
 
 func TestVerifiedStoreIsNotSaidToHaveMoreDamage(t *testing.T) {

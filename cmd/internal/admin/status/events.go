@@ -52,7 +52,7 @@ func TargetFindings(e *adminapi.Events) (out []Finding) {
 	for _, t := range e.Targets {
 		if level, _ := TargetCondition(t); level >= Warning {
 			facts := targetFacts(t)
-			out = append(out, Finding{Level: level, Title: "target " + t.ID + " " + facts[0], Lines: append(facts[1:], "next: "+targetStep(t))})
+			out = append(out, Finding{Level: level, Title: "target " + t.ID + " " + facts[0], Lines: facts[1:], Step: targetStep(t)})
 		}
 	}
 	if e.Problem != "" {

@@ -1,156 +1,137 @@
 package status
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// This file returns the text of `catena status` as paragraphs, so that the console gives the same advice in the same words.
-
-// Finding is a paragraph of the status.
+// Finding is one cause that needs attention.
 type Finding struct {
 	Level Level
-	Title string
-	Lines []string
-	// Stores is set for advice about stores.
+	// IsStanding is set if it follows from the set-up or from the past, so that it is no news.
+	IsStanding bool
+	Title      string
+	// Lines must be read before the step. Details are shown only on request, so nothing that can cost data is only there.
+	Lines, Details []string
+	// Step is what to do next. Command and Action are optional, and take that step in a shell and in the console.
+	Step, Command, Action string
+	// Stores and Hosts are what it is about, if anything.
 	Stores []adminapi.Store
+	Hosts  []string
 }
 
-// section prints a part of the status.
+// The values of Finding.Action. The first two are about its only store.
+const (
+	ActionReplace     = "replace"
+	ActionRemove      = adminapi.ActionRemove
+	ActionScrub       = "scrub"
+	ActionResume      = adminapi.ActionResume
+	ActionMaintain    = "maintain"
+	ActionTargets     = "targets"
+	ActionReplication = "replication"
+)
+
+// IsNews reports whether something has gone wrong that an operator should hear of without asking.
+func (f Finding) IsNews() bool { return f.Level >= Warning && !f.IsStanding }
+
+type findings []Finding
+
+func (all *findings) addIf(applies bool, f Finding) {
+	if applies {
+		*all = append(*all, f)
+	}
+}
+
+// section prints a part of the full report.
 type section func(*strings.Builder, adminapi.Status)
 
-// findings splits the text of a section. A line that is indented further than the first one continues a paragraph.
-func (write section) findings(st adminapi.Status, level Level) (out []Finding) {
+// linesOf returns the lines of some sections, without their indentation.
+func linesOf(st adminapi.Status, sections ...section) []string {
 	var b strings.Builder
-	write(&b, st)
-	indent := func(s string) int { return len(s) - len(strings.TrimLeft(s, " ")) }
-	text := phrase.Printable(b.String(), "\n")
-	for line := range strings.Lines(text) {
-		if indent(line) <= indent(text) {
-			out = append(out, Finding{Level: level, Title: strings.TrimSpace(line)})
-		} else {
-			last := &out[len(out)-1]
-			last.Lines = append(last.Lines, strings.TrimSpace(line))
+	for _, write := range sections {
+		write(&b, st)
+	}
+	return splitLines(b.String())
+}
+
+// bodyOf returns the lines of a section without its heading.
+func bodyOf(st adminapi.Status, write section) []string {
+	lines := linesOf(st, write)
+	return lines[min(len(lines), 1):]
+}
+
+func splitLines(text string) (out []string) {
+	for line := range strings.Lines(phrase.Printable(text, "\n")) {
+		if line = strings.TrimSpace(line); line != "" {
+			out = append(out, line)
 		}
 	}
 	return out
 }
 
-// KnowsCluster reports whether the nodes, stores and chains of a status are current.
-func KnowsCluster(st adminapi.Status) bool { return st.Restore == nil && nodeWithLeader(st) == nil }
-
-// Summary returns the paragraphs that add to the Verdict.
-func Summary(st adminapi.Status) []Finding {
-	return section(func(b *strings.Builder, st adminapi.Status) {
-		printCutOff(b, st)
-		switch {
-		case st.Restore != nil:
-			printRestore(b, st.Restore)
-		case KnowsCluster(st):
-			printFactor(b, st)
-			printDataState(b, st, time.Now(), true)
-		}
-	}).findings(st, Notice)
-}
-
-// Work returns the paragraphs about repairs and moves.
-func Work(st adminapi.Status) []Finding {
-	return section(printCopies).findings(withoutPositions(st), Notice)
-}
-
-// ChainProblems returns what the incomplete chains and coding groups wait for.
-func ChainProblems(st adminapi.Status) []Finding {
-	return section(func(b *strings.Builder, st adminapi.Status) {
-		printTrouble(b, withoutPositions(st).Trouble, false)
-		printTrouble(b, troubledPositions(st), false)
-	}).findings(st, Notice)
-}
-
-// problemSections print nothing for a cluster that needs no attention.
-var problemSections = []struct {
-	level Level
-	write section
-}{
-	{Danger, printAccessProblems},
-	{Danger, printKeyProblems},
-	{Warning, printMissingKeyFiles},
-	{Warning, printSettingDifferences},
-	{Warning, printTokenWarnings},
-	{Warning, printKeyChange},
-	{Warning, printTrust},
-	{Warning, printNodeProblems},
-	{Warning, printKeptStores},
-	{Danger, printSoleCopies},
-	{Warning, printSpread},
-	{Warning, printSharedDevices},
-	{Warning, func(b *strings.Builder, st adminapi.Status) { printScrubProblems(b, StoresInUse(st.Stores)) }},
-	{Warning, func(b *strings.Builder, st adminapi.Status) { printDirs(b, st.Ignored, st.StateDirError) }},
-	{Warning, func(b *strings.Builder, st adminapi.Status) { b.WriteString(missingDataAdvice(st)) }},
-	{Warning, func(b *strings.Builder, st adminapi.Status) {
-		if e := st.Expiry; e != nil && (e.Error != "" || e.ShortDaySeconds > 0) {
-			printExpiry(b, e)
-		}
-	}},
-	{Warning, printUploadError},
-	{Notice, printMaintenance},
-	{Notice, printForgottenUploads},
-	{Notice, printUnknownSettings},
-	{Notice, printIgnoredSettings},
-	{Notice, func(b *strings.Builder, st adminapi.Status) { printForced(b, st.Forced, false) }},
-	{Notice, printHold},
-}
-
-// Problems returns the problems with their remedies, the most urgent first.
-func Problems(st adminapi.Status) []Finding {
-	if !KnowsCluster(st) {
-		return nil
+// sentence adds a capital and a full stop to a phrase that is not empty.
+func sentence(s string) string {
+	if s == "" {
+		return ""
 	}
-	masters := Warning
-	if st.Leader == "" {
-		masters = Danger
-	}
-	out := slices.Concat(section(printBrokenLinks).findings(st, Danger), section(printMasterProblems).findings(st, masters), Advice(st.Stores), TargetFindings(st.Events))
-	out = append(out, ReplicationFindings(st.Replication)...)
-	for _, s := range problemSections {
-		out = append(out, s.write.findings(st, s.level)...)
-	}
-	for _, s := range st.Stores {
-		for _, f := range section(func(b *strings.Builder, _ adminapi.Status) { printSoftLimit(b, s) }).findings(st, Warning) {
-			f.Stores = []adminapi.Store{s}
-			out = append(out, f)
+	first, size := utf8.DecodeRuneInString(s)
+	return string(unicode.ToUpper(first)) + strings.TrimSuffix(s[size:], ".") + "."
+}
+
+// sentences returns a sentence for each phrase that is not empty.
+func sentences(phrases ...string) (out []string) {
+	for _, s := range phrases {
+		if s != "" {
+			out = append(out, sentence(s))
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
 	return out
 }
 
-func printMasterProblems(b *strings.Builder, st adminapi.Status) {
-	if st.Leader == "" || st.VotersReady < st.VotersWanted || needsBothDisks(st) || hasWitnessProblem(st) {
-		printMasterSection(b, st)
-	} else if HasSeveralNodes(st) {
-		printVoterSpread(b, st)
+// spelled is like phrase.CountText, with words for small numbers.
+func spelled(n int, one, many string) string { return numberWord(n) + " " + byCount(n, one, many) }
+
+func numberWord(n int) string {
+	words := []string{"no", "one", "two", "three", "four", "five"}
+	if n >= 0 && n < len(words) {
+		return words[n]
+	}
+	return strconv.Itoa(n)
+}
+
+func byCount(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// named returns a noun with the first of its names, as in "hosts h1 and h2".
+func named(noun string, names []string) string {
+	const most = 4
+	switch n := len(names); {
+	case n <= 1:
+		return noun + " " + strings.Join(names, "")
+	case n > most:
+		return fmt.Sprintf("%ss %s and %d more", noun, strings.Join(names[:most-1], ", "), n-most+1)
+	default:
+		return fmt.Sprintf("%ss %s and %s", noun, strings.Join(names[:n-1], ", "), names[n-1])
 	}
 }
 
-// Advice returns the advice for each store that has one. Stores with the same advice, like those on one full disk, share a finding.
-func Advice(stores []adminapi.Store) (out []Finding) {
-	index := map[string]int{}
-	for _, s := range stores {
-		if s.Next == "" {
-			continue
+// appendNew appends the items that a list lacks.
+func appendNew(list []string, items ...string) []string {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
 		}
-		lines := adviceLines(s)
-		key := strings.Join(lines, "\n")
-		if _, ok := index[key]; !ok {
-			index[key], out = len(out), append(out, Finding{Level: max(StoreLevel(s), Notice), Title: lines[0], Lines: lines[1:]})
-		}
-		f := &out[index[key]]
-		f.Stores = append(f.Stores, s)
 	}
-	return out
+	return list
 }

@@ -41,9 +41,9 @@ func (f Forecast) Summary() string {
 	case blocked > 0:
 		text = "nothing can move now"
 	case f.Request.Action == "" && IsDegraded(f.Status):
-		text = "nothing moves now, although copies are missing; `catena status` says what the masters wait for"
+		text = "nothing moves now, although copies are missing; `catena status --verbose` says what the masters wait for"
 	case f.Request.Action == "" && f.Status.Below > f.Status.Confirming:
-		text += ", although chains are below the factor; `catena status` says what they wait for"
+		text += ", although chains are below the factor; `catena status --verbose` says what they wait for"
 	}
 	if p.NewChains > 0 {
 		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
@@ -113,7 +113,7 @@ func AddedText(before adminapi.Status, r adminapi.AddStoreResponse) string {
 		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. That brings back none of the objects that `catena lost` lists.\n"+
 			"Keep the old disk: if it works again, `catena export` may find some of them.\n", r.Replaced)
 	case !r.Replaced.IsZero():
-		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until no chain is below its factor.\n", r.Replaced)
+		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until the repair has ended.\n", r.Replaced)
 	case !r.Removing.IsZero():
 		text += fmt.Sprintf("Store %.8s will be drained, removed and deleted. Leave its disk in place until then.\n", r.Removing)
 	}

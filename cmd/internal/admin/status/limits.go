@@ -11,7 +11,7 @@ import (
 // printSoftLimit warns of a store that is nearly full. A full one has its own advice.
 func printSoftLimit(b *strings.Builder, s adminapi.Store) {
 	sp := s.Space
-	if sp == nil || !sp.NearlyFull || s.Full || !s.Serves() {
+	if !isNearlyFull(s) {
 		return
 	}
 	fmt.Fprintf(b, "  store %s is nearly full: %s is free, and %s more is reserved for deletes\n"+

@@ -33,7 +33,7 @@ func TestAHostThatReachesNoMajoritySaysSoFirst(t *testing.T) {
 	require.NotContains(t, statusText(t, st), "CUT OFF", "only masters are down")
 	st.Stores = []adminapi.Store{{ID: fixture.FullID("dd"), Node: second, State: "absent"}}
 	require.Regexp(t, `^network: CUT OFF: this host.*\(h2\).*\(h3\)`, statusText(t, st))
-	require.Contains(t, VerdictOf(st).Sentence, "cut off")
+	require.Contains(t, OverviewOf(st).Headline(), "cut off")
 	require.ErrorContains(t, CheckAwaited(st, false), "cannot reach a majority")
 	st.Nodes[2].Error = ""
 	require.NotContains(t, statusText(t, st), "CUT OFF", "two of three can elect a leader")

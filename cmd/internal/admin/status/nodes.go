@@ -21,7 +21,7 @@ func HasSeveralNodes(st adminapi.Status) bool { return len(st.Nodes) > 1 }
 
 func printNodes(b *strings.Builder, st adminapi.Status) {
 	if len(st.Nodes) == 0 {
-		if KnowsChains(st) && st.Feature < chain.NewestFeature { // the level is also 0 while it is unknown
+		if canUpgrade(st) {
 			fmt.Fprintf(b, "\nfeature level %d: some features of this release need a higher one; `catena upgrade` raises it\n", st.Feature)
 		}
 		return
@@ -34,9 +34,17 @@ func printNodes(b *strings.Builder, st adminapi.Status) {
 	}
 	_ = t.Flush() // into memory
 	printNodeProblems(b, st)
-	if !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Feature <= st.Feature }) {
+	if canUpgrade(st) {
 		b.WriteString("  all nodes support a higher feature level: `catena upgrade` raises it\n")
 	}
+}
+
+// canUpgrade reports whether all nodes support a higher feature level.
+func canUpgrade(st adminapi.Status) bool {
+	if len(st.Nodes) == 0 {
+		return KnowsChains(st) && st.Feature < chain.NewestFeature // the level is also 0 while it is unknown
+	}
+	return !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Feature <= st.Feature })
 }
 
 func printNodeProblems(b *strings.Builder, st adminapi.Status) {

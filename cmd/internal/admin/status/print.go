@@ -13,7 +13,7 @@ import (
 	"catena/master"
 )
 
-// Print prints the status as text. all lists every chain with a problem.
+// Print prints the full report. all lists every chain with a problem.
 func Print(w io.Writer, st adminapi.Status, all bool) error {
 	var b strings.Builder
 	printSections(&b, st, all)

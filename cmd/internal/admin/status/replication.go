@@ -58,7 +58,7 @@ func completeText(upTo, now time.Time) string {
 func countChanges(n int64) string { return phrase.CountText(n, "change", "changes") }
 
 func nextStep(level Level, title, step string, facts ...string) Finding {
-	return Finding{Level: level, Title: title, Lines: append(slices.Clone(facts), "next: "+step)}
+	return Finding{Level: level, Title: title, Lines: facts, Step: step}
 }
 
 // ReplicationFindings returns a paragraph for each problem of the site and its copies, the most urgent first.
@@ -126,11 +126,12 @@ func copyFinding(r adminapi.ReplicationStatus, now time.Time) (Finding, bool) {
 	default:
 		return Finding{}, false
 	}
-	facts := []string{fmt.Sprintf("it is %s, with %s pending and %d failed", completeText(r.CompleteUpTo, now), countChanges(r.Pending), r.Failed)}
+	f := nextStep(level, fmt.Sprintf("the copy of %s at %s %s", r.Bucket, r.Target, what), step,
+		fmt.Sprintf("it is %s, with %s pending and %d failed", completeText(r.CompleteUpTo, now), countChanges(r.Pending), r.Failed))
 	if r.Error != "" {
-		facts = append(facts, "error: "+r.Error)
+		f.Details = []string{"error: " + r.Error}
 	}
-	return nextStep(level, fmt.Sprintf("the copy of %s at %s %s", r.Bucket, r.Target, what), step, facts...), true
+	return f, true
 }
 
 func printReplication(b *strings.Builder, st adminapi.Status) {
@@ -162,9 +163,8 @@ func printReplication(b *strings.Builder, st adminapi.Status) {
 
 func printFindings(b *strings.Builder, indent string, findings []Finding) {
 	for _, f := range findings {
-		fmt.Fprintf(b, "%s%s\n", indent, phrase.Printable(f.Title, ""))
-		for _, line := range f.Lines {
-			fmt.Fprintf(b, "%s  %s\n", indent, phrase.Printable(line, ""))
-		}
+		printLines(b, indent, f.Title)
+		printLines(b, indent+"  ", slices.Concat(f.Lines, f.Details)...)
+		printLines(b, indent+"  next: ", f.Step)
 	}
 }

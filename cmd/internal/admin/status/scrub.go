@@ -21,13 +21,13 @@ func printScrub(b *strings.Builder, stores []adminapi.Store) {
 	if !slices.ContainsFunc(stores, func(s adminapi.Store) bool { return s.Scrub != nil }) {
 		return
 	}
-	fmt.Fprintf(b, "  scrub: %s\n", ScrubText(stores))
+	fmt.Fprintf(b, "  scrub: %s\n", ScrubText(stores, "store"))
 	printScrubProblems(b, stores)
 }
 
-// ScrubText describes the last and the next pass of stores that are in use.
-func ScrubText(stores []adminapi.Store) string {
-	return verifiedText(stores) + "; " + scheduleText(stores)
+// ScrubText describes the last and the next pass of stores that are in use. noun is the word for one.
+func ScrubText(stores []adminapi.Store, noun string) string {
+	return verifiedText(stores, noun) + "; " + scheduleText(stores, noun)
 }
 
 func printScrubProblems(b *strings.Builder, stores []adminapi.Store) {
@@ -38,7 +38,7 @@ func printScrubProblems(b *strings.Builder, stores []adminapi.Store) {
 	}
 }
 
-func verifiedText(stores []adminapi.Store) string {
+func verifiedText(stores []adminapi.Store, noun string) string {
 	var began []time.Time
 	for _, s := range stores {
 		if s.Scrub != nil && !s.Scrub.LastBegan.IsZero() {
@@ -48,10 +48,10 @@ func verifiedText(stores []adminapi.Store) string {
 	if len(began) == 0 {
 		return "no complete pass yet"
 	}
-	return fmt.Sprintf("%d of %s verified since %s", len(began), phrase.CountOf(len(stores), "store"), slices.MinFunc(began, time.Time.Compare).Format(time.RFC3339))
+	return fmt.Sprintf("%d of %s verified since %s", len(began), phrase.CountOf(len(stores), noun), slices.MinFunc(began, time.Time.Compare).Format(time.RFC3339))
 }
 
-func scheduleText(stores []adminapi.Store) string {
+func scheduleText(stores []adminapi.Store, noun string) string {
 	var next []time.Time
 	running, left := 0, int64(0)
 	for _, s := range stores {
@@ -65,7 +65,7 @@ func scheduleText(stores []adminapi.Store) string {
 	}
 	switch {
 	case running > 0:
-		return fmt.Sprintf("running on %s, about %s left, %s", phrase.CountOf(running, "store"), phrase.FormatSize(left), paceText(stores))
+		return fmt.Sprintf("running on %s, about %s left, %s", phrase.CountOf(running, noun), phrase.FormatSize(left), paceText(stores))
 	case slices.ContainsFunc(next, time.Now().After):
 		return "the next pass is about to begin"
 	case len(next) > 0:

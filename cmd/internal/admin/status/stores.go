@@ -138,52 +138,83 @@ func printSpace(b *strings.Builder, st adminapi.Status) {
 // wholeDisk returns the number of a store's disk, or "" if it is unknown.
 func wholeDisk(sp *adminapi.Space) string { return cmp.Or(sp.Disk, sp.Device) }
 
+// groupStores groups stores by a key, in the order of their first appearance. It leaves out those whose key is empty.
+func groupStores(stores []adminapi.Store, keyOf func(adminapi.Store) string) (groups [][]adminapi.Store) {
+	index := map[string]int{}
+	for _, s := range stores {
+		key := keyOf(s)
+		if i, ok := index[key]; ok {
+			groups[i] = append(groups[i], s)
+		} else if key != "" {
+			index[key] = len(groups)
+			groups = append(groups, []adminapi.Store{s})
+		}
+	}
+	return groups
+}
+
+// storesByDisk returns the stores of each physical disk that is known.
+func storesByDisk(st adminapi.Status) [][]adminapi.Store {
+	return groupStores(st.Stores, func(s adminapi.Store) string {
+		if s.Space == nil || s.Space.Device == "" {
+			return ""
+		}
+		return s.Machine() + " " + wholeDisk(s.Space)
+	})
+}
+
 // printSharedDevices names the stores that share a disk, and what its failure would mean.
 func printSharedDevices(b *strings.Builder, st adminapi.Status) {
-	var order []string
-	on := map[string][]adminapi.Store{}
-	for _, s := range st.Stores {
-		if s.Space == nil || s.Space.Device == "" {
+	disks := storesByDisk(st)
+	for _, stores := range disks {
+		if len(stores) == 1 {
 			continue
 		}
-		disk := s.Machine() + " " + wholeDisk(s.Space)
-		if on[disk] == nil {
-			order = append(order, disk)
-		}
-		on[disk] = append(on[disk], s)
-	}
-	for _, disk := range order {
-		if len(on[disk]) > 1 && printSharedDevice(b, st, on[disk]) && len(order) > 1 && !HasSeveralNodes(st) {
+		printSharedDevice(b, st, stores)
+		if len(disks) > 1 && !HasSeveralNodes(st) && haveMostMasters(st, stores) {
 			b.WriteString("    most masters are on it, so the server cannot start without it: bring back or add directories on other disks until there are three\n")
 		}
 	}
 }
 
-// printSharedDevice names the stores of one disk. It reports whether they have most masters.
-func printSharedDevice(b *strings.Builder, st adminapi.Status, stores []adminapi.Store) (mostMasters bool) {
+// printSharedDevice names the stores of one disk.
+func printSharedDevice(b *strings.Builder, st adminapi.Status, stores []adminapi.Store) {
 	var paths []string
-	masters, first := 0, stores[0].Space
+	first := stores[0].Space
 	shared := fmt.Sprintf("device %s: its free space counts once, and", first.Device)
 	for _, s := range stores {
 		paths = append(paths, Location(st, s))
-		if slices.Contains(mastersWithFiles(st), s.ID) {
-			masters++
-		}
 		if s.Space.Device != first.Device {
 			shared = fmt.Sprintf("disk %s:", wholeDisk(first))
 		}
 	}
 	fmt.Fprintf(b, "  %s share %s if it fails, all of them fail\n", phrase.ShortList(paths), shared)
+}
+
+func haveMostMasters(st adminapi.Status, stores []adminapi.Store) bool {
+	masters := 0
+	for _, s := range stores {
+		if slices.Contains(mastersWithFiles(st), s.ID) {
+			masters++
+		}
+	}
 	return canStartWith(st, masters)
 }
 
+// printAdvice prints the advice about each store. Stores with the same advice, like those on one full disk, share a paragraph.
 func printAdvice(b *strings.Builder, stores []adminapi.Store) {
-	for _, f := range Advice(stores) {
+	paragraph := func(s adminapi.Store) string {
+		if s.Next == "" {
+			return ""
+		}
+		return strings.Join(adviceLines(s), "\n    ")
+	}
+	for _, group := range groupStores(stores, paragraph) {
 		var ids []string
-		for _, s := range f.Stores {
+		for _, s := range group {
 			ids = append(ids, s.ID[:8])
 		}
-		fmt.Fprintf(b, "  store %s: %s\n    %s\n", strings.Join(ids, ", "), f.Title, strings.Join(f.Lines, "\n    "))
+		fmt.Fprintf(b, "  store %s: %s\n", strings.Join(ids, ", "), paragraph(group[0]))
 	}
 }
 

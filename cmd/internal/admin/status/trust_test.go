@@ -40,9 +40,10 @@ func TestTrustNamesWhatAReplacementWaitsFor(t *testing.T) {
 
 func TestProblemsShowAnUnfinishedReplacementAndALockedNode(t *testing.T) {
 	st := adminapi.Status{Leader: "l", Trust: &adminapi.Trust{Blocked: []string{"a node is absent"}}, Nodes: []adminapi.Node{{ID: "0123456789", Locked: true}}}
-	got := Problems(st)
+	st.Chains = 1
+	got := OverviewOf(st).Problems
 	require.Len(t, got, 2)
-	require.Equal(t, Finding{Level: Warning, Title: "secrets: a replacement is NOT FINISHED", Lines: st.Trust.Blocked}, got[0])
-	require.Contains(t, got[1].Title, "LOCKED OUT")
+	require.Contains(t, got[0].Title, "is locked out")
+	require.Equal(t, Finding{Level: Warning, Title: "A replacement of secrets is not finished.", Lines: []string{"A node is absent."}}, got[1])
 	require.Equal(t, "locked out", NodeState(st.Nodes[0]))
 }

@@ -42,13 +42,6 @@ func printUploads(b *strings.Builder, st adminapi.Status) {
 	}
 }
 
-// printForgottenUploads prints the uploads if some are old and no setting aborts them.
-func printForgottenUploads(b *strings.Builder, st adminapi.Status) {
-	if u := st.Uploads; u != nil && u.ExpirySeconds == 0 && u.IdleSeconds >= forgottenAfter {
-		printUploads(b, st)
-	}
-}
-
 func printUploadError(b *strings.Builder, st adminapi.Status) {
 	if st.UploadExpiryError != "" {
 		fmt.Fprintf(b, "idle uploads are aborted late: %s\n", st.UploadExpiryError)

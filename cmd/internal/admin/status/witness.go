@@ -23,11 +23,6 @@ func isListed(st adminapi.Status) bool {
 	return slices.ContainsFunc(st.Masters, func(m adminapi.Master) bool { return m.Listed && slices.Contains(working, m.Store) })
 }
 
-// hasWitnessProblem reports whether printWitness prints more than that the witness works.
-func hasWitnessProblem(st adminapi.Status) bool {
-	return st.Witness != nil && (st.Witness.Problem != "" || st.Witness.Error != "")
-}
-
 func printWitness(b *strings.Builder, st adminapi.Status) {
 	switch w := st.Witness; {
 	case w == nil:

@@ -120,7 +120,7 @@ func (f *abortFlags) printSummary(sum *adminapi.AbortedUploads) {
 	case f.dryRun:
 		fmt.Fprintf(f.env.Stdout, "would abort %s in each copy; nothing was changed\n", status.UploadsText(aborted))
 	default:
-		fmt.Fprintf(f.env.Stdout, "aborted %s in each copy; `catena status` shows when the space is free\n", status.UploadsText(aborted))
+		fmt.Fprintf(f.env.Stdout, "aborted %s in each copy; `catena status --verbose` shows when the space is free\n", status.UploadsText(aborted))
 	}
 	printKept := func(t adminapi.UploadTally, why string) {
 		if t.Count > 0 {

@@ -158,7 +158,7 @@ func setCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in admi
 	}
 	text := strings.Join(res.Effects, "\n") + "\n"
 	if res.Changed {
-		text += "coding changed; `catena status` shows when all groups, copies and voters are in place\n"
+		text += "coding changed; `catena status --verbose` shows when all groups, copies and voters are in place\n"
 	}
 	if res.Converts {
 		text += "the conversion has begun; `catena coding` shows what is left, and what it waits for\n"

@@ -100,7 +100,7 @@ func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) er
 	if !done.Changed {
 		return f.out.Print(done, fmt.Sprintf("the factor stays %d\n", to))
 	}
-	return f.out.Print(done, "factor changed; `catena status` shows when the chains have it\n")
+	return f.out.Print(done, "factor changed; `catena status --verbose` shows when the chains have it\n")
 }
 
 // hasFactor returns a goal that is reached once every chain has as many members as the factor.

@@ -61,7 +61,7 @@ func showLost(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, p *cl
 	}
 	if mayHaveLostObjects(&lost) {
 		if report.Objects, err = listLostObjects(ctx, flags, out, p); err != nil {
-			return fmt.Errorf("the list of lost objects is incomplete; repeat the command once `catena status` shows that all chains work: %w", err)
+			return fmt.Errorf("the list of lost objects is incomplete; repeat the command once `catena status --verbose` shows that all chains work: %w", err)
 		}
 	}
 	return out.Print(report, lostAdvice(&lost))
@@ -167,7 +167,7 @@ func acceptLoss(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in 
 	if err != nil {
 		return err
 	}
-	return out.Print(lost, fmt.Sprintf("gave up %s. They serve again as soon as enough stores have a copy; `catena status` shows what they need.\n"+
+	return out.Print(lost, fmt.Sprintf("gave up %s. They serve again as soon as enough stores have a copy; `catena status --verbose` shows what they need.\n"+
 		"Then `catena lost` lists the lost objects. Keep the lost disks if they may still be repaired\n", phrase.CountOf(len(in.Chains), "chain")))
 }
 

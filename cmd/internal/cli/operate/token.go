@@ -33,7 +33,7 @@ func tokenCreateCommand(env cli.Env) *cobra.Command {
 		Use: "create", Short: "Print a token for --join TOKEN@HOST",
 		Long: "Print a token for --join TOKEN@HOST. It admits any number of nodes until it expires or is revoked. Keep it secret:\n" +
 			"a node that joins as master or s3api gets the admin credentials and the cluster secret. `catena server` needs all three roles.\n" +
-			"The server must run a voter of the masters; `catena status` shows which do." + cli.AdminHelp,
+			"The server must run a voter of the masters; `catena status --verbose` shows which do." + cli.AdminHelp,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			in := adminapi.TokenRequest{Seconds: int64(ttl / time.Second), Roles: strings.Split(roles, ",")}

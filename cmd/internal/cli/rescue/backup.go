@@ -24,7 +24,7 @@ const backupHelp = "Save what `catena restore` needs after the logs of most mast
 	"whenever `catena secrets replace` says so. The file never has an outside KMS root key.\n\n" +
 	"The keys in the file are encrypted. The passphrase is the current secret key of the admin credentials, unless you give --passphrase-file.\n" +
 	"A restore NEEDS THE PASSPHRASE. Keep it apart from the file: together they give access to all data.\n\n" +
-	"The server must run a voter of the masters; `catena status` shows which do.\n" +
+	"The server must run a voter of the masters; `catena status --verbose` shows which do.\n" +
 	"FILE gets mode 0600. It may be an earlier backup, which is replaced."
 
 func BackupCommand(env cli.Env) *cobra.Command {

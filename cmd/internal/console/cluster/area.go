@@ -7,6 +7,7 @@ import (
 
 	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/admin/listener"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/access"
@@ -20,10 +21,13 @@ var files embed.FS
 type Pages struct {
 	API     *listener.API
 	History func(context.Context, activity.Range) (activity.Series, adminapi.Coverage)
+
+	news *news
 }
 
 // Area returns the pages as a part of the console.
 func (p Pages) Area() web.Area {
+	p.news = new(news)
 	view := func(page string, show handler) web.Route {
 		return web.Route{Pattern: "GET /" + page, Nav: "cluster", Audience: web.Operators, Handle: p.withStatus(show)}
 	}
@@ -35,7 +39,7 @@ func (p Pages) Area() web.Area {
 		return route
 	}
 	return web.Area{
-		Name: "cluster", Files: files, Funcs: formats,
+		Name: "cluster", Files: files, Funcs: formats, Strip: p.news.strip,
 		Nav: []web.Link{
 			{Group: "Cluster", Label: "Health", Page: "cluster", Icon: "server"},
 			{Group: "Cluster", Label: "Graphs", Page: "graphs", Icon: "chart"},
@@ -59,6 +63,7 @@ func (p Pages) Area() web.Area {
 			under("targets", view("target-add", showTargetForm)), under("targets", change("target-add", addTarget, showTargetForm)),
 			under("replication", view("replication", showReplication)), under("replication", change("replication", changeReplication, showReplication)),
 			under("migration", view("migration", showMigration)),
+			{Pattern: "GET /strip", Audience: web.Operators, Handle: p.pollStrip},
 			{Pattern: "GET /graphs", Nav: "graphs", Audience: web.Operators, Handle: p.showGraphs},
 			{Pattern: "GET /trace", Nav: "trace", Handle: showTrace},
 			{Pattern: "POST /trace", Nav: "trace", Handle: p.pollTrace},
@@ -69,8 +74,9 @@ func (p Pages) Area() web.Area {
 // request is an authorized request, with the current status.
 type request struct {
 	*web.Request
-	admin  adminapi.Client
-	status adminapi.Status
+	admin    adminapi.Client
+	status   adminapi.Status
+	overview status.Overview
 }
 
 type handler func(request) error
@@ -80,6 +86,7 @@ type fields map[string]any
 
 func (r request) render(page string, data fields) error {
 	data["Status"], data["MayManage"] = r.status, r.May(access.ManageCluster)
+	data["Overview"] = r.overview
 	return r.Render(page, data)
 }
 
@@ -90,7 +97,9 @@ func (p Pages) withStatus(handle handler) func(*web.Request) error {
 		if err != nil {
 			return err
 		}
-		return handle(request{r, client, st})
+		overview := status.OverviewOf(st)
+		p.news.record(overview)
+		return handle(request{Request: r, admin: client, status: st, overview: overview})
 	}
 }
 

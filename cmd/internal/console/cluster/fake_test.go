@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,9 +28,16 @@ import (
 type fakeCluster struct {
 	status adminapi.Status
 	object adminapi.Object
+	// hang delays each status until it is closed, unless it is nil. calls counts the requests for a status.
+	hang  chan struct{}
+	calls atomic.Int64
 }
 
 func (f *fakeCluster) Status(context.Context, adminapi.NoBody) (adminapi.Status, error) {
+	f.calls.Add(1)
+	if f.hang != nil {
+		<-f.hang
+	}
 	return f.status, nil
 }
 
@@ -75,11 +83,11 @@ func healthyCluster(hosts, disks int) *fakeCluster {
 func TestHealthOf600Disks(t *testing.T) {
 	f := healthyCluster(50, 12)
 	b := f.open(t, cluster.Pages{})
-	require.Contains(t, b.Get("cluster").Body, "<h1>Your data is safe")
+	require.Contains(t, b.Get("cluster").Body, "<h1>All files can be read and written, and have three copies.")
 
 	f.status.Stores[499].State, f.status.Stores[499].Next = "failed", "mount a new disk"
 	page := b.Get("cluster").Body
-	require.NotContains(t, page, "is safe")
+	require.Contains(t, page, "<h1>Disk node42:/mnt/disk8 has failed.")
 	require.Contains(t, page, "Mount a new disk")
 	require.Equal(t, 599, strings.Count(page, `class="bar ok`))
 	require.Regexp(t, `(?s)host=node42".*host=node2".*host=node10"`, page, "the host with the problem comes first")

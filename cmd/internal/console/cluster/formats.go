@@ -11,11 +11,13 @@ import (
 
 var formats = template.FuncMap{
 	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency, "aboutTime": phrase.AboutTime,
-	"diskOf": diskOf, "nodeState": status.NodeState, "nodeLevel": status.NodeLevel, "encryptionText": status.EncryptionText,
-	"tone": func(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] },
+	"nodeState": status.HostCondition, "nodeLevel": status.NodeLevel, "encryptionText": status.EncryptionText,
+	"tone": tone, "buttonFor": buttonFor,
 	"sign": func(l status.Level) string { return [...]string{"check", "info", "alert", "alert"}[l] },
 	"sum":  func(a, b int64) int64 { return a + b },
 }
+
+func tone(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] }
 
 var (
 	// label is what a heading of the page already says.
@@ -25,7 +27,11 @@ var (
 	command   = regexp.MustCompile("`([^`<]+)`")
 	size      = regexp.MustCompile(`([ (][\d.]+)(([KMGTPE]i)?B)\b`)
 	timestamp = regexp.MustCompile(` (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)`)
+	// keyManual matches the references to the manual that the page Encryption answers.
+	keyManual = regexp.MustCompile(`docs/kms\.md(#[-a-z]+)?`)
 )
+
+const keyHelp = `<a href="encryption?help=1#help">the help on keys</a>`
 
 // prose formats a line of the commands' output for a page. Commands keep their spelling, and so does a line that quotes a key.
 func prose(line string) template.HTML {
@@ -37,6 +43,7 @@ func prose(line string) template.HTML {
 	parts := strings.Split(text, "`")
 	for i := 0; i < len(parts); i += 2 {
 		parts[i] = timestamp.ReplaceAllString(size.ReplaceAllString(parts[i], "$1 $2"), ` <time datetime="$1" data-local>$1</time>`)
+		parts[i] = keyManual.ReplaceAllString(parts[i], keyHelp)
 	}
 	return template.HTML(command.ReplaceAllString(strings.Join(parts, "`"), "<code>$1</code>"))
 }

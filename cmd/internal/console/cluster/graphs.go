@@ -54,32 +54,34 @@ func (t timeline) graphs() []graph {
 	bytesPerSecond := unit{1024, func(v float64) string { return shortSize(v) + "/s" }}
 	nanoseconds := unit{1000, func(v float64) string { return phrase.Latency(time.Duration(v)) }}
 	return []graph{
-		newGraph("Requests", perSecond,
-			t.rate("Reads", humanize.Comma, func(s *sample) int64 { return s.Reads }),
-			t.rate("Writes", humanize.Comma, func(s *sample) int64 { return s.Writes })),
-		newGraph("Throughput", bytesPerSecond,
-			t.rate("Sent", web.Size, func(s *sample) int64 { return s.Sent }),
-			t.rate("Received", web.Size, func(s *sample) int64 { return s.Received })),
-		newGraph("Latency", nanoseconds, t.latency("Median", 0.5), t.latency("99th percentile", 0.99)),
-		newGraph("Errors", perSecond,
-			t.rate("Client (4xx)", humanize.Comma, func(s *sample) int64 { return s.ClientErrors }),
-			t.rate("Server (5xx)", humanize.Comma, func(s *sample) int64 { return s.ServerErrors })),
-		newGraph("Used space", unit{1024, shortSize}, t.space("Used", func(s *sample) int64 { return s.Used })),
-		newGraph("Free space", unit{1024, shortSize}, t.space("Free", func(s *sample) int64 { return s.Free })),
+		newGraph("Requests", "average", perSecond,
+			t.rate("Reads", perSecond, humanize.Comma, func(s *sample) int64 { return s.Reads }),
+			t.rate("Writes", perSecond, humanize.Comma, func(s *sample) int64 { return s.Writes })),
+		newGraph("Throughput", "average", bytesPerSecond,
+			t.rate("Sent", bytesPerSecond, web.Size, func(s *sample) int64 { return s.Sent }),
+			t.rate("Received", bytesPerSecond, web.Size, func(s *sample) int64 { return s.Received })),
+		newGraph("Latency", "whole period", nanoseconds, t.latency("Median", 0.5), t.latency("99th percentile", 0.99)),
+		newGraph("Errors", "average", perSecond,
+			t.rate("Client (4xx)", perSecond, humanize.Comma, func(s *sample) int64 { return s.ClientErrors }),
+			t.rate("Server (5xx)", perSecond, humanize.Comma, func(s *sample) int64 { return s.ServerErrors })),
+		newGraph("Used space", "latest", unit{1024, shortSize}, t.space("Used", func(s *sample) int64 { return s.Used })),
+		newGraph("Free space", "latest", unit{1024, shortSize}, t.space("Free", func(s *sample) int64 { return s.Free })),
 	}
 }
 
 // rate divides each count by the part of its interval that was recorded.
-func (t timeline) rate(name string, format func(int64) string, count func(*sample) int64) line {
+func (t timeline) rate(name string, u unit, format func(int64) string, count func(*sample) int64) line {
 	l, total := line{Name: name}, int64(0)
+	var seconds float64
 	for i := range t.Samples {
 		value, n := math.NaN(), count(&t.Samples[i])
 		if recorded := min(t.now.Sub(t.At(i)), t.Step) - max(t.Since.Sub(t.At(i)), 0); recorded > 0 {
 			value = float64(n) / max(recorded.Seconds(), 1)
+			seconds += recorded.Seconds()
 		}
 		l.values, total = append(l.values, value), total+n
 	}
-	l.Summary = format(total)
+	l.Summary, l.Total = u.format(float64(total)/max(seconds, 1)), format(total)
 	return l
 }
 

@@ -18,7 +18,8 @@ func TestGraphsTellUnknownFromZero(t *testing.T) {
 	requests := graphs[0].Lines[0]
 	require.Equal(t, "–|2/s|0/s|4/s", requests.Readings, "the first and the last minute are incomplete")
 	require.Equal(t, "M1 50.0L1.5 50.0L2.5 100.0L3.5 0.0h.5", requests.Stroke)
-	require.Equal(t, "120", requests.Summary)
+	require.Equal(t, "120", requests.Total)
+	require.Equal(t, "1.14/s", requests.Summary, "120 requests in 105 seconds")
 	require.Empty(t, graphs[2].Lines[0].Stroke)
 	require.Equal(t, "–|1 GiB|1 GiB|1 GiB", graphs[4].Lines[0].Readings)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // maxLargeDisks is the number of disks above which each is drawn as a small bar.
@@ -42,10 +44,51 @@ func showHealth(r request) error {
 			working++
 		}
 	}
+	up := 0
+	for _, h := range hosts {
+		if !slices.ContainsFunc(h.Nodes, func(n adminapi.Node) bool { return !n.Alive }) {
+			up++
+		}
+	}
 	return r.render("health", fields{
-		"Verdict": status.VerdictOf(st), "Summary": status.Summary(st), "Problems": status.Problems(st), "IsKnown": status.KnowsCluster(st),
-		"Work": status.Work(st), "Chains": status.ChainProblems(st), "Complete": st.Chains - st.Below, "Scrub": scrubOf(inUse),
+		"IsKnown": status.KnowsCluster(st), "Complete": st.Chains - st.Below, "Scrub": scrubOf(inUse), "Up": up,
 		"Hosts": hosts, "Tallies": tallies, "IsDense": disks > maxLargeDisks, "Disks": len(inUse), "Working": working,
+	})
+}
+
+// buttonFor returns the link to the next step of a finding. It is nil if the console has no such page, or if the user may not take the step.
+func buttonFor(f status.Finding, mayManage bool) *web.Link {
+	switch f.Action {
+	case status.ActionTargets:
+		return &web.Link{Label: "Show targets", Page: "targets"}
+	case status.ActionReplication:
+		return &web.Link{Label: "Show copies", Page: "replication"}
+	}
+	if !mayManage {
+		return nil
+	}
+	switch f.Action {
+	case status.ActionReplace:
+		return &web.Link{Label: "Replace disk…", Page: web.URL("replace", "store", f.Stores[0].ID)}
+	case status.ActionRemove:
+		return &web.Link{Label: "Remove disk…", Page: web.URL("plan", "action", f.Action, "store", f.Stores[0].ID)}
+	case status.ActionScrub:
+		return &web.Link{Label: "Verify disks…", Page: "scrub"}
+	case status.ActionResume:
+		return &web.Link{Label: "Resume moves…", Page: web.URL("plan", "action", f.Action)}
+	case status.ActionMaintain:
+		return &web.Link{Label: "End maintenance…", Page: web.URL("maintain", "host", f.Hosts[0])}
+	}
+	return nil
+}
+
+// findingsAbout returns the findings about a host or some disks. host may be empty.
+func (r request) findingsAbout(host string, disks ...disk) []status.Finding {
+	isOwn := func(s adminapi.Store) bool {
+		return slices.ContainsFunc(disks, func(d disk) bool { return d.ID == s.ID })
+	}
+	return slices.DeleteFunc(slices.Concat(r.overview.Problems, r.overview.Notes), func(f status.Finding) bool {
+		return !slices.Contains(f.Hosts, host) && !slices.ContainsFunc(f.Stores, isOwn)
 	})
 }
 

@@ -17,18 +17,15 @@ type disk struct {
 	adminapi.Store
 	Name, Condition string
 	Level           status.Level
-	// Fill is the used part of the space that the store can have, in percent.
-	Fill int
+	Fill            status.Fill
 }
 
 func diskOf(st adminapi.Status, s adminapi.Store) disk {
 	s.Host = cmp.Or(s.Host, st.Host)
-	d := disk{Store: s, Name: cmp.Or(s.Path, "store "+s.ID[:8]), Condition: status.StateText(s), Level: status.StoreLevel(s)}
-	if sp := s.Space; sp != nil {
-		d.Fill = percent(sp.Used, sp.Used+sp.Free)
-		if sp.NearlyFull && d.Condition == "live" {
-			d.Condition = "nearly full"
-		}
+	d := disk{Store: s, Name: status.DiskName(s)}
+	d.Level, d.Condition = status.DiskCondition(st, s)
+	if s.Space != nil {
+		d.Fill = status.FillOf(*s.Space)
 	}
 	return d
 }
@@ -37,7 +34,7 @@ func diskOf(st adminapi.Status, s adminapi.Store) disk {
 func (d disk) Label() string { return web.Visible(d.Name + " on " + d.Host) }
 
 // Tenths returns the fill for the smallest drawing.
-func (d disk) Tenths() int { return (d.Fill + 5) / 10 }
+func (d disk) Tenths() int { return (d.Fill.Percent + 5) / 10 }
 
 // findDisk returns the disk of the store with an id.
 func findDisk(st adminapi.Status, id string) (disk, error) {
@@ -68,8 +65,7 @@ func (h *host) Space() adminapi.TotalSpace {
 
 func (h *host) note(level status.Level, condition string) {
 	if level > h.Level {
-		h.Level = level
-		h.Condition, _, _ = strings.Cut(condition, ":")
+		h.Level, h.Condition = level, condition
 	}
 }
 
@@ -85,7 +81,7 @@ func hostsOf(st adminapi.Status) []*host {
 	for _, n := range st.Nodes {
 		h := named(n.Host)
 		h.Nodes = append(h.Nodes, n)
-		h.note(status.NodeLevel(n), status.NodeState(n))
+		h.note(status.NodeLevel(n), status.HostCondition(n))
 	}
 	for _, s := range st.Stores {
 		if s.State == "replaced" && s.OnlyCopy == 0 {
@@ -123,7 +119,7 @@ func showHost(r request) error {
 				advice[n.ID] = status.NodeNeededFor(r.status, n)
 			}
 		}
-		return r.render("host", fields{"Host": h, "Advice": advice})
+		return r.render("host", fields{"Host": h, "Advice": advice, "Problems": r.findingsAbout(h.Name, h.Disks...)})
 	}
 	return web.Errorf(http.StatusNotFound, "The cluster has no host %.100q.", r.FormValue("host"))
 }
@@ -134,9 +130,9 @@ func showDisk(r request) error {
 		return err
 	}
 	stores := []adminapi.Store{d.Store}
-	data := fields{"Disk": d, "Problems": status.Advice(stores), "HasVoter": status.HasVoter(r.status, d.Store), "Scrub": scrubOf(stores)}
+	data := fields{"Disk": d, "Problems": r.findingsAbout("", d), "HasVoter": status.HasVoter(r.status, d.Store), "Scrub": scrubOf(stores)}
 	if d.Drained && !d.Removed {
-		data["Drain"] = "this store " + status.DrainedText(r.status, d.Store)
+		data["Drain"] = "this disk " + status.DrainedText(r.status, d.Store)
 	} else if why := status.StoreNeededFor(r.status, d.Store); d.Intent != "" && why != "" {
 		data["Drain"] = "keep this disk in place: it " + why
 	}

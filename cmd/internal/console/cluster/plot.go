@@ -38,23 +38,24 @@ func (u unit) roundUp(v float64) float64 {
 }
 
 type graph struct {
-	Title string
-	Lines []line
+	// Basis says what the summaries of the lines are.
+	Title, Basis string
+	Lines        []line
 	// Top and Middle label the axis. They are empty if no value is above zero.
 	Top, Middle string
 }
 
 type line struct {
-	// Summary is the value for the whole period.
-	Name, Summary string
+	// Summary is the value for the whole period, in the unit of the axis. Only a rate has a Total.
+	Name, Summary, Total string
 	// Stroke and Area are SVG paths. Readings has the formatted values, separated by "|".
 	Stroke, Area, Readings string
 	// values has NaN where nothing is known.
 	values []float64
 }
 
-func newGraph(title string, u unit, lines ...line) graph {
-	g, top := graph{Title: title, Lines: lines}, 0.0
+func newGraph(title, basis string, u unit, lines ...line) graph {
+	g, top := graph{Title: title, Basis: basis, Lines: lines}, 0.0
 	for _, l := range lines {
 		if peak := slices.MaxFunc(l.values, cmp.Compare); peak > top {
 			top = u.roundUp(peak)

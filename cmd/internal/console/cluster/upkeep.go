@@ -20,7 +20,7 @@ func showReplace(r request) error {
 	if err != nil {
 		return err
 	}
-	return r.render("replace", fields{"Disk": &d, "Problems": status.Advice([]adminapi.Store{d.Store})})
+	return r.render("replace", fields{"Disk": &d, "Problems": r.findingsAbout("", d)})
 }
 
 func replace(r request) error {
@@ -91,7 +91,7 @@ func scrubOf(stores []adminapi.Store) (out scrubState) {
 		}
 	}
 	if out.Disks > 0 {
-		out.Text = status.ScrubText(stores)
+		out.Text = status.ScrubText(stores, "disk")
 	}
 	return out
 }

@@ -17,6 +17,8 @@ type Area struct {
 	Routes []Route
 	// SignIn returns other ways to sign in. It is optional.
 	SignIn func(*Request) []Link
+	// Strip returns the bad news that is already known, or nil. It must not wait. At most one area has it.
+	Strip func(*Request) *Strip
 }
 
 // Link is an entry of the navigation.

@@ -30,6 +30,7 @@ type layout struct {
 	// Refusal is set if no form of the page has shown it.
 	Refusal error
 	Notice  string
+	Strip   *Strip
 }
 
 type navGroup struct {
@@ -39,7 +40,7 @@ type navGroup struct {
 
 func (r *Request) renderPage(area *Area, page string, status int, data any) error {
 	v := r.newView(area, page)
-	l := layout{Data: data, Main: v.execute("main", data), Nav: r.navigation(), Current: r.route.Nav}
+	l := layout{Data: data, Main: v.execute("main", data), Nav: r.navigation(), Current: r.route.Nav, Strip: r.strip()}
 	if !v.hasShownRefusal {
 		l.Refusal = r.refusal
 	}

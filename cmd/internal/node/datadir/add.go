@@ -233,7 +233,7 @@ func (d DirState) whyNotNew(r Record) string {
 // notDeletedYet returns why the DIR of a removed store cannot get a new one. files names what the operator may delete instead.
 func notDeletedYet(path string, id chain.StoreID, files string) string {
 	return fmt.Sprintf("directory %s still has files of the removed store %s: the server deletes them when all chains have all their copies; "+
-		"if the chains need this disk for that, and `catena status` shows none without a member that serves, delete %s yourself and try again", path, id, files)
+		"if the chains need this disk for that, and `catena status --verbose` shows none without a member that serves, delete %s yourself and try again", path, id, files)
 }
 
 // IsEmpty reports whether a path leads to an empty directory. It takes no lock and does not touch a hung disk.

@@ -7,7 +7,7 @@ import { check, eventually, freeAddresses, open, server, startServer, tabTo } fr
 /** @typedef {import("../rig.js").Page} Page */
 
 /** @param {Page} page @param {string | RegExp} text */
-const sees = (page, text) => page.getByText(text).first().waitFor({ timeout: 90_000 });
+const sees = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor({ timeout: 90_000 });
 
 /** @param {Page} page @param {string[]} names */
 async function follow(page, ...names) {
@@ -30,19 +30,20 @@ test("a disk fails while the page is open, and is replaced", async (t) => {
   t.after(on.stop);
   await on.s3("PUT", "photos/lake.raw", new Uint8Array(9 << 20));
   const page = await open(t, "cluster", { on });
-  await sees(page, "Every object has 3 copies");
+  await sees(page, "and have three copies");
 
   renameSync(on.dirs[2], `${on.dirs[2]}.lost`);
-  await sees(page, "some of your data lacks a copy");
-  await sees(page, "its directory is gone");
-  await page.getByRole("progressbar", { name: "chains have all their copies" }).waitFor();
+  await sees(page, "two copies instead of three");
+  await sees(page, "The repair waits for a disk to return");
   await check(page, "health-failing");
+  await page.locator("#details summary").click();
+  await sees(page, "its directory is gone");
   await page.goto("copies?bucket=photos&key=lake.raw");
   await sees(page, "Some copies are damaged, missing");
   await check(page, "copies-failing");
 
   await follow(page, "Health", on.dirs[2]);
-  await sees(page, "What to do");
+  await sees(page, "Next: Replace the disk");
   await check(page, "disk-failed");
   await follow(page, "Replace…");
   await page.getByLabel("Directory").fill("relative");
@@ -52,9 +53,9 @@ test("a disk fails while the page is open, and is replaced", async (t) => {
   await check(page, "replace-refused");
   await page.getByLabel("Directory").fill(join(on.dir, "new"));
   await press(page, "Replace disk");
-  await sees(page, "Keep the old disk until no chain");
+  await sees(page, "Keep the old disk until the repair has ended");
   await follow(page, "Show progress");
-  await sees(page, "Every object has 3 copies");
+  await sees(page, "and have three copies");
 
   on.stop();
   await sees(page, "out of date");
@@ -120,7 +121,7 @@ test("root and a user with the grant operate two hosts", async (t) => {
   await sees(page, "through-beta");
   await eventually("the graphs count the other gateway", async () => {
     await user.goto("graphs?period=day");
-    return (await user.getByRole("group", { name: "Requests" }).getByRole("definition").last().textContent()) === "1";
+    return (await user.getByRole("group", { name: "Requests" }).getByRole("definition").last().textContent()) === "1 in all";
   });
 
   await other.s3("PUT", "through-beta/key", "text");
@@ -153,7 +154,7 @@ test("scrub, copies and graphs work with the keyboard alone", async (t) => {
   };
   await enter("link", "Scrub now…", "on 3 disks is read");
   await check(page, "scrub");
-  await enter("button", "Start scrub", "3 of 3 stores verified");
+  await enter("button", "Start scrub", "3 of 3 disks verified");
 
   await enter("link", "Find an object’s copies", "See which hosts");
   await tabTo(page.getByLabel("Bucket", { exact: true }));
@@ -165,11 +166,11 @@ test("scrub, copies and graphs work with the keyboard alone", async (t) => {
   assert.match(await page.locator(".chain").last().innerText(), /Head\s+present.*Middle\s+present.*Tail\s+present/s);
   await check(page, "copies");
 
-  await enter("link", "Graphs", "The graphs cover the only gateway");
+  await enter("link", "Graphs", "point at a graph");
   await page.waitForLoadState();
   await tabTo(page.getByRole("group", { name: "Requests" }));
   await page.keyboard.press("ArrowLeft");
-  await sees(page, /^at \d\d:\d\d$/);
+  await sees(page, /^at \d+:\d\d\s[AP]M$/);
   await check(page, "graphs");
 });
 
@@ -205,10 +206,14 @@ test("a wildcard shows nothing of the cluster, and a viewer changes nothing", as
 
   const viewer = await open(t, "report", { as: await userWith(server, "cluster-viewer", "catena:ViewCluster") });
   await check(viewer, "report");
-  for (const path of [["Scrub now…"], [server.dirs[0], "Replace…"], ["Plan", "Stop moves…"]]) {
-    await follow(viewer, "Health", ...path);
+  const { host, stores } = JSON.parse(await server.cli("status", "--json"));
+  for (const address of ["cluster", "plan", `host?host=${host}`, `disk?store=${stores[0].id}`]) {
+    assert.ok((await viewer.goto(address))?.ok());
+    assert.equal(await viewer.locator("main :is(.button, button)").count(), 0, address);
+  }
+  for (const address of ["scrub", `replace?store=${stores[0].id}`, "plan?action=stop"]) {
+    await viewer.goto(address);
     await sees(viewer, "catena:ManageCluster");
     assert.equal(await viewer.getByRole("main").getByRole("button").count(), 0);
-    await viewer.goto("report");
   }
 });

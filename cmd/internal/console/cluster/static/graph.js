@@ -1,6 +1,6 @@
 // Shows the values of all graphs at the moment under the pointer, or the one chosen with the arrow keys.
 
-const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short", hourCycle: "h23" });
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 
 /** The chosen interval, or -1. It outlasts a refresh of the graphs. */
 let chosen = -1;
@@ -36,10 +36,11 @@ class Graph extends HTMLElement {
   show() {
     this.querySelector("dl")?.setAttribute("aria-live", this.matches(":focus") ? "polite" : "off");
     for (const value of this.querySelectorAll("dd")) {
-      value.textContent = value.dataset.readings?.split("|")[chosen] ?? String(value.dataset.summary);
+      if (!value.dataset.summary) continue;
+      value.textContent = value.dataset.readings?.split("|")[chosen] ?? value.dataset.summary;
     }
     const time = Number(this.dataset.start) + chosen * Number(this.dataset.step);
-    this.querySelector(".moment")?.replaceChildren(chosen < 0 ? "" : `at ${clock.format(time)}`);
+    this.querySelector(".moment")?.replaceChildren(chosen < 0 ? String(this.dataset.basis) : `at ${clock.format(time)}`);
     this.querySelector(".cursor")?.setAttribute("d", chosen < 0 ? "" : `M${chosen + 0.5} 0V100`);
   }
 }

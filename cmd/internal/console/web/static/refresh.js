@@ -1,6 +1,8 @@
 // Replaces parts of a page with their current state.
 
 const timeoutMillis = 30_000;
+// A server that hangs gives no error, so the page says that it is out of date long before the request is given up.
+const patienceMillis = 6000;
 const timeFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 const exactFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 const focusable = "a, button, input, select, textarea, summary, [tabindex]";
@@ -36,18 +38,43 @@ function swap(old, fresh) {
   if (next instanceof HTMLElement || next instanceof SVGElement) next.focus({ preventScroll: true });
 }
 
+/**
+ * Replaces the strip with the cluster's bad news, and marks the title while it has any.
+ * @param {Element | null} fresh
+ */
+export function showStrip(fresh) {
+  const shown = document.getElementById("strip");
+  if (!shown || !fresh) return;
+  swap(shown, fresh);
+  document.title = (fresh.hasAttribute("hidden") ? "" : "⚠ ") + document.title.replace(/^⚠ /, "");
+}
+
 /** @param {Element} part */
 function isInUse(part) {
   return part.querySelector("dialog[open], [aria-busy], :is(input, select, textarea):focus") !== null;
 }
 
+/** When the page last showed the current state. */
+let refreshedAt = new Date();
+
+const staleNotice = () => /** @type {HTMLElement} */ (document.getElementById("stale"));
+
+/** @param {unknown} [reason] */
+function showStale(reason) {
+  const stale = staleNotice();
+  const text = `This page has been out of date since ${refreshedAt.toLocaleTimeString()}. ${reason || "The server does not answer."}`;
+  // A screen reader announces each assignment.
+  if (stale.textContent !== text) stale.textContent = text;
+  stale.hidden = false;
+}
+
 /**
  * Fetches the page again, and replaces the elements that match a selector. They need ids.
- * If that fails, the page says that it is out of date.
+ * If that fails or takes long, the page says that it is out of date.
  * @param {string} selector
  */
 export async function refresh(selector) {
-  const stale = /** @type {HTMLElement} */ (document.getElementById("stale"));
+  const overdue = setTimeout(() => staleNotice().hidden && showStale(), patienceMillis);
   const address = document.querySelector(selector)?.getAttribute("data-source") ?? location.href;
   try {
     const response = await fetch(address, { headers: { "X-Refresh": "1" }, signal: AbortSignal.timeout(timeoutMillis) });
@@ -59,12 +86,13 @@ export async function refresh(selector) {
       if (!fresh) return location.assign(response.url);
       if (!isInUse(old)) swap(old, fresh);
     }
-    stale.hidden = true;
+    showStrip(page.getElementById("strip"));
+    refreshedAt = new Date();
+    staleNotice().hidden = true;
   } catch (error) {
-    if (!stale.hidden) return;
-    const reason = (error instanceof Error && error.cause) || "The server does not answer.";
-    stale.textContent = `This page has been out of date since ${new Date().toLocaleTimeString()}. ${reason}`;
-    stale.hidden = false;
+    showStale(error instanceof Error && error.cause);
+  } finally {
+    clearTimeout(overdue);
   }
 }
 

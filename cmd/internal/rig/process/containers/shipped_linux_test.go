@@ -69,7 +69,7 @@ func TestOneServer(t *testing.T) {
 func (p *project) awaitRedundancy(service, nodes string, flags ...string) {
 	p.t.Helper()
 	p.eventually(func(c *assert.CollectT) {
-		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--wait", "30s"}, flags...)...)
+		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--verbose", "--wait", "30s"}, flags...)...)
 		require.NoError(c, err)
 		require.Regexp(c, `(?s)factor 3.*(3 of 3|5 of 5) voters ready.*nodes: `+nodes+`,.*below factor 0`, out)
 	})

@@ -113,7 +113,7 @@ func (s *server) run(command string) string {
 func (s *server) awaitStatus(words ...string) {
 	s.t.Helper()
 	require.NoError(s.t, s.Poll(s.t.Context(), "the status has the words", patience, func(ctx context.Context) error {
-		out, _ := harness.Output(s.opts.Operator(ctx, "status")) // it may fail while the server is degraded
+		out, _ := harness.Output(s.opts.Operator(ctx, "status", "--verbose")) // it may fail while the server is degraded
 		for _, w := range words {
 			if !strings.Contains(out, w) {
 				return fmt.Errorf("%q is not in:\n%s", w, out)

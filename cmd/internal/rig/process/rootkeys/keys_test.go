@@ -21,7 +21,7 @@ import (
 func TestNamedKeys(t *testing.T) {
 	h := newHost(t)
 	h.start()
-	require.NotContains(t, h.run("status"), "encryption")
+	require.NotContains(t, h.run("status --verbose"), "encryption")
 	h.put(encrypt.NewSSE())
 	require.Contains(t, h.run("status"), "is on the same disks as the data")
 
@@ -104,7 +104,7 @@ func TestStatusWarnsOfADeletedKeyFile(t *testing.T) {
 	h.put(encrypt.NewSSE())
 	awaitStatus := func(warns bool) (out string) {
 		h.await("the status", func() (err error) {
-			if out, err = h.try("status"); strings.Contains(out, warning) != warns {
+			if out, err = h.try("status --verbose"); strings.Contains(out, warning) != warns {
 				return fmt.Errorf("it has not noticed: %s", out)
 			}
 			return err

@@ -82,7 +82,7 @@ func TestVaultTokenIsRenewed(t *testing.T) {
 	h.put(encrypt.NewSSE())
 	awaitStatus := func(text string) {
 		h.await(text, func() error {
-			if out := h.run("status"); !regexp.MustCompile(text).MatchString(out) {
+			if out := h.run("status --verbose"); !regexp.MustCompile(text).MatchString(out) {
 				return errors.New(out)
 			}
 			return nil
@@ -107,7 +107,7 @@ func TestVaultTokenIsRenewed(t *testing.T) {
 	require.Zero(t, root.State())
 	h.start(v.flags(file, "catena")...)
 	h.readAll()
-	require.NotContains(t, h.run("status"), "token")
+	require.NotContains(t, h.run("status --verbose"), "token")
 
 	use(v.addTokenWith("limited", `"ttl": "10s", "explicit_max_ttl": "20s"`, "lookup", "renew"))
 	awaitStatus("THE TOKEN FOR VAULT ENDS SOON\n.*maximum lifetime")

@@ -99,7 +99,7 @@ func (h *host) await(what string, met func() bool) {
 	h.t.Helper()
 	for end := time.Now().Add(patience); !met(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("%s: waited in vain for %s\n%s", h.bin.name, what, h.run("status"))
+			h.t.Fatalf("%s: waited in vain for %s\n%s", h.bin.name, what, h.run("status", "--chains"))
 		}
 	}
 }

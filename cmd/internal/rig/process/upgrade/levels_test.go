@@ -64,7 +64,7 @@ func TestReturn(t *testing.T) {
 			w := newWriter(h, l)
 			w.writeVersions()
 			w.writeCoded()
-			h.await("the stored setting", func() bool { return strings.Contains(h.run("status"), "without activity") })
+			h.await("the stored setting", func() bool { return strings.Contains(h.run("status", "--chains"), "without activity") })
 
 			h.start(b, shortGrace)
 			h.awaitCollection()

@@ -129,7 +129,7 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 
 	s.run("coding bucket scratch --default replicated")
 	s.addStores(dirs[4:])
-	require.Contains(t, s.run("status --wait 5m"), "catena coding enable 4+2 --convert\n", "a healthy server has the note")
+	require.Contains(t, s.run("status --verbose --wait 5m"), "catena coding enable 4+2 --convert\n", "a healthy server has the note")
 	stop = s.write(l)
 	require.Contains(t, s.run("coding enable --convert"), "stay as they are: scratch")
 	s.Kill() // before any version is marked

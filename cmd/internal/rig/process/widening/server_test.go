@@ -97,7 +97,7 @@ func (s *server) await(what string, isMet func(adminapi.Status) bool) (st admina
 		return err
 	})
 	if err != nil {
-		out, _ := s.try("status") // it only explains the failure
+		out, _ := s.try("status --verbose") // it only explains the failure
 		s.t.Log(out)
 	}
 	require.NoError(s.t, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -56,7 +57,8 @@ func TestStatusConsoleAndDryRunHaveOneFigure(t *testing.T) {
 		require.NoError(t, err)
 		st := s.await("a status", func(adminapi.Status) bool { return true })
 		want := "oom for about " + phrase.FormatSize(st.Usable.Free) + " of large objects"
-		page := strings.ReplaceAll(browser.Get("cluster").Body, web.Size(st.Usable.Free), phrase.FormatSize(st.Usable.Free))
+		page := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(browser.Get("cluster").Body, "")
+		page = strings.ReplaceAll(page, web.Size(st.Usable.Free), phrase.FormatSize(st.Usable.Free))
 		for _, text := range []string{dryRun, s.run("status"), page} {
 			if !strings.Contains(text, want) {
 				return fmt.Errorf("%q is not in:\n%s", want, text)
