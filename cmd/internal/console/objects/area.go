@@ -16,12 +16,24 @@ func Area() web.Area {
 	folder, object := onFolder(showFolder), onObject(showObject)
 	routes := []web.Route{
 		{Pattern: "GET /objects", Handle: folder},
+		{Pattern: "GET /objects-scan", Handle: onFolder(scanFolder), Stream: true},
 		{Pattern: "POST /folder-add", Handle: onFolder(addFolder), Form: folder},
 		{Pattern: "POST /objects-delete", Handle: onSelection(deleteSelection), Form: folder},
-		{Pattern: "POST /objects-purge", Handle: onSelection(purgeSelection), Form: folder},
-		{Pattern: "POST /objects-undelete", Handle: onSelection(undeleteSelection), Form: folder},
+		{Pattern: "POST /objects-purge", Handle: onSelection(purgeSelection), Form: folder, Stream: true},
+		{Pattern: "POST /objects-undelete", Handle: onSelection(undeleteSelection), Form: folder, Stream: true},
+		{Pattern: "POST /objects-rename", Handle: onSelection(renaming.submit), Form: renaming.showAgain, Stream: true},
+		{Pattern: "POST /objects-move", Handle: onSelection(moving.submit), Form: moving.showAgain, Stream: true},
+		{Pattern: "POST /objects-copy", Handle: onSelection(copying.submit), Form: copying.showAgain, Stream: true},
 		{Pattern: "GET /zip", Handle: onFolder(zipFolder), Stream: true},
 		{Pattern: "POST /zip", Handle: onSelection(sendZip), Form: folder, Stream: true},
+
+		{Pattern: "GET /size-scan", Handle: onFolder(scanSize), Stream: true},
+		{Pattern: "GET /space", Handle: onFolder(showSpace)},
+		{Pattern: "GET /space-scan", Handle: onFolder(scanSpace), Stream: true},
+		{Pattern: "POST /unfinished-abort", Handle: onObject(abortUnfinished), Form: onFolder(showSpace)},
+		{Pattern: "POST /unfinished-abort-all", Handle: onFolder(abortAllUnfinished), Form: onFolder(showSpace), Stream: true},
+		{Pattern: "GET /empty", Handle: onFolder(showEmpty)},
+		{Pattern: "POST /empty", Handle: onFolder(emptyBucket), Form: onFolder(showEmpty), Stream: true},
 
 		{Pattern: "GET /object", Handle: object},
 		{Pattern: "GET /content", Handle: onObject(sendContent), Stream: true},

@@ -2,9 +2,12 @@ package objects
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -13,69 +16,129 @@ import (
 )
 
 // roundTime is how long one request works on a selection. The browser then shows the progress, and asks for the next round.
-var roundTime = 10 * time.Second
+var roundTime = 3 * time.Second
 
-// bulk is an action on a selection. Each round starts at the beginning, and finds only what is left to do.
+// maxRefusals is how many refused keys a result names.
+const maxRefusals = 10
+
+// bulk is an action on a selection.
 type bulk struct {
 	// verb and noun describe what is done, as in "Deleted 3 objects".
 	verb, noun  string
 	hasVersions bool
+	// step is how many entries are handled between two looks at the clock. The default is maxBatch.
+	step               int
+	bypassesGovernance bool
 
-	done int64
-	// refusal is the first one. The action goes on, because it may apply to only one key.
-	refusal string
+	progress
+	deadline time.Time
 }
+
+// progress is what a round passes to the next one, through the browser. Losing it is harmless, because each action can be repeated.
+type progress struct {
+	Done, Refused int64
+	// Refusals has the first ones. The action goes on, because each may apply to only one key.
+	Refusals []string
+	// After is the last key that has been handled, or added to Large.
+	After string
+	// Large has the copies that can take several rounds.
+	Large []partCopy
+}
+
+// refusal is a reason to leave one key as it is.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
 
 // note records the result for one key. It returns the errors that end the action.
 func (b *bulk) note(key string, err error) error {
-	switch {
-	case err == nil:
-		b.done++
-	case web.Code(err) != "AccessDenied" && !web.IsDenied(err): // the results of a batch have no status
+	if err == nil {
+		b.Done++
+		return nil
+	}
+	isDenied := web.IsDenied(err) || web.Code(err) == "AccessDenied" // the results of a batch have no status
+	if !isDenied && !errors.As(err, new(refusal)) {
 		return err
-	case b.refusal == "":
-		b.refusal = web.Visible(key) + ": " + web.Message(err)
+	}
+	b.Refused++
+	if len(b.Refusals) < maxRefusals {
+		b.Refusals = append(b.Refusals, web.Visible(key)+": "+web.Message(err))
 	}
 	return nil
 }
 
+// run performs one round, and responds.
 func (b *bulk) run(r *web.Request, s selection, act func(*web.Request, []entry) error) error {
-	b.done, _ = strconv.ParseInt(r.PostFormValue("done"), 10, 64) // 0 in the first round
-	b.refusal = r.PostFormValue("refusal")
-	began, before := time.Now(), b.done
-	err := s.walk(r, b.hasVersions, func(batch []entry) error {
-		if b.done > before && time.Since(began) > roundTime {
-			return errEnough
-		}
-		return act(r, batch)
-	})
-	summary := b.verb + " " + web.Plural(b.done, b.noun)
-	switch {
-	case err == errEnough:
-		r.PostForm.Set("done", strconv.FormatInt(b.done, 10))
-		if !b.hasVersions { // these came first, and a repetition would add delete markers
-			r.PostForm.Del("object")
-		}
-		r.PostForm.Set("refusal", b.refusal)
-		return r.Render("progress", map[string]any{"Summary": summary, "Fields": r.PostForm, "Back": s.URL("objects")})
-	case err != nil:
-		return fmt.Errorf("%s, then stopped. %w", summary, err)
-	case b.refusal != "":
-		return web.Errorf(http.StatusForbidden, "%s. The rest was refused, starting with %s", summary, b.refusal)
+	if err := b.resume(r); err != nil {
+		return err
 	}
-	return r.Done(s.URL("objects"), summary+".")
+	err := b.walk(r, s, act)
+	return b.respond(r, s.URL("objects"), err)
+}
+
+// resume begins a round.
+func (b *bulk) resume(r *web.Request) error {
+	b.deadline = time.Now().Add(roundTime)
+	err := json.Unmarshal([]byte(cmp.Or(r.PostFormValue("progress"), "{}")), &b.progress)
+	if err != nil {
+		return web.Errorf(http.StatusBadRequest, "The progress of this action cannot be read. Start it again.")
+	}
+	return nil
+}
+
+func (b *bulk) isLate() bool { return time.Now().After(b.deadline) }
+
+// walk returns errEnough at the end of the round. That is never between two versions of a key, or before any progress.
+func (b *bulk) walk(r *web.Request, s selection, act func(*web.Request, []entry) error) error {
+	start := b.After
+	return s.walk(r, b.hasVersions, start, func(batch []entry) error {
+		for len(batch) > 0 {
+			n := min(len(batch), cmp.Or(b.step, maxBatch))
+			nextKey := slices.IndexFunc(batch, func(e entry) bool { return e.Key != b.After })
+			if b.After != start && b.isLate() && nextKey >= 0 {
+				n = nextKey
+			}
+			if n == 0 {
+				return errEnough
+			}
+			b.After = batch[n-1].Key
+			if err := act(r, batch[:n]); err != nil {
+				return err
+			}
+			batch = batch[n:]
+		}
+		return nil
+	})
+}
+
+func (b *bulk) summary() string { return b.verb + " " + web.Plural(b.Done, b.noun) }
+
+// respond shows the result of a round that has ended with err.
+func (b *bulk) respond(r *web.Request, back string, err error) error {
+	switch {
+	case errors.Is(err, errEnough):
+		state, err := json.Marshal(b.progress)
+		if err != nil {
+			return err
+		}
+		r.PostForm.Set("progress", string(state))
+		return r.Render("progress", map[string]any{"Summary": b.summary(), "Large": b.Large, "Fields": r.PostForm, "Back": back})
+	case err != nil:
+		return fmt.Errorf("%s, then stopped. %w", b.summary(), err)
+	case b.Refused > 0:
+		return web.Errorf(http.StatusForbidden, "%s. The rest was refused, starting with %s\nThat leaves %s.",
+			b.summary(), strings.Join(b.Refusals, "\n"), web.Plural(b.Refused, b.noun))
+	}
+	return r.Done(back, b.summary()+".")
 }
 
 func (b *bulk) delete(r *web.Request, batch []entry) (err error) {
-	if len(batch) == 0 {
-		return nil
-	}
 	keys := make(chan minio.ObjectInfo, len(batch))
 	for _, e := range batch {
 		keys <- minio.ObjectInfo{Key: e.Key, VersionID: e.Version}
 	}
 	close(keys)
-	for res := range r.S3().RemoveObjectsWithResult(r.Context(), batch[0].Bucket, keys, minio.RemoveObjectsOptions{}) {
+	for res := range r.S3().RemoveObjectsWithResult(r.Context(), batch[0].Bucket, keys, minio.RemoveObjectsOptions{GovernanceBypass: b.bypassesGovernance}) {
 		err = cmp.Or(err, b.note(cmp.Or(res.ObjectName, batch[0].Key), res.Err))
 	}
 	return err

@@ -76,6 +76,15 @@ func (o object) head(r *web.Request) (*head, error) {
 	return &head{res.Header, res.ContentLength, modified}, err
 }
 
+// explain returns the reason for the failure of a HEAD, whose response has only a status.
+func (o object) explain(r *web.Request, headErr error) error {
+	_, err := readText(r, o)
+	if web.Status(err) == web.Status(headErr) {
+		return err
+	}
+	return headErr
+}
+
 func (o object) delete(r *web.Request) error {
 	return call(r, http.MethodDelete, o.target(""), nil, nil, nil)
 }
@@ -86,17 +95,27 @@ func (o object) copyToCurrent(r *web.Request, header http.Header) error {
 	if err != nil {
 		return err
 	}
+	copyHeaders(header, h.Header, storageHeaders...)
+	_, err = o.copyTo(r, o.Current().target(""), header)
+	return err
+}
+
+const classHeader = "X-Amz-Storage-Class"
+
+// storageHeaders say how an object is stored. A copy shares the bytes of its source only if it repeats them.
+var storageHeaders = []string{classHeader, encrypt.SseGenericHeader, encrypt.SseKmsKeyID, "X-Amz-Server-Side-Encryption-Bucket-Key-Enabled"}
+
+// copyTo copies the version to an object or a part. Only an ETag in the response proves that the copy exists.
+func (o object) copyTo(r *web.Request, target string, header http.Header) (etag string, err error) {
 	header.Set("X-Amz-Copy-Source", o.target(""))
-	for _, name := range []string{"X-Amz-Storage-Class", encrypt.SseGenericHeader, encrypt.SseKmsKeyID} {
-		if value := h.Get(name); value != "" {
-			header.Set(name, value)
-		}
+	var doc struct{ ETag, Message string } // a slow copy can fail after its status was sent
+	if err := call(r, http.MethodPut, target, header, nil, &doc); err != nil {
+		return "", err
 	}
-	var late struct{ Code, Message string } // a slow copy can fail after its status was sent
-	if err := call(r, http.MethodPut, o.Current().target(""), header, nil, &late); err != nil || late.Code == "" {
-		return err
+	if doc.ETag == "" {
+		return "", web.Errorf(http.StatusServiceUnavailable, "The copy has failed. %s", doc.Message)
 	}
-	return web.Errorf(http.StatusServiceUnavailable, "%s", late.Message)
+	return strings.Trim(doc.ETag, `"`), nil
 }
 
 // entry is an object, a version, a delete marker or a folder in a listing.
@@ -114,7 +133,7 @@ type listing struct {
 	limit                 int
 	// from is a continuation token, or the key before the first one if hasVersions is set.
 	from, fromVersion string
-	// startAfter is the key before the first one if hasVersions is not set.
+	// startAfter is the key before the first one while from is empty.
 	startAfter string
 }
 
@@ -130,7 +149,7 @@ func (l listing) target() string {
 	}
 	if l.hasVersions {
 		q.Set("versions", "")
-		setIfGiven("key-marker", l.from)
+		setIfGiven("key-marker", cmp.Or(l.from, l.startAfter))
 		setIfGiven("version-id-marker", l.fromVersion)
 	} else {
 		q.Set("list-type", "2")
@@ -186,6 +205,18 @@ func (l listing) page(r *web.Request) (entries []entry, next *listing, err error
 	}
 	l.from, l.fromVersion = cmp.Or(doc.NextContinuationToken, string(doc.NextKeyMarker)), doc.NextVersion
 	return entries, &l, nil
+}
+
+// hasKeys reports whether the folder has any object, or any version.
+func (f folder) hasKeys(r *web.Request, hasVersions bool) (bool, error) {
+	for l := (&listing{bucket: f.Bucket, prefix: f.Prefix, hasVersions: hasVersions, limit: 1}); l != nil; {
+		entries, next, err := l.page(r)
+		if err != nil || len(entries) > 0 {
+			return len(entries) > 0, err
+		}
+		l = next
+	}
+	return false, nil
 }
 
 // versions returns a page of the versions of one key, newest first. next is the value of after for the next page, or empty.

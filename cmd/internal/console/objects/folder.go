@@ -5,66 +5,200 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"catena/cmd/internal/console/web"
 )
 
-// pageSize is the number of entries on a page. A page makes one listing of that size, however many keys the bucket has.
+// pageSize is the number of entries on a page.
 const pageSize = 100
 
+// folderPage is the scan that finds a page of a folder.
 type folderPage struct {
 	folder
-	Search  string
+	scanState
 	Entries []entry
-	// From and Next are where this page and the next one begin.
-	From, Next string
 	// IsDenied is set if the user may not list the folder. Uploads, or a folder below it, may be allowed.
-	IsDenied    bool
-	HasVersions bool
+	IsDenied   bool
+	Versioning string
 
-	r *web.Request
+	window *window
+	r      *web.Request
 }
 
-func showFolder(r *web.Request, f folder) error {
-	q := r.URL.Query()
-	p := folderPage{folder: f, From: q.Get("from"), r: r}
-	l := listing{bucket: f.Bucket, prefix: f.Prefix + q.Get("search"), byFolder: true, hasVersions: f.Deleted != "", limit: pageSize, from: p.From}
-	p.Prefix, p.Search = path.Split(l.prefix)
-	entries, next, err := l.page(r)
-	if p.IsDenied = web.IsDenied(err); err != nil && !p.IsDenied {
+func newFolderPage(r *web.Request, f folder) *folderPage {
+	f.Prefix, f.Search = path.Split(f.Prefix + f.Search)
+	return &folderPage{folder: f, Versioning: versioning(r, f.Bucket), window: &window{}, r: r}
+}
+
+func showFolder(r *web.Request, f folder) error { return renderScan(r, "folder", newFolderPage(r, f)) }
+
+func scanFolder(r *web.Request, f folder) error {
+	return streamScan(r, "folder", "listing", newFolderPage(r, f))
+}
+
+func (p *folderPage) run(report func() error) error {
+	w, err := newWindow(p.view)
+	if err != nil {
 		return err
 	}
-	if next != nil {
-		p.Next = next.from
+	p.window = w
+	err = p.fill(p.Prefix, report)
+	if web.IsDenied(err) && p.Search != "" && p.Scanned == 0 { // a policy can allow only the names with a certain beginning
+		err = p.fill(p.Prefix+p.Search, report)
 	}
-	// An empty object with the name of the folder only makes the folder exist.
-	p.Entries = slices.DeleteFunc(entries, func(e entry) bool { return !e.IsLatest || e.Key == p.Prefix && e.Size == 0 })
-	p.HasVersions = versioning(r, f.Bucket) != ""
-	if l.hasVersions && !p.IsDenied {
-		markDeletedFolders(r, l, p.Entries)
+	if web.IsDenied(err) && p.Scanned == 0 {
+		p.IsDenied = true
+		return nil
 	}
-	return r.Render("folder", p)
+	if err != nil {
+		return err
+	}
+	p.Entries = w.entries()
+	slices.SortStableFunc(p.Entries, foldersFirst)
+	if p.Deleted != "" {
+		p.markDeletedFolders()
+	}
+	return nil
 }
 
-// markDeletedFolders finds the folders in a page of versions that a listing of objects lacks. If in doubt, it marks nothing.
-func markDeletedFolders(r *web.Request, l listing, entries []entry) {
-	l.hasVersions, l.from, l.startAfter, l.limit = false, "", l.from, 2*pageSize
-	live, more, err := l.page(r)
-	isLive, last := map[string]bool{}, ""
-	for _, e := range live {
-		isLive[e.Key], last = true, max(last, e.Key)
+// fill lists the keys with a prefix until the page is known.
+func (p *folderPage) fill(prefix string, report func() error) error {
+	w := p.window
+	s := search{prefix: p.Prefix, text: fold(p.Search), isDeep: p.Below != ""}
+	l := &listing{bucket: p.Bucket, prefix: prefix, byFolder: !s.isDeep, hasVersions: p.Deleted != "", limit: maxBatch}
+	if w.order == keyOrder && w.edge != nil && !w.isBackward {
+		l.startAfter = w.edge.Key
 	}
-	for i, e := range entries {
-		if err == nil && e.IsFolder && !isLive[e.Key] && (more == nil || e.Key < last) {
-			entries[i].IsMarker = true
+	early := sync.OnceValue(p.earlyMatches)
+	for {
+		batch, next, err := l.page(p.r)
+		if err != nil {
+			return err
+		}
+		if w.order == keyOrder && w.edge == nil && p.Scanned == 0 && next == nil { // one listing has it all, so sorting is free
+			w.order = "name"
+		}
+		p.Scanned += int64(len(batch))
+		for _, e := range batch {
+			s.visit(e, w.add)
+		}
+		if next == nil || w.isSettled() {
+			return nil
+		}
+		p.Entries = w.entries()
+		if len(p.Entries) == 0 {
+			p.Entries = early()
+		}
+		if err := report(); err != nil {
+			return err
+		}
+		l = next
+		l.fromVersion = "" // the older versions of the last key add no row
+	}
+}
+
+// earlyMatches returns names that begin with the search. One listing finds them, however long the scan needs to reach them.
+func (p *folderPage) earlyMatches() []entry {
+	if p.Search == "" || p.window.edge != nil {
+		return nil
+	}
+	matches, _, _ := listing{bucket: p.Bucket, prefix: p.Prefix + p.Search, byFolder: true, limit: pageSize}.page(p.r) // the scan reports errors
+	return matches
+}
+
+// markDeletedFolders finds the folders that have only versions. If in doubt, it marks nothing.
+func (p *folderPage) markDeletedFolders() {
+	for i, e := range p.Entries {
+		if e.IsFolder {
+			hasObjects, err := p.At(e.Key).hasKeys(p.r, false)
+			p.Entries[i].IsMarker = err == nil && !hasObjects
 		}
 	}
 }
 
+// HasDeleted reports whether a folder that looks empty still has the versions of deleted objects.
+func (p *folderPage) HasDeleted() bool {
+	if p.Deleted != "" || !p.MayShowDeleted() {
+		return false
+	}
+	versions, _, err := listing{bucket: p.Bucket, prefix: p.Prefix, startAfter: p.Prefix, hasVersions: true, limit: 1}.page(p.r)
+	return err == nil && len(versions) > 0
+}
+
 // Allows reports whether to offer an action for the folder, or for anything on the page.
-func (p folderPage) Allows(action string) bool {
-	return object{Bucket: p.Bucket, Key: p.Prefix + "new"}.allows(p.r, action) ||
-		slices.ContainsFunc(p.Entries, func(e entry) bool { return e.allows(p.r, action) })
+func (p *folderPage) Allows(action string) bool {
+	return p.AllowsOn(p.entry(), action) || slices.ContainsFunc(p.Entries, func(e entry) bool { return p.AllowsOn(e, action) })
+}
+
+// AllowsOn reports whether to offer an action for one entry.
+func (p *folderPage) AllowsOn(e entry, action string) bool { return e.sample().allows(p.r, action) }
+
+// MayListBelow reports whether to offer what needs the keys of all subfolders.
+func (p *folderPage) MayListBelow() bool { return p.allowsListing(p.r, "s3:ListBucket") }
+
+// MayMeasure reports whether to offer the size of a subfolder.
+func (p *folderPage) MayMeasure(e entry) bool { return p.At(e.Key).allowsListing(p.r, "s3:ListBucket") }
+
+// MayShowDeleted reports whether the folder can have versions that the user may list.
+func (p *folderPage) MayShowDeleted() bool {
+	return p.Versioning != "" && p.allowsListing(p.r, "s3:ListBucketVersions")
+}
+
+// MayCopy reports whether the user has a place for copies.
+func (p *folderPage) MayCopy() bool { return p.Allows("s3:PutObject") || len(writableBuckets(p.r)) > 0 }
+
+// MayPublish reports whether to offer to make the folder public.
+func (p *folderPage) MayPublish() bool { return p.r.Allows("s3:PutBucketPolicy", p.Bucket) }
+
+// IsPublic reports whether anybody may read an entry.
+func (p *folderPage) IsPublic(e entry) bool {
+	return !e.IsMarker && p.r.IsPublic(e.Bucket, e.sample().Key)
+}
+
+// IsPublicFolder reports whether anybody may read what is uploaded to the folder.
+func (p *folderPage) IsPublicFolder() bool { return p.IsPublic(p.entry()) }
+
+// pager is the footer of a list. Its addresses are empty where there is no such page.
+type pager struct {
+	First, Previous, Next string
+	// The page has the entries From to To of Total, which is 0 if it is unknown.
+	From, To, Total int
+}
+
+// Pager returns the links to the other pages.
+func (p *folderPage) Pager() (links pager) {
+	w, start := p.window, p.folder
+	start.Sort, start.After, start.Until = w.order, "", ""
+	if until := w.previous(); until != "" {
+		links.First, links.Previous = start.URL("objects"), start.URL("objects", "until", until)
+	}
+	if after := w.next(); after != "" {
+		links.Next = start.URL("objects", "after", after)
+	}
+	if w.order != keyOrder && len(p.Entries) > 0 {
+		links.From, links.To, links.Total = w.offset()+1, w.offset()+len(p.Entries), w.total
+	}
+	return links
+}
+
+// column is the head of a column. Sorted is its aria-sort.
+type column struct{ URL, Sorted string }
+
+// Column returns the head that sorts in one order, or in the opposite one if the page has that already.
+func (p *folderPage) Column(first, opposite order) column {
+	current, target := p.window.order, p.folder
+	target.Sort, target.After, target.Until = first, "", ""
+	if current == first {
+		target.Sort = opposite
+	}
+	c := column{URL: target.URL("objects"), Sorted: "ascending"}
+	if current != first && current != opposite {
+		c.Sorted = "none"
+	} else if current[0] == '-' {
+		c.Sorted = "descending"
+	}
+	return c
 }
 
 // Icon returns the name of the entry's icon.
@@ -80,8 +214,8 @@ func (e entry) Icon() string {
 
 func addFolder(r *web.Request, f folder) error {
 	name := strings.Trim(r.PostFormValue("name"), "/ ")
-	if slices.ContainsFunc(strings.Split(name, "/"), func(s string) bool { return s == "" || s == "." || s == ".." }) {
-		return web.Errorf(http.StatusBadRequest, `A folder needs a name other than "." and "..", which many clients cannot address.`)
+	if err := checkPath(name); err != nil {
+		return err
 	}
 	added := object{Bucket: f.Bucket, Key: f.Prefix + name + "/"}
 	err := call(r, http.MethodPut, added.target(""), http.Header{"If-None-Match": {"*"}}, nil, nil)

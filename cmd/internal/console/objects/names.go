@@ -17,8 +17,17 @@ import (
 // folder names the keys with a prefix, which is empty or ends with a slash.
 type folder struct {
 	Bucket, Prefix string
-	// Deleted is "1" while the user also sees deleted objects.
-	Deleted string
+	view
+}
+
+// view is what the user sees of a folder. Every action carries it in its address, and so returns to the same place.
+type view struct {
+	// Deleted is "1" while the user also sees deleted objects, and Below while they see the content of subfolders.
+	Deleted, Below string
+	Search         string
+	Sort           order
+	// After is the cursor before the page, or Until that of its last entry.
+	After, Until string
 }
 
 // object names a version of an object, by default the current one.
@@ -30,7 +39,11 @@ func onFolder(handle func(*web.Request, folder) error) func(*web.Request) error 
 		if s3utils.CheckValidBucketName(q.Get("bucket")) != nil {
 			return web.Errorf(http.StatusBadRequest, "The address names no valid bucket.")
 		}
-		return handle(r, folder{q.Get("bucket"), q.Get("prefix"), q.Get("deleted")})
+		v := view{
+			Deleted: q.Get("deleted"), Below: q.Get("below"), Search: q.Get("search"),
+			Sort: order(q.Get("sort")), After: q.Get("after"), Until: q.Get("until"),
+		}
+		return handle(r, folder{Bucket: q.Get("bucket"), Prefix: q.Get("prefix"), view: v})
 	}
 }
 
@@ -52,14 +65,51 @@ func baseName(key string) string {
 
 // URL returns the address of a page about the folder.
 func (f folder) URL(page string, params ...any) string {
-	return web.URL(page, append(params, "bucket", f.Bucket, "prefix", f.Prefix, "deleted", f.Deleted)...)
+	params = append(params, "deleted", f.Deleted, "below", f.Below, "search", f.Search, "sort", f.Sort, "after", f.After, "until", f.Until)
+	return web.URL(page, append(params, "bucket", f.Bucket, "prefix", f.Prefix)...)
 }
 
 // Name returns the folder's own name, which is that of the bucket at the top.
 func (f folder) Name() string { return web.Visible(baseName(cmp.Or(f.Prefix, f.Bucket))) }
 
 // At returns another folder of the bucket.
-func (f folder) At(prefix string) folder { return folder{f.Bucket, prefix, f.Deleted} }
+func (f folder) At(prefix string) folder {
+	return folder{Bucket: f.Bucket, Prefix: prefix, view: view{Deleted: f.Deleted}}
+}
+
+// entry returns the folder as a listing has it.
+func (f folder) entry() entry {
+	return entry{object: object{Bucket: f.Bucket, Key: f.Prefix}, IsFolder: true, IsLatest: true}
+}
+
+// PathTo returns the name of an entry at any depth below the folder.
+func (f folder) PathTo(e entry) string {
+	return cmp.Or(web.Visible(strings.TrimSuffix(strings.TrimPrefix(e.Key, f.Prefix), "/")), e.Name())
+}
+
+// sample returns the object on which to predict a decision about the entry. For a folder, that is a new one in it.
+func (e entry) sample() object {
+	if e.IsFolder {
+		return object{Bucket: e.Bucket, Key: e.Key + "new"}
+	}
+	return e.Current()
+}
+
+// allowsListing reports whether to offer an action that lists all keys below the folder.
+func (f folder) allowsListing(r *web.Request, action string) bool {
+	d, err := r.DecideS3(access.Simulation{Action: action, Bucket: f.Bucket, Keys: policy.Keys{"s3:prefix": {f.Prefix}}})
+	return err != nil || d.Effect == policy.Allow
+}
+
+// checkPath returns an error unless each element of a path that the user has typed is a usable name.
+func checkPath(typed string) error {
+	for name := range strings.SplitSeq(typed, "/") {
+		if name == "" || name == "." || name == ".." {
+			return web.Errorf(http.StatusBadRequest, `A name cannot be empty, "." or "..", which many clients cannot address.`)
+		}
+	}
+	return nil
+}
 
 // Parents returns the folders above f, from the top.
 func (f folder) Parents() (parents []folder) {

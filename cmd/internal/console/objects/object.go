@@ -77,6 +77,15 @@ func (p objectPage) AllowsForVersion(action string) bool {
 	return p.Allows(action)
 }
 
+// MayCopy reports whether the user has a place for a copy.
+func (p objectPage) MayCopy() bool { return p.Allows("s3:PutObject") || len(writableBuckets(p.r)) > 0 }
+
+// PermanentLink returns the address of a public object, or "".
+func (p objectPage) PermanentLink() string { return permanentLink(p.r, p.object, p.Head) }
+
+// IsS3Local reports whether that address works only on the server itself.
+func (p objectPage) IsS3Local() bool { return isS3Local(p.r) }
+
 // NeedsCustomerKey reports whether the object has SSE-C.
 func (p objectPage) NeedsCustomerKey() bool { return p.Head == nil && lacksKey(p.ReadErr) }
 

@@ -38,6 +38,9 @@ type fixture struct {
 
 // start returns a server with a bucket. The content of each object is its key.
 func start(t testing.TB, hasVersions bool, keys ...string) fixture {
+	if t, isTest := t.(*testing.T); isTest {
+		objects.WaitForResults(t)
+	}
 	s := consoletest.Start(t, func(c *config.Config) { c.RequireSignedPayload = true })
 	require.NoError(t, s.S3.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{ObjectLocking: hasVersions}))
 	var g errgroup.Group
@@ -214,12 +217,14 @@ func TestNoRouteWorksWithoutRights(t *testing.T) {
 		method, page, _ := strings.Cut(route.Pattern, " /")
 		send := func(b *consoletest.Browser) consoletest.Page {
 			return b.Do(method, at(page, "key", "k", "prefix", "d/", "version", stat.VersionID, "upload", "u", "part", 1), "application/x-www-form-urlencoded",
-				strings.NewReader("confirmed=&object=k&folder=d/&name=n&value=v&hold=ON&lifetime=1h&etag=e"))
+				strings.NewReader("confirmed=&object=k&folder=d/&name=n&value=v&hold=ON&lifetime=1h&etag=e&start=&to=x&phrase=things"))
 		}
 		require.Contains(t, send(stranger).URL, "sign-in", page)
 		p := send(b)
 		require.NotRegexp(t, "d/hidden|"+stat.ETag, p.Body, page)
-		if page != "objects" && page != "object" { // these explain the denial
+		if strings.HasSuffix(page, "-scan") { // a stream has its error in its body
+			require.Regexp(t, "(?i)denied", p.Body, page)
+		} else if page != "objects" && page != "object" { // these explain the denial
 			require.Equal(t, http.StatusForbidden, p.Status, page)
 		}
 	}
@@ -312,7 +317,7 @@ func TestALargeFolderHasPagesAndRounds(t *testing.T) {
 	require.Equal(t, []string{"kk"}, f.keys(true))
 }
 
-var benchmarkKeys = flag.Int("keys", 1_000_000, "keys in the larger bucket of BenchmarkFolder")
+var benchmarkKeys = flag.Int("keys", 1_000_000, "keys in the bucket of BenchmarkSearch, and in the larger one of BenchmarkFolder")
 
 // BenchmarkFolder opens the top of a bucket with ten folders, and one of those.
 func BenchmarkFolder(b *testing.B) {

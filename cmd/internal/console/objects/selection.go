@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"catena/cmd/internal/console/web"
 )
@@ -13,6 +14,7 @@ import (
 // selection is what the user has ticked in a folder.
 type selection struct {
 	folder
+	// items are in the order of their keys, and none is inside another.
 	items []entry
 }
 
@@ -32,8 +34,24 @@ func onSelection(handle func(*web.Request, selection) error) func(*web.Request) 
 		if len(s.items) == 0 {
 			return web.Errorf(http.StatusBadRequest, "Nothing is selected.")
 		}
+		s.items = outermost(s.items)
 		return handle(r, s)
 	})
+}
+
+// outermost sorts items, and drops those inside another. A search can show both a folder and its content.
+func outermost(items []entry) (kept []entry) {
+	slices.SortFunc(items, keyOrder.compare)
+	for _, e := range items {
+		if len(kept) == 0 || !kept[len(kept)-1].contains(e.Key) {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+func (e entry) contains(key string) bool {
+	return key == e.Key || e.IsFolder && strings.HasPrefix(key, e.Key)
 }
 
 // title returns a short name for the selection.
@@ -56,26 +74,30 @@ func countFolders(items []entry) (n int) {
 // errEnough ends a walk early.
 var errEnough = errors.New("walk ended early")
 
-// walk calls visit with batches of the selected objects, or of their versions.
-func (s selection) walk(r *web.Request, hasVersions bool, visit func([]entry) error) error {
-	items := s.items
-	if i := slices.IndexFunc(items, func(e entry) bool { return !e.IsFolder }); i >= 0 && !hasVersions {
-		if err := visit(items[i:]); err != nil { // without a listing, which the user may not be allowed
-			return err
+// walk calls visit with batches of the selected objects, or of their versions, in the order of their keys. It begins after a key.
+func (s selection) walk(r *web.Request, hasVersions bool, after string, visit func([]entry) error) error {
+	var named []entry // these need no listing, which the user may not be allowed
+	for _, item := range s.items {
+		switch {
+		case item.Key <= after && (!item.IsFolder || !item.contains(after)):
+		case !item.IsFolder && !hasVersions:
+			named = append(named, item)
+		default:
+			if err := visit(named); err != nil {
+				return err
+			}
+			named = nil
+			if err := item.walk(r, hasVersions, after, visit); err != nil {
+				return err
+			}
 		}
-		items = items[:i]
 	}
-	for _, item := range items {
-		if err := item.walk(r, hasVersions, visit); err != nil {
-			return err
-		}
-	}
-	return nil
+	return visit(named)
 }
 
 // walk lists what a folder contains, or one key.
-func (e entry) walk(r *web.Request, hasVersions bool, visit func([]entry) error) error {
-	for l := (&listing{bucket: e.Bucket, prefix: e.Key, hasVersions: hasVersions, limit: maxBatch}); l != nil; {
+func (e entry) walk(r *web.Request, hasVersions bool, after string, visit func([]entry) error) error {
+	for l := (&listing{bucket: e.Bucket, prefix: e.Key, hasVersions: hasVersions, startAfter: after, limit: maxBatch}); l != nil; {
 		batch, next, err := l.page(r)
 		if err != nil {
 			return err
@@ -94,14 +116,15 @@ func (e entry) walk(r *web.Request, hasVersions bool, visit func([]entry) error)
 // describe returns a line for each of the first items, with what it contains.
 func (s selection) describe(r *web.Request, hasVersions bool) (lines []string, err error) {
 	const maxLines = 10
-	for _, item := range s.items[:min(len(s.items), maxLines)] {
-		line, err := item.describe(r, hasVersions)
+	items := slices.SortedStableFunc(slices.Values(s.items), foldersFirst)
+	for _, item := range items[:min(len(items), maxLines)] {
+		line, err := item.describe(r, s.PathTo(item), hasVersions)
 		if err != nil {
 			return nil, err
 		}
 		lines = append(lines, line)
 	}
-	rest := s.items[len(lines):]
+	rest := items[len(lines):]
 	folders := countFolders(rest)
 	if folders > 0 {
 		lines = append(lines, "and everything in "+web.Plural(int64(folders), "more folder"))
@@ -112,14 +135,14 @@ func (s selection) describe(r *web.Request, hasVersions bool) (lines []string, e
 	return lines, nil
 }
 
-func (e entry) describe(r *web.Request, hasVersions bool) (string, error) {
+func (e entry) describe(r *web.Request, name string, hasVersions bool) (string, error) {
 	const maxCounted = 10 * maxBatch
-	name, noun, bound := e.Name(), "object", ""
+	noun, bound := "object", ""
 	if !e.IsFolder && !hasVersions {
 		return name, nil
 	}
 	var count, size int64
-	err := e.walk(r, hasVersions, func(batch []entry) error {
+	err := e.walk(r, hasVersions, "", func(batch []entry) error {
 		for _, e := range batch {
 			count, size = count+1, size+e.Size
 		}
@@ -131,7 +154,7 @@ func (e entry) describe(r *web.Request, hasVersions bool) (string, error) {
 	if err == errEnough {
 		bound, err = "at least ", nil
 	}
-	if e.IsFolder {
+	if e.IsFolder && e.Key != "" {
 		name += "/"
 	}
 	if hasVersions {

@@ -54,10 +54,8 @@ func put(r *web.Request, o object, body io.Reader) (etag string, err error) {
 }
 
 func beginUpload(r *web.Request, o object) error {
-	if r.FormValue("replace") == "" && o.allows(r, "s3:GetObject") {
-		if _, err := o.head(r); err == nil { // otherwise the user learns it only after the last part
-			return web.Errorf(http.StatusPreconditionFailed, "The object exists.")
-		}
+	if r.FormValue("replace") == "" && o.allows(r, "s3:GetObject") && o.exists(r) { // otherwise the user learns it only after the last part
+		return web.Errorf(http.StatusPreconditionFailed, "The object exists.")
 	}
 	id, err := core(r).NewMultipartUpload(r.Context(), o.Bucket, o.Key, minio.PutObjectOptions{ContentType: r.FormValue("type")})
 	if err != nil {
@@ -66,11 +64,15 @@ func beginUpload(r *web.Request, o object) error {
 	return r.JSON(id)
 }
 
-func completeUpload(r *web.Request, o object) error {
-	var parts []minio.CompletePart
-	for i, etag := range r.PostForm["etag"] {
+func numberParts(etags []string) (parts []minio.CompletePart) {
+	for i, etag := range etags {
 		parts = append(parts, minio.CompletePart{PartNumber: i + 1, ETag: etag})
 	}
+	return parts
+}
+
+func completeUpload(r *web.Request, o object) error {
+	parts := numberParts(r.PostForm["etag"])
 	info, err := core(r).CompleteMultipartUpload(r.Context(), o.Bucket, o.Key, r.FormValue("upload"), parts, putOptions(r))
 	if err != nil {
 		return err

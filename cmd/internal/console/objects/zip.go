@@ -27,7 +27,7 @@ var largeZips = make(chan struct{}, maxZips)
 const omissionsFile = "NOT-INCLUDED.txt"
 
 func zipFolder(r *web.Request, f folder) error {
-	return sendZip(r, selection{f, []entry{{object: object{Bucket: f.Bucket, Key: f.Prefix}, IsFolder: true}}})
+	return sendZip(r, selection{f, []entry{f.entry()}})
 }
 
 // sendZip lists all keys first, because it can show an error only before the download begins.
@@ -39,7 +39,7 @@ func sendZip(r *web.Request, s selection) error {
 			<-largeZips
 		}
 	}()
-	err := s.walk(r, false, func(batch []entry) error {
+	err := s.walk(r, false, "", func(batch []entry) error {
 		for _, e := range batch {
 			keys, memory = append(keys, e.Key), memory+zipEntryMemory+2*len(e.Key)
 		}

@@ -53,7 +53,6 @@ test("a page on the S3 port can neither change nor read anything as the user", a
   await server.s3("PUT", "frame-site/page.html", html, { "Content-Type": "text/html" });
   const page = await open(t, "object?bucket=frame-site&key=page.html");
   await page.getByRole("button", { name: "Share" }).click();
-  await page.getByRole("button", { name: "Create link" }).click();
   await page.goto(await page.getByLabel("Link to the S3 endpoint").inputValue());
   assert.equal(await page.evaluate(() => document.images[0].naturalWidth), 0);
   await page.getByRole("button").click();

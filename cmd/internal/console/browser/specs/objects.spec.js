@@ -112,9 +112,7 @@ for (const who of ["root", "user"]) {
     }
     assert.equal(await page.getByRole("definition").filter({ hasText: "Zoë" }).count(), 2);
 
-    await button(page, "Share").click();
-    await follow(button(page, "Create link"));
-    await look(page, "share");
+    await button(page, "Share plan.txt").click();
     for (const name of ["Link to the S3 endpoint", "Link through this console"]) {
       assert.equal(await (await fetch(await page.getByLabel(name).inputValue())).text(), "first of plan.txt");
     }
@@ -176,9 +174,10 @@ test("a retention and a legal hold keep a version", async (t) => {
 test("a reader is offered no change", async (t) => {
   const as = await server.addUser("projects-reader", "--policy", "readonly", "--bucket", "projects-user");
   const page = await open(t, "objects?bucket=projects-user", { as });
-  const offered = async () => (await page.getByRole("main").getByRole("button").allTextContents()).filter(Boolean);
+  const offered = async () => [...new Set(await page.getByRole("main").getByRole("button").allTextContents())].filter(Boolean);
   await page.getByLabel("Select all").check();
-  assert.deepEqual(await offered(), ["Download zip"]);
+  assert.deepEqual(await offered(), ["Download zip", "Show size", "Share"]);
+  assert.equal(await link(page, "Make public").count(), 0);
   await follow(link(page, "plan.txt"));
   assert.deepEqual(await offered(), ["Share"]);
 });

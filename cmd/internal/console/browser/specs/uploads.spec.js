@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { press, see } from "../forms.js";
 import { startProxy } from "../proxy.js";
 import { browser, check, eventually, open, root, server, startServer } from "../rig.js";
 
@@ -23,6 +24,19 @@ async function drop(page, ...files) {
     await session.send("Input.dispatchDragEvent", { type, x: 600, y: 400, data: { items: [], files, dragOperationsMask: 1 } });
   }
 }
+
+/** Limits uploads to some bytes a second, and returns a function that lifts the limit. @param {import("../rig.js").Page} page @param {number} rate */
+async function throttle(page, rate) {
+  const session = await page.context().newCDPSession(page);
+  await session.send("Network.enable");
+  /** @param {number} uploadThroughput */
+  const limit = (uploadThroughput) => session.send("Network.emulateNetworkConditions", { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput });
+  await limit(rate);
+  return () => limit(-1);
+}
+
+/** Returns the page that covers the one that uploads. @param {import("../rig.js").Page} page */
+const covering = (page) => page.frameLocator("body > iframe:not(.loading)");
 
 /** @param {string} path */
 const stored = async (path) => (await server.s3("GET", path)).text();
@@ -45,10 +59,10 @@ for (const who of ["root", "user"]) {
 
     const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.getByRole("button", { name: "Upload files" }).press("Enter")]);
     await chooser.setFiles(localFile("note.txt", "new"));
-    await page.getByText("An object has this name").waitFor();
+    await page.getByText("An object has this name. Replacing it loses its content.").waitFor();
     assert.equal(await stored(`${bucket}/in/note.txt`), "old");
     await page.getByRole("button", { name: "Replace", exact: true }).click();
-    await page.getByText("Uploaded 5 files").waitFor();
+    await page.getByText("Uploaded 1 file").waitFor();
     assert.equal(await stored(`${bucket}/in/note.txt`), "new");
   });
 
@@ -73,7 +87,57 @@ for (const who of ["root", "user"]) {
     const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("link", { name: "Download film.mp4" }).click()]);
     assert.ok(content.equals(readFileSync(await download.path())));
   });
+
+  test(`${who} browses while an upload goes on`, async (t) => {
+    const page = await open(t, "buckets", { as });
+    page.on("dialog", () => assert.fail("the browser asks whether to leave"));
+    await press(page, bucket);
+    const lift = await throttle(page, 50_000);
+    const content = randomBytes(9 * MiB);
+    await drop(page, localFile("long.iso", content), localFile("short.txt", "short"));
+    await see(page, "Uploading 1 file");
+    await see(page, /B\/s · .* left/);
+
+    const shown = covering(page);
+    await page.evaluate("history.back()");
+    await shown.getByRole("link", { name: bucket, exact: true }).click();
+    await page.waitForURL(/objects\?/);
+    await Promise.all([page.waitForEvent("download"), shown.getByRole("link", { name: "Download short.txt" }).click()]);
+    await shown.getByRole("button", { name: "New folder" }).click();
+    await page.keyboard.type("later\n");
+    await page.waitForURL(/prefix=later/);
+    const [chooser] = await Promise.all([page.waitForEvent("filechooser"), shown.getByRole("button", { name: "Upload files" }).click()]);
+    await chooser.setFiles(localFile("second.iso", content));
+    await see(page, "Uploading 2 files");
+    await shown.getByRole("link", { name: "Settings" }).click();
+    await page.waitForURL(/bucket\?/);
+    if (as === root) await check(page, "uploads-browsing");
+    await page.evaluate("history.back()");
+    await shown.getByText("This folder is empty").waitFor();
+
+    await lift();
+    await Promise.all([page.waitForEvent("load"), shown.getByRole("link", { name: "second.iso", exact: true }).click()]);
+    assert.equal(page.frames().length, 1);
+    for (const key of ["long.iso", "later/second.iso"]) {
+      assert.ok(content.equals(Buffer.from(await (await server.s3("GET", `${bucket}/${key}`)).arrayBuffer())), key);
+    }
+  });
 }
+
+test("an upload whose key is revoked says so, and goes on after a sign-in", async (t) => {
+  const as = await server.addUser("uploads-revoked", "--policy", "readwrite", "--bucket", "uploads-user");
+  const page = await open(t, "objects?bucket=uploads-user", { as });
+  await server.cli("user", "disable", "uploads-revoked");
+  await drop(page, localFile("late.bin", randomBytes(MiB / 8)));
+  await see(page, "your key was revoked");
+  assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
+  await check(page, "uploads-revoked");
+  await page.getByRole("link", { name: "Sign in" }).click();
+  await covering(page).locator("[name=access-key]").fill(root.access);
+  await page.keyboard.press("Tab");
+  await page.keyboard.type(`${root.secret}\n`);
+  await covering(page).getByRole("link", { name: "late.bin", exact: true }).waitFor();
+});
 
 test("a user who may only write uploads to that bucket, and is told why not to another", async (t) => {
   const as = await server.addUser("uploads-writer", "--policy", "writeonly", "--bucket", "uploads-user");

@@ -1,25 +1,8 @@
-// Selecting entries, and choosing or dropping files.
+// A folder's page. This file has the choosing and dropping of files.
 import { find } from "./dom.js";
+import "./listing.js";
+import "./share.js";
 import { enqueue } from "./uploads.js";
-
-/** @param {Event} event */
-function updateSelection({ target }) {
-  const all = document.getElementById("all");
-  if (!(all instanceof HTMLInputElement)) return;
-  const boxes = [...find("#listing tbody").querySelectorAll("input")];
-  if (target === all) for (const box of boxes) box.checked = all.checked;
-  const count = boxes.filter((box) => box.checked).length;
-  all.checked = count === boxes.length;
-  all.indeterminate = count > 0 && !all.checked;
-  find("#selected").textContent = `${count} selected`;
-}
-addEventListener("change", updateSelection);
-addEventListener("pageshow", updateSelection);
-
-// Enter on a checkbox would press the first button of the form.
-addEventListener("keydown", (event) => {
-  if (event.key === "Enter" && event.target instanceof Element && event.target.matches("#listing input")) event.preventDefault();
-});
 
 const picker = Object.assign(document.createElement("input"), { type: "file", multiple: true });
 picker.addEventListener("change", () => {
@@ -59,13 +42,18 @@ for (const type of /** @type {const} */ (["dragenter", "dragover"])) {
   });
 }
 addEventListener("dragleave", ({ relatedTarget }) => (overlay.hidden ||= !relatedTarget));
-addEventListener("drop", (event) => {
+addEventListener("drop", async (event) => {
   if (!event.dataTransfer?.types.includes("Files")) return;
   event.preventDefault();
   overlay.hidden = true;
+  const trees = [];
   for (const item of event.dataTransfer.items) {
     const [entry, file] = [item.webkitGetAsEntry(), item.getAsFile()];
-    if (entry?.isDirectory) enqueueTree(entry);
+    if (entry?.isDirectory) trees.push(enqueueTree(entry));
     else if (file) enqueue(file.name, file);
   }
+  // Only this page can read the folders, so the user must not leave it yet.
+  document.body.inert = trees.length > 0;
+  await Promise.all(trees);
+  document.body.inert = false;
 });

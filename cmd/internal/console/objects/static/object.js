@@ -1,5 +1,18 @@
 // The editors for tags and metadata, and previews that fail.
 import { find } from "./dom.js";
+import { lastPlace } from "./place.js";
+import "./share.js";
+
+// The ways back to the folder lead to the page and the search from which the object was opened.
+const place = lastPlace();
+if (place?.opened === location.search) {
+  for (const element of document.querySelectorAll("[data-return]")) {
+    const attribute = element.getAttribute("data-return") ?? "";
+    const [page] = (element.getAttribute(attribute) ?? "").split("?");
+    // After a search in subfolders, the breadcrumb names another folder than that of the search.
+    if (attribute !== "href" || !new URLSearchParams(place.query).has("below")) element.setAttribute(attribute, page + place.query);
+  }
+}
 
 // An editor always ends with an empty row.
 for (const editor of document.querySelectorAll(".pairs")) {

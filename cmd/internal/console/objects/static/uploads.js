@@ -1,27 +1,39 @@
-// The queue of uploads, and the panel that shows it.
-import { refresh } from "../../web/static/refresh.js";
+// The queue of uploads, and the panel that shows it. A page in the frame of stay.js passes its files to the queue of the top window.
 import { find } from "./dom.js";
+import { catchBack, shownWindow, stayWhile } from "./stay.js";
 import { maxRequests, Refusal, Transfer } from "./transfer.js";
 
 /**
- * @typedef {"waiting" | "running" | "done" | "failed" | "exists" | "unreadable" | "cancelled"} State
- * @typedef {{path: string, transfer: Transfer, state: State, error?: string, stop?: AbortController}} Item
+ * @typedef {"waiting" | "running" | "done" | "failed" | "revoked" | "exists" | "unreadable" | "cancelled"} State
+ * @typedef {{path: string, transfer: Transfer, versioning: string, state: State, error?: string, stop?: AbortController}} Item
+ * @typedef {{bucket: string, prefix: string, versioning: string, path: string, file: Blob | null}} Upload
  */
 
 const maxRows = 50;
 const paintMillis = 200;
+/** The rate is the average over this time. */
+const rateMillis = 10_000;
 
 /** The states in which each button applies. @type {Record<string, State[]>} */
-const buttons = { retry: ["failed"], replace: ["exists"], cancel: ["waiting", "running", "failed", "exists", "unreadable"] };
+const buttons = { retry: ["failed"], replace: ["exists"], cancel: ["waiting", "running", "failed", "revoked", "exists", "unreadable"] };
 
 /** @type {Partial<Record<State, string>>} */
 const notes = {
   waiting: "Waiting",
-  exists: "An object has this name. Replacing it loses its content, unless the bucket keeps versions.",
+  revoked: "You are signed out: your key was revoked, or your sign-in has ended. Sign in to go on.",
   unreadable: "The browser cannot read this.",
 };
 
-const panel = find("#uploads");
+/** What replacing an object does, by the versioning of its bucket. @type {Record<string, string>} */
+const replacing = {
+  "": "Replacing it loses its content.",
+  Enabled: "Replacing it keeps its content as an old version.",
+  Suspended: "Versioning is suspended, so replacing it can lose its content.",
+  unknown: "Replacing it loses its content, unless the bucket keeps versions.",
+};
+
+const panel = document.body.appendChild(find("#uploads"));
+new ResizeObserver(() => document.body.style.setProperty("--uploads-height", `${panel.offsetHeight}px`)).observe(panel);
 const folder = new URLSearchParams(panel.dataset.folder);
 /** @type {Item[]} */
 let items = [];
@@ -31,16 +43,37 @@ let running = 0;
 let isPaintDue = false;
 /** @type {Map<Item, HTMLElement>} */
 const rows = new Map();
+/** @type {{time: number, sent: number}[]} */
+let samples = [];
 
 /**
  * @param {string} path within the folder of the page
  * @param {Blob | null} file null if it cannot be read
  */
 export function enqueue(path, file) {
-  const transfer = new Transfer(folder.get("bucket") ?? "", (folder.get("prefix") ?? "") + path, file ?? new Blob());
-  items.push({ path, transfer, state: file ? "waiting" : "unreadable" });
-  advance();
+  /** @type {Upload} */
+  const detail = { bucket: folder.get("bucket") ?? "", prefix: folder.get("prefix") ?? "", versioning: panel.dataset.versioning ?? "", path, file };
+  parent.dispatchEvent(new CustomEvent("upload", { detail }));
 }
+
+addEventListener("upload", (event) => {
+  // The clone belongs to this window, and so outlives the page that chose the file.
+  const { bucket, prefix, versioning, path, file } = structuredClone(/** @type {CustomEvent<Upload>} */ (event).detail);
+  if (running === 0 && !isPaintDue) { // a new batch does not count the files of finished ones
+    items = items.filter(isOpen);
+    cursor = 0;
+  }
+  items.push({ path, versioning, transfer: new Transfer(bucket, prefix + path, file ?? new Blob()), state: file ? "waiting" : "unreadable" });
+  advance();
+});
+
+stayWhile(() => items.some(isOpen), (page) => {
+  const paused = items.filter((item) => item.state === "revoked");
+  if (paused.length === 0 || !page.querySelector("body.app")) return;
+  for (const item of paused) item.state = "waiting";
+  cursor = 0;
+  advance();
+});
 
 function advance() {
   for (; running < maxRequests && cursor < items.length; cursor++) {
@@ -60,11 +93,24 @@ async function run(item) {
     item.state = "done";
   } catch (error) {
     item.error = /** @type {Error} */ (error).message;
-    if (item.stop.signal.aborted) item.state = "cancelled";
-    else item.state = error instanceof Refusal && error.status === 412 ? "exists" : "failed";
+    item.state = item.stop.signal.aborted ? "cancelled" : await stateAfter(error);
   }
   running--;
   advance();
+}
+
+/**
+ * @param {unknown} error
+ * @returns {Promise<State>}
+ */
+async function stateAfter(error) {
+  let status = error instanceof Refusal ? error.status : 0;
+  if (status === 0) { // the server reads no body from a stranger, and the browser then sees only a broken connection
+    const options = { headers: { Accept: "application/json" }, signal: AbortSignal.timeout(5000) };
+    status = await fetch("object", options).then((response) => response.status, () => 0);
+  }
+  if (status === 401) return "revoked";
+  return status === 412 ? "exists" : "failed";
 }
 
 /**
@@ -102,10 +148,43 @@ function isOpen(item) {
   return buttons.cancel.includes(item.state);
 }
 
+/** @param {Item} item */
+function isActive({ state }) {
+  return state === "waiting" || state === "running";
+}
+
+/** @param {number} count */
+function files(count) {
+  return `${count.toLocaleString()} ${count === 1 ? "file" : "files"}`;
+}
+
 /** @param {number} bytes */
 function size(bytes) {
   const power = Math.floor(Math.log2(Math.max(bytes, 1)) / 10);
   return power === 0 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${"KMGTP"[power - 1]}iB`;
+}
+
+/** @param {number} seconds */
+function duration(seconds) {
+  if (seconds < 90) return `${Math.ceil(seconds)} s`;
+  return seconds < 90 * 60 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
+}
+
+/** Takes a sample, and returns the rate with the time left. */
+function measurePace() {
+  const now = { time: performance.now(), sent: items.reduce((sum, { transfer }) => sum + transfer.sent, 0) };
+  samples = [...samples.filter(({ time, sent }) => now.time - time < rateMillis && sent <= now.sent), now];
+  const seconds = (now.time - samples[0].time) / 1000;
+  if (seconds < 0.5) return "";
+  const rate = Math.round((now.sent - samples[0].sent) / seconds);
+  const left = items.filter(isActive).reduce((sum, { transfer }) => sum + transfer.file.size - transfer.sent, 0);
+  return rate > 0 && left > 0 ? ` · ${size(rate)}/s · ${duration(left / rate)} left` : " · waiting for the server";
+}
+
+/** @param {Item} item */
+function noteOf({ state, error, versioning }) {
+  if (state === "exists") return `An object has this name. ${replacing[versioning]}`;
+  return state === "failed" ? error : notes[state];
 }
 
 /**
@@ -137,22 +216,26 @@ function paintRows() {
     rows.set(item, row);
     row.className = item.state;
     find("span", row).textContent = item.path;
-    paintProgress(row, [item], item.state === "failed" ? item.error : notes[item.state]);
+    paintProgress(row, [item], noteOf(item));
   }
 }
 
 function paint() {
   isPaintDue = false;
   const done = items.filter((item) => item.state === "done").length;
-  const total = `${items.length.toLocaleString()} ${items.length === 1 ? "file" : "files"}`;
-  const title = running > 0 ? `Uploading ${total}` : `Uploaded ${done < items.length ? `${done.toLocaleString()} of ` : ""}${total}`;
+  const result = `Uploaded ${done < items.length ? `${done.toLocaleString()} of ` : ""}${files(items.length)}`;
+  const title = running > 0 ? `Uploading ${files(items.filter(isActive).length)}` : result;
   const heading = find("h2", panel);
   if (heading.textContent !== title) heading.textContent = title; // screen readers announce each change
   paintProgress(find("header", panel), items.filter((item) => item.state !== "cancelled"));
   paintRows();
-  const wasHidden = panel.hidden;
+  find("a", panel).hidden = !items.some((item) => item.state === "revoked");
   panel.hidden = items.length === 0;
-  if (wasHidden) panel.scrollIntoView({ block: "nearest" });
-  if (running > 0) advance();
-  else if (done > 0) refresh("#listing");
+  if (running > 0) {
+    find("small", panel).append(`${measurePace()}. You can browse meanwhile, but keep this tab open.`);
+    catchBack();
+    return advance();
+  }
+  samples = [];
+  if (done > 0) shownWindow().dispatchEvent(new Event("uploaded"));
 }
