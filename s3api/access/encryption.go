@@ -8,6 +8,7 @@ import (
 	"catena/s3api/policy"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
+	"catena/s3api/s3xml"
 )
 
 // AnonymousContext is the encryption context {"catena:anonymous":"by-policy"}. With it, an object's KMS key does not bar anonymous
@@ -28,7 +29,12 @@ func (p *Permit) encryptionIn(b *Bucket) (objects.Encryption, error) {
 	if p.isImport {
 		writer = b.account
 	}
-	return sse.Choose(p.req.Header, writer, b.Encryption, b.account)
+	// At a standby, the default is the source's, and a version may be older than it. A KMS key would then bar its public readers.
+	fallback := b.Encryption
+	if p.isImport && p.a.cfg.Directory.Site().IsStandby {
+		fallback = s3xml.BucketEncryption{}
+	}
+	return sse.Choose(p.req.Header, writer, fallback, b.account)
 }
 
 // checkEncryption returns an error if the result of NewEncryption no longer satisfies the bucket. An upload can take hours, and
