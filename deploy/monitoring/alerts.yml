@@ -321,6 +321,13 @@ groups:
         annotations:
           summary: 'This site cannot bring its standby up to date.'
           runbook_url: docs/reference/alerts.md#a-copy-falls-behind
+      - alert: CatenaStandbyLost
+        expr: max by (job, namespace) (catena_s3_site_needs_pairing) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The standby has lost its pairing, and probably its data. Run `catena replicate pair` there again.'
+          runbook_url: docs/reference/alerts.md#a-copy-falls-behind
       - alert: CatenaSiteReadOnly
         expr: max by (job, namespace) (catena_s3_site_switching) == 1
         for: 15m

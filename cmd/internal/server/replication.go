@@ -7,7 +7,7 @@ import (
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/replicate/attach"
-	"catena/cmd/internal/replicate/replica"
+	"catena/cmd/internal/replicate/standby"
 )
 
 // addReplication adds the part that sets srv.Replication. It precedes the gateway, and waits for the keys and the map by itself.
@@ -15,7 +15,7 @@ func (srv *server) addReplication() {
 	var stop func()
 	start := func(context.Context) error {
 		service, stopService, err := attach.Start(srv.System, replicate.Config{
-			DialPeer: replica.Dial, HasGoneBack: srv.Identity.AllowsOlderState(), Logger: srv.Log, Registerer: srv.Metrics,
+			DialPeer: standby.Dialer(srv.Registry), HasGoneBack: srv.Identity.AllowsOlderState(), Logger: srv.Log, Registerer: srv.Metrics,
 		})
 		if err != nil {
 			return fmt.Errorf("replication: %w", err)

@@ -88,6 +88,7 @@ type SourceStatus struct {
 	Pending      int64     `json:"pending"`                 // the changes that wait
 	Failed       int64     `json:"failed"`                  // the changes that could not be copied
 	Problems     []string  `json:"problems,omitempty"`      // what holds up the copy
+	NeedsPairing bool      `json:"needs_pairing,omitempty"` // whether the standby has lost the key of this site, and so probably its data
 	Checked      time.Time `json:"checked,omitzero"`        // the time of these figures
 }
 

@@ -46,8 +46,18 @@ type Bucket struct {
 	Lock       objects.BucketLock `json:"lock,omitzero"`
 }
 
+// Position tells the states of a standby apart.
+type Position struct {
+	// Claims counts the calls of OpProgress that it has stored.
+	Claims uint64 `json:"claims,omitempty"`
+	// History identifies its recoveries, which may lose objects but no claim.
+	History string `json:"history,omitempty"`
+}
+
 // Progress is what a source claims about the copy at its standby.
 type Progress struct {
+	// After is the position for which the claim is made. A standby with another one returns ErrBehind.
+	After Position `json:"after,omitzero"`
 	// CompleteUpTo is read from the source's clock. It is zero until the first copy has ended.
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	// IsFinal means that the source accepts no more writes, and that all of them have arrived.
@@ -77,6 +87,8 @@ type Reply struct {
 	SignBodies bool               `json:"sign_bodies,omitempty"`
 	Versions   []protocol.Version `json:"versions,omitempty"`
 	Next       protocol.Cursor    `json:"next,omitzero"`
+	// Position is what OpProbe tells the source of a standby.
+	Position Position `json:"position,omitzero"`
 	// Digests has the digest of each item in the standby's catalog.
 	Digests map[string]string `json:"digests,omitempty"`
 	// Problems describes the items that OpApply could not put into effect.

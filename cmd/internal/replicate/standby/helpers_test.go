@@ -20,7 +20,6 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/importer"
 	"catena/cmd/internal/replicate"
-	"catena/cmd/internal/replicate/replica"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/cluster/clustertest"
@@ -60,9 +59,10 @@ func newSite(t *testing.T, name string) *site {
 	require.NoError(t, err)
 	authorizer, err := access.New(access.Config{Backend: backend, Directory: directory, Region: "us-east-1"})
 	require.NoError(t, err)
+	records := registry.New(registry.Config{Records: backend, Secrets: secrets, Allowed: allowed})
 	engine, err := replicate.New(replicate.Config{
-		Backend: backend, Registry: registry.New(registry.Config{Records: backend, Secrets: secrets, Allowed: allowed}), Allowed: allowed,
-		Tablets: memory.Tablets, DialPeer: replica.Dial, CheckEvery: 100 * time.Millisecond,
+		Backend: backend, Registry: records, Allowed: allowed,
+		Tablets: memory.Tablets, DialPeer: Dialer(records), CheckEvery: 100 * time.Millisecond,
 		History: func() string { return fmt.Sprint(s.recoveries.Load()) },
 	})
 	require.NoError(t, err)

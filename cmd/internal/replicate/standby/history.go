@@ -168,18 +168,27 @@ func (s *Service) trimHistory(ctx context.Context, horizon time.Time) error {
 	})
 }
 
-// addClaim records the newest claim of the source.
-func (s *Service) addClaim(ctx context.Context, c claim) error {
-	if c.CompleteUpTo.IsZero() {
-		old, err := claimRecord.read(ctx, s.own)
-		if IsTemporary(err) { // a damaged record is replaced
-			return err
+// replaceClaim stores a claim if it follows the stored one.
+func (s *Service) replaceClaim(ctx context.Context, c claim) error {
+	return s.received.Update(ctx, siteSpace, string(claimRecord), func(e *registry.Entry) (*registry.Entry, error) {
+		old, _ := decode[claim](e) // a damaged record counts as none
+		if old == nil || old.Pairing != c.Pairing {
+			old = &claim{}
 		}
-		if old != nil && old.Pairing == c.Pairing {
+		if c.Number != old.Number+1 {
+			return nil, errOtherPosition()
+		}
+		if c.CompleteUpTo.IsZero() {
 			c.WasCompleteUpTo = cmp.Or(old.CompleteUpTo, old.WasCompleteUpTo)
 		}
-	}
-	if err := claimRecord.write(ctx, s.received, &c); err != nil {
+		public, err := json.Marshal(c)
+		return &registry.Entry{Public: public}, err
+	})
+}
+
+// addClaim records the newest claim of the source.
+func (s *Service) addClaim(ctx context.Context, c claim) error {
+	if err := s.replaceClaim(ctx, c); err != nil {
 		return err
 	}
 	last := &s.lastClaim

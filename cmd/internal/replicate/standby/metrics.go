@@ -54,6 +54,8 @@ func (s *Service) Collector() prometheus.Collector {
 	}
 	add("catena_s3_site_failing", "1 if this site cannot bring its standby up to date.",
 		func(r roles) float64 { return flag(len(r.source.Problems) > 0) })
+	add("catena_s3_site_needs_pairing", "1 if the standby does not know this site's key, as after the loss of its data.",
+		func(r roles) float64 { return flag(r.source.NeedsPairing) })
 	add("catena_s3_site_switching", "1 if this site is read-only because of a handover, the promotion of its standby, or its own unfinished promotion.",
 		func(r roles) float64 {
 			return flag(r.source.State != "" && r.source.State != adminapi.SiteSending || r.standby.State == adminapi.SitePromoting)

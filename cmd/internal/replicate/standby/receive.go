@@ -82,7 +82,7 @@ var operations = map[replica.Op]struct {
 	needsPairing, needsBucket bool
 	serve                     func(*call, context.Context) error
 }{
-	replica.OpProbe:    {serve: func(*call, context.Context) error { return nil }},
+	replica.OpProbe:    {serve: (*call).probe},
 	replica.OpCheck:    {needsBucket: true, serve: (*call).check},
 	replica.OpOpen:     {needsBucket: true, serve: (*call).open},
 	replica.OpList:     {needsBucket: true, serve: (*call).list},
@@ -136,6 +136,8 @@ func errPromoted() error {
 }
 
 func errBehind(message string) error { return conflict("ReplicaBehind", message) }
+
+func errOtherPosition() error { return errBehind("The claim is about another state of the standby.") }
 
 func (s *Service) authorizeCall(ctx context.Context, req *edge.Request, signsBodies bool) (edge.Permit, error) {
 	op := replica.Op(strings.TrimPrefix(req.RawPath+"?"+req.RawQuery, replica.CallTarget))
@@ -234,6 +236,18 @@ func (c *call) checkPairing(ctx context.Context) (err error) {
 	return nil
 }
 
+func (c *call) probe(ctx context.Context) error {
+	if c.in == nil {
+		return nil
+	}
+	c.reply.Position.History = c.cfg.Engine.History()
+	last, err := claimRecord.readIntact(ctx, c.own)
+	if last != nil && last.Pairing == c.in.Pairing {
+		c.reply.Position.Claims = last.Number
+	}
+	return err
+}
+
 func (c *call) digests(ctx context.Context) error {
 	states, err := c.statesAt(ctx, present)
 	c.reply.Digests = digestsOf(states)
@@ -300,7 +314,11 @@ func (c *call) progress(ctx context.Context) error {
 	c.receiving.Lock()
 	defer c.receiving.Unlock()
 	p := c.Progress
-	if err := c.addClaim(ctx, claim{Pairing: c.in.Pairing, Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal}); err != nil {
+	if p.After.History != c.cfg.Engine.History() {
+		return errOtherPosition()
+	}
+	next := claim{Pairing: c.in.Pairing, Number: p.After.Claims + 1, Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal}
+	if err := c.addClaim(ctx, next); err != nil {
 		return err
 	}
 	return c.checkPairing(ctx)

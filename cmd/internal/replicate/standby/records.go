@@ -85,6 +85,8 @@ type claim struct {
 	Received     time.Time `json:"received"`
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	IsFinal      bool      `json:"final,omitempty"`
+	// Number counts the claims of the pairing.
+	Number uint64 `json:"number,omitempty"`
 	// WasCompleteUpTo is the last CompleteUpTo of the pairing, if this one is zero.
 	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"`
 }
@@ -96,11 +98,12 @@ const siteSpace = "standby"
 type record[T any] string
 
 const (
-	inboundRecord  record[inbound]               = "inbound"
-	outboundRecord record[outbound]              = "outbound"
-	claimRecord    record[claim]                 = "claim"
-	sentRecord     record[adminapi.SourceStatus] = "sent"
-	tallyRecord    record[adminapi.KeptTally]    = "tally"
+	inboundRecord   record[inbound]               = "inbound"
+	outboundRecord  record[outbound]              = "outbound"
+	claimRecord     record[claim]                 = "claim"
+	sentRecord      record[adminapi.SourceStatus] = "sent"
+	confirmedRecord record[confirmed]             = "confirmed"
+	tallyRecord     record[adminapi.KeptTally]    = "tally"
 	// exposedRecord has the access keys of all admin credentials that this site has sent to a standby.
 	exposedRecord record[[]string] = "exposed"
 	// roomRecord is never read. Writing it shows that the store is not full.
@@ -109,6 +112,8 @@ const (
 	keyRecord = "key"
 )
 
+var errDamaged = errors.New("damaged")
+
 // decode returns nil for nil. It needs no cluster secret, so a promotion works even if that has been lost.
 func decode[T any](e *registry.Entry) (*T, error) {
 	if e == nil {
@@ -116,7 +121,7 @@ func decode[T any](e *registry.Entry) (*T, error) {
 	}
 	v := new(T)
 	if err := json.Unmarshal(e.Public, v); err != nil {
-		return nil, fmt.Errorf("the record %s of this site is damaged: %w", e.Name, err)
+		return nil, fmt.Errorf("the record %s of this site is %w: %w", e.Name, errDamaged, err)
 	}
 	return v, nil
 }
@@ -131,6 +136,15 @@ func (name record[T]) read(ctx context.Context, r *registry.Registry) (*T, error
 		return nil, err
 	}
 	return decode[T](&e)
+}
+
+// readIntact is like read for a record that the next round replaces. It returns nil for a damaged one.
+func (name record[T]) readIntact(ctx context.Context, r *registry.Registry) (*T, error) {
+	v, err := name.read(ctx, r)
+	if errors.Is(err, errDamaged) {
+		return nil, nil
+	}
+	return v, err
 }
 
 // update replaces the record with the result of change, and returns that. Nil stands for an absent record.

@@ -45,6 +45,8 @@ type sender struct {
 	applied   string
 	appliedAt time.Time
 	refused   []string
+	// isUnpaired is set once the claims have been withdrawn for a standby that lacks the key.
+	isUnpaired bool
 	// lastError keeps the log free of repetitions.
 	lastError string
 }
@@ -110,6 +112,8 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 	if err != nil {
 		text = err.Error()
 		status.Problems = append(status.Problems, text)
+		status.NeedsPairing = errors.Is(err, errUnpaired)
+		status.CompleteUpTo = x.lastConfirmed(ctx, status)
 	}
 	if text != "" && text != x.lastError {
 		x.cfg.Logger.Warn("cannot bring the standby up to date", "standby", status.Endpoint, "err", err)
@@ -120,6 +124,15 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 		x.cfg.Logger.Warn("cannot record the state of the standby", "err", err)
 	}
 	return err == nil && status.State == adminapi.SiteHandingOver && status.Failed == 0 && len(status.Problems) == 0
+}
+
+// lastConfirmed returns the time to show after a failed round. It never advances, because nothing is known of the standby now.
+func (x *sender) lastConfirmed(ctx context.Context, status *adminapi.SourceStatus) time.Time {
+	last, err := sentRecord.read(ctx, x.own)
+	if err != nil || last == nil || last.Standby != status.Standby || status.NeedsPairing {
+		return time.Time{}
+	}
+	return slices.MinFunc([]time.Time{last.CompleteUpTo, status.CompleteUpTo}, time.Time.Compare)
 }
 
 // change changes the record, unless an operator has done so since it was read.
@@ -165,6 +178,7 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	if err != nil {
 		return err
 	}
+	position, alignErr := x.align(ctx, out) // without the standby, the round still counts and records changes
 	began := now()
 	records, err := x.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
@@ -180,14 +194,18 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 		return err
 	}
 	var found problems
-	if isHeld {
+	switch {
+	case alignErr != nil:
+		err = alignErr
+	case isHeld:
 		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`")
-	} else {
+	default:
 		err = x.sendCatalog(ctx, out, records, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)
 	}
 	err = errors.Join(err, x.followBuckets(ctx, out, all, records, &found))
-	if status.Problems = found; err != nil || len(found) > 0 {
+	status.Problems = found
+	if len(found) > 0 {
 		status.CompleteUpTo = time.Time{}
 	} else if len(records) == 0 || status.CompleteUpTo.After(began) {
 		status.CompleteUpTo = began // the catalog is no newer
@@ -195,7 +213,7 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	if err != nil {
 		return err
 	}
-	return x.sendProgress(ctx, out, status)
+	return x.sendProgress(ctx, out, position, status)
 }
 
 // isCurrent reports whether a replication copies an existing bucket to the standby.
@@ -359,7 +377,7 @@ func (x *sender) sendItems(ctx context.Context, items catalog) error {
 }
 
 // sendProgress tells the standby up to when it is complete. That ends a handover once it covers all writes.
-func (x *sender) sendProgress(ctx context.Context, out *outbound, status *adminapi.SourceStatus) (err error) {
+func (x *sender) sendProgress(ctx context.Context, out *outbound, at replica.Position, status *adminapi.SourceStatus) (err error) {
 	isDrained := out.State == adminapi.SiteHandingOver && status.CompleteUpTo.After(out.Frozen.Add(settleTime)) && status.Pending+status.Failed == 0
 	if isDrained {
 		if out, err = x.change(ctx, out, func(o *outbound) { o.MayBeFinal = true }); err != nil {
@@ -367,7 +385,7 @@ func (x *sender) sendProgress(ctx context.Context, out *outbound, status *admina
 		}
 	}
 	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, IsFinal: isDrained || out.State == adminapi.SiteHandedOver}
-	if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: progress}); err != nil || !isDrained {
+	if err := x.sendClaim(ctx, out, at, progress); err != nil || !isDrained {
 		return err
 	}
 	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandedOver })
@@ -424,7 +442,11 @@ func (x *sender) retire(ctx context.Context, out *outbound) error {
 // resume cancels a handover. A standby that may believe it to be final must first confirm that it has not been promoted.
 func (x *sender) resume(ctx context.Context, out *outbound) (*outbound, error) {
 	if out.MayBeFinal {
-		if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: replica.Progress{CompleteUpTo: out.Frozen}}); err != nil {
+		at, err := x.align(ctx, out)
+		if err != nil {
+			return nil, err
+		}
+		if err := x.sendClaim(ctx, out, at, replica.Progress{}); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,178 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/remote"
+	"catena/cmd/internal/replicate/replica"
+	"catena/s3api/objects"
+)
+
+// This file lets a source notice that either site has gone back in time, as after the rollback of a snapshot.
+//
+// Claims are numbered. A source sends claim n+1 only after it has recorded that the standby has claim n, and the standby accepts no other.
+// So the standby has the recorded number or the next one, unless a site has lost state.
+
+// confirmed is the last position of its standby that a source has seen.
+type confirmed struct {
+	Pairing string `json:"pairing"`
+	replica.Position
+}
+
+// readConfirmed returns nil if nothing is known about the standby of a pairing.
+func readConfirmed(ctx context.Context, r *registry.Registry, pairing string) (*confirmed, error) {
+	c, err := confirmedRecord.readIntact(ctx, r)
+	if c == nil || c.Pairing != pairing {
+		return nil, err
+	}
+	return c, nil
+}
+
+// meeting is the result of asking a standby for its position.
+type meeting struct {
+	replica.Position
+	isSourceOlder, isStandbyOlder bool
+}
+
+// meet reads the record both before and after the call, because another gateway may advance both sites meanwhile.
+func meet(ctx context.Context, r *registry.Registry, client *replica.Client, pairing string) (meeting, error) {
+	before, err := readConfirmed(ctx, r, pairing)
+	if err != nil {
+		return meeting{}, err
+	}
+	reply, err := client.Call(ctx, replica.OpProbe, replica.Call{})
+	if err != nil {
+		return meeting{}, err
+	}
+	after, err := readConfirmed(ctx, r, pairing)
+	m := meeting{Position: reply.Position}
+	m.isStandbyOlder = before != nil && (m.Claims < before.Claims || m.History != before.History)
+	m.isSourceOlder = after != nil && m.Claims > after.Claims+1
+	return m, err
+}
+
+var errUnpaired = errors.New("the standby does not know this site's key, so it has probably lost its data, and there is no copy")
+
+// align deals with a site that has gone back in time, and returns the standby's position. It records that last, so a crash repeats the rest.
+func (x *sender) align(ctx context.Context, out *outbound) (replica.Position, error) {
+	m, err := meet(ctx, x.own, x.client, out.Pairing)
+	if target.CodeOf(err) == "InvalidAccessKeyId" {
+		return m.Position, x.reportUnpaired(ctx, out)
+	}
+	if err != nil {
+		return m.Position, err
+	}
+	x.isUnpaired = false
+	if m.isSourceOlder {
+		x.cfg.Logger.Warn("this site has an older state than its standby, so replication is held; see `catena replicate status`", "standby", out.Endpoint)
+		x.applied = ""
+		if err := x.cfg.Engine.Hold(ctx); err != nil {
+			return m.Position, err
+		}
+	}
+	if m.isStandbyOlder {
+		x.cfg.Logger.Warn("the standby has returned to an older state; comparing everything again", "standby", out.Endpoint)
+		if err := x.reportLoss(ctx, out); err != nil {
+			return m.Position, err
+		}
+		return m.Position, confirmedRecord.write(ctx, x.own, &confirmed{Pairing: out.Pairing, Position: m.Position})
+	}
+	return m.Position, x.confirm(ctx, out, m.Position)
+}
+
+// reportUnpaired returns the error for a standby without this site's key. Nothing else proves who its source is, so it needs its operator.
+func (x *sender) reportUnpaired(ctx context.Context, out *outbound) error {
+	if !x.isUnpaired {
+		if err := x.reportLoss(ctx, out); err != nil {
+			return err
+		}
+		x.isUnpaired = true
+	}
+	return fmt.Errorf("%w: run `catena replicate pair --to %s --from THIS_SITE` there, which copies everything again", errUnpaired, out.Endpoint)
+}
+
+// reportLoss withdraws all that this site believes about its standby. It returns errFenced if it has changed the record.
+func (x *sender) reportLoss(ctx context.Context, out *outbound) error {
+	x.applied = ""
+	err := x.cfg.Engine.ReportSiteLoss(ctx, out.Pairing)
+	if err != nil || out.State != adminapi.SiteHandedOver {
+		return err
+	}
+	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandingOver })
+	return errors.Join(err, errFenced)
+}
+
+// confirm records a position, unless another gateway has recorded a later one.
+func (x *sender) confirm(ctx context.Context, out *outbound, p replica.Position) error {
+	next := &confirmed{Pairing: out.Pairing, Position: p}
+	old, err := readConfirmed(ctx, x.own, out.Pairing)
+	switch {
+	case err != nil:
+		return err
+	case old == nil:
+		return confirmedRecord.write(ctx, x.own, next)
+	case old.Claims >= p.Claims:
+		return nil
+	}
+	_, err = confirmedRecord.update(ctx, x.own, func(stored *confirmed) (*confirmed, error) {
+		if stored == nil || *stored != *old {
+			return nil, errFenced
+		}
+		return next, nil
+	})
+	return err
+}
+
+// sendClaim sends the claim that follows a position.
+func (x *sender) sendClaim(ctx context.Context, out *outbound, at replica.Position, p replica.Progress) error {
+	p.After = at
+	if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: p}); err != nil {
+		return err
+	}
+	at.Claims++
+	return x.confirm(ctx, out, at)
+}
+
+// Dialer is like replica.Dial, but keeps a site that has started from an older state away from its standby until the sender has noticed that.
+// The engine could otherwise replace newer objects there first. r has the records of the site.
+func Dialer(r *registry.Registry) remote.Dial {
+	return func(a remote.Access) remote.Peer {
+		if a.Replication.Site == "" {
+			return replica.Dial(a)
+		}
+		t := &a.Replication.Target
+		client := replica.NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport)
+		return &guardedPeer{Peer: replica.Dial(a), records: r, client: client, pairing: a.Replication.Site}
+	}
+}
+
+type guardedPeer struct {
+	remote.Peer
+	records *registry.Registry
+	client  *replica.Client
+	pairing string
+	hasMet  atomic.Bool
+}
+
+// Prepare implements remote.Peer.
+func (p *guardedPeer) Prepare(ctx context.Context, source objects.Bucket, isDryRun bool) ([]string, error) {
+	notes, err := p.Peer.Prepare(ctx, source, isDryRun)
+	if err != nil || p.hasMet.Load() {
+		return notes, err
+	}
+	m, err := meet(ctx, p.records, p.client, p.pairing)
+	if err != nil {
+		return nil, err
+	}
+	if m.isSourceOlder {
+		return nil, fmt.Errorf("%w: this site has an older state than its standby", target.ErrRetry)
+	}
+	p.hasMet.Store(true)
+	return notes, nil
+}
