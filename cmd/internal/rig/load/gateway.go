@@ -81,7 +81,14 @@ func (g Gateway) convert(op, path string, err error) error {
 }
 
 // do sends a request and returns the response. If the body ends early, it returns the received part with the error.
-func (g Gateway) do(ctx context.Context, method, target string, header http.Header, body []byte) (_ http.Header, got []byte, err error) {
+func (g Gateway) do(ctx context.Context, method, target string, header http.Header, body []byte) (http.Header, []byte, error) {
+	return g.send(ctx, signing{service: "s3", payload: "UNSIGNED-PAYLOAD"}, method, target, header, body)
+}
+
+// signing has the parts of a signature in which S3 and IAM differ.
+type signing struct{ service, payload string }
+
+func (g Gateway) send(ctx context.Context, how signing, method, target string, header http.Header, body []byte) (_ http.Header, got []byte, err error) {
 	defer func() { err = g.convert(method, target[1:], err) }()
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+g.Address+target, bytes.NewReader(body))
 	if err != nil {
@@ -90,12 +97,12 @@ func (g Gateway) do(ctx context.Context, method, target string, header http.Head
 	if header != nil {
 		req.Header = header
 	}
-	signer := sigv4.Signer{AccessKey: g.AccessKey, SecretKey: g.SecretKey, Time: time.Now()}
+	signer := sigv4.Signer{AccessKey: g.AccessKey, SecretKey: g.SecretKey, Service: how.service, Time: time.Now()}
 	unsigned := sigv4.Unsigned{Method: method, Target: target, Host: g.Address}
 	for name := range header {
 		unsigned.Fields = append(unsigned.Fields, head.Field{Name: strings.ToLower(name), Value: header.Get(name)})
 	}
-	fields, _ := signer.Header(unsigned, "UNSIGNED-PAYLOAD")
+	fields, _ := signer.Header(unsigned, how.payload)
 	for _, f := range fields {
 		req.Header.Set(f.Name, f.Value)
 	}

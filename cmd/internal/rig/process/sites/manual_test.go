@@ -77,7 +77,7 @@ func (s *site) awaitText(what, pattern string, read func() string) {
 func (s *site) awaitStatus(pattern string) {
 	s.t.Helper()
 	s.awaitText("the status", pattern, func() string {
-		out, _ := s.try("status") // the output has the error
+		out, _ := s.try("status --chains") // the output has the error
 		return out
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/sse"
 	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/stretchr/testify/require"
 
@@ -50,6 +51,7 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	atA, atB := a.client(a.admin()), b.client(a.admin())
 	atA.fill()
 	backup := a.newKeys("user add backup --policy readwrite --bucket plain")
+	require.NoError(t, atA.SetBucketEncryption(t.Context(), "history", sse.NewConfigurationSSES3())) // older versions stay as they are
 	b.refuses("not a standby", "replicate promote")
 	b.follow(a, "")
 

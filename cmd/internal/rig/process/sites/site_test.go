@@ -2,13 +2,14 @@ package sites
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
 	"log"
+	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -21,6 +22,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/copies"
+	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -48,14 +51,21 @@ type site struct {
 }
 
 func newSite(t *testing.T, name string, args ...string) *site {
+	s := launchSite(t, name, harness.Options{Dirs: harness.Dirs(t.TempDir(), 1), Args: args})
+	s.awaitReady()
+	return s
+}
+
+// launchSite does not wait for the server. The hosts of one site have the same name.
+func launchSite(t *testing.T, name string, o harness.Options) *site {
 	bin, err := binary()
 	require.NoError(t, err)
-	s := &site{t: t, log: &harness.Log{Limit: 8 << 10}}
-	s.Server, err = harness.Start(t.Context(), harness.Options{
-		Binary: bin, Dirs: harness.Dirs(t.TempDir(), 1), AccessKey: "admin-" + name, SecretKey: "secret-of-site-" + name, Log: s.log,
-		Args: append(args, "--tablets=2", "--data-chains=2"),
-	})
-	require.NoError(t, err, "%s", s.log)
+	s := &site{t: t, log: &harness.Log{Limit: 16 << 10}}
+	o.Binary, o.Log = bin, s.log
+	o.AccessKey, o.SecretKey = "admin-"+name, "secret-of-site-"+name
+	o.Args = append(o.Args, "--tablets=2", "--data-chains=2")
+	s.Server, err = harness.Launch(o)
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() {
@@ -65,11 +75,67 @@ func newSite(t *testing.T, name string, args ...string) *site {
 	return s
 }
 
-func (s *site) restart() {
+func (s *site) awaitReady() { require.NoError(s.t, s.WaitReady(s.t.Context())) }
+
+func (s *site) relaunch() {
 	s.Kill()
-	server, err := harness.Start(s.t.Context(), s.Options)
+	server, err := harness.Launch(s.Options)
 	require.NoError(s.t, err)
 	s.Server = server
+}
+
+func (s *site) restart() {
+	s.relaunch()
+	s.awaitReady()
+}
+
+func (s *site) status() (st adminapi.Status) {
+	s.t.Helper()
+	s.await("the status has a leader", func(ctx context.Context) error {
+		out, _ := harness.Output(s.Operator(ctx, "status", "--json")) // it also fails for a warning
+		st = adminapi.Status{}
+		err := json.Unmarshal([]byte(out), &st)
+		return cmp.Or(err, expect(st.Leader != "", out))
+	})
+	return st
+}
+
+// expect returns an error that shows a value, unless a condition holds.
+func expect(holds bool, value any) error {
+	if holds {
+		return nil
+	}
+	return fmt.Errorf("got %+v", value)
+}
+
+// awaitOutput repeats a command until it prints some words.
+func (s *site) awaitOutput(words, command string, env ...string) {
+	s.t.Helper()
+	s.await(command+" prints "+words, func(context.Context) error {
+		out, _ := s.try(command, env...) // a status with a warning fails
+		return expect(strings.Contains(out, words), out)
+	})
+}
+
+func gatewayAt(address string, k keys) load.Gateway {
+	return load.Gateway{Address: address, AccessKey: k.access, SecretKey: k.secret, Transport: &http.Transport{MaxIdleConnsPerHost: 8, ResponseHeaderTimeout: patience}}
+}
+
+func (s *site) reader(k keys) copies.Reader { return copies.Reader{Gateway: gatewayAt(s.S3, k)} }
+
+// facts returns all that the root of an account sees.
+func (s *site) facts(k keys) copies.Facts {
+	s.t.Helper()
+	f, err := s.reader(k).All(s.t.Context())
+	require.NoError(s.t, err)
+	return f
+}
+
+// requireCopyOf waits only for the claim of a standby, which must then equal its source.
+func (s *site) requireCopyOf(source *site) {
+	s.t.Helper()
+	s.awaitCopy()
+	require.NoError(s.t, source.facts(source.admin()).Diff(s.facts(source.admin())))
 }
 
 func (s *site) admin() keys { return keys{s.AccessKey, s.SecretKey} }
@@ -164,13 +230,14 @@ func (s *site) kept(flags string) (page adminapi.KeptPage) {
 // client is an S3 client that does not retry.
 type client struct {
 	*minio.Client
-	t *testing.T
+	t      *testing.T
+	reader copies.Reader
 }
 
 func (s *site) client(k keys) client {
 	c, err := minio.New(s.S3, &minio.Options{Creds: credentials.NewStaticV4(k.access, k.secret, ""), Region: "us-east-1", MaxRetries: 1})
 	require.NoError(s.t, err)
-	return client{c, s.t}
+	return client{Client: c, t: s.t, reader: s.reader(k)}
 }
 
 func random(size int) string {
@@ -229,38 +296,12 @@ func (c client) versions(bucket string) (all []minio.ObjectInfo) {
 	return all
 }
 
-// describe returns a line for each bucket and version, with all that a client can see of it.
-func (c client) describe() (lines []string) {
+// describe returns all that a client can see of its buckets and their versions.
+func (c client) describe() copies.Facts {
 	c.t.Helper()
-	ctx := c.t.Context()
-	buckets, err := c.ListBuckets(ctx)
+	f, err := c.reader.Buckets(c.t.Context())
 	require.NoError(c.t, err)
-	for _, b := range buckets {
-		versioning, err := c.GetBucketVersioning(ctx, b.Name)
-		require.NoError(c.t, err)
-		policy, err := c.GetBucketPolicy(ctx, b.Name)
-		require.NoError(c.t, err)
-		rules, _ := c.GetBucketLifecycle(ctx, b.Name) // an error stands for none
-		tags, _ := c.GetBucketTagging(ctx, b.Name)
-		ruleText, err := json.Marshal(rules)
-		require.NoError(c.t, err)
-		lines = append(lines, fmt.Sprint(b.Name, " ", b.CreationDate, versioning.Status, policy, string(ruleText), tags))
-		for _, v := range c.versions(b.Name) {
-			lines = append(lines, fmt.Sprint(b.Name, "/", v.Key, " ", v.VersionID, v.IsLatest, v.LastModified, v.ETag, c.content(b.Name, v)))
-		}
-	}
-	return lines
-}
-
-func (c client) content(bucket string, v minio.ObjectInfo) string {
-	if v.IsDeleteMarker {
-		return " marker"
-	}
-	body, err := c.tryGet(bucket, v.Key, v.VersionID)
-	require.NoError(c.t, err)
-	tags, err := c.GetObjectTagging(c.t.Context(), bucket, v.Key, minio.GetObjectTaggingOptions{VersionID: v.VersionID})
-	require.NoError(c.t, err)
-	return fmt.Sprintf(" %x %s", sha256.Sum256([]byte(body)), tags)
+	return f
 }
 
 func requireCode(t *testing.T, code string, err error) {
