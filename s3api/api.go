@@ -37,6 +37,7 @@ type API struct {
 	endpoints endpointList
 	rules     ruleCache
 	cors      corsCache
+	websites  *websiteCache
 	// caches has the function that drops a bucket from the cache of a setting.
 	caches map[*bucketsetting.Setting]func(bucket string)
 }
@@ -52,7 +53,10 @@ func New(cfg Config) (*API, error) {
 		turns: newDocumentTurns(edge.Processors())}
 	a.rules.backend, a.rules.now, a.rules.turn = cfg.Backend, cfg.Clock, a.turns.Turn
 	a.cors = newCORSCache(cfg, a.turns.Turn)
-	a.caches = map[*bucketsetting.Setting]func(string){bucketsetting.Lifecycle: a.rules.forget, bucketsetting.CORS: a.cors.Forget}
+	a.websites = newWebsiteCache(cfg, a.turns.Turn)
+	a.caches = map[*bucketsetting.Setting]func(string){
+		bucketsetting.Lifecycle: a.rules.forget, bucketsetting.CORS: a.cors.Forget, bucketsetting.Website: a.websites.Forget,
+	}
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }
 	a.documents.New = func() any { return new([]byte) }
 	a.ops = a.operations()

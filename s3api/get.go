@@ -127,6 +127,9 @@ func (a *API) describe(ctx context.Context, req *edge.Request, info *objects.Inf
 	if err := requireCustomerKey(ctx, info.Meta.Encryption); err != nil {
 		return nil, span{}, backendError(req, err)
 	}
+	if to := info.Meta.Headers.WebsiteRedirect; to != "" && req.IsVisit() {
+		return redirect(301, to), span{}, nil
+	}
 	notModified, err := checkRead(req, info)
 	if err != nil {
 		return nil, span{}, err

@@ -40,7 +40,7 @@ func TestFailedListenLeavesNothingOnDisk(t *testing.T) {
 				require.Contains(t, stderr, want)
 			}
 			require.Contains(t, stderr, "address already in use\n")
-			require.Contains(t, stderr, "\nstop the process that uses the address, or choose another one with --s3, --admin, --console-address or --listen; ")
+			require.Contains(t, stderr, "\nstop the process that uses the address, or choose another one with --s3, --admin, --console-address, --website-address or --listen; ")
 			require.NoDirExists(t, filepath.Join(root, "new"))
 			left, err := os.ReadDir(empty)
 			require.NoError(t, err)

@@ -74,7 +74,7 @@ settings:
   # A stopping pod gets requests until all proxies have learned of it.
   drain-delay: 5s
 
-# A secret of type kubernetes.io/tls. With it, S3, console and admin listener use HTTPS.
+# A secret of type kubernetes.io/tls. With it, S3, websites, console and admin listener use HTTPS.
 tls:
   existingSecret: ""
 
@@ -93,6 +93,7 @@ service:
   type: ClusterIP
   port: 9000
   consolePort: 9001
+  websitePort: 8080
   annotations: {}
 
 # The ingress for S3.
@@ -111,6 +112,19 @@ console:
     className: ""
     tlsSecret: ""
     annotations: {}
+
+# Serves buckets as websites. See docs/websites.md.
+website:
+  enabled: false
+  ingress:
+    enabled: false
+    # A site is BUCKET.HOST, so the ingress and its certificate are for *.HOST.
+    host: ""
+    className: ""
+    tlsSecret: ""
+    annotations: {}
+  # Further hosts of the ingress. Each is the name of a bucket.
+  customDomains: []
 
 # Needs the Prometheus operator.
 serviceMonitor:

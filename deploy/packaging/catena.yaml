@@ -12,6 +12,10 @@ dirs: [/var/lib/catena/data]
 # tls-cert: /etc/catena/s3.crt
 # tls-key: /etc/catena/s3.key
 
+# Serve buckets as websites, at BUCKET.sites.example.net.
+# website-address: ":8080"
+# website-domain: sites.example.net
+
 # Encrypt all new objects. Without a key file or Vault, the KMS root key is on the data disks.
 # `openssl rand -base64 32` creates a key. The user catena must be able to read it. Keep a copy: no backup has it.
 # encrypt-all: true

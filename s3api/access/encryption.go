@@ -61,7 +61,7 @@ func (p *Permit) checkDecryption(ctx context.Context, r *resource, e objects.Enc
 		return nil
 	}
 	decrypts := r == p.source || op == route.GetObject || op == route.GetObjectAttributes ||
-		op == route.HeadObject && p.req.Header.Has("x-amz-checksum-mode")
+		op == route.HeadObject && (p.req.Header.Has("x-amz-checksum-mode") || p.req.IsVisit()) // a website answers HEAD like GET
 	if !decrypts {
 		return nil
 	}

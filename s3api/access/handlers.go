@@ -162,6 +162,9 @@ func (p *Permit) Conceal(ctx context.Context, err error) error {
 	if !errors.As(err, &missing) || !isMissingObject(missing) {
 		return err
 	}
+	if p.isAllowed && p.req.IsVisit() { // a website needs a true 404, but nothing about a deleted version
+		return s3err.New(s3err.NoSuchKey)
+	}
 	for _, c := range p.checks {
 		if c.on.name == missing.Bucket && c.on.key == missing.Key && !p.mayList(ctx, c.on) {
 			p.outcome = outcome{c, policy.Decision{Reason: "the object is missing, and s3:ListBucket is not allowed"}}

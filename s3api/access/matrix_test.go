@@ -95,7 +95,10 @@ var entries = map[route.Operation]entry{
 	route.GetBucketCors:         {"s3:GetBucketCORS", "404 NoSuchCORSConfiguration", ""},
 	route.PutBucketCors: {"s3:PutBucketCORS", "200",
 		"<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"},
-	route.DeleteBucketCors: {"s3:PutBucketCORS", "204", ""},
+	route.PutBucketWebsite: {"s3:PutBucketWebsite", "200",
+		"<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>"},
+	route.DeleteBucketWebsite: {"s3:DeleteBucketWebsite", "204", ""},
+	route.DeleteBucketCors:    {"s3:PutBucketCORS", "204", ""},
 
 	route.GetBucketEncryption:                {"s3:GetEncryptionConfiguration", "404 ServerSideEncryptionConfigurationNotFoundError", ""},
 	route.PutBucketEncryption:                {"s3:PutEncryptionConfiguration", "200", defaultEncryption("AES256", "")},

@@ -11,6 +11,8 @@ type Entry struct {
 	Time      time.Time `json:"time"`
 	RequestID string    `json:"request_id"`
 	Remote    string    `json:"remote,omitempty"`
+	// Via is `console` or `website` if the client has not used the S3 listener.
+	Via string `json:"via,omitempty"`
 	// Principal is an ARN, Anonymous or Unknown.
 	Principal string `json:"principal"`
 	Credential
@@ -33,6 +35,18 @@ type Entry struct {
 	// Aborted is the reason why the client did not get the whole response. AbortError is the S3 error code if the server failed.
 	Aborted    string `json:"aborted,omitempty"`
 	AbortError string `json:"abort_error,omitempty"`
+}
+
+// The values of Entry.Via.
+const (
+	ViaConsole = "console"
+	ViaWebsite = "website"
+)
+
+// IsExpected reports whether a status of 400 or more is no error. The console asks whether settings and objects exist, and these
+// are its answers.
+func IsExpected(via string, status int) bool {
+	return via == ViaConsole && (status == 404 || status == 412)
 }
 
 // Credential describes the key that a request named. The request may have been refused.

@@ -55,3 +55,11 @@ func recodeCORS(r io.Reader) ([]byte, error) {
 	}
 	return doc, nil
 }
+
+func recodeWebsite(r io.Reader) ([]byte, error) {
+	doc, err := recode(s3xml.DecodeWebsite)(r)
+	if len(doc) > 128<<10 {
+		return nil, s3err.NewMessage(s3err.MaxMessageLengthExceeded, "A website configuration can have at most 128 KiB.")
+	}
+	return doc, err
+}

@@ -1,6 +1,7 @@
 package bucketsetting
 
 import (
+	"catena/chain"
 	"catena/chain/lifecycle"
 	"catena/s3api/cors"
 	"catena/s3api/s3err"
@@ -9,8 +10,8 @@ import (
 
 // All has every setting, each after those that it needs. It and its rows are read-only.
 var All = []*Setting{
-	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL, Notifications, Replication,
-	website, logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
+	Versioning, ObjectLock, Encryption, Lifecycle, CORS, Tags, AccessBlock, Ownership, Policy, ACL, Notifications, Replication, Website,
+	logging, acceleration, requesterPays, inventory, analytics, metrics, tiering,
 }
 
 // The settings that Catena has.
@@ -72,14 +73,15 @@ var (
 		Name: "replication", Query: "replication", Root: "Replication", NotSet: s3err.ReplicationConfigurationNotFoundError,
 		GetAction: "s3:GetReplicationConfiguration", PutAction: "s3:PutReplicationConfiguration", IsAtMinIO: true,
 	}
+	Website = &Setting{
+		Name: "website", Query: "website", Root: "Website", NotSet: s3err.NoSuchWebsiteConfiguration,
+		GetAction: "s3:GetBucketWebsite", PutAction: "s3:PutBucketWebsite", deleteAction: "s3:DeleteBucketWebsite",
+		Stored: "website", Recode: recodeWebsite, feature: chain.FeatureWebsites,
+	}
 )
 
 // The settings that Catena lacks. A migration lists those that its source uses.
 var (
-	website = &Setting{
-		Name: "website", Query: "website", Root: "Website", NotSet: s3err.NoSuchWebsiteConfiguration,
-		GetAction: "s3:GetBucketWebsite", PutAction: "s3:PutBucketWebsite", deleteAction: "s3:DeleteBucketWebsite",
-	}
 	logging = &Setting{
 		Name: "access logging", Query: "logging", Root: "Logging", Default: s3xml.AppendEmpty(nil, "BucketLoggingStatus"),
 		GetAction: "s3:GetBucketLogging",

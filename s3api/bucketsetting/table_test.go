@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/s3api/policy"
 	"catena/s3api/route"
 )
@@ -33,4 +34,10 @@ func TestASettingWithoutDeleteIsRemovedByItsDefault(t *testing.T) {
 	method, body := Notifications.Request(nil)
 	require.Equal(t, route.PutBucketNotificationConfiguration, Notifications.Op(method))
 	require.Contains(t, string(body), "<NotificationConfiguration")
+}
+
+func TestAWebsiteWaitsForTheUpgrade(t *testing.T) {
+	put, err := Website.Encode(strings.NewReader("<WebsiteConfiguration><IndexDocument><Suffix>a</Suffix></IndexDocument></WebsiteConfiguration>"))
+	require.NoError(t, err)
+	require.EqualValues(t, chain.FeatureWebsites, put.NeedsFeature)
 }

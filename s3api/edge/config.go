@@ -213,6 +213,8 @@ type Event struct {
 	Abort Abort
 	// AbortCode is the S3 error code of an AbortServer.
 	AbortCode string
+	// Via is like that of audit.Entry.
+	Via string
 }
 
 type noObserver struct{}

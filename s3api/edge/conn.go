@@ -35,6 +35,7 @@ type conn struct {
 	srv    *Server
 	isTLS  bool
 	remote net.Addr
+	sites  *Websites // nil for S3
 
 	// first receives the first bytes of a request, so that an idle connection needs no buffer. Most
 	// heads fit, which saves a second system call.

@@ -185,10 +185,10 @@ func TestHTTP10(t *testing.T) {
 func TestNotImplementedRequiresAValidSignature(t *testing.T) {
 	addr, _ := start(t, Config{})
 	c := dial(t, addr)
-	resp, body := c.do(t, "PUT", signed("PUT", addr, "/bkt?website=", "{}"))
+	resp, body := c.do(t, "PUT", signed("PUT", addr, "/bkt?logging=", "{}"))
 	require.Equal(t, 501, resp.StatusCode)
 	require.Contains(t, body, "<Code>NotImplemented</Code>")
-	resp, _ = c.do(t, "PUT", signed("PUT", addr, "/bkt?website=", "{}", "x-amz-acl: private"))
+	resp, _ = c.do(t, "PUT", signed("PUT", addr, "/bkt?logging=", "{}", "x-amz-acl: private"))
 	require.Equal(t, 403, resp.StatusCode)
 	resp, _ = c.do(t, "GET", signed("GET", addr, "/bkt/k", "abc"))
 	require.Equal(t, 400, resp.StatusCode, "UnexpectedContent")

@@ -143,6 +143,9 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if ex.probe != nil {
 		return ex.answerProbe()
 	}
+	if ex.isVisit() {
+		return ex.visit()
+	}
 	if err := ex.arrive(); err != nil {
 		return nil, err
 	}
@@ -153,6 +156,11 @@ func (ex *exchange) run() (resp *Response, err error) {
 	if ex.route.Op == route.OptionsPreflight {
 		return ex.preflight()
 	}
+	return ex.execute(res)
+}
+
+// execute authorizes an authenticated request, and calls the handler.
+func (ex *exchange) execute(res *sigv4.Result) (*Response, error) {
 	if !res.Principal.Anonymous {
 		ex.c.authenticated = true
 	}
@@ -413,7 +421,7 @@ func (ex *exchange) end() {
 	}
 	ev := Event{
 		RequestID: ex.id, Status: ex.status, Code: ex.code, Sent: ex.sent, Abort: ex.abort.reason, AbortCode: string(ex.abort.code),
-		FirstByte: ex.firstByte, Total: time.Since(ex.start) - ex.idle, Stages: ex.stages,
+		FirstByte: ex.firstByte, Total: time.Since(ex.start) - ex.idle, Stages: ex.stages, Via: ex.via(),
 	}
 	if ex.isEndless {
 		ev.Total = ev.FirstByte

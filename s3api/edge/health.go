@@ -59,7 +59,7 @@ func newProbes(h *Health) map[string]*healthCheck {
 
 // probeOf returns the check that the request asks for, or nil if it is an S3 request.
 func (ex *exchange) probeOf() *healthCheck {
-	if ex.c.headErr != nil || ex.h.Method != "GET" && ex.h.Method != "HEAD" {
+	if ex.c.headErr != nil || ex.isVisit() || ex.h.Method != "GET" && ex.h.Method != "HEAD" {
 		return nil
 	}
 	path, query, _ := strings.Cut(ex.h.Target, "?")

@@ -25,7 +25,8 @@ const (
 // listener wraps all connections and limits their number.
 type listener struct {
 	net.Listener
-	srv *Server
+	srv   *Server
+	sites *Websites // nil for S3
 }
 
 // Accept returns the next admitted connection. It returns an error only when the listener is
@@ -37,6 +38,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err == nil {
 			wait = minAcceptWait
 			if c := l.srv.admit(raw); c != nil {
+				c.(*conn).sites = l.sites
 				return c, nil
 			}
 			continue

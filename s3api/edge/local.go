@@ -39,7 +39,7 @@ func (s *Server) ClientOf(r *http.Request) (Client, error) {
 }
 
 // Dial returns a connection to the Server within this process. Its requests need signatures like any others.
-// Policies, limits and logs treat them as coming from the client.
+// Policies, limits and logs treat them as coming from the client, through the console.
 func (s *Server) Dial(from Client) net.Conn {
 	ours, theirs := net.Pipe()
 	go func() {

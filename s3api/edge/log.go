@@ -81,7 +81,7 @@ func (ex *exchange) audit(ev Event) {
 	e := &audit.Entry{
 		Time: ex.start.UTC(), RequestID: ex.id, Principal: audit.Unknown, Operation: ev.Op.String(), Verdict: audit.Verdict{Decision: audit.NoDecision},
 		Credential: ex.auditCredential(), Status: ev.Status, Error: ev.Code, Received: ev.Received, Sent: ev.Sent,
-		Aborted: string(ev.Abort), AbortError: ev.AbortCode,
+		Aborted: string(ev.Abort), AbortError: ev.AbortCode, Via: ev.Via,
 	}
 	if ex.peer.ip.IsValid() {
 		e.Remote = ex.peer.ip.String()
@@ -99,6 +99,17 @@ func (ex *exchange) audit(ev Event) {
 		tracer.Trace(e, ev)
 	}
 	ex.srv.cfg.Audit.Add(e)
+}
+
+// via returns how the request has arrived. It follows from the connection, so no client can choose it.
+func (ex *exchange) via() string {
+	if _, isLocal := ex.c.raw.(*localConn); isLocal {
+		return audit.ViaConsole
+	}
+	if ex.isVisit() {
+		return audit.ViaWebsite
+	}
+	return ""
 }
 
 // auditCredential describes the request's key for the audit log.

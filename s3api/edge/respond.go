@@ -33,6 +33,8 @@ func (ex *exchange) errorResponse(err error) *Response {
 	ex.code, ex.err = string(e.Code), err
 	resp := &Response{Status: e.Status, Close: e.Close}
 	switch {
+	case ex.isVisit():
+		setErrorPage(resp, e, ex.id)
 	case ex.isJSONCall():
 		setJSONError(resp, e, ex.id)
 	case e.Status != http.StatusNotModified && e.Status != http.StatusNoContent:
@@ -114,6 +116,9 @@ func (ex *exchange) setHeader(out *fasthttp.ResponseHeader, resp *Response) {
 
 // hidesStages reports whether access was refused, or is undecided. The stages would then show whether the bucket or object exists.
 func (ex *exchange) hidesStages() bool {
+	if ex.isVisit() { // it looks up more than its Permit covers
+		return true
+	}
 	if ex.req == nil || ex.req.Permit == nil { // nothing was looked up
 		return false
 	}

@@ -129,12 +129,15 @@ func (s *Server) newFastHTTP() *fasthttp.Server {
 // Serve serves connections from ln until ln is closed or Shutdown is called, and then returns
 // nil. It may be called for several listeners at once.
 func (s *Server) Serve(ln net.Listener) error {
+	return s.serveListener(&listener{Listener: ln, srv: s})
+}
+
+func (s *Server) serveListener(l *listener) error {
 	s.mu.Lock()
 	if s.stopping.Load() {
 		s.mu.Unlock()
-		return ln.Close()
+		return l.Close()
 	}
-	l := &listener{ln, s}
 	s.listeners[l] = struct{}{}
 	s.mu.Unlock()
 	err := s.fast.Serve(l)

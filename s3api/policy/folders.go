@@ -23,6 +23,34 @@ func (p *Policy) Folders(values Context) (folders []string) {
 	return folders
 }
 
+// SampleBuckets returns a bucket name for each resource of the Allow statements, with a letter in place of each wildcard.
+// Like those of Folders, the results are hints.
+func (p *Policy) SampleBuckets(values Context) (names []string) {
+	for _, st := range p.statements {
+		for _, resource := range st.resources.patterns {
+			name, isS3 := strings.CutPrefix(resource.sample(values), bucketARNPrefix)
+			if isS3 && !st.deny && !strings.Contains(name, "/") {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+func (p *pattern) sample(values Context) (text string) {
+	for _, t := range p.tokens {
+		switch t.kind {
+		case literalToken:
+			text += t.text
+		case variableToken:
+			text += strings.Join(values.Values(t.ref.key), "")
+		default:
+			text += "x"
+		}
+	}
+	return text
+}
+
 // knownPrefix is like fixedPrefix, but continues through variables that have one value.
 func (p *pattern) knownPrefix(values Context) (prefix string, complete bool) {
 	for _, t := range p.tokens {

@@ -171,6 +171,8 @@ func (op Operation) Support() Support {
 		return Implemented
 	case GetBucketNotificationConfiguration, PutBucketNotificationConfiguration, GetBucketReplication, PutBucketReplication, DeleteBucketReplication:
 		return Implemented
+	case GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite:
+		return Implemented
 	}
 	switch {
 	case op == None || op >= firstUnimplemented:

@@ -283,9 +283,9 @@ func TestEveryOperationHasANameAndASupport(t *testing.T) {
 	}
 	require.Equal(t, Implemented, GetObjectAttributes.Support())
 	require.Equal(t, Implemented, ListBuckets.Support())
-	require.Equal(t, NotSet, GetBucketWebsite.Support())
+	require.Equal(t, NotSet, GetBucketLogging.Support())
 	require.Equal(t, Implemented, ListObjectVersions.Support())
-	require.Equal(t, Unimplemented, PutBucketWebsite.Support())
+	require.Equal(t, Unimplemented, PutBucketLogging.Support())
 	require.Equal(t, Unimplemented, UpdateObjectEncryption.Support())
 }
 

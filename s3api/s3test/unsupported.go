@@ -47,10 +47,10 @@ func testUnimplemented(t *testing.T, s *suite) {
 	b := s.bucket(t)
 	s.put(t, b, "k", "stays")
 	body := []byte("<Configuration/>")
-	for _, sub := range []string{"website", "logging", "accelerate", "requestPayment"} {
+	for _, sub := range []string{"logging", "accelerate", "requestPayment"} {
 		s.fails(t, call{method: "PUT", bucket: b, query: sub, body: body}, 501, "NotImplemented")
 	}
-	s.fails(t, call{method: "DELETE", bucket: b, query: "website"}, 501, "NotImplemented")
+	s.fails(t, call{method: "DELETE", bucket: b, query: "metrics&id=1"}, 501, "NotImplemented")
 	s.fails(t, call{method: "PUT", bucket: b, key: "k", query: "acl", body: body}, 400, "MalformedACLError")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "restore", body: body}, 501, "NotImplemented")
 	s.fails(t, call{method: "POST", bucket: b, key: "k", query: "select&select-type=2", body: body}, 501, "NotImplemented")

@@ -21,7 +21,7 @@ var decoders = map[string]func(string) (any, error){
 	"PublicAccessBlockConfiguration": untyped(DecodePublicAccessBlock), "OwnershipControls": untyped(DecodeOwnershipControls),
 	"CORSConfiguration": untyped(DecodeCORS), "LifecycleConfiguration": untyped(DecodeLifecycle),
 	"VersioningConfiguration": untyped(DecodeVersioningConfiguration), "ObjectLockConfiguration": untyped(DecodeObjectLockConfiguration),
-	"Retention": untyped(DecodeRetention), "LegalHold": untyped(DecodeLegalHold),
+	"WebsiteConfiguration": untyped(DecodeWebsite), "Retention": untyped(DecodeRetention), "LegalHold": untyped(DecodeLegalHold),
 	"Tagging": untyped(DecodeTagging), "TagResourceRequest": untyped(DecodeTagResource), "ServerSideEncryptionConfiguration": untyped(DecodeBucketEncryption),
 }
 
@@ -51,6 +51,7 @@ var samples = map[string]string{
 	"VersioningConfiguration":        enabled,
 	"ObjectLockConfiguration":        el("ObjectLockEnabled", "Enabled"),
 	"Retention":                      el("Mode", "GOVERNANCE") + el("RetainUntilDate", "2030-01-01T00:00:00Z"),
+	"WebsiteConfiguration":           indexDocument,
 	"LegalHold":                      el("Status", "ON"),
 	"Tagging":                        el("TagSet", oneTag),
 	"TagResourceRequest":             el("Tags", oneTag),

@@ -30,10 +30,15 @@ func (g *gateway) consoleAreas() []web.Area {
 type consoleHandler struct {
 	started atomic.Pointer[web.Console]
 	keys    *keyring.Ring
+	sites   siteHosts
 }
 
 // ServeHTTP implements http.Handler.
 func (h *consoleHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h.sites.claims(r) {
+		http.Error(w, "This host name belongs to websites. Open the console under another one, or name it in --console-url.", http.StatusMisdirectedRequest)
+		return
+	}
 	if c := h.started.Load(); c != nil && h.keys.Err() == nil {
 		c.ServeHTTP(w, r)
 		return
@@ -48,7 +53,7 @@ func addConsole(cfg *serverConfig) http.Handler {
 	if !cfg.Config.Console || !cfg.Config.Roles.HasAny(chain.RoleGateway) {
 		return nil
 	}
-	cfg.Console = &consoleHandler{keys: cfg.Keys}
+	cfg.Console = &consoleHandler{keys: cfg.Keys, sites: newSiteHosts(cfg.Config)}
 	if addr := cfg.Config.ConsoleAddress; addr != "" {
 		s := listener.NewConsole(listener.Config{Addr: addr, TLS: cfg.TLS, Log: cfg.Log, Console: cfg.Console})
 		cfg.Group.Add(rungroup.Part{Name: "console", Start: func(context.Context) error { return s.Start(cfg.Group.Fail) }, Stop: s.Stop})

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -111,10 +112,10 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	}
 	g.runDirectory(directory)
 	g.runStandby(sites)
-	return g.listen()
+	return g.listen(api)
 }
 
-func (g *gateway) listen() error {
+func (g *gateway) listen(api *s3api.API) error {
 	for _, addr := range g.srv.Config.S3 {
 		ln, err := listenS3(addr)
 		if err != nil {
@@ -122,6 +123,10 @@ func (g *gateway) listen() error {
 			return fmt.Errorf("S3 listener %s: %w", addr, err)
 		}
 		g.lns = append(g.lns, ln)
+	}
+	if err := g.startWebsites(api); err != nil {
+		g.close()
+		return err
 	}
 	g.stopProvisioning = g.startProvisioning()
 	for _, ln := range g.lns {
@@ -154,20 +159,30 @@ func (g *gateway) addBackendMetrics() error {
 	)
 }
 
+// tlsConfig returns nil without TLS. The gateway speaks only HTTP/1.1. The admin listener uses the same configuration
+// and also offers HTTP/2.
+func (g *gateway) tlsConfig() *tls.Config {
+	t := g.srv.TLS.Clone()
+	if t != nil {
+		t.NextProtos = []string{"http/1.1"}
+	}
+	return t
+}
+
 func (g *gateway) serve(ln net.Listener) {
 	serve := g.http.Serve
-	if g.srv.TLS != nil {
-		// The gateway speaks only HTTP/1.1. The admin listener uses the same configuration
-		// and also offers HTTP/2.
-		t := g.srv.TLS.Clone()
-		t.NextProtos = []string{"http/1.1"}
+	if t := g.tlsConfig(); t != nil {
 		serve = func(ln net.Listener) error { return g.http.ServeTLS(ln, t) }
 	}
-	go func() {
-		if err := serve(ln); err != nil && !errors.Is(err, net.ErrClosed) {
-			g.srv.Group.Fail(fmt.Errorf("S3 listener %s: %w", ln.Addr(), err))
-		}
-	}()
+	go g.runListener("S3", ln, serve)
+}
+
+// runListener ends the server if a listener fails.
+func (g *gateway) runListener(name string, ln net.Listener, serve func(net.Listener) error) {
+	err := serve(ln)
+	if err != nil && !errors.Is(err, net.ErrClosed) {
+		g.srv.Group.Fail(fmt.Errorf("%s listener %s: %w", name, ln.Addr(), err))
+	}
 }
 
 // close closes the listeners after a failed start.

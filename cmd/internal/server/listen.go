@@ -33,6 +33,9 @@ func checkAddresses(c config.Config) error {
 		for _, addr := range c.S3 {
 			lns = append(lns, try("S3 listener", addr))
 		}
+		if c.Website.Address != "" {
+			lns = append(lns, try("website listener", c.Website.Address))
+		}
 		if c.ConsoleAddress != "" {
 			lns = append(lns, try("console listener", c.ConsoleAddress))
 		}
@@ -44,7 +47,7 @@ func checkAddresses(c config.Config) error {
 	}
 	err := errors.Join(errs...)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		err = fmt.Errorf("%w\nstop the process that uses the address, or choose another one with --s3, --admin, --console-address or --listen; a killed server keeps its addresses while one of its disks hangs: "+
+		err = fmt.Errorf("%w\nstop the process that uses the address, or choose another one with --s3, --admin, --console-address, --website-address or --listen; a killed server keeps its addresses while one of its disks hangs: "+
 			"detach that disk, or reboot", err)
 	}
 	return err

@@ -292,6 +292,9 @@ func certHosts(c config.Config) (hosts []string) {
 	for _, d := range c.Domains {
 		hosts = append(hosts, d, "*."+d)
 	}
+	for _, d := range c.Website.AllDomains() {
+		hosts = append(hosts, "*."+d)
+	}
 	return hosts
 }
 

@@ -43,7 +43,7 @@ labels:
 {{/* The server's settings file. Commands in the pod read it too. */}}
 {{- define "catena.settings" -}}
 {{- $s := deepCopy (.Values.settings | default dict) -}}
-{{- range splitList " " "dirs state-dir s3 admin listen advertise host peers join console console-address provision tls-cert tls-key tls-self-signed access-key secret-key join-secret" -}}
+{{- range splitList " " "dirs state-dir s3 admin listen advertise host peers join console console-address website-address provision tls-cert tls-key tls-self-signed access-key secret-key join-secret" -}}
   {{- if or (hasKey $s .) (hasKey $s (print . "-file")) -}}
     {{- fail (printf "settings.%s: the chart sets this itself; see its values.yaml" .) -}}
   {{- end -}}
@@ -54,6 +54,13 @@ labels:
   {{- $_ := set $s "console-address" ":9001" -}}
   {{- if and .Values.console.ingress.enabled .Values.console.ingress.tlsSecret -}}
     {{- $s = merge $s (dict "console-url" (print "https://" .Values.console.ingress.host)) -}}
+  {{- end -}}
+{{- end -}}
+{{- if (.Values.website).enabled -}}
+  {{- $_ := set $s "website-address" ":9004" -}}
+  {{- $ingress := .Values.website.ingress | default dict -}}
+  {{- if $ingress.enabled -}}
+    {{- $s = merge $s (dict "website-url" (printf "http%s://%s" (ternary "" "s" (empty $ingress.tlsSecret)) $ingress.host)) -}}
   {{- end -}}
 {{- end -}}
 {{- if .Values.tls.existingSecret -}}

@@ -1,8 +1,16 @@
 {{- if and .Values.console.ingress.enabled (not .Values.console.enabled) }}
   {{- fail "console.ingress needs console.enabled" }}
 {{- end }}
-{{- range $port, $ingress := dict "s3" .Values.ingress "console" .Values.console.ingress }}
+{{- $sites := (.Values.website).ingress | default dict }}
+{{- if and $sites.enabled (not (.Values.website).enabled) }}
+  {{- fail "website.ingress needs website.enabled" }}
+{{- end }}
+{{- range $port, $ingress := dict "s3" .Values.ingress "console" .Values.console.ingress "website" $sites }}
 {{- if $ingress.enabled }}
+{{- $hosts := list (required (printf "the %s ingress needs a host" $port) $ingress.host) }}
+{{- if eq $port "website" }}
+  {{- $hosts = prepend ($.Values.website.customDomains | default list) (print "*." $ingress.host) }}
+{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -18,10 +26,11 @@ spec:
   {{- end }}
   {{- with $ingress.tlsSecret }}
   tls:
-    - {secretName: {{ . }}, hosts: [{{ $ingress.host | quote }}]}
+    - {secretName: {{ . }}, hosts: {{ toJson $hosts }}}
   {{- end }}
   rules:
-    - host: {{ required (printf "the %s ingress needs a host" $port) $ingress.host | quote }}
+    {{- range $hosts }}
+    - host: {{ quote . }}
       http:
         paths:
           - path: /
@@ -30,5 +39,6 @@ spec:
               service:
                 name: {{ include "catena.name" $ }}
                 port: {name: {{ $port }}}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -9,7 +9,7 @@ spec:
     matchLabels: {{- include "catena.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9000}, {port: 9001}]
+    - ports: [{port: 9000}, {port: 9001}{{ if (.Values.website).enabled }}, {port: 9004}{{ end }}]
     - ports: [{port: 9002}, {port: 9002, protocol: UDP}]
       from:
         - podSelector:

@@ -14,6 +14,9 @@ spec:
     {{- if .Values.console.enabled }}
     - {name: console, port: {{ .Values.service.consolePort }}, targetPort: console}
     {{- end }}
+    {{- if (.Values.website).enabled }}
+    - {name: website, port: {{ .Values.service.websitePort | default 8080 }}, targetPort: website}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -93,6 +93,9 @@ spec:
           ports:
             - {name: s3, containerPort: 9000}
             - {name: admin, containerPort: 9003}
+            {{- if ($v.website).enabled }}
+            - {name: website, containerPort: 9004}
+            {{- end }}
             {{- if $v.console.enabled }}
             - {name: console, containerPort: 9001}
             {{- end }}

@@ -146,3 +146,13 @@ func BenchmarkCounting(b *testing.B) {
 		o.RequestDone(edge.Event{Op: route.GetObject, FirstByte: time.Millisecond})
 	}
 }
+
+func TestTheConsolesQuestionsAreNoErrors(t *testing.T) {
+	var s Sample
+	s.count(&edge.Event{Via: audit.ViaConsole, Status: 404})
+	require.Zero(t, s.ClientErrors)
+	for _, ev := range []edge.Event{{Via: audit.ViaConsole, Status: 403}, {Via: audit.ViaWebsite, Status: 404}, {Status: 404}} {
+		s.count(&ev)
+	}
+	require.EqualValues(t, 3, s.ClientErrors)
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/s3api/audit"
 	"catena/s3api/edge"
 )
 
@@ -28,7 +29,7 @@ func (s *Sample) count(ev *edge.Event) {
 	switch {
 	case ev.Status >= 500 && ev.Status != http.StatusNotImplemented, ev.Abort == edge.AbortServer:
 		s.ServerErrors++
-	case ev.Status >= 400:
+	case ev.Status >= 400 && !audit.IsExpected(ev.Via, ev.Status):
 		s.ClientErrors++
 	}
 	s.Received += ev.Received

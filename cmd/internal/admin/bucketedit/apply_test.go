@@ -57,6 +57,7 @@ func TestASpecCanDeclareEveryStoredSetting(t *testing.T) {
 	require.NoError(t, err)
 	spec := bucketspec.Spec{
 		Name:      "site",
+		Website:   &bucketspec.Website{Index: "index.html"},
 		Lifecycle: []bucketspec.LifecycleRule{{ExpireDays: 7}},
 		CORS:      []bucketspec.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}}},
 	}

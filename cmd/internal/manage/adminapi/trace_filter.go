@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"catena/s3api/audit"
 )
 
 // TraceFilter selects requests. An empty field matches all.
@@ -40,6 +42,9 @@ func (f TraceFilter) Matches(r *TracedRequest) bool {
 }
 
 func (f TraceFilter) matchesStatus(r *TracedRequest) bool {
+	if f.Status == "errors" && audit.IsExpected(r.Via, r.Status) {
+		return false
+	}
 	if f.Status == "errors" {
 		return r.Status >= 400 || r.Error != "" || r.Aborted != "" || r.DeniedKeys > 0
 	}

@@ -43,6 +43,8 @@ func (r *TracedRequest) IsDenied() bool {
 // Problem returns why the request has failed, or "".
 func (r *TracedRequest) Problem() string {
 	switch {
+	case audit.IsExpected(r.Via, r.Status):
+		return ""
 	case r.IsDenied() && r.Statement > 0:
 		return fmt.Sprintf("%s for %s: %s (%s, statement %d)", r.Error, r.Action, r.Reason, r.Policy, r.Statement)
 	case r.IsDenied():

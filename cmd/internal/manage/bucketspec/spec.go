@@ -25,6 +25,8 @@ type Spec struct {
 	Lifecycle []LifecycleRule `json:"lifecycle,omitzero"`
 	CORS      []CORSRule      `json:"cors,omitzero"`
 	Events    []EventRule     `json:"events,omitzero"`
+	// Website replaces the whole setting.
+	Website *Website `json:"website,omitempty"`
 }
 
 // Result is the outcome of applying a spec.
@@ -48,6 +50,9 @@ func (s Spec) Documents() (all []Document) {
 	}
 	if s.CORS != nil {
 		all = append(all, Document{bucketsetting.CORS, s.mergeCORS})
+	}
+	if s.Website != nil {
+		all = append(all, Document{bucketsetting.Website, s.Website.replace})
 	}
 	return all
 }

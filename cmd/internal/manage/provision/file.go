@@ -90,6 +90,7 @@ func (d *decoder) bucket(n node) (b bucketspec.Spec) {
 		"encryption":  scalar(d, &b.Encryption, bucketspec.ParseEncryption),
 		"lifecycle":   list(d, &b.Lifecycle, d.lifecycleRule),
 		"cors":        list(d, &b.CORS, d.corsRule),
+		"website":     func(n node) { b.Website = d.website(n) },
 		"events":      list(d, &b.Events, d.eventRule),
 		"replication": list(d, &replications, d.replication),
 	}, "name")

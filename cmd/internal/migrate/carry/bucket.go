@@ -140,6 +140,9 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 		return r.Result, fmt.Errorf("carry the quota of %s: %w", name, err)
 	}
 	r.checkPublicKMS()
+	if r.source[bucketsetting.Website].normalize(bucketsetting.Website) != nil { // at Garage, the setting alone publishes the files
+		r.note("Bucket %s is a website. Here it needs --website-address, and serves only public files: see docs/websites.md.", name)
+	}
 	if r.source[bucketsetting.Encryption].normalize(bucketsetting.Encryption) != nil {
 		r.Notes = append(r.Notes, c.EncryptionNotes()...)
 	}

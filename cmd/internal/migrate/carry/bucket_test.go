@@ -36,6 +36,7 @@ var (
 		"object-lock": in("ObjectLockConfiguration", in("ObjectLockEnabled", "Enabled"), in("Rule/DefaultRetention", in("Mode", "GOVERNANCE"), in("Days", "77"))),
 		"lifecycle":   in("LifecycleConfiguration", rule("", in("Filter/Prefix", " a&amp;b "), expiry)),
 		"cors":        in("CORSConfiguration/CORSRule", in("AllowedMethod", "GET"), in("AllowedOrigin", "https://77.test")),
+		"website":     in("WebsiteConfiguration", in("IndexDocument/Suffix", "77.html"), in("RoutingRules/RoutingRule", in("Condition/KeyPrefixEquals", "a/"), in("Redirect/ReplaceKeyPrefixWith"))),
 		"tagging":     in("Tagging/TagSet", in("Tag", in("Key", "z"), in("Value", "77")), in("Tag", in("Key", "a"), in("Value"))),
 		"policy":      string(policyOf(`Allow s3:GetObject data/77 ,"Principal":"*"`)),
 		"acl":         in("AccessControlPolicy", in("Owner/ID", "me"), in("AccessControlList", grant(in("ID", "me")), everybody)),

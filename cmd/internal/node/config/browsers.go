@@ -44,6 +44,7 @@ func (c Config) checkURLs() (errs []error) {
 	}
 	check("console-url", c.ConsoleURL, "https://example.com/console", true)
 	check("s3-url", c.S3URL, "https://s3.example.com, without a path", false)
+	check("website-url", c.Website.URL, "https://sites.example.net, without a path", false)
 	for _, origin := range c.CORSOrigins {
 		if !originPattern.MatchString(origin) || strings.Count(origin, "*") > 1 {
 			errs = append(errs, input.Invalid("cors-origins", "%q is not an origin like https://app.example.com, without a path and with at most one *", origin))

@@ -33,6 +33,8 @@ type Config struct {
 	Console bool
 	// ConsoleURL and S3URL are the addresses that browsers and clients use, without a final slash. Both may be empty.
 	ConsoleURL, S3URL string
+	// Website configures the listener for websites.
+	Website Website
 	// CORSOrigins are the origins whose pages may use the buckets that have no CORS rules.
 	CORSOrigins []string
 	// Domains are host names below which a bucket is a host name, BUCKET.DOMAIN.
@@ -255,6 +257,9 @@ func settings() []setting {
 		{name: "masters", usage: "number of hosts that run a voter of the masters, 3 or 5; the largest number of any node applies", value: func(c *Config) value { return (*integer)(&c.Masters) }},
 		{name: "insecure-dev", usage: "for development: no TLS between nodes and no token; only on loopback addresses", value: func(c *Config) value { return (*boolean)(&c.InsecureDev) }},
 		{name: "confirm-reads", usage: "confirm each read with the other members of its chain instead of trusting a lease; for virtual machines that may be paused", value: func(c *Config) value { return (*boolean)(&c.ConfirmReads) }},
+		{name: "website-address", form: formListener, usage: "`address` of a listener that serves buckets as websites", value: func(c *Config) value { return (*text)(&c.Website.Address) }},
+		{name: "website-domain", form: formAddress, usage: "`host` name below which a website is BUCKET.HOST, besides " + LocalWebsiteDomain + "; separate several with commas", value: func(c *Config) value { return (*list)(&c.Website.Domains) }},
+		{name: "website-url", form: formURL, usage: "`URL` of a website domain behind a proxy, without a bucket, for the console's links; it needs no website-domain", value: func(c *Config) value { return (*text)(&c.Website.URL) }},
 		{name: "domain", form: formAddress, usage: "`host` name of the endpoint, for virtual-hosted buckets (BUCKET.HOST), besides localhost; separate several with commas", value: func(c *Config) value { return (*list)(&c.Domains) }},
 		{name: "region", usage: "`name` of the region to report; signatures for any region are accepted", value: func(c *Config) value { return (*text)(&c.Region) }},
 		{name: "trusted-proxies", usage: "`CIDR` of proxies whose X-Forwarded-* headers are trusted; separate several with commas", value: func(c *Config) value { return (*prefixes)(&c.TrustedProxies) }},

@@ -86,6 +86,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"audit-log": "/audit", "scrub-interval": "2m0s", "upload-expiry": "0s", "access-grace": "9s", "object-ownership": "ObjectWriter",
 		"max-requests": "10", "body-memory": "64MiB", "response-memory": "16MiB", "index-cache": "2MiB", "split-size": "3MiB", "split-rate": "11", "dirs": "/d",
 		"oidc-issuer": "https://id.example", "oidc-keys-url": "https://api.example/keys", "oidc-token-file": "/token", "oidc-ca": "/ca",
+		"website-address": "127.0.0.1:78", "website-domain": "sites.example", "website-url": "https://pages.example",
 		"console-address": "127.0.0.1:79", "console": "false", "console-url": "https://a.example/c", "s3-url": "https://s3.example", "cors-origins": "https://a.example",
 		"console-oidc-issuer": "https://id.example", "console-oidc-client-id": "c", "console-oidc-client-secret": "s", "console-oidc-client-secret-file": "s.txt",
 		"console-oidc-scopes": "groups", "console-oidc-name": "n", "minio-variables": "off", "provision": "/p.yaml",

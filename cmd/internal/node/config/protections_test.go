@@ -19,7 +19,7 @@ func TestEverySettingIsComparedOrMayDiffer(t *testing.T) {
 			join join-token join-token-file peers join-secret join-secret-file tls-key tls-self-signed minio-variables log-format log-level`,
 		"the cluster stores or checks them": `masters insecure-dev access-key secret-key access-key-file secret-key-file tablets data-chains coded
 			buckets provision ` + strings.Join(RootKeySettings(), " "),
-		"a difference only refuses requests": `domain region oidc-issuer oidc-token-file oidc-ca oidc-keys-url console-oidc-issuer
+		"a difference only refuses requests": `website-address website-domain website-url domain region oidc-issuer oidc-token-file oidc-ca oidc-keys-url console-oidc-issuer
 			console-oidc-client-id console-oidc-client-secret console-oidc-client-secret-file console-oidc-scopes console-oidc-name`,
 		"they tune performance": `drain-delay drain-timeout split-size split-rate body-timeout max-connections max-requests conversion-rate
 			body-memory response-memory index-cache`,

@@ -20,7 +20,7 @@ import (
 // problems returns all problems of the settings. Each begins with the name of a setting.
 func (c Config) problems() []error {
 	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkURLs(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.ConsoleOIDC.check(),
-		c.checkKMS(), c.checkNames(), c.checkBuckets(), c.checkNumbers())
+		c.Website.check(), c.checkKMS(), c.checkNames(), c.checkBuckets(), c.checkNumbers())
 }
 
 // CheckServer checks what only a daemon needs.
@@ -88,6 +88,9 @@ func (c Config) checkAddresses() (errs []error) {
 	if c.ConsoleAddress != "" {
 		check("console-address", c.ConsoleAddress)
 	}
+	if c.Website.Address != "" {
+		check("website-address", c.Website.Address)
+	}
 	if _, err := input.ParseAddress(c.Listen); c.Listen != "" && err != nil {
 		check("listen", c.Listen) // as it was written
 	} else if c.HasNetwork() {
@@ -148,16 +151,21 @@ func (c Config) checkIssuer() []error {
 
 var regionName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-func (c Config) checkNames() (errs []error) {
-	for i, d := range c.Domains {
+func checkDomains(setting, example string, domains []string) (errs []error) {
+	for i, d := range domains {
 		_, ipErr := netip.ParseAddr(d)
 		switch a, err := input.ParseAddress(d); {
 		case ipErr == nil || err != nil || a.Port != "" || strings.HasSuffix(d, "."):
-			errs = append(errs, input.Invalid("domain", "%q is not a host name like s3.example.com, without a port", d))
-		case slices.Contains(c.Domains[:i], d):
-			errs = append(errs, input.Invalid("domain", "%q is given twice", d))
+			errs = append(errs, input.Invalid(setting, "%q is not a host name like %s, without a port", d, example))
+		case slices.Contains(domains[:i], d):
+			errs = append(errs, input.Invalid(setting, "%q is given twice", d))
 		}
 	}
+	return errs
+}
+
+func (c Config) checkNames() []error {
+	errs := checkDomains("domain", "s3.example.com", c.Domains)
 	if !regionName.MatchString(c.Region) {
 		errs = append(errs, input.Invalid("region", "%q is not a region name (lower-case letters, digits and '-')", c.Region))
 	}

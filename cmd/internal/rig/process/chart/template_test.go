@@ -40,7 +40,7 @@ func helm(t *testing.T, args ...string) string {
 
 func TestTheServerAcceptsTheRenderedSettings(t *testing.T) {
 	needPrograms(t, "helm")
-	for _, values := range []string{"--set=mode=standalone", fullValues, "--set=console.enabled=false,tls.existingSecret=tls,persistence.enabled=false"} {
+	for _, values := range []string{"--set=mode=standalone", fullValues, websiteValues, "--set=console.enabled=false,tls.existingSecret=tls,persistence.enabled=false"} {
 		helm(t, "lint", "--strict", chartDir, anyImage, values)
 		var secret struct {
 			Files map[string]string `yaml:"stringData"`
@@ -52,7 +52,23 @@ func TestTheServerAcceptsTheRenderedSettings(t *testing.T) {
 		require.Empty(t, l.Warnings, values)
 		require.Contains(t, l.Domains, "s-catena.ns.svc", values)
 		require.Equal(t, l.Console, l.ConsoleAddress != "", values)
+		require.Equal(t, values == websiteValues, l.Website.Address != "", values)
 	}
+}
+
+const websiteValues = "--set=website.enabled=true,website.ingress.enabled=true,website.ingress.host=sites.test,website.ingress.tlsSecret=tls," +
+	"website.customDomains={www.test},networkPolicy.enabled=true"
+
+func TestWebsitesAreReachable(t *testing.T) {
+	needPrograms(t, "helm")
+	out := helm(t, "template", chartDir, anyImage, websiteValues)
+	for _, want := range []string{
+		"website-address: :9004", "website-url: https://sites.test", "{name: website, containerPort: 9004}", "{port: 9004}", "targetPort: website",
+		`host: "*.sites.test"`, `host: "www.test"`, `hosts: ["*.sites.test","www.test"]`,
+	} {
+		require.Contains(t, out, want)
+	}
+	require.NotContains(t, helm(t, "template", chartDir, anyImage, "--set=website=null"), "9004", "the values of an older release")
 }
 
 func TestTheSecretOfTheRootKeyIsMounted(t *testing.T) {

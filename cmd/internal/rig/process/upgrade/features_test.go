@@ -36,6 +36,7 @@ var features = []struct {
 	{chain.FeatureEncryption, (*writer).writeEncryptedLater},
 	{chain.FeatureEncryption, (*writer).writeProvisioned},
 	{chain.FeatureImport, (*writer).writeImports},
+	{chain.FeatureWebsites, (*writer).writeWebsite},
 }
 
 // writeFeatures uses all features of the cluster's level, except for those of the omitted levels.
@@ -91,6 +92,10 @@ func (w *writer) writeVersions() {
 func (w *writer) writeKeptVersions() {
 	w.set("/"+w.makeBucket("kept")+"?lifecycle", `<LifecycleConfiguration><Rule><ID>kept</ID><Status>Enabled</Status><NoncurrentVersionExpiration>
 		<NewerNoncurrentVersions>300</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`, ">300<")
+}
+
+func (w *writer) writeWebsite() {
+	w.set("/"+w.makeBucket("website")+"?website", "<WebsiteConfiguration><IndexDocument><Suffix>home.html</Suffix></IndexDocument></WebsiteConfiguration>", "home.html")
 }
 
 func (w *writer) writeLocks() {
