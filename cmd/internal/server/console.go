@@ -20,7 +20,11 @@ import (
 // consoleAreas returns the parts of the console, in the order of its navigation.
 func (g *gateway) consoleAreas() []web.Area {
 	return []web.Area{
-		buckets.Area(g.srv.Admin, g.srv.API.Usage), g.accessArea(), g.ssoArea(),
+		buckets.Area(buckets.Config{
+			API: g.srv.Admin, Usage: g.srv.API.Usage, Quota: g.srv.API.MeasureBucketQuota, Coding: g.srv.Coding,
+			WebsiteURL: g.srv.Config.WebsiteURL(), WebsiteHosts: g.srv.Config.WebsiteHosts(),
+		}),
+		g.accessArea(), g.ssoArea(),
 		objects.Area(),
 		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History}.Area(),
 	}

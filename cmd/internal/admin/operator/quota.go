@@ -184,3 +184,22 @@ func (a accessAdmin) measureQuota(ctx context.Context, q accountQuota) (quota.Si
 	}
 	return quota.Size{}, fmt.Errorf("%w; see `catena status`", err)
 }
+
+// MeasureBucketQuota returns the quota that applies to a bucket. Its Limit is 0 if there is none. Unlike Quotas, it measures no
+// other bucket and writes no audit entry, so that a page can show it to the bucket's users.
+func (o *Operator) MeasureBucketQuota(ctx context.Context, bucket string) (adminapi.Quota, error) {
+	a, err := o.accessAdmin()
+	if err != nil {
+		return adminapi.Quota{}, err
+	}
+	owner, err := a.ownerOf(ctx, bucket)
+	if err != nil {
+		return adminapi.Quota{}, err
+	}
+	all, err := a.listQuotas(ctx)
+	own := slices.DeleteFunc(all, func(q accountQuota) bool { return q.bucket != bucket || q.account.ID != owner })
+	if len(own) == 0 {
+		return adminapi.Quota{}, err
+	}
+	return a.describeQuotas(ctx, own, true)[0], nil
+}

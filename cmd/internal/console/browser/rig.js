@@ -20,7 +20,7 @@ export const server = await startServer({ disks: 3 });
 // The browser can reach only 127.0.0.1.
 export const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM,
-  args: ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu", "--disable-software-rasterizer"],
+  args: ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP *.web.localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu", "--disable-software-rasterizer"],
 });
 
 export async function shutDown() {

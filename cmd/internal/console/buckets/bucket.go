@@ -13,9 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
+	"catena/s3api/access"
 	"catena/s3api/bucketsetting"
+	"catena/s3api/policy"
 	"catena/s3api/route"
 )
 
@@ -23,8 +24,7 @@ import (
 type bucket struct {
 	*web.Request
 	Name string
-	// api has all rights. Use it through manager.
-	api *listener.API
+	cfg  *Config
 }
 
 func newBucket(r *web.Request, name string) (bucket, error) {
@@ -34,13 +34,13 @@ func newBucket(r *web.Request, name string) (bucket, error) {
 	return bucket{Request: r, Name: name}, nil
 }
 
-func (a area) inBucket(handle func(bucket) error) func(*web.Request) error {
+func (cfg *Config) inBucket(handle func(bucket) error) func(*web.Request) error {
 	return func(r *web.Request) error {
 		b, err := newBucket(r, r.FormValue("bucket"))
 		if err != nil {
 			return err
 		}
-		b.api = a.api
+		b.cfg = cfg
 		return handle(b)
 	}
 }
@@ -51,6 +51,13 @@ func invalid(format string, args ...any) error {
 
 // May reports whether the user's policies allow an action of S3 on the bucket.
 func (b bucket) May(action string) bool { return b.Allows("s3:"+action, b.Name) }
+
+// permits is like May for a request with a key or with conditions.
+func (b bucket) permits(s access.Simulation) bool {
+	s.Bucket = b.Name
+	d, err := b.DecideS3(s)
+	return err == nil && d.Effect == policy.Allow
+}
 
 func (b bucket) settingsURL() string { return web.URL("bucket", "bucket", b.Name) }
 
@@ -90,6 +97,9 @@ type setting[T any] struct {
 	bucket bucket
 	row    *bucketsetting.Setting
 }
+
+// IsShown reports whether the user may read the setting.
+func (s setting[T]) IsShown() bool { return !web.IsDenied(s.Err) }
 
 // MayChange reports whether the setting was read, and the user's policies allow storing it.
 func (s setting[T]) MayChange() bool {

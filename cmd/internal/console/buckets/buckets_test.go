@@ -50,6 +50,7 @@ func counted(b *consoletest.Browser, page string) string {
 var anyForm = []string{
 	"confirmed", "", "name", "other", "level", "read", "block", "acls", "status", "Enabled", "limit", "1GiB", "class", "replicated",
 	"days", "1", "origins", "*", "method", "GET", "at", "0s", "target", "arn:minio:sqs::jobs:queue", "event", "s3:ObjectCreated:*",
+	"index", "index.html", "folder", "www",
 }
 
 func TestEveryStoredSettingHasACard(t *testing.T) {
@@ -71,7 +72,7 @@ func TestEachActionNeedsItsPermission(t *testing.T) {
 	}
 	before := counted(root, "bucket?bucket=data")
 	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:ListBucket*","s3:ListAllMyBuckets","catena:ViewCluster"],"Resource":"*"}`))
-	for _, route := range buckets.Area(nil, nil).Routes {
+	for _, route := range buckets.Area(buckets.Config{}).Routes {
 		if page, ok := strings.CutPrefix(route.Pattern, "POST /"); ok && page != "bucket-open" {
 			if targets[page] == "" {
 				targets[page] = page + "?bucket=data"
@@ -181,6 +182,10 @@ func TestListHasPages(t *testing.T) {
 	first := root.Get("buckets")
 	require.Contains(t, first.Body, "bucket-49")
 	require.NotContains(t, first.Body, "bucket-50")
-	require.Equal(t, "objects?bucket=bucket-50", link(t, root.Get(link(t, first, "buckets?after=")), "objects?"))
+	require.NotContains(t, first.Body, "Previous page")
+	second := root.Get(link(t, first, "buckets?after="))
+	require.Equal(t, "objects?bucket=bucket-50", link(t, second, "objects?"))
+	require.Contains(t, second.Body, `href="buckets">Previous page`)
+	require.Equal(t, "objects?bucket=bucket-50", link(t, root.Get("buckets?search=T-5"), "objects?"))
 	require.Contains(t, root.Get("buckets?search=a+%3C%2F").Body, "No bucket found")
 }

@@ -13,6 +13,8 @@ func (b bucket) encryption() setting[s3xml.BucketEncryption] {
 	return read(b, bucketsetting.Encryption, s3xml.DecodeBucketEncryption)
 }
 
+func (b bucket) usesKMS() bool { return b.encryption().Value.Algorithm == "aws:kms" }
+
 // setEncryption keeps the parts of the setting that the form has no field for.
 func setEncryption(b bucket) error {
 	old := b.encryption()
@@ -49,8 +51,8 @@ func encryptExisting(b bucket) error {
 	} else if !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
 			Title: "Encrypt all objects in " + b.Name + "?", Action: "Start encrypting", Back: b.settingsURL(),
-			Text: "Each plain version is rewritten with the bucket's default, which becomes SSE-S3 if there is none. You will lose:",
-			Lost: []string{"The ability to read these objects without the KMS root key"},
+			Text:    "Objects and old versions are encrypted in the background, while clients use them as before. A bucket without a default gets SSE-S3.",
+			Effects: []string{"Keep a copy of the KMS root key. If it is lost, nobody can read these objects again."},
 		})
 	}
 	if _, err := adminapi.OpEncrypt.Call(b.Context(), api, in); err != nil {

@@ -65,7 +65,7 @@ func eventsForm(b bucket) error {
 		return err
 	}
 	// The user may send to these targets, and sees only their names and kinds.
-	open, err := adminapi.OpListTargets.Call(b.Context(), b.api.Direct(b.Caller()), adminapi.ListTargetsRequest{Bucket: b.Name})
+	open, err := adminapi.OpListTargets.Call(b.Context(), b.cfg.API.Direct(b.Caller()), adminapi.ListTargetsRequest{Bucket: b.Name})
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ type lifecyclePage struct {
 	Bucket, RuleID     string
 	Rule               lifecycle.Rule
 	Prefix, Transition string
-	Markers            bool
+	Markers, HasCode   bool
 	// Kept describes the parts of the rule that have no field.
 	Kept []string
 }
@@ -68,7 +68,7 @@ func lifecycleForm(b bucket) error {
 	if rules.Err != nil {
 		return rules.Err
 	}
-	p := lifecyclePage{Bucket: b.Name, RuleID: b.FormValue("rule"), Rule: lifecycle.Rule{Enabled: true}}
+	p := lifecyclePage{Bucket: b.Name, RuleID: b.FormValue("rule"), Rule: lifecycle.Rule{Enabled: true}, HasCode: b.HasCode()}
 	if i, err := findRule(b, rules.Value); err == nil {
 		p.Rule = rules.Value[i]
 	} else if p.RuleID != "" && b.Method == http.MethodGet {
@@ -143,7 +143,8 @@ func saveLifecycle(b bucket) error {
 	if lost := ruleLosses(*rule); rule.Enabled && len(lost) > 0 && !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
 			Title: "Let this rule delete from " + b.Name + "?", Lost: lost, Action: "Save rule", Back: b.settingsURL(),
-			Text: "It applies to " + ruleScope(*rule) + ", including existing ones. It starts within a minute, and deletes:",
+			Text:    "It applies to " + ruleScope(*rule) + ", including existing ones. It starts within a minute, and deletes:",
+			Effects: b.describeReach(*rule),
 		})
 	}
 	return b.writeLifecycle(old, rules, "Saved the lifecycle rule.")

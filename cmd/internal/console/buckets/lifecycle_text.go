@@ -51,12 +51,16 @@ func due(age, date, keep int64) string {
 	return text
 }
 
+func expiresObjects(r lifecycle.Rule) bool { return r.Days > 0 || r.Date > 0 }
+
+func expiresVersions(r lifecycle.Rule) bool { return r.NoncurrentDays > 0 || r.NewerNoncurrent > 0 }
+
 // ruleLosses describes the data that a rule deletes.
 func ruleLosses(r lifecycle.Rule) (all []string) {
-	if r.Days > 0 || r.Date > 0 {
+	if expiresObjects(r) {
 		all = append(all, "Objects "+due(r.Days, r.Date, 0))
 	}
-	if r.NoncurrentDays > 0 || r.NewerNoncurrent > 0 {
+	if expiresVersions(r) {
 		all = append(all, "Old versions "+due(r.NoncurrentDays, 0, r.NewerNoncurrent))
 	}
 	if r.AbortDays > 0 {

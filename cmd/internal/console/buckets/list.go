@@ -2,10 +2,10 @@ package buckets
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/bucketsetting"
 	"catena/s3api/policy"
+	"catena/s3api/route"
 	"catena/s3api/s3xml"
 )
 
@@ -38,28 +39,60 @@ type listing struct {
 }
 
 type listPage struct {
-	listing
-	Search                          string
-	MayList, IsLaterPage, IsPending bool
-	Connect                         connection
+	Rows []row
+	// Previous and Next are the addresses of those pages, if there are any.
+	Previous, Next string
+	// First and Last are the numbers of the outer rows among all Total.
+	First, Last, Total            int
+	Search                        string
+	MayList, MayCreate, IsPending bool
+	Connect                       connection
 }
 
-func (a area) list(r *web.Request) error {
-	p := listPage{Search: strings.ToLower(strings.TrimSpace(r.FormValue("search"))), IsLaterPage: r.FormValue("after") != "", Connect: connectionOf(r)}
+// selectPage keeps the rows that match the search and follow a name, up to a page.
+func (p *listPage) selectPage(after string) {
+	all := slices.DeleteFunc(p.Rows, func(r row) bool { return !strings.Contains(r.Name, p.Search) })
+	pageAt := func(i int) string {
+		if i <= 0 {
+			return web.URL("buckets", "search", p.Search)
+		}
+		return web.URL("buckets", "search", p.Search, "after", all[i-1].Name)
+	}
+	start := slices.IndexFunc(all, func(r row) bool { return r.Name > after })
+	if start < 0 { // the buckets of that page are gone
+		start = max(len(all)-pageSize, 0)
+	}
+	end := min(start+pageSize, len(all))
+	if start > 0 {
+		p.Previous = pageAt(start - pageSize)
+	}
+	if end < len(all) {
+		p.Next = pageAt(end)
+	}
+	p.Rows = all[start:end]
+	p.First, p.Last, p.Total = start+1, end, len(all)
+}
+
+func (cfg *Config) list(r *web.Request) error {
+	p := listPage{Search: strings.ToLower(strings.TrimSpace(r.FormValue("search"))), Connect: connectionOf(r)}
 	err := r.Require("s3:ListAllMyBuckets", "")
 	if p.MayList = err == nil; p.MayList {
-		p.listing, err = listBuckets(r, p.Search, r.FormValue("after"))
+		p.Rows, err = listBuckets(r)
 	} else if web.IsDenied(err) {
 		p.Rows, err = namedInPolicies(r), nil
 	}
 	if err != nil {
 		return err
 	}
+	p.MayCreate = mayCreate(r)
+	if p.MayList {
+		p.selectPage(r.FormValue("after"))
+	}
 	var buckets []bucket
 	for _, row := range p.Rows {
 		buckets = append(buckets, bucket{Request: r, Name: row.Name})
 	}
-	sizes := a.sizes(r.Context(), buckets...)
+	sizes := cfg.sizes(r.Context(), buckets...)
 	for i, b := range buckets {
 		row := &p.Rows[i]
 		row.Size, row.IsPublic, row.IsVersioned = sizes[b.Name], b.isPublic(), b.versioning().Value.Status == enabled
@@ -69,8 +102,20 @@ func (a area) list(r *web.Request) error {
 	return r.Render("buckets", p)
 }
 
-func listBuckets(r *web.Request, prefix, token string) (listing, error) {
-	q := url.Values{"max-buckets": {strconv.Itoa(pageSize)}, "prefix": {prefix}}
+// listBuckets returns all buckets of the account, sorted. Only the details of a row are costly.
+func listBuckets(r *web.Request) (rows []row, err error) {
+	var part listing
+	for {
+		part, err = listFrom(r, part.Next)
+		rows = append(rows, part.Rows...)
+		if err != nil || part.Next == "" {
+			return rows, err
+		}
+	}
+}
+
+func listFrom(r *web.Request, token string) (listing, error) {
+	q := url.Values{"max-buckets": {"1000"}}
 	if token != "" {
 		q.Set("continuation-token", token)
 	}
@@ -102,11 +147,29 @@ func namedInPolicies(r *web.Request) (rows []row) {
 	return rows
 }
 
+// mayCreate reports whether the user may create a bucket with any name, or with a free one that a policy has in mind.
+func mayCreate(r *web.Request) bool {
+	id := r.User.Identity
+	names := []string{strings.ToLower(rand.Text())}
+	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
+		names = append(names, p.Policy.SampleBuckets(id)...)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		b := bucket{Request: r, Name: name}
+		return b.May("CreateBucket") && (name == names[0] || !b.exists())
+	})
+}
+
+// exists reports whether the user can tell that the bucket exists.
+func (b bucket) exists() bool {
+	return route.ValidBucketName(b.Name) == nil && read(b, location, decodeXML[string]).IsSet
+}
+
 // mayUse reports whether the user may list a folder, or upload into it.
 func (b bucket) mayUse(folder string) bool {
 	return slices.ContainsFunc([]access.Simulation{
 		{Action: "s3:ListBucket", Bucket: b.Name, Keys: policy.Keys{"s3:prefix": {folder}, "s3:delimiter": {"/"}}},
-		{Action: "s3:PutObject", Bucket: b.Name, Key: folder + "file"},
+		{Action: "s3:PutObject", Bucket: b.Name, Key: folder + anyFile},
 	}, func(s access.Simulation) bool {
 		d, err := b.DecideS3(s)
 		return err != nil || d.Effect == policy.Allow // an outage must not look like a missing bucket
@@ -119,7 +182,7 @@ func (b bucket) isMissing() bool {
 }
 
 // sizes returns the usage of those buckets that the user may list in full. Uploads need the right to list those.
-func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]adminapi.BucketUsage {
+func (cfg *Config) sizes(ctx context.Context, buckets ...bucket) map[string]adminapi.BucketUsage {
 	var names []string
 	for _, b := range buckets {
 		if b.May("ListBucket") {
@@ -131,7 +194,7 @@ func (a area) sizes(ctx context.Context, buckets ...bucket) map[string]adminapi.
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
-	out, err := a.usage(ctx, adminapi.UsageRequest{Buckets: names})
+	out, err := cfg.Usage(ctx, adminapi.UsageRequest{Buckets: names})
 	sizes := map[string]adminapi.BucketUsage{}
 	for i, name := range names {
 		if err != nil {
@@ -183,18 +246,4 @@ func create(r *web.Request) error {
 		}
 	}
 	return r.Done(web.URL("objects", "bucket", b.Name), "Created bucket "+b.Name+".")
-}
-
-func remove(b bucket) error {
-	if !b.Confirmed() {
-		return b.Confirm(web.Confirmation{
-			Title: "Delete bucket " + b.Name + "?", Text: "This works only if the bucket has no objects, old versions or delete markers. You will lose:",
-			Lost:   []string{"Its policy, lifecycle rules, CORS rules, tags and unfinished uploads", "Its name, which any account can then take"},
-			Action: "Delete bucket", Phrase: b.Name, Back: b.settingsURL(),
-		})
-	}
-	if _, _, err := b.call(http.MethodDelete, "", nil, nil); err != nil {
-		return err
-	}
-	return b.Done("buckets", "Deleted bucket "+b.Name+".")
 }

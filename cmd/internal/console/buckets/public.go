@@ -1,7 +1,9 @@
 package buckets
 
 import (
+	"fmt"
 	"io"
+	"net/http"
 	"slices"
 
 	"catena/cmd/internal/console/web"
@@ -14,34 +16,62 @@ import (
 type level struct {
 	Name         anonymous.Level
 	Label, Means string
+	// Question is a format for the bucket's name. With Action, it asks before the level is set.
+	Question, Action string
+	AllowsWrites     bool
 }
 
 var levels = []level{
-	{anonymous.None, "Private", "The bucket policy opens nothing to the public."},
-	{anonymous.Read, "Public links", "Anybody can download an object by its name, but cannot list the bucket."},
-	{anonymous.Download, "Public listing", "Anybody can list and download all objects."},
-	{anonymous.Upload, "Public upload", "Anybody can upload, overwrite and delete objects, but cannot read them."},
-	{anonymous.Public, "Fully public", "Anybody can list, download, upload, overwrite and delete objects."},
+	{Name: anonymous.None, Label: "Private", Means: "Nobody can use the bucket without a key or a share link."},
+	{
+		Name: anonymous.Read, Label: "Public links", Means: "Anybody can download an object by its name, but cannot list the bucket.",
+		Question: "Let anybody download from %s?", Action: "Publish bucket",
+	},
+	{
+		Name: anonymous.Download, Label: "Public listing", Means: "Anybody can list and download all objects.",
+		Question: "Let anybody list and download all of %s?", Action: "Publish with listing",
+	},
+	{
+		Name: anonymous.Upload, Label: "Public upload", Means: "Anybody can upload, overwrite and delete objects, but cannot read them.",
+		Question: "Let anybody upload to and delete from %s?", Action: "Let anybody write", AllowsWrites: true,
+	},
+	{
+		Name: anonymous.Public, Label: "Fully public", Means: "Anybody can list, download, upload, overwrite and delete objects.",
+		Question: "Let anybody read, change and delete all of %s?", Action: "Let anybody read and write", AllowsWrites: true,
+	},
 }
 
 func describeLevel(name anonymous.Level) level {
-	if i := slices.IndexFunc(levels, func(l level) bool { return l.Name == name }); i >= 0 {
-		return levels[i]
-	}
-	return level{name, "Public by policy", "The bucket policy has public statements of its own. Only the policy editor changes those."}
+	return levels[max(slices.IndexFunc(levels, func(l level) bool { return l.Name == name }), 0)]
 }
 
 // publicAccess has the settings that together decide what clients without a key may do.
 type publicAccess struct {
+	anonymous.Exposure
 	Policy setting[[]byte]
-	Level  level
 	Levels []level
 	Block  setting[*s3xml.PublicAccessBlock]
 	Blocks s3xml.PublicAccessBlock
-	// HasACLs is set if ACLs can publish the bucket or single objects.
+	// HasACLs is set if ACLs can publish the bucket or single objects. ACLErr is set if that is unknown.
 	HasACLs bool
+	ACLErr  error
 	URL     string
 }
+
+// Whole describes the level of the whole bucket.
+func (p publicAccess) Whole() level { return describeLevel(p.Level) }
+
+// Has reports whether the form shows a level as the current one. Private is a choice to make while anything may be public.
+func (p publicAccess) Has(l anonymous.Level) bool {
+	return l == p.Level && (l != anonymous.None || p.IsPrivate() && !p.HasACLs)
+}
+
+// IsBlocked reports whether a new public policy would be refused, or have no effect.
+func (p publicAccess) IsBlocked() bool {
+	return p.Blocks.BlockPublicPolicy || p.Blocks.RestrictPublicBuckets
+}
+
+var errBlocked = web.Errorf(http.StatusConflict, "The publishing block of this bucket forbids that, so nothing was changed. Turn it off first.")
 
 func (b bucket) policy() setting[[]byte] { return read(b, bucketsetting.Policy, io.ReadAll) }
 
@@ -60,9 +90,15 @@ func (b bucket) isPublic() bool {
 
 func (b bucket) publicAccess() publicAccess {
 	p := publicAccess{Policy: b.policy(), Block: b.block(), Levels: levels, URL: b.S3URL() + "/" + b.Name + "/"}
-	p.Level, p.Blocks = describeLevel(anonymous.Of(string(p.Policy.Value), b.Name)), orZero(p.Block.Value)
-	ownership := read(b, bucketsetting.Ownership, s3xml.DecodeOwnershipControls)
-	p.HasACLs = ownership.Err == nil && access.Ownership(ownership.Value) != access.BucketOwnerEnforced && !p.Blocks.IgnorePublicACLs
+	p.Blocks = orZero(p.Block.Value)
+	if p.Policy.Err == nil {
+		p.Exposure, p.Policy.Err = anonymous.Inspect(string(p.Policy.Value), b.Name)
+	}
+	if !p.Blocks.IgnorePublicACLs {
+		ownership := read(b, bucketsetting.Ownership, s3xml.DecodeOwnershipControls)
+		p.ACLErr = ownership.Err
+		p.HasACLs = ownership.Err == nil && access.Ownership(ownership.Value) != access.BucketOwnerEnforced
+	}
 	return p
 }
 
@@ -71,19 +107,20 @@ func setPublic(b bucket) error {
 	if err != nil {
 		return invalid("Choose what people may do without a key.")
 	}
-	old := b.policy()
-	if old.Err != nil {
-		return old.Err
+	p, err := b.editablePublicAccess()
+	switch {
+	case err != nil:
+		return err
+	case wanted == anonymous.None:
+		return makePrivate(b, p)
+	case p.IsBlocked():
+		return errBlocked
+	case !b.Confirmed():
+		return confirmLevel(b, describeLevel(wanted))
 	}
-	text, err := anonymous.Set(string(old.Value), b.Name, wanted)
+	text, err := anonymous.Set(string(p.Policy.Value), b.Name, wanted)
 	if err != nil {
 		return err
-	}
-	if wanted != anonymous.None && !b.Confirmed() {
-		return b.Confirm(web.Confirmation{
-			Title: "Publish " + b.Name + "?", Text: describeLevel(wanted).Means + " They need no key. This covers existing objects and future ones.",
-			Action: "Publish bucket", Back: b.settingsURL(),
-		})
 	}
 	if err := b.write(bucketsetting.Policy, nil, []byte(text)); err != nil {
 		return err
@@ -92,6 +129,18 @@ func setPublic(b bucket) error {
 		return b.done("Saved, but other statements of the bucket policy are still public.")
 	}
 	return b.done("Saved the public access.")
+}
+
+func confirmLevel(b bucket, l level) error {
+	ask := web.Confirmation{
+		Title: fmt.Sprintf(l.Question, b.Name), Text: l.Means + " They need no key. This covers existing objects and future ones.",
+		Action: l.Action, Back: b.settingsURL(), Safe: !l.AllowsWrites,
+	}
+	if l.AllowsWrites {
+		ask.Phrase = b.Name
+		ask.Effects = []string{"Strangers can destroy your files, store their own, and fill the disks."}
+	}
+	return b.Confirm(ask)
 }
 
 func setBlock(b bucket) error {

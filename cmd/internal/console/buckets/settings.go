@@ -5,7 +5,6 @@ import (
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/bucketsetting"
 	"catena/s3api/s3xml"
 )
@@ -13,24 +12,26 @@ import (
 const enabled = "Enabled"
 
 type settingsPage struct {
-	bucket
-	Size       adminapi.BucketUsage
+	sizedBucket
 	Public     publicAccess
 	Versioning setting[s3xml.VersioningConfiguration]
 	Lock       setting[s3xml.ObjectLockConfiguration]
 	Encryption setting[s3xml.BucketEncryption]
 	Cards      []card
+	// Quota is nil if it is not shown.
+	Quota *quota
 	// Space is nil unless the user manages the cluster.
 	Space *space
 }
 
-func (a area) settings(b bucket) error {
-	p := settingsPage{bucket: b, Versioning: b.versioning(), Cards: cards}
+func showSettings(b bucket) error {
+	p := settingsPage{Versioning: b.versioning(), Cards: cards}
 	if err := p.Versioning.Err; err != nil && !web.IsDenied(err) {
 		return err
 	}
 	p.Public, p.Lock = b.publicAccess(), b.lock()
-	p.Size, p.Encryption, p.Space = a.sizes(b.Context(), b)[b.Name], b.encryption(), b.space()
+	p.sizedBucket, p.Encryption = b.withSize(), b.encryption()
+	p.Quota, p.Space = b.shownQuota(), b.space()
 	return b.Render("bucket", p)
 }
 

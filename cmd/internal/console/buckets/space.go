@@ -2,7 +2,6 @@ package buckets
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
 	"catena/cmd/internal/base/input"
@@ -13,10 +12,6 @@ import (
 
 // space has the settings of a bucket that belong to the operator rather than to its owner.
 type space struct {
-	Quota setting[adminapi.Quota]
-	// Limit is the exact quota, so that saving the form does not round it.
-	Limit      string
-	Used       int64
 	Class      setting[adminapi.BucketCoding]
 	Encrypting setting[adminapi.EncryptJob]
 }
@@ -26,7 +21,7 @@ func (b bucket) manager() (adminapi.Client, error) {
 	if !b.Request.May(access.ManageCluster) {
 		return adminapi.Client{}, web.Errorf(http.StatusForbidden, "This needs the permission %s.", access.ManageCluster)
 	}
-	return b.api.Direct(b.Caller()), nil
+	return b.cfg.API.Direct(b.Caller()), nil
 }
 
 // audited records each attempt at a change that uses manager.
@@ -43,27 +38,45 @@ func (b bucket) space() *space {
 	if err != nil {
 		return nil
 	}
-	s := &space{Quota: b.quota(api)}
-	if s.Quota.IsSet {
-		s.Limit, s.Used = input.Size(s.Quota.Value.Limit).String(), orZero(s.Quota.Value.Used)
-		if !input.HasUnit(s.Limit) {
-			s.Limit += "B"
-		}
-	}
+	s := &space{}
 	s.Class.Value, s.Class.Err = adminapi.OpBucketCoding.Call(b.Context(), api, adminapi.BucketCodingRequest{Bucket: b.Name, DryRun: true})
 	s.Encrypting.Value, s.Encrypting.Err = adminapi.OpEncrypt.Call(b.Context(), api, adminapi.EncryptRequest{Action: adminapi.ShowEncrypt, Bucket: b.Name})
 	return s
 }
 
-func (b bucket) quota(api adminapi.Client) (s setting[adminapi.Quota]) {
-	all, err := adminapi.OpQuotas.Call(b.Context(), api, adminapi.QuotasRequest{Action: adminapi.ListQuotas})
-	// A former owner of the name may still have a quota. That one has an error instead of a figure.
-	for _, q := range slices.DeleteFunc(all.Quotas, func(q adminapi.Quota) bool { return q.Bucket != b.Name }) {
-		if s.Value.Used == nil {
-			s.Value, s.IsSet = q, true
+// HasCode reports whether the cluster can erasure code objects.
+func (b bucket) HasCode() bool { return !b.cfg.Coding().IsZero() }
+
+type quota struct {
+	setting[adminapi.Quota]
+	// Limit is the exact quota, so that saving the form does not round it.
+	Limit string
+	Used  int64
+}
+
+// shownQuota returns a quota to all who may see the bucket's size, because it explains refused uploads. Only those who look
+// after the bucket are told that there is none.
+func (b bucket) shownQuota() *quota {
+	isManager := b.Request.May(access.ManageCluster)
+	if !isManager && !b.May("ListBucket") {
+		return nil
+	}
+	q := &quota{setting: b.quota()}
+	if !q.IsSet && !isManager && !b.May("PutBucketPolicy") {
+		return nil
+	}
+	if q.IsSet {
+		q.Limit, q.Used = input.Size(q.Value.Limit).String(), orZero(q.Value.Used)
+		if !input.HasUnit(q.Limit) {
+			q.Limit += "B"
 		}
 	}
-	s.Err = err
+	return q
+}
+
+func (b bucket) quota() (s setting[adminapi.Quota]) {
+	s.Value, s.Err = b.cfg.Quota(b.Context(), b.Name)
+	s.IsSet = s.Value.Limit > 0
 	return s
 }
 
@@ -79,7 +92,7 @@ func setQuota(b bucket) error {
 			return invalid("%.30q is not a size with a unit, such as 500MiB or 1.5TB.", text)
 		}
 		in.Action, in.Limit, message = adminapi.SetQuota, int64(limit), "Saved the quota. It applies within 5 seconds."
-	} else if old := b.quota(api); old.Err == nil && !old.IsSet {
+	} else if old := b.quota(); old.Err == nil && !old.IsSet {
 		return b.done(message)
 	}
 	if _, err := adminapi.OpQuotas.Call(b.Context(), api, in); err != nil {

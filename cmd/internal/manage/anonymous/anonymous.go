@@ -69,6 +69,10 @@ func Of(text, bucket string) Level {
 			return Custom
 		}
 	}
+	return levelOf(allowed)
+}
+
+func levelOf(allowed []string) Level {
 	for _, l := range levels {
 		if slices.Equal(allowed, l.actions()) {
 			return l
@@ -87,17 +91,19 @@ func Set(text, bucket string, l Level) (string, error) {
 	for _, resource := range resources(bucket) {
 		actions := slices.DeleteFunc(l.actions(), func(a string) bool { return resourceOf(a, bucket) != resource })
 		if len(actions) > 0 {
-			raw, _ := json.Marshal(statement{ // cannot fail
-				Effect: "Allow", Principal: json.RawMessage(`{"AWS":["*"]}`), Action: actions, Resource: []string{resource},
-			})
-			doc.Statement = append(doc.Statement, raw)
+			doc.Statement = append(doc.Statement, allow(actions, resource).encode())
 		}
 	}
 	return doc.String(), nil
 }
 
+const (
+	bucketARN      = "arn:aws:s3:::"
+	currentVersion = "2012-10-17"
+)
+
 func resources(bucket string) []string {
-	return []string{"arn:aws:s3:::" + bucket, "arn:aws:s3:::" + bucket + "/*"}
+	return []string{bucketARN + bucket, bucketARN + bucket + "/*"}
 }
 
 func resourceOf(action, bucket string) string {
@@ -129,6 +135,16 @@ type statement struct {
 	Action, Resource list[string]
 }
 
+// allow returns a statement for everyone.
+func allow(actions []string, resources ...string) statement {
+	return statement{Effect: "Allow", Principal: json.RawMessage(`{"AWS":["*"]}`), Action: actions, Resource: resources}
+}
+
+func (s statement) encode() json.RawMessage {
+	raw, _ := json.Marshal(s) // cannot fail
+	return raw
+}
+
 // list is a JSON array. A policy may omit the brackets around a single element.
 type list[T any] []T
 
@@ -140,13 +156,21 @@ func (l *list[T]) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]T)(l))
 }
 
+func parse(text, bucket string) (doc document, err error) {
+	if text == "" {
+		return document{Version: currentVersion}, nil
+	}
+	if err := json.Unmarshal([]byte(text), &doc); err != nil {
+		return doc, fmt.Errorf("parse the policy of bucket %s: %w", bucket, err)
+	}
+	return doc, nil
+}
+
 // split removes the statements that make up a level, and returns the actions that they allow.
 func split(text, bucket string) (rest document, allowed []string, err error) {
-	if text == "" {
-		return document{Version: "2012-10-17"}, nil, nil
-	}
-	if err := json.Unmarshal([]byte(text), &rest); err != nil {
-		return rest, nil, fmt.Errorf("parse the policy of bucket %s: %w", bucket, err)
+	rest, err = parse(text, bucket)
+	if err != nil {
+		return rest, nil, err
 	}
 	rest.Statement = slices.DeleteFunc(rest.Statement, func(raw json.RawMessage) bool {
 		actions := levelActions(raw, bucket)

@@ -68,7 +68,9 @@ async function configure(page, bucket, look) {
   await press(page, "Apply object lock");
   assert.match(await stored(`${bucket}?object-lock`), /COMPLIANCE.*<Days>30</);
 
+  for (const text of ["old", "newer"]) await server.s3("PUT", `${bucket}/tmp/a`, text);
   await press(region(page, "Lifecycle"), "Add rule");
+  assert.equal(await page.getByLabel("Erasure code after").count(), 0);
   await fill(page, { Name: markup, Prefix: "tmp/", "Delete objects after": "a week", "Old versions to keep": "3" });
   await press(page, "Save rule");
   await see(page, "is not a whole number");
@@ -76,6 +78,8 @@ async function configure(page, bucket, look) {
   await fill(page, { "Delete objects after": "7" });
   await press(page, "Save rule");
   await see(page, "Objects after 7 days");
+  await see(page, "It covers 1 object (5 B) today, and none is due yet.");
+  await look(page, "lifecycle-confirm");
   await press(page, "Save rule");
   await see(page, markup);
   assert.match(await stored(`${bucket}?lifecycle`), /tmp\/.*<Days>7<.*Versions>3</);
@@ -100,10 +104,8 @@ test("buckets: root changes every setting", async (t) => {
   await fill(page, { Limit: "10MiB" });
   await press(page, "Save");
   assert.match(await server.cli("quota", "list"), /brand-assets/);
-  await fill(await dialog(region(page, "Storage class"), "Change"), { "Erasure coded": true });
-  await press(page, "Save");
-  await see(page.getByRole("alert"), "erasure coding is not enabled");
-  await page.keyboard.press("Escape");
+  await see(region(page, "Storage class"), "Erasure coding is off");
+  assert.equal(await region(page, "Storage class").getByRole("button").count(), 0);
   await check(page, "bucket-full");
 
   for (const name of ["brand-archive", "brand-".padEnd(63, "x")]) await server.s3("PUT", name);
@@ -126,19 +128,21 @@ test("buckets: a user with all of S3 changes the owner's settings, but not the o
   await fill(await dialog(page, "Create bucket"), { Name: "owned" });
   await press(page, "Create");
   await configure(page, "owned", async () => {});
-  assert.equal(await region(page, "Quota").or(region(page, "Storage class")).count(), 0);
-  assert.equal(await page.getByRole("link", { name: "Restore", exact: true }).count(), 0);
+  await server.cli("quota", "set", "1GiB", "--bucket", "owned");
+  await page.reload();
+  await see(region(page, "Quota"), /of 1(\.0)? GiB/);
+  assert.equal(await region(page, "Quota").getByRole("button").or(region(page, "Storage class")).or(page.getByRole("link", { name: "Restore" })).count(), 0);
+  await page.goto("restore?bucket=owned");
+  await see(page, "Only the first root");
 });
 
 test("buckets: a reader sees its bucket, and can change nothing", async (t) => {
   for (const name of ["handbook", "payroll"]) await server.s3("PUT", name);
   const page = await open(t, "buckets", { as: await server.addUser("bucket-reader", "--policy", "readonly", "--bucket", "handbook") });
   assert.deepEqual(await page.getByRole("rowheader").allInnerTexts(), ["handbook"]);
-  await fill(await dialog(page, "Create bucket"), { Name: "mine" });
-  await press(page, "Create");
-  await see(page, "s3:CreateBucket");
-  await page.keyboard.press("Escape");
+  assert.equal(await page.getByRole("button", { name: "Create bucket" }).count(), 0);
   await press(page, "Settings of handbook");
+  assert.doesNotMatch(await page.getByRole("main").innerText(), /permission|Restore|Website|Add|Empty|Delete bucket/);
   assert.equal(await page.getByRole("main").getByRole("button").count(), 0);
   await check(page, "bucket-reader");
 });
@@ -210,9 +214,7 @@ test("buckets: a form keeps all else that a client has stored", async (t) => {
   await press(region(page, "Bucket policy"), "Edit");
   await see(page, "this policy is public");
   await press(page, "Save policy");
-  await fill(await dialog(region(page, "Public access"), "Change"), { Private: true });
-  await press(page, "Save");
-  await see(page, "are still public");
+  await see(region(page, "Public folders"), "www/");
   await fill(await dialog(region(page, "Storage class"), "Change"), { Replicated: true });
   await press(page, "Save");
   assert.equal(JSON.parse(await on.cli("coding", "bucket", "odd", "--json")).default, "replicated");

@@ -1,0 +1,101 @@
+package buckets_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/console/web"
+	"catena/s3api/website"
+)
+
+func isPublic(t *testing.T, s *consoletest.Server, path string) bool {
+	return consoletest.Visit(t, s.Config.S3[0], "GET", "http://127.0.0.1/"+website.EscapeKey(path)).Status == http.StatusOK
+}
+
+func TestAFolderIsPublishedWithoutItsNeighbours(t *testing.T) {
+	s, root := start(t, "data")
+	const deny = `{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::data/denied/*"}`
+	s.Call(t, "PUT", "data?policy", `{"Statement":`+deny+`}`)
+	folders := []string{"a/", "ab/", "a*/", "a?/", "*/", "${aws:userid}/", "anonymous/", " a\nb/", "ü “q”\u00a0+&<i>/"}
+	for _, folder := range folders {
+		s.Call(t, "PUT", website.EscapeKey("data/"+folder+"x"), "x")
+	}
+	for _, folder := range folders {
+		require.Contains(t, root.Post(web.URL("publish", "bucket", "data", "prefix", folder)).Body, "Anybody can now download", folder)
+		for _, other := range folders {
+			require.Equal(t, other == folder, isPublic(t, s, "data/"+other+"x"), "%q after publishing %q", other, folder)
+		}
+		require.Contains(t, root.Post(link(t, root.Get("bucket?bucket=data"), "unpublish?")).Body, "Nobody can download")
+	}
+	require.Equal(t, `{"Version":"2012-10-17","Statement":[`+deny+`]}`, s.Call(t, "GET", "data?policy", ""))
+
+	require.Equal(t, http.StatusBadRequest, root.Post("publish?bucket=data", "folder", " / ").Status)
+	require.Contains(t, root.Post("publish?bucket=data", "folder", "denied").Body, "still keeps visitors")
+	root.Post("publish?bucket=data", "folder", "a/b")
+	root.Post("publish?bucket=data", "folder", "/a")
+	require.False(t, isPublic(t, s, "data/ab/x"))
+	require.Contains(t, root.Post("unpublish?bucket=data&prefix=a/b/").Body, "still public")
+}
+
+func TestPrivateEndsEveryKindOfPublicAccess(t *testing.T) {
+	s, root := start(t)
+	const everybody = `"Effect":"Allow","Principal":"*","Action":"s3:Get*",`
+	const kept = `{"Sid":"Partner",` + everybody + `"Resource":"ARN/*","Condition":{"StringEquals":{"aws:PrincipalAccount":"123456789012"}}}`
+	for name, c := range map[string]struct{ statement, acl, path, says string }{
+		"level":      {statement: `"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/*"`, path: "/www/x", says: "Public links"},
+		"folder":     {statement: `"Effect":"Allow","Principal":{"AWS":"*"},"Action":"s3:GetObject","Resource":"ARN/www/*"`, path: "/www/x", says: "access to www/"},
+		"listing":    {statement: `"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"ARN"`, says: "s3:ListBucket"},
+		"negation":   {statement: everybody + `"NotResource":"ARN/secret/*"`, path: "/www/x", says: "NotResource"},
+		"network":    {statement: everybody + `"Resource":"ARN/*","Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/24"}}`, path: "/www/x", says: "127.0.0.0/24"},
+		"object-acl": {acl: "public-read", path: "/www/x", says: "public ACLs"},
+		"bucket-acl": {acl: "public-read", says: "public ACLs"},
+	} {
+		s.Call(t, "PUT", name, "")
+		s.Call(t, "PUT", name+"/www/x", "x")
+		statements := kept
+		if c.acl == "" {
+			statements += ",{" + c.statement + "}"
+		} else {
+			s.Call(t, "DELETE", name+"?ownershipControls", "")
+			s.Call(t, "PUT", name+c.path+"?acl", "", "X-Amz-Acl", c.acl)
+		}
+		s.Call(t, "PUT", name+"?policy", strings.ReplaceAll(`{"Statement":[`+statements+`]}`, "ARN", "arn:aws:s3:::"+name))
+		target := "bucket-public?level=none&bucket=" + name
+		require.Regexp(t, `(?s)This removes:.*`+c.says, root.Post(target).Body, name)
+		require.True(t, isPublic(t, s, name+c.path), name)
+		require.Contains(t, root.Post(target, "confirmed", "").Body, `"badge ok">Private`, name)
+		require.False(t, isPublic(t, s, name+c.path), name)
+		require.Contains(t, s.Call(t, "GET", name+"?policy", ""), "Partner", name)
+	}
+
+	s.Call(t, "DELETE", "object-acl?publicAccessBlock", "")
+	editor := s.SignIn(t, s.AddUser(t, "editor", `{"Effect":"Allow","Action":["s3:Get*","s3:*BucketPolicy"],"Resource":"*"}`))
+	require.Contains(t, editor.Post("bucket-public?level=none&bucket=object-acl", "confirmed", "").Body, "ACLs may still make files public")
+}
+
+func TestCreateBucketIsOfferedToThoseWhoCan(t *testing.T) {
+	s, _ := start(t, "data")
+	for i, c := range []struct {
+		resource string
+		can      bool
+	}{
+		{resource: "*", can: true}, {resource: "${aws:username}-*", can: true}, {resource: "unborn", can: true}, {resource: "data"}, {resource: "other/*"},
+	} {
+		user := s.AddUser(t, fmt.Sprint("user", i), `{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::`+c.resource+`"}`)
+		require.Equal(t, c.can, strings.Contains(s.SignIn(t, user).Get("buckets").Body, "Create bucket"), c.resource)
+	}
+}
+
+func TestTheWebsiteFormKeepsRoutingRules(t *testing.T) {
+	s, root := start(t, "data")
+	const rules = "<RoutingRules><RoutingRule><Redirect><ReplaceKeyWith>new</ReplaceKeyWith></Redirect></RoutingRule></RoutingRules>"
+	s.Call(t, "PUT", "data?website", "<WebsiteConfiguration><IndexDocument><Suffix>a</Suffix></IndexDocument>"+rules+"</WebsiteConfiguration>")
+	require.Contains(t, root.Post("website?bucket=data", "kind", "app", "index", "b").Body, "does not serve websites")
+	require.Contains(t, root.Post("website?bucket=data", "kind", "redirect", "target", "a.test").Body, "The rule that /* leads to /new")
+	require.Contains(t, s.Call(t, "GET", "data?website", ""), "<Key>b</Key></ErrorDocument>"+rules)
+}

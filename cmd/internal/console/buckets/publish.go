@@ -1,0 +1,112 @@
+package buckets
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/manage/anonymous"
+	"catena/s3api/bucketsetting"
+	"catena/s3api/website"
+)
+
+// anyFile stands for the files of a folder in a question about access.
+const anyFile = "file"
+
+type publishPage struct {
+	Bucket string
+	// Folder is empty if the user is to type it.
+	Folder, URL string
+	Public      publicAccess
+	// IsListed is set if the policy names the folder itself, and IsPublic if its files are public for any reason.
+	IsListed, IsPublic bool
+	UsesKMS            bool
+}
+
+// folder returns the folder in the address, or else the typed one. It ends with a slash unless it is empty, so that
+// "docs" does not publish "docs-private".
+func (b bucket) folder() string {
+	typed := strings.TrimLeft(strings.TrimSpace(b.FormValue("folder")), "/")
+	folder := cmp.Or(b.FormValue("prefix"), typed)
+	if folder == "" {
+		return ""
+	}
+	return strings.TrimSuffix(folder, "/") + "/"
+}
+
+// editablePublicAccess returns an error unless the user may change the bucket policy.
+func (b bucket) editablePublicAccess() (publicAccess, error) {
+	p := b.publicAccess()
+	return p, cmp.Or(b.Require(bucketsetting.Policy.PutAction, b.Name), p.Policy.Err)
+}
+
+func publishForm(b bucket) error {
+	public, err := b.editablePublicAccess()
+	if err != nil {
+		return err
+	}
+	p := publishPage{Bucket: b.Name, Public: public, UsesKMS: b.usesKMS()}
+	if b.FormValue("prefix") != "" {
+		p.Folder = b.folder()
+		p.IsListed = slices.Contains(public.Folders, p.Folder)
+	}
+	p.URL = public.URL + website.EscapeKey(p.Folder)
+	p.IsPublic = b.IsPublic(b.Name, p.Folder+anyFile)
+	return b.Render("publish", p)
+}
+
+func publish(b bucket) error {
+	p, err := b.editablePublicAccess()
+	folder := b.folder()
+	switch {
+	case err != nil:
+		return err
+	case folder == "":
+		return invalid("Name the folder, such as images/.")
+	case p.IsBlocked():
+		return errBlocked
+	}
+	text, err := anonymous.PublishFolder(string(p.Policy.Value), b.Name, folder)
+	if err != nil {
+		return err
+	}
+	if err := b.write(bucketsetting.Policy, nil, []byte(text)); err != nil {
+		return err
+	}
+	message := "Anybody can now download the files in " + web.Visible(folder)
+	if !b.IsPublic(b.Name, folder+anyFile) {
+		message = "Saved, but a Deny in the bucket policy or the publishing block still keeps visitors from these files."
+	}
+	return b.Done(web.URL("objects", "bucket", b.Name, "prefix", folder), message)
+}
+
+func unpublish(b bucket) error {
+	p, err := b.editablePublicAccess()
+	if err != nil {
+		return err
+	}
+	folder := b.FormValue("prefix")
+	if !slices.Contains(p.Folders, folder) {
+		return web.Errorf(http.StatusConflict, "The bucket policy no longer names this folder, so nothing was changed.")
+	}
+	text, err := anonymous.UnpublishFolder(string(p.Policy.Value), b.Name, folder)
+	if err != nil {
+		return err
+	}
+	if err := b.write(bucketsetting.Policy, nil, []byte(text)); err != nil {
+		return err
+	}
+	switch {
+	case b.IsPublic(b.Name, folder+anyFile):
+		return b.done("Removed the folder from the list, but its files are still public. See Public access for the reason.")
+	case len(p.Others) > 0 || p.HasACLs || p.ACLErr != nil:
+		return b.done("Removed the folder from the list. Other statements or ACLs may still make some of its files public.")
+	}
+	back := b.settingsURL()
+	if b.FormValue("from") == "folder" {
+		back = web.URL("objects", "bucket", b.Name, "prefix", folder)
+	}
+	return b.Done(back, "Nobody can download the files in "+web.Visible(folder)+" without a key now.")
+}
