@@ -44,7 +44,7 @@ func TestReplacedDiskWithTheOnlyCopies(t *testing.T) {
 		out, _ = operate(t, srv, "status")
 		return strings.Contains(out, "--replaced-store")
 	}, time.Minute, 200*time.Millisecond, "%s", log)
-	t.Log(out)
+	require.NotContains(t, out, "chain")
 	require.NoError(t, srv.Stop(30*time.Second))
 
 	opts.Dirs = append(opts.Dirs, old)

@@ -121,7 +121,7 @@ func cautionsOf(st adminapi.Status) (out []string) {
 	add(cannotStart, "The server cannot start again until most of its disks are back.")
 	add(cannotStart || st.Leader == "", "Nothing is repaired until most hosts and disks work. Only if they are lost for good, stop this server and run `catena recover DIR...`.")
 	add(st.Leader != "" && hasUnreadable(st), "Only if the missing disks are lost for good, `catena lost` and `catena status --verbose` show how to go on without them.")
-	add(replacedMayHelp(st) && len(StoresInUse(st.Stores)) < len(st.Stores),
+	add(replacedMayHelp(st) && len(StoresInUse(st.Stores)) < len(st.Stores) && !slices.ContainsFunc(st.Stores, isWantedBack),
 		"A replaced disk may still have the unreadable files. To use it again, start once with its directory and `--replaced-store DIR`.")
 	add(len(linesOf(st, printSoleCopies)) > 0 && st.Coding == nil,
 		fmt.Sprintf("To accept writes with one copy, run `catena factor 2`, and `catena factor %d` when the disks are replaced.", st.Factor))

@@ -117,7 +117,7 @@ func storeAdviceOf(s adminapi.Store) Finding {
 	case s.Next == "":
 		return Finding{}
 	case r == nil:
-		return Finding{Lines: sentences(strings.Split(s.Next, "; ")...), Details: sentences(s.Reason)}
+		return Finding{Lines: sentences(adviceLines(s)[1:]...)}
 	default:
 		return Finding{Lines: slices.Clone(r.Cautions), Step: r.Step, Command: r.Command, Action: r.Action, Details: adviceLines(s)}
 	}
@@ -140,7 +140,7 @@ func networkFindings(st adminapi.Status) (out findings) {
 // diskFault returns the worst fault of a store, or zero.
 func diskFault(s adminapi.Store) fault {
 	switch {
-	case s.State == "replaced" && s.Next != "":
+	case isWantedBack(s):
 		return fault{Danger, "was replaced, but may have the last copy of some files", "were replaced, but may have the last copy of some files"}
 	case s.State == "replaced":
 		return fault{}
@@ -169,6 +169,9 @@ func diskFault(s adminapi.Store) fault {
 	}
 	return fault{}
 }
+
+// isWantedBack reports whether the advice is to use a replaced store again.
+func isWantedBack(s adminapi.Store) bool { return s.State == "replaced" && s.Next != "" }
 
 var formerDamage = fault{Warning, "has returned damaged data", "have returned damaged data"}
 
@@ -215,7 +218,7 @@ func unexplainedFindings(st adminapi.Status, level Level) (out findings) {
 	}
 	inUse := StoresInUse(st.Stores)
 	isAway := func(s adminapi.Store) bool { return !s.Drained && (!s.Serves() || s.IsStalled()) }
-	if slices.ContainsFunc(inUse, isAway) || len(brokenLinks(st)) > 0 {
+	if slices.ContainsFunc(inUse, isAway) || slices.ContainsFunc(st.Stores, isWantedBack) || len(brokenLinks(st)) > 0 {
 		return nil
 	}
 	lacksVoter := slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Voter && isDown(n) })

@@ -129,6 +129,10 @@ var conditions = []struct {
 	{Danger, "Some files cannot be read", `b "k"`, func(s *scene) { s.DamagedObjects = []adminapi.DamagedObject{{Bucket: "b", Key: "k"}} }},
 	{Danger, "Some files cannot be read", "Do not delete", func(s *scene) { s.MalformedRows = []adminapi.MalformedRow{{}} }},
 	{Danger, "Some files cannot be read", "catena lost", func(s *scene) { s.code(adminapi.Coding{Degraded: 1, Unreadable: 1, Margin: -1}) }},
+	{Danger, "was replaced, but may have the last copy", "Use it again", func(s *scene) {
+		s.shorten(1, 0, adminapi.Chain{Down: true})
+		s.Stores[2].State, s.Stores[2].Next = "replaced", "use it again"
+	}},
 	{Danger, "No file can be read", "Keep all old disks", func(s *scene) { s.shorten(2, 0, adminapi.Chain{Down: true, Unwritable: true}) }},
 	{Danger, "cut off from the cluster. This host cannot tell", "send clients to host h2", func(s *scene) { s.Leader, s.Nodes[1].HasLeader = "", true }},
 	{Danger, "being restored. This host cannot tell", "Wait", func(s *scene) { s.Restore = &adminapi.Restore{} }},

@@ -21,18 +21,28 @@ const (
 // remedy returns nil if the store has no advice, or if all of that must be read.
 func (s *subject) remedy() *adminapi.Remedy {
 	switch {
-	case s.api.Next == "", s.isRefilledInOutage(), s.isReplacedButNeeded(), masterAdvice(s.plan, s.i) != "":
+	case s.api.Next == "", s.isRefilledInOutage(), masterAdvice(s.plan, s.i) != "":
 		return nil
+	case s.isReplacedButNeeded():
+		return s.replacedRemedy()
 	case !s.isAway():
 		r := s.liveRemedy()
 		r.Cautions = append(r.Cautions, s.liveCautions()...)
 		return &r
 	}
 	r := s.absence().remedy()
-	if r != nil {
-		r.Cautions = append(sentences(replaceObstacles(s.store.ID, s.node)), r.Cautions...)
-	}
+	r.Cautions = append(sentences(replaceObstacles(s.store.ID, s.node)), r.Cautions...)
 	return r
+}
+
+func (s *subject) replacedRemedy() *adminapi.Remedy {
+	if s.view.Hidden {
+		return nil
+	}
+	return &adminapi.Remedy{
+		Cautions: []string{"Keep the old disk. If other disks are absent, bring those back first."},
+		Step:     "Stop the server, and mount the old disk at a path of its own. Add its directory to the others, and start once with `--replaced-store DIR`.",
+	}
 }
 
 func replaceRemedy(step string, id chain.StoreID) adminapi.Remedy {
@@ -130,13 +140,18 @@ func (f *fullness) deleteCautions() (out []string) {
 }
 
 func (a *absence) remedy() *adminapi.Remedy {
-	if a.view.Lost.Store.GivenUp || a.isLeftByRecovery() {
-		return nil
-	}
 	var r adminapi.Remedy
-	if a.silentNode != nil {
+	switch {
+	case a.view.Lost.Store.GivenUp:
+		return &adminapi.Remedy{
+			Cautions: []string{"The others went on without it. Any data on it belongs to another history, and `catena export` reads that."},
+			Step:     sentence(absentAdvice.first(a)),
+		}
+	case a.isLeftByRecovery():
+		return &adminapi.Remedy{Step: sentence(absentAdvice.first(a))}
+	case a.silentNode != nil:
 		r = a.hostRemedy()
-	} else {
+	default:
 		r = a.diskRemedy()
 	}
 	r.Cautions = append(sentences(returnWarnings.all(a)), r.Cautions...)
