@@ -92,7 +92,7 @@ func formatStandby(st *adminapi.StandbyStatus) (text string) {
 	case st.IsFinal:
 		lines = append(lines, "The old site has handed over, so no write is missing.")
 	case !st.WasCompleteUpTo.IsZero():
-		lines = append(lines, "The copy was complete up to "+formatExactly(st.WasCompleteUpTo)+". The source has since reported a gap, such as a new bucket, "+
+		lines = append(lines, "The copy was complete up to "+formatExactly(st.WasCompleteUpTo)+". There has since been a gap, such as a new bucket, "+
 			"a refused setting, or objects lost here. Later writes and what the gap concerns may be missing.")
 	case st.CompleteUpTo.IsZero():
 		lines = append(lines, "The source has not reported a complete copy, so anything may be missing.")

@@ -217,6 +217,10 @@ func (s *Service) claimAt(ctx context.Context, in *inbound, t time.Time) (claim,
 	if err != nil || c == nil || c.Pairing != in.Pairing {
 		return claim{}, err
 	}
+	if c.History != s.cfg.Engine.History() { // a recovery may have lost what the claim covers
+		c.WasCompleteUpTo = cmp.Or(c.CompleteUpTo, c.WasCompleteUpTo)
+		c.CompleteUpTo, c.IsFinal = time.Time{}, false
+	}
 	return *c, nil
 }
 

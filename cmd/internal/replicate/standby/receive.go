@@ -317,7 +317,10 @@ func (c *call) progress(ctx context.Context) error {
 	if p.After.History != c.cfg.Engine.History() {
 		return errOtherPosition()
 	}
-	next := claim{Pairing: c.in.Pairing, Number: p.After.Claims + 1, Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal}
+	next := claim{
+		Pairing: c.in.Pairing, Number: p.After.Claims + 1, History: p.After.History,
+		Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal,
+	}
 	if err := c.addClaim(ctx, next); err != nil {
 		return err
 	}

@@ -85,8 +85,9 @@ type claim struct {
 	Received     time.Time `json:"received"`
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	IsFinal      bool      `json:"final,omitempty"`
-	// Number counts the claims of the pairing.
-	Number uint64 `json:"number,omitempty"`
+	// Number counts the claims of the pairing. History identifies the standby's recoveries before this one.
+	Number  uint64 `json:"number,omitempty"`
+	History string `json:"history,omitempty"`
 	// WasCompleteUpTo is the last CompleteUpTo of the pairing, if this one is zero.
 	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"`
 }

@@ -198,7 +198,8 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	case alignErr != nil:
 		err = alignErr
 	case isHeld:
-		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`")
+		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`. " +
+			"The standby then hides the buckets and removes the users that only it has, so promote it instead if you need those")
 	default:
 		err = x.sendCatalog(ctx, out, records, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)

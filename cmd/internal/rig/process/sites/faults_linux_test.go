@@ -26,6 +26,9 @@ func (x *trial) faults() []fault {
 		{name: "fill the target", inject: x.fillTarget},
 		{name: "throttle, and cut the power of a source", inject: func() { x.harmLink(linkThrottles, func() { x.cutPower(oneSource()) }) }},
 	}
+	if len(x.sources) > 1 {
+		all = append(all, fault{name: "go on without each source", inject: x.missEachSource})
+	}
 	if x.catena == nil { // the claims about another store rely on its own durability, which is not under test
 		return all
 	}
@@ -39,6 +42,17 @@ func (x *trial) pause() { time.Sleep(time.Duration(x.rng.Int64N(int64(8 * time.S
 func (x *trial) kill(m machine) {
 	m.Kill()
 	x.restart(m)
+}
+
+// missEachSource makes the other gateways take over the rows, the comparisons and the catalog.
+func (x *trial) missEachSource() {
+	for i, m := range x.sources {
+		x.hosts[i].run("status --wait 3m")
+		m.Kill()
+		x.pause()
+		x.awaitClaim()
+		x.restart(m)
+	}
 }
 
 func (x *trial) cutPower(machines ...machine) {

@@ -64,7 +64,7 @@ func TestARandomHistoryReachesMinIO(t *testing.T) {
 	x.run("", x.addRules)
 }
 
-// trial is a random history at a source, with faults of both sides and of their link. It runs no command once the copying has begun.
+// trial is a random history at a source, with faults of both sides and of their link. No command helps the copy.
 type trial struct {
 	t     *testing.T
 	rng   *rand.Rand
