@@ -25,6 +25,8 @@ type Overview struct {
 	Cautions []string
 	// Progress describes the repair or the moves, if there are any.
 	Progress string
+	// Room is how much more fits. It is nil if that is unknown, or if writes fail for another reason than space.
+	Room *adminapi.Usable
 	// Details explains Effect and Progress in the terms of the protocol.
 	Details []string
 }
@@ -51,6 +53,9 @@ func OverviewOf(st adminapi.Status) Overview {
 	}
 	o := Overview{Cautions: cautionsOf(st), Progress: progressText(st), Details: dataDetails(st)}
 	o.Level, o.Effect = effectOf(st)
+	if st.Unwritable == 0 && cutOffText(st) == "" {
+		o.Room = st.Usable
+	}
 	causes := slices.Concat(hostFindings(st), networkFindings(st), diskFindings(st))
 	all := slices.Concat(lossFindings(st), causes, unexplainedFindings(st, o.Level), keyFindings(st), serviceFindings(st), setupFindings(st), hintFindings(st))
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })

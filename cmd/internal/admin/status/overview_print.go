@@ -28,6 +28,9 @@ func PrintOverview(w io.Writer, st adminapi.Status) error {
 	if KnowsCluster(st) {
 		printDisks(&b, st)
 	}
+	if o.Room != nil {
+		printLines(&b, "", sentence(UsableText(*o.Room)))
+	}
 	for _, f := range o.Notes {
 		label := "\nNote: "
 		if f.Level >= Warning {
@@ -69,8 +72,5 @@ func printDisks(b *strings.Builder, st adminapi.Status) {
 	}
 	if len(rows) > 1 {
 		b.WriteString("\n" + phrase.FormatTable("", rows))
-	}
-	if st.Usable != nil {
-		printLines(b, "", sentence(UsableText(*st.Usable)))
 	}
 }

@@ -105,6 +105,9 @@ var conditions = []struct {
 	{Danger, "Hosts h2 and h3 are down, or cut off from this one. This host cannot tell", "before you recover", func(s *scene) { s.stop(1); s.stop(2); s.Leader = "" }},
 	{Danger, "key is unavailable. Reads and writes can fail.", "Vault is sealed", func(s *scene) { s.Encryption = &adminapi.Encryption{Problems: []string{"Vault is sealed"}} }},
 	{Danger, "root key is gone", "do not restart", func(s *scene) { s.Encryption = &adminapi.Encryption{MissingFiles: []string{"/key"}} }},
+	{Danger, "lost the pairing", "replicate pair", func(s *scene) {
+		s.Replication = &adminapi.ReplicationOverview{Source: &adminapi.SourceStatus{NeedsPairing: true}}
+	}},
 	{Danger, "audit log", "--audit-log", func(s *scene) { s.AuditLogErrors = []string{"full"} }},
 	{Danger, "Event target hook", "NEW EVENTS ARE LOST", func(s *scene) {
 		s.Events = &adminapi.Events{Targets: []adminapi.Target{{ID: "hook"}}}
@@ -188,6 +191,14 @@ func TestSeveralCausesEachHaveTheirStep(t *testing.T) {
 	st.Full, full.Full, full.Next, full.Remedy = 2, true, "its chains refuse", &adminapi.Remedy{Step: "Make room."}
 	require.Equal(t, "Host h3 is down. There is one more problem. Files can be read, but uploads can fail. Stored files have two copies instead of three.", OverviewOf(st).Headline())
 	require.Regexp(t, "\n  Next: Start Catena.*\n\nDisk h1:/d is full.\n  Next: Make room.\n", plainText(t, st))
+}
+
+func TestNoRoomIsPromisedWhileWritesFail(t *testing.T) {
+	st := newScene()
+	st.Usable = &adminapi.Usable{Copies: 3, Free: 1 << 30}
+	require.Contains(t, plainText(t, st), "Room for about 1.0GiB")
+	st.Unwritable = 1
+	require.NotContains(t, plainText(t, st), "Room")
 }
 
 func TestNamesCannotForgeALineOfTheOverview(t *testing.T) {

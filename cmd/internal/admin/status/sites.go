@@ -86,6 +86,8 @@ func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
 		return one(Warning, "this site is read-only while it sends its last writes to the standby", "wait, or take it back with `catena replicate handover --cancel`")
 	case s.State == adminapi.SiteResuming:
 		return one(Warning, "this site is read-only until the standby confirms that it was not promoted", "bring the standby back, if it is away")
+	case s.NeedsPairing:
+		return one(Danger, "this site has no copy, because its standby has lost the pairing", "run `catena replicate pair` at the standby again")
 	case isHeld:
 		return one(Warning, "the standby gets nothing, because this site was recovered", "resume each bucket that is held, or promote the standby if it has more")
 	case len(s.Problems) > 0:

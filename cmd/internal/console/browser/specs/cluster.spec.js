@@ -51,10 +51,17 @@ test("a disk fails while the page is open, and is replaced", async (t) => {
   await sees(page, "want an absolute path");
   assert.equal(await page.getByLabel("Directory").inputValue(), "relative");
   await check(page, "replace-refused");
+  await on.s3("PUT", "photos/sea.raw", new Uint8Array(32 << 20));
+  await on.cli("repair", "set", "--cap", "1MB");
   await page.getByLabel("Directory").fill(join(on.dir, "new"));
   await press(page, "Replace disk");
   await sees(page, "Keep the old disk until the repair has ended");
   await follow(page, "Show progress");
+  await sees(page, "new is being filled from the others");
+  await page.getByRole("progressbar", { name: "Repair" }).waitFor();
+  await page.getByRole("link", { name: "being filled" }).waitFor();
+  await check(page, "health-repairing");
+  await on.cli("repair", "set", "--cap", "none");
   await sees(page, "and have three copies");
 
   on.stop();
