@@ -35,8 +35,10 @@ var itemName = regexp.MustCompile(`^(bucket|entity|key)/[\w./-]{1,300}$`)
 // maxItem leaves room for the sealing in a record.
 const maxItem = 700 << 10
 
-// copiedSettings has the settings of a bucket that a standby accepts. None of them names an address. It is read-only.
-var copiedSettings = []string{objects.AccessSetting, bucketsetting.Lifecycle.Stored, bucketsetting.CORS.Stored, bucketsetting.Tags.Stored}
+// copiedSettings has the settings of a bucket that a standby accepts. None of them makes the server connect anywhere. It is read-only.
+var copiedSettings = []string{
+	objects.AccessSetting, bucketsetting.Lifecycle.Stored, bucketsetting.CORS.Stored, bucketsetting.Tags.Stored, bucketsetting.Website.Stored,
+}
 
 // bucket is the item of a bucket. Its name and its date identify it at both sites.
 type bucket struct {

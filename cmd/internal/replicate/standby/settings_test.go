@@ -1,0 +1,27 @@
+package standby
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/s3api/bucketsetting"
+	"catena/s3api/objects"
+)
+
+func TestEveryStoredSettingReachesTheStandby(t *testing.T) {
+	a, b := newPair(t)
+	for _, s := range bucketsetting.All {
+		if s.Stored == "" {
+			continue
+		}
+		require.Contains(t, copiedSettings, s.Stored)
+		for _, value := range []string{"a value", ""} {
+			require.NoError(t, a.cfg.Backend.PutSetting(t.Context(), objects.PutSetting{Bucket: "data", Name: s.Stored, Value: []byte(value)}))
+			a.sendUntil(func() bool {
+				stored, err := b.cfg.Backend.Setting(t.Context(), "data", s.Stored)
+				return err == nil && string(stored.Value) == value
+			})
+		}
+	}
+}
