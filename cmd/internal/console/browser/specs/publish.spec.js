@@ -42,16 +42,22 @@ for (const who of ["root", "owner"]) {
     await press(page, "Make public");
 
     await page.goto("buckets");
-    for (const name of [bucket, "logos/", "Make public"]) await press(page, name);
+    for (const name of [bucket, "logos", "Make public"]) await press(page, name);
     await look(page, "publish");
     await press(page, "Make public");
     assert.deepEqual(await statuses(), [200, 200, 403]);
     await press(page, "Settings");
     await see(page, "the files in 2 folders");
     await look(page, "bucket-folders");
-    await press(page, "Make private: logos/");
+    for (const name of ["logos/", "Make private"]) await press(page, name);
+    await look(page, "unpublish");
+    await press(page, "Make private");
     assert.deepEqual(await statuses(), [403, 200, 403]);
 
+    await page.goto(`publish?bucket=${bucket}&prefix=press/2026/`);
+    await see(page, "together with a folder above it");
+    await look(page, "publish-inherited");
+    await press(page, "Open settings");
     await fill(await dialog(region(page, "Public access"), "Change"), { "Fully public": true });
     await press(page, "Save");
     await fill(page, { Type: bucket });
@@ -178,4 +184,5 @@ test("publish: Live requests tells the console from an application", async (t) =
   await see(page, "NoSuchCORSConfiguration");
   const rows = await page.getByRole("row").filter({ hasText: "GetBucketCors" }).allInnerTexts();
   assert.deepEqual(rows.map((row) => [row.includes("console"), row.includes("NoSuch")]), [[false, true], [true, false]]);
+  await check(page, "trace-console");
 });
