@@ -316,10 +316,11 @@ func (w *window) examineAll(ctx context.Context) error {
 	}
 	for _, t := range w.surplus {
 		g.Go(func() error {
-			if err := w.sync(ctx, t); !isLasting(err) { // what the target has locked stays
-				return err
+			err := w.sync(ctx, t)
+			if isLasting(err) || errors.Is(err, local.ErrGone) { // what the target has locked stays, and a deletion has its own row
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
 	return g.Wait()

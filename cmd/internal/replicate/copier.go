@@ -32,6 +32,9 @@ const (
 	recheckAfter = time.Second
 )
 
+// errVanished means that a key has no versions, and that its task names no deletion.
+var errVanished = fmt.Errorf("the key has no versions: %w", local.ErrGone)
+
 // copier does this gateway's work for one state of a replication's record.
 type copier struct {
 	record
@@ -168,11 +171,11 @@ func (c *copier) prepare(ctx context.Context, maxAge time.Duration) error {
 }
 
 // handle implements pump.Handler for the rows of one key.
-func (c *copier) handle(ctx context.Context, _ *tablet.Feed, changes []tablet.Change) []error {
+func (c *copier) handle(ctx context.Context, feed *tablet.Feed, changes []tablet.Change) []error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	err := c.copyKey(ctx, c.taskOf(changes))
+	err := c.copyKey(ctx, feed.ID(), c.taskOf(changes))
 	if err == nil {
 		err = c.ctx.Err() // newer rules may want more
 	}
@@ -183,21 +186,27 @@ func (c *copier) handle(ctx context.Context, _ *tablet.Feed, changes []tablet.Ch
 }
 
 func (c *copier) taskOf(changes []tablet.Change) remote.Task {
-	t := remote.Task{Key: changes[0].Key, IsNew: !c.hasDoubt(changes[0].Key)}
+	t := remote.Task{Key: changes[0].Key, Removed: removedIDs(changes), IsNew: !c.hasDoubt(changes[0].Key)}
 	t.IsInherited = changes[0].Time < c.service.served.Load().since.UnixMilli()
 	for i := range changes {
 		change := &changes[i]
-		if change.Kind&tablet.Removals != 0 {
-			t.Removed = append(t.Removed, change.VersionID)
-		}
 		isMissing := change.Kind == tablet.ChangeMarked && change.VersionID == "" && change.Time <= c.emptyUntil.Load()
 		t.IsNew = t.IsNew && (isMissing || change.Kind&tablet.Creations != 0 && !change.IsImport)
 	}
 	return t
 }
 
+func removedIDs(changes []tablet.Change) (ids []string) {
+	for i := range changes {
+		if changes[i].Kind&tablet.Removals != 0 {
+			ids = append(ids, changes[i].VersionID)
+		}
+	}
+	return ids
+}
+
 // copyKey returns a result for the pump.
-func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
+func (c *copier) copyKey(ctx context.Context, feed tablet.FeedID, t remote.Task) error {
 	if !c.Rules.Covers(t.Key) {
 		return nil
 	}
@@ -205,6 +214,9 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
 		return pump.Away(err)
 	}
 	err := c.sync(ctx, t)
+	if errors.Is(err, local.ErrGone) {
+		err = c.syncDeleted(ctx, feed, t)
+	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -215,6 +227,22 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task) error {
 	c.countSuccess(t.Key)
 	c.setTrouble(keyTrouble, t.Key, nil)
 	return nil
+}
+
+// syncDeleted repeats a task that a deletion has overtaken, together with that deletion. Otherwise the write would count as copied
+// while the target still has what it replaced.
+func (c *copier) syncDeleted(ctx context.Context, feed tablet.FeedID, t remote.Task) error {
+	rows, err := c.service.rowsOf(ctx, feed, t.Key, keyPending, tablet.MaxPage)
+	if err != nil {
+		return local.Error{Cause: err}
+	}
+	t.Removed = append(t.Removed, removedIDs(rows)...)
+	t.IsNew = false
+	err = c.sync(ctx, t)
+	if errors.Is(err, errVanished) { // only a recorded deletion removes a copy
+		return nil
+	}
+	return err
 }
 
 // classify decides whether a failure concerns the key for good, the key for now, or the whole target.
@@ -280,6 +308,9 @@ func (c *copier) sync(ctx context.Context, t remote.Task) error {
 	if !c.isActive() { // the versions may be those after a recovery
 		return local.Error{Cause: errors.New("the replication is paused")}
 	}
+	if len(t.Versions) == 0 && len(t.Removed) == 0 {
+		return errVanished
+	}
 	if c.hasOutgrown(t.Versions) {
 		if err := c.prepare(ctx, 0); err != nil {
 			return err
@@ -296,7 +327,7 @@ func (c *copier) sync(ctx context.Context, t remote.Task) error {
 	}
 	switch {
 	case isLasting(err):
-	case err != nil: // a request that has timed out may still land
+	case err != nil && !errors.Is(err, local.ErrGone): // a request that has timed out may still land
 		c.addDoubt(t, 3*every, 30*every)
 	case work.HasWritten:
 		// Another gateway may have sent a newer state, which this write has then replaced.

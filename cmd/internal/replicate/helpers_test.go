@@ -364,6 +364,10 @@ func (w *world) cutLink() {
 
 func isPut(r *http.Request) bool { return r.Method == http.MethodPut && r.URL.Path != "/"+bucket }
 
+func isRemoval(r *http.Request) bool {
+	return r.Method == http.MethodDelete || strings.HasSuffix(r.URL.RawQuery, "=Remove")
+}
+
 // delayOnce takes the first request that matches off the wire, and fails it. The returned function waits for that, and then
 // returns another one, which delivers the request.
 func (w *world) delayOnce(matches func(r *http.Request, body []byte) bool) (await func() (deliver func())) {

@@ -102,14 +102,23 @@ const (
 // stateOf returns the state of a key, and the reason if it has failed.
 func (s *Service) stateOf(ctx context.Context, feed tablet.FeedID, key string) (keyState, string, error) {
 	for _, state := range []keyState{keyPending, keyFailed} {
-		ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, OneKey: true, Max: 1}
-		res, err := s.cfg.Backend.ScanChanges(ctx, feed.Bucket, ask)
+		rows, err := s.rowsOf(ctx, feed, key, state, 1)
 		if err != nil {
 			return keySettled, "", err
 		}
-		if len(res.Changes) > 0 && res.Changes[0].Key == key {
-			return state, res.Changes[0].Reason, nil
+		if len(rows) > 0 {
+			return state, rows[0].Reason, nil
 		}
 	}
 	return keySettled, "", nil
+}
+
+// rowsOf returns the first rows of a key that are pending, or that have failed.
+func (s *Service) rowsOf(ctx context.Context, feed tablet.FeedID, key string, state keyState, limit int) ([]tablet.Change, error) {
+	ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, OneKey: true, Max: limit}
+	res, err := s.cfg.Backend.ScanChanges(ctx, feed.Bucket, ask)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(res.Changes, func(c tablet.Change) bool { return c.Key != key }), nil
 }

@@ -3,7 +3,6 @@ package foreign
 import (
 	"context"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/source"
-	"catena/cmd/internal/replicate/local"
 	"catena/cmd/internal/replicate/remote"
 	"catena/s3api/objects"
 )
@@ -50,11 +48,7 @@ func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
 			}
 		}
 	}
-	work, err := s.upload(ctx, v, r.StorageClass)
-	if errors.Is(err, local.ErrGone) { // its deletion is a later change
-		err = nil
-	}
-	return work, err
+	return s.upload(ctx, v, r.StorageClass)
 }
 
 // remove deletes a key if the target has it. A repetition would add a second marker.

@@ -26,13 +26,15 @@ type keySync struct {
 	work remote.Work
 	// refusal is the first failure that concerns only one version. The other versions are copied nevertheless.
 	refusal error
+	// gone is set if a version was deleted here before it was sent.
+	gone error
 }
 
 // Sync implements remote.Store.
 func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
 	k := &keySync{Store: s, Task: t}
 	err := k.run(ctx)
-	return k.work, cmp.Or(err, k.refusal)
+	return k.work, cmp.Or(err, k.refusal, k.gone)
 }
 
 func (k *keySync) run(ctx context.Context) error {
@@ -67,7 +69,10 @@ func (k *keySync) readCopies(ctx context.Context) ([]plan.Version, error) {
 // classify records the failure of one version, or returns it if the others would fail too.
 func (k *keySync) classify(v plan.Version, err error) error {
 	switch {
-	case err == nil, errors.Is(err, local.ErrGone): // its deletion is a later change
+	case err == nil:
+		return nil
+	case errors.Is(err, local.ErrGone):
+		k.gone = err
 		return nil
 	case !errors.Is(err, local.ErrUnreadable) && !errors.Is(err, target.ErrUnacceptable) && !errors.Is(err, target.ErrLocked):
 		return err

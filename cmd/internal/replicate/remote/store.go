@@ -39,6 +39,7 @@ type Store interface {
 	// Inspect asks the target for a key, and returns how it differs from the versions here, or "".
 	Inspect(ctx context.Context, key string, versions []plan.Version) (difference string, err error)
 	// Sync makes the target agree with a task. Without an error, the target has confirmed all changes.
+	// The error is local.ErrGone if a version of the task has been deleted meanwhile.
 	Sync(ctx context.Context, t Task) (Work, error)
 	// Copies returns those versions of a key of which the target should have the bytes.
 	Copies(versions []plan.Version) []plan.Version
