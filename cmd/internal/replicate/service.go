@@ -74,7 +74,7 @@ type Service struct {
 	reports    atomic.Pointer[[]adminapi.ReplicationStatus]
 	// sweptAt belongs to survey.
 	sweptAt time.Time
-	// served has the tablets whose rows the pump last got.
+	// served is written only by the pump's calls of tablets.
 	served atomic.Pointer[tabletSet]
 
 	mu       sync.Mutex
@@ -169,14 +169,14 @@ func (s *Service) spawn(work func()) bool {
 	return true
 }
 
-// tablets spares a cluster without replications the queries of the pump.
+// tablets notes when the share of this gateway changes. It spares a cluster without replications the queries of the pump.
 func (s *Service) tablets() []chain.Tablet {
-	if len(s.view.Load().copiers) == 0 {
-		return nil
-	}
 	tablets := s.cfg.Tablets()
 	if !slices.EqualFunc(tablets, s.served.Load().tablets, func(a, b chain.Tablet) bool { return a.ID == b.ID }) {
 		s.served.Store(&tabletSet{tablets: tablets, since: time.Now()})
+	}
+	if len(s.view.Load().copiers) == 0 {
+		return nil
 	}
 	return tablets
 }
