@@ -112,5 +112,9 @@ func (t *tracer) print(got adminapi.Trace) (err error) {
 func traceLine(r *adminapi.TracedRequest) string {
 	line := fmt.Sprintf("%s  %d  %7s  %8s  %s  %s  %-10s  %-13s  %s  %s", r.Time.Local().Format("15:04:05.000"), r.Status,
 		phrase.Latency(r.Duration), phrase.FormatSize(r.Received+r.Sent), r.Gateway, r.Remote, r.User(), r.Operation, r.Path(), r.Problem())
-	return phrase.Printable(strings.TrimRight(line, " "), "")
+	line = strings.TrimRight(line, " ")
+	if r.Via != "" {
+		line += "  (" + r.Via + ")"
+	}
+	return phrase.Printable(line, "")
 }

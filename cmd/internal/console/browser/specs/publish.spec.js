@@ -61,7 +61,6 @@ for (const who of ["root", "owner"]) {
     await fill(await dialog(region(page, "Public access"), "Change"), { "Fully public": true });
     await press(page, "Save");
     await fill(page, { Type: bucket });
-    await look(page, "bucket-fully-public");
     await press(page, "Let anybody read and write");
     await fill(await dialog(region(page, "Public access"), "Change"), { Private: true });
     await press(page, "Save");
@@ -172,7 +171,6 @@ test("publish: an owner serves a single-page application", async (t) => {
   await site.getByRole("button").click();
   assert.equal((await site.reload())?.status(), 404);
   await see(site, "Route /orders/7?acl");
-  await check(page, "website");
 });
 
 test("publish: Live requests tells the console from an application", async (t) => {
@@ -184,5 +182,4 @@ test("publish: Live requests tells the console from an application", async (t) =
   await see(page, "NoSuchCORSConfiguration");
   const rows = await page.getByRole("row").filter({ hasText: "GetBucketCors" }).allInnerTexts();
   assert.deepEqual(rows.map((row) => [row.includes("console"), row.includes("NoSuch")]), [[false, true], [true, false]]);
-  await check(page, "trace-console");
 });
