@@ -30,7 +30,7 @@ const (
 	FeatureRecovery     = 22 // a server goes on with a minority of its disks, and a cluster outlives lost chains
 	FeatureCapacity     = 23 // three and four parity shards, a lower bound for coded objects, and STANDARD as the coded class
 	FeatureChanges      = 24 // subscribers of buckets and their change rows, for events and replication
-	FeatureWebsites     = 25 // the website setting of buckets, and the passwords of users, which older gateways would drop
+	FeatureWebsites     = 25 // the website setting of buckets
 
 	// NewestFeature is the highest level that this release supports.
 	NewestFeature = FeatureWebsites
