@@ -18,9 +18,10 @@ func newEnforcer(cfg Config) (*quota.Enforcer, error) {
 }
 
 // beginClaim returns the claim of a request that writes, or nil if no quota applies. A write counts for the owner of
-// the bucket, not for the writer. A migration must not lose what its source had above a quota.
+// the bucket, not for the writer. A migration or a standby gets its quotas from its source, and must not lose what that had above them.
+// The quota of a single replica is the decision of the operator here.
 func (a *API) beginClaim(req *edge.Request) *quota.Claim {
-	if permitOf(req).IsImport() {
+	if p := permitOf(req); p.IsImport() && !p.IsForSingleReplica() {
 		return nil
 	}
 	switch req.Op {

@@ -60,6 +60,11 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 // for the clients of its source.
 func (p *Permit) IsImport() bool { return p.isImport }
 
+// IsForSingleReplica reports whether the request imports into a replica that is not part of a standby.
+func (p *Permit) IsForSingleReplica() bool {
+	return p.isImport && p.importAction == Replicate && !p.a.cfg.Directory.Site().IsStandby
+}
+
 // writer returns the canonical id of the account for which the request writes. An import writes for the owner of the bucket.
 func (p *Permit) writer() string {
 	if p.isImport {

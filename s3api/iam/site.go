@@ -25,7 +25,7 @@ func (s Site) CheckWrite() error {
 	case s.IsStandby:
 		return siteError("This site is a standby, and is read-only until `catena replicate promote`.")
 	case s.IsReadOnly:
-		return siteError("This site has handed over to its standby, and is read-only. Use the address of the other site.")
+		return siteError("This site is read-only because of a switch to its standby. The other site accepts writes once its operator has promoted it.")
 	}
 	return nil
 }

@@ -448,3 +448,25 @@ func runRandom(w *world, seed uint64) {
 	w.heal()
 	w.awaitEqual()
 }
+
+func TestRefusedKeysAreToldFromAnOutage(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		w.add(rule.Rule{})
+		w.awaitComplete()
+		w.cutLink()
+		require.False(t, w.awaitState(adminapi.ReplicationOffline).IsDenied)
+		w.refuseIf(http.StatusForbidden, "InvalidAccessKeyId", func(*http.Request) bool { return true })
+		w.await(func(s status) bool { return s.IsDenied })
+	})
+}
+
+func TestARebuiltSourceCopiesBackFromAnotherStore(t *testing.T) {
+	w := newWorld(t, plain)
+	w.to().do("PUT ", "")
+	w.to().do("PUT survivor", "v")
+	w.add(rule.Rule{Deletes: true})
+	w.awaitComplete()
+	w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack})
+	require.Equal(t, []string{"survivor"}, w.from.keys())
+	w.requireEqual()
+}

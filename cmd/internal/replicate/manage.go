@@ -26,12 +26,16 @@ import (
 type PutOptions struct {
 	// DryRun stores nothing, and sends nothing to the target.
 	DryRun bool
+	// Keep names the settings that an existing replication keeps. See rule.SettingNames.
+	Keep []string
 }
 
 // Outcome is the result of Put and Resync.
 type Outcome struct {
 	Replication      rule.Replication
 	IsNew, IsChanged bool
+	// Changes has a line for each setting of an existing replication that Put has changed.
+	Changes []string
 	// Notes has a sentence for each thing that the operator should know.
 	Notes []string
 }
@@ -77,6 +81,11 @@ func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o 
 		return Outcome{}, err
 	}
 	s.inherit(&r, old)
+	if old != nil {
+		if err := r.Keep(&old.Replication, o.Keep); err != nil {
+			return Outcome{}, refusal(err)
+		}
+	}
 	if old != nil && old.Target.AccessKey == r.Target.AccessKey {
 		secret = cmp.Or(secret, old.secret())
 	}
@@ -89,6 +98,7 @@ func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o 
 	case old != nil && old.Site != r.Site && old.Site != "":
 		return out, errOfSite(&old.Replication)
 	}
+	out.Changes = changesOf(old, &r, secret)
 	replaced, err := s.checkPlace(ctx, &r, bucket)
 	if err != nil || o.DryRun {
 		return out, err
@@ -103,6 +113,18 @@ func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o 
 	}
 	out.Replication, err = s.store(ctx, r, secret)
 	return out, err
+}
+
+// changesOf returns nil if old is nil.
+func changesOf(old *record, r *rule.Replication, secret string) []string {
+	if old == nil {
+		return nil
+	}
+	lines := r.ChangesSince(&old.Replication)
+	if r.Target.AccessKey != old.Target.AccessKey || secret != old.secret() {
+		lines = append(lines, "the target's keys")
+	}
+	return lines
 }
 
 // inherit sets the fields that an operator does not enter. old may be nil.

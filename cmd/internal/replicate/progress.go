@@ -64,8 +64,9 @@ type trouble struct {
 	Gateway string `json:"gateway"`
 	Text    string `json:"text"`
 	// State is the replication's state that follows from it.
-	State string    `json:"state"`
-	Since time.Time `json:"since"`
+	State    string    `json:"state"`
+	IsDenied bool      `json:"denied,omitempty"`
+	Since    time.Time `json:"since"`
 	// Seen is refreshed while it lasts, so that the trouble of a gateway that has died expires.
 	Seen time.Time `json:"seen"`
 }

@@ -15,8 +15,8 @@ import (
 	"catena/s3api/objects"
 )
 
-// maxFailuresShown bounds the failed keys in a report.
-const maxFailuresShown = 100
+// MaxFailuresShown bounds the failed keys in a report.
+const MaxFailuresShown = 100
 
 // facts is what a report follows from. The backlog is read before the progress, because a gap is recorded before its drops are
 // acknowledged, and is closed after its keys are marked.
@@ -58,7 +58,7 @@ func (s *Service) LastReports() []adminapi.ReplicationStatus {
 }
 
 func (s *Service) failures(ctx context.Context, feed tablet.FeedID) ([]adminapi.ReplicationFinding, error) {
-	rows, _, err := s.cfg.Backend.ListChanges(ctx, feed, true, tablet.ChangeID{}, maxFailuresShown)
+	rows, _, err := s.cfg.Backend.ListChanges(ctx, feed, true, tablet.ChangeID{}, MaxFailuresShown)
 	var failures []adminapi.ReplicationFinding
 	for _, row := range rows {
 		failures = append(failures, adminapi.ReplicationFinding{Key: row.Key, Reason: row.Reason})
@@ -186,6 +186,7 @@ func (f *facts) setState(out *adminapi.ReplicationStatus, gap string) {
 		out.State = adminapi.ReplicationPaused
 	case t != nil:
 		out.State, out.Reason, out.Error, out.ErrorSince = t.State, gap, t.Text, t.Since
+		out.IsDenied = t.IsDenied
 	case gap != "":
 		out.State, out.Reason = adminapi.ReplicationCopying, gap
 	case out.Failed > 0:

@@ -2,9 +2,13 @@ package replicate
 
 import (
 	"errors"
+	"net/http"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/migrate/source"
+	"catena/cmd/internal/migrate/target"
 	"catena/cmd/internal/replicate/remote"
 )
 
@@ -42,7 +46,7 @@ func (c *copier) setTrouble(kind troubleKind, key string, err error) {
 	case errors.Is(err, remote.ErrFenced):
 		t.State = adminapi.ReplicationRefused
 	case kind == targetTrouble:
-		t.State = adminapi.ReplicationOffline
+		t.State, t.IsDenied = adminapi.ReplicationOffline, isDenied(err)
 	}
 	if old.isCurrent() {
 		t.Since = old.Since
@@ -54,6 +58,16 @@ func (c *copier) setTrouble(kind troubleKind, key string, err error) {
 	if kind == keyTrouble {
 		all.key = key
 	}
+}
+
+// isDenied reports whether a Catena or another store has refused the keys.
+func isDenied(err error) bool {
+	if isAny(err, target.ErrRetry, target.ErrFull) { // a wrong clock and a quota also have the status 403
+		return false
+	}
+	status := source.AsError(err).Status
+	return status == http.StatusForbidden || status == http.StatusUnauthorized || errors.Is(err, target.ErrNotReplicator) ||
+		slices.Contains([]string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "AccessDenied"}, target.CodeOf(err))
 }
 
 // trouble returns what holds up this gateway, or nil.

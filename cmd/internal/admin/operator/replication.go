@@ -28,9 +28,11 @@ func (o *Operator) AddReplication(ctx context.Context, in adminapi.AddReplicatio
 	if err != nil {
 		return adminapi.AddedReplication{}, err
 	}
-	out, err := a.replication().Put(ctx, replicate.Requested(in), in.SecretKey, replicate.PutOptions{DryRun: in.DryRun})
+	out, err := a.replication().Put(ctx, replicate.Requested(in), in.SecretKey, replicate.PutOptions{DryRun: in.DryRun, Keep: in.Keep})
 	r := &out.Replication
-	added := adminapi.AddedReplication{ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Notes: out.Notes}
+	added := adminapi.AddedReplication{
+		ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Changes: out.Changes, Notes: out.Notes,
+	}
 	if in.DryRun || err == nil && !out.IsChanged {
 		return added, bucketError(err)
 	}
@@ -44,7 +46,11 @@ func (o *Operator) Replications(ctx context.Context, in adminapi.ReplicationsReq
 		return adminapi.Replications{}, err
 	}
 	reports, err := a.replication().Reports(ctx, in.Bucket)
-	return adminapi.Replications{Replications: reports}, bucketError(err)
+	if err != nil {
+		return adminapi.Replications{}, bucketError(err)
+	}
+	replicas, err := a.Standby.Replicas(ctx, in.Bucket)
+	return adminapi.Replications{Replications: reports, Replicas: replicas}, bucketError(err)
 }
 
 // ChangeReplication handles adminapi.OpChangeReplication.

@@ -28,7 +28,10 @@ func (o *Operator) addReplication(ctx context.Context, st *adminapi.Status) {
 	if site != nil && (site.Source != nil || site.Standby != nil) {
 		out.Source, out.Standby, out.IsStale = site.Source, site.Standby, !isFresh
 	}
-	if len(out.Buckets) > 0 || out.Source != nil || out.Standby != nil {
+	if isFresh {
+		out.Replicas = site.Replicas
+	}
+	if len(out.Buckets) > 0 || len(out.Replicas) > 0 || out.Source != nil || out.Standby != nil {
 		st.Replication = &out
 	}
 }

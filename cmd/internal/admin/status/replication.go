@@ -115,6 +115,9 @@ func copyFinding(r adminapi.ReplicationStatus, now time.Time) (Finding, bool) {
 		what, step = "is refused by its target", fmt.Sprintf("if the target was promoted on purpose, move the clients there, and run `catena replicate remove %s`", names)
 	case r.State == adminapi.ReplicationRefused:
 		what, step = "is refused by the standby", "see whether it was promoted: run `catena replicate site` there"
+	case r.IsDenied && r.Site == "":
+		what = "has keys that its target refuses"
+		step = fmt.Sprintf("restore their rights at the target, or repeat `catena replicate add %s` with new keys, which keeps the other settings", names)
 	case r.State == adminapi.ReplicationOffline:
 		what, step = "cannot use its target", "bring the target back. The copy then resumes by itself"
 	case r.State == adminapi.ReplicationFailing && r.Failed > 0:
@@ -126,10 +129,14 @@ func copyFinding(r adminapi.ReplicationStatus, now time.Time) (Finding, bool) {
 	default:
 		return Finding{}, false
 	}
+	complete := completeText(r.CompleteUpTo, now)
+	if r.Failed > 0 && !r.CopiedUpTo.IsZero() {
+		complete = completeText(r.CopiedUpTo, now) + " except what has failed"
+	}
 	f := nextStep(level, fmt.Sprintf("the copy of %s at %s %s", r.Bucket, r.Target, what), step,
-		fmt.Sprintf("it is %s, with %s pending and %d failed", completeText(r.CompleteUpTo, now), countChanges(r.Pending), r.Failed))
+		fmt.Sprintf("it is %s, with %s pending and %d failed", complete, countChanges(r.Pending), r.Failed))
 	if r.Error != "" {
-		f.Details = []string{"error: " + r.Error}
+		f.Lines = append(f.Lines, "error: "+r.Error)
 	}
 	return f, true
 }

@@ -26,6 +26,7 @@ func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
 	)
 	now := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 	old := now.Add(-2 * time.Hour)
+	except := &adminapi.Exceptions{CopiedUpTo: now, Changes: 1, Keys: []adminapi.ReplicationFinding{{Key: "a/b"}}}
 	bucket := func(r report) overview {
 		r.Bucket, r.Target = "photos", "https://b/photos"
 		return overview{Buckets: []report{r}}
@@ -40,7 +41,7 @@ func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
 		"first copy":  {overview: bucket(report{State: "copying"}), fact: "unknown"},
 		"behind":      {overview: bucket(report{State: "current", CompleteUpTo: old, CopiedUpTo: old}), level: Warning, fact: "120 minutes ago", step: "bandwidth"},
 		"offline":     {overview: bucket(report{State: "offline", Error: "no route", Pending: 1}), level: Warning, fact: "no route", step: "bring the target back"},
-		"failed keys": {overview: bucket(report{State: "failing", Failed: 2, CopiedUpTo: now}), level: Warning, fact: "not known to be complete", step: "status photos"},
+		"failed keys": {overview: bucket(report{State: "failing", Failed: 2, CopiedUpTo: now}), level: Warning, fact: "except what has failed", step: "status photos"},
 		"failing":     {overview: bucket(report{State: "failing", Error: "denied"}), level: Warning, fact: "denied", step: "resync photos"},
 		"refused":     {overview: bucket(report{State: "refused"}), level: Warning, fact: "is refused", step: "remove photos"},
 		"paused":      {overview: bucket(report{State: "paused"}), level: Notice, fact: "is paused", step: "resume photos --to https://b/photos`"},
@@ -60,6 +61,13 @@ func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
 		"promoting":   {overview: overview{Standby: &standby{State: "promoting"}}, level: Danger, fact: "read-only", step: "repeat it"},
 		"promoted":    {overview: overview{Standby: &standby{State: "promoted", Promoted: old, LastContact: old}}, fact: "was promoted"},
 		"only copies": {overview: overview{Standby: &standby{State: "promoted", Kept: adminapi.KeptTally{OnlyCopies: 2}}}, level: Warning, fact: "2 hidden", step: "--only-copies"},
+
+		"denied":         {overview: bucket(report{State: "offline", IsDenied: true, Error: "403"}), level: Warning, fact: "403", step: "with new keys"},
+		"replica":        {overview: overview{Replicas: []adminapi.SingleReplica{{Bucket: "copy"}}}, fact: "copy is a read-only replica"},
+		"exceptions":     {overview: overview{Standby: &standby{State: "standby", CompleteUpTo: old, LastContact: now, Except: except}}, level: Warning, fact: `except 1 key: "a/b"`, step: "at the source"},
+		"stuck handover": {overview: overview{Source: &source{State: "handing-over", Failed: 1, Except: except}}, level: Danger, fact: "a/b", step: "--leave-failed"},
+		"stuck cancel":   {overview: overview{Source: &source{State: "resuming", Problems: []string{"no route"}}}, level: Warning, fact: "no route", step: "unpair --force"},
+		"old handover":   {overview: overview{Standby: &standby{State: "standby", HasHandedOver: true, LastContact: old}}, level: Warning, fact: "120 minutes ago", step: "if the source is still"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.overview.Time = now

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,7 +10,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// SiteLines describes this site's part in a pair. It is empty for a site that has none.
+// SiteLines describes this site's part in a pair, and its single replicas. It is empty for a site that has neither.
 func SiteLines(o *adminapi.ReplicationOverview) (lines []string) {
 	if o.Standby != nil {
 		lines = standbyLines(o.Standby, o.Time)
@@ -19,16 +20,45 @@ func SiteLines(o *adminapi.ReplicationOverview) (lines []string) {
 	case s.State == adminapi.SiteRetired:
 		lines = append(lines, "this site has been replaced by "+s.Endpoint)
 	default:
-		lines = append(lines, fmt.Sprintf("the standby at %s is %s", s.Endpoint, completeText(s.CompleteUpTo, o.Time)),
+		lines = append(lines, fmt.Sprintf("the standby at %s is %s", s.Endpoint, copiedText(s.CompleteUpTo, s.Except, o.Time)),
 			fmt.Sprintf("it gets %s, with %s pending and %d failed", phrase.CountOf(s.Buckets, "bucket"), countChanges(s.Pending), s.Failed))
 	}
+	for i, r := range o.Replicas {
+		if i == maxCopyFindings {
+			return append(lines, fmt.Sprintf("`catena replicate status` lists all %d replicas", len(o.Replicas)))
+		}
+		lines = append(lines, fmt.Sprintf("the bucket %s is a read-only replica of %q at another site", r.Bucket, r.Source))
+	}
 	return lines
+}
+
+// copiedText is like completeText. except may be nil.
+func copiedText(complete time.Time, except *adminapi.Exceptions, now time.Time) string {
+	if except == nil || except.CopiedUpTo.IsZero() {
+		return completeText(complete, now)
+	}
+	return completeText(except.CopiedUpTo, now) + " except " + except.String()
+}
+
+// HandoverExit returns the ways out of a handover or a cancellation that is stuck, or "".
+func HandoverExit(s *adminapi.SourceStatus) string {
+	switch {
+	case s.IsBlockedByKeys():
+		return "`catena replicate handover --cancel` makes this site writable again, and `catena replicate handover --leave-failed` goes on without the failed keys"
+	case len(s.Problems) == 0:
+		return ""
+	case s.State == adminapi.SiteHandingOver:
+		return "remove the cause, or make this site writable again with `catena replicate handover --cancel`"
+	case s.State == adminapi.SiteHandedOver, s.State == adminapi.SiteResuming:
+		return "bring the standby back. If it is lost, and nobody has promoted it, `catena replicate unpair --force` makes this site writable"
+	}
+	return ""
 }
 
 func standbyLines(s *adminapi.StandbyStatus, now time.Time) (lines []string) {
 	switch s.State {
 	case adminapi.SiteStandby:
-		lines = append(lines, "this site is a read-only standby, and is "+completeText(s.CompleteUpTo, now))
+		lines = append(lines, "this site is a read-only standby, and is "+copiedText(s.CompleteUpTo, s.Except, now))
 		if !s.LastContact.IsZero() {
 			lines = append(lines, "its source reported that at "+momentText(s.LastContact, now))
 		}
@@ -47,25 +77,30 @@ func standbyLines(s *adminapi.StandbyStatus, now time.Time) (lines []string) {
 
 func standbyFindings(s *adminapi.StandbyStatus, now time.Time) (out []Finding) {
 	const askSource = "run `catena status` at the source, which shows what holds up the copy"
+	upTo := s.Except.UpTo(s.CompleteUpTo)
 	switch {
 	case s.State == adminapi.SitePromoting:
 		out = append(out, nextStep(Danger, "this site is read-only, because its promotion has not ended", "unless `catena replicate promote` still runs, repeat it with the same flags"))
 	case s.State != adminapi.SiteStandby:
-	case s.IsFinal:
-		out = append(out, nextStep(Warning, "the source has handed over, so neither site accepts writes", "run `catena replicate promote` here"))
+	case s.HasHandedOver:
+		out = append(out, nextStep(Warning, "this standby is read-only, and its source had handed over when it last reported, at "+momentText(s.LastContact, now),
+			"if the source is still read-only, run `catena replicate promote` here. If it was made writable with `unpair --force`, run `catena replicate pair` here instead"))
 	case s.LastContact.IsZero():
 		out = append(out, nextStep(Warning, "this standby has had no report from its source yet", "if that lasts, "+askSource))
 	case isOlder(s.LastContact, longSilence, now):
 		out = append(out, nextStep(Warning, "this standby has had no report from its source since "+momentText(s.LastContact, now),
 			askSource+". If the source is lost, run `catena replicate promote` here"))
-	case s.CompleteUpTo.IsZero():
+	case upTo.IsZero():
 		out = append(out, nextStep(Notice, "this standby may lack anything, because its source reports no complete copy", "unless the first copy is under way, "+askSource))
-	case isOlder(s.CompleteUpTo, lateCopy, now):
+	case isOlder(upTo, lateCopy, now):
 		out = append(out, nextStep(Warning, "this standby is behind its source", askSource))
+	}
+	if s.Except != nil && s.State == adminapi.SiteStandby {
+		out = append(out, nextStep(Warning, "this standby lacks keys that could not be copied, or serves older contents for them", askSource, s.Except.Reasons()...))
 	}
 	if n := s.Kept.OnlyCopies; n > 0 {
 		out = append(out, nextStep(Warning, fmt.Sprintf("this site keeps %s that may never have reached the other one", phrase.CountText(n, "hidden version", "hidden versions")),
-			"list them with `catena replicate kept list --only-copies`, and restore or discard them"))
+			"list them with `catena replicate kept list --only-copies`, and `restore` or `discard` them with the same flag"))
 	}
 	return out
 }
@@ -73,7 +108,7 @@ func standbyFindings(s *adminapi.StandbyStatus, now time.Time) (out []Finding) {
 func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
 	s := o.Source
 	one := func(level Level, title, step string) []Finding {
-		return []Finding{nextStep(level, title, step, s.Problems...)}
+		return []Finding{nextStep(level, title, cmp.Or(HandoverExit(s), step), s.Problems...)}
 	}
 	isHeld := slices.ContainsFunc(o.Buckets, func(r adminapi.ReplicationStatus) bool { return r.Site != "" && r.State == adminapi.ReplicationHeld })
 	switch {
@@ -82,6 +117,8 @@ func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
 			"give clients the address "+s.Endpoint+". To go back, run `catena replicate pair` here, which keeps the writes that never left")
 	case s.State == adminapi.SiteHandedOver:
 		return one(Warning, "this site is read-only, because it has handed over", "run `catena replicate promote` at the standby")
+	case s.IsBlockedByKeys():
+		return []Finding{nextStep(Danger, "neither site accepts writes, because keys have failed during the handover", HandoverExit(s), s.Except.Reasons()...)}
 	case s.State == adminapi.SiteHandingOver:
 		return one(Warning, "this site is read-only while it sends its last writes to the standby", "wait, or take it back with `catena replicate handover --cancel`")
 	case s.State == adminapi.SiteResuming:

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -32,7 +33,8 @@ func addCommand(env cli.Env) *cobra.Command {
 			"and parts. Any other S3 store gets the current version of each key, with its metadata, tags and lock.\n\n" +
 			"The server first probes the target's rights and features, creates its bucket if necessary, and reports what it cannot keep.\n" +
 			"What is deleted here for good stays at the target, unless you pass --deletes. Repeat the command with another URL for another\n" +
-			"target, or with the same one to replace its keys, filters and limit.\n\n" +
+			"target, or with the same one to change its keys or settings. It then keeps what the flags do not name. An empty value, as in\n" +
+			"--prefix '', or --deletes=false clears a setting.\n\n" +
 			targetKeysHelp + "\n--json prints the response to POST /v1/replication/add." + cli.AdminHelp,
 		Example: "  catena replicate add backups --to https://site-b.example.com:9000\n" +
 			"  catena replicate add photos --to https://s3.eu-central-1.amazonaws.com/photos-copy --prefix originals/ --bandwidth 10MiB",
@@ -54,6 +56,7 @@ func addCommand(env cli.Env) *cobra.Command {
 			return cli.WrongArgs(c)
 		}
 		f.in.Bucket = args[0]
+		f.in.Keep = slices.DeleteFunc(rule.SettingNames(), set.Changed)
 		if err := f.complete(); err != nil {
 			return cli.Usage(err)
 		}
@@ -88,6 +91,9 @@ func (f *addFlags) rules() ([]adminapi.ReplicationRule, error) {
 	r := f.rule
 	r.Tags = map[string]string{}
 	for _, tag := range f.tags {
+		if tag == "" && len(f.tags) == 1 {
+			break
+		}
 		name, value, hasValue := strings.Cut(tag, "=")
 		if _, isRepeated := r.Tags[name]; name == "" || !hasValue || isRepeated {
 			return nil, errors.New("--tag: want NAME=VALUE, and each name once")
@@ -149,7 +155,11 @@ func formatAdded(bucket string, added adminapi.AddedReplication) string {
 	case !added.IsChanged:
 		return fmt.Sprintf("%s already goes to %s with these settings.\n", bucket, added.Target)
 	case !added.IsNew:
-		return fmt.Sprintf("%s goes to %s with the new settings.\n%s", bucket, added.Target, formatNotes(added.Notes))
+		text := fmt.Sprintf("%s goes to %s with the new settings, and keeps the others.\n", bucket, added.Target)
+		for _, change := range added.Changes {
+			text += "  Changed " + change + ".\n"
+		}
+		return text + formatNotes(added.Notes)
 	}
 	return fmt.Sprintf("%s goes to %s, which gets %s.\n%sThe first copy has started. `catena replicate status %[1]s` shows when it is complete.\n",
 		bucket, added.Target, what, formatNotes(added.Notes))

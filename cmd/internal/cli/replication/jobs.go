@@ -14,6 +14,9 @@ import (
 
 const jobHelp = "--json prints the last response to POST /v1/replication/job."
 
+const rebuiltHelp = "If this site was rebuilt, and the copy is at a Catena, run `catena replicate promote --bucket NAME` there, and\n" +
+	"`catena migrate NAME --from URL` here. For another store, create the bucket here, and run `catena replicate add` before `copy-back`."
+
 func verifyCommand(env cli.Env) *cobra.Command {
 	in := &adminapi.ReplicationJobRequest{Action: adminapi.VerifyReplication}
 	c := jobCommand(env, in, summarizeVerification)
@@ -31,7 +34,7 @@ func copyBackCommand(env cli.Env) *cobra.Command {
 	c.Use, c.Short = "copy-back BUCKET", "Fetch from the target what was lost here"
 	c.Long = "Fetch the current version of each key that is missing, older or lost here. Each becomes a new version, with a new id and date.\n" +
 		"Encrypted objects get SSE-S3. Objects that were deleted here on purpose come back too, if the target still has them, so look at\n" +
-		"--dry-run first.\n\n" + jobHelp + cli.AdminHelp
+		"--dry-run first.\n\n" + rebuiltHelp + "\n\n" + jobHelp + cli.AdminHelp
 	c.Flags().BoolVar(&in.DryRun, "dry-run", false, "only list what would be fetched")
 	return c
 }
@@ -46,6 +49,9 @@ func jobCommand(env cli.Env, in *adminapi.ReplicationJobRequest, summarize summa
 	c.RunE = func(c *cobra.Command, args []string) error {
 		in.Bucket = args[0]
 		job, err := followJob(c.Context(), flags, *in)
+		if in.Action == adminapi.CopyBack && hasCause(err, adminapi.CauseNoReplication) {
+			return fmt.Errorf("%w\n%s", err, rebuiltHelp)
+		}
 		if err != nil {
 			return err
 		}

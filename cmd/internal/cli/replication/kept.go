@@ -26,9 +26,10 @@ func keptCommand(env cli.Env) *cobra.Command {
 		Long: "List the kept versions and the deleted buckets." + keptJSONHelp,
 	})
 	restore := keptAction(env, adminapi.RestoreKept, &cobra.Command{
-		Use: "restore BUCKET [KEY ID]", Short: "Bring back a kept version or bucket", Args: cli.WantArgs(1, 3),
+		Use: "restore [BUCKET [KEY ID]]", Short: "Bring back a kept version or bucket, or all only copies", Args: cli.WantArgs(0, 3),
 		Long: "Make a kept version the current one of its key. If that replaces a version, it is kept in turn. Without a key, bring back a deleted\n" +
-			"bucket, which is then private and has no settings but versioning and object lock. The site must be writable." + keptJSONHelp,
+			"bucket, which is then private and has no settings but versioning and object lock. The site must be writable.\n\n" +
+			"--only-copies restores all only copies of the bucket, or of the site. One whose key has a newer write stays hidden, and is listed." + keptJSONHelp,
 	})
 	discard := keptAction(env, adminapi.DiscardKept, &cobra.Command{
 		Use: "discard [BUCKET] --accept-data-loss", Short: "Free kept versions and buckets before their time", Args: cli.WantArgs(0, 1),
@@ -41,14 +42,15 @@ func keptCommand(env cli.Env) *cobra.Command {
 func keptAction(env cli.Env, action string, c *cobra.Command) *cobra.Command {
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	in, isAccepted := adminapi.KeptRequest{Action: action}, action != adminapi.DiscardKept
-	if action != adminapi.RestoreKept {
-		c.Flags().BoolVar(&in.OnlyCopies, "only-copies", false, "only what was written here, and may never have left")
-	}
+	c.Flags().BoolVar(&in.OnlyCopies, "only-copies", false, "only what was written here, and may never have left")
 	if action == adminapi.DiscardKept {
 		c.Flags().BoolVar(&isAccepted, "accept-data-loss", false, "confirm that the versions are gone for good")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 || len(args) > 0 && args[0] == "" { // an empty name would stand for all buckets
+			return cli.WrongArgs(c)
+		}
+		if action == adminapi.RestoreKept && (in.OnlyCopies && len(args) > 1 || !in.OnlyCopies && len(args) == 0) {
 			return cli.WrongArgs(c)
 		}
 		if !isAccepted {
@@ -64,7 +66,7 @@ func keptAction(env cli.Env, action string, c *cobra.Command) *cobra.Command {
 // walkKept sends all pages of a request.
 func walkKept(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in adminapi.KeptRequest) error {
 	all := adminapi.KeptPage{Versions: []adminapi.KeptVersion{}}
-	versions := 0
+	versions, skipped := 0, 0
 	for isLast := false; !isLast; {
 		page, err := call(ctx, flags, adminapi.OpKept, in)
 		if err != nil {
@@ -72,16 +74,21 @@ func walkKept(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in ad
 		}
 		if out.AsJSON {
 			all.Versions = append(all.Versions, page.Versions...)
+			all.Skipped = append(all.Skipped, page.Skipped...)
 		} else if err := out.Text(formatKept(&page)); err != nil {
 			return err
 		}
 		versions, all.Buckets, all.Locked = versions+len(page.Versions), append(all.Buckets, page.Buckets...), all.Locked+page.Locked
+		skipped += len(page.Skipped)
 		in.After, isLast = page.Next, page.Next == adminapi.KeptCursor{}
 	}
 	verb := map[string]string{adminapi.ListKept: "kept", adminapi.RestoreKept: "restored", adminapi.DiscardKept: "discarded"}[in.Action]
 	text := fmt.Sprintf("%s and %s %s\n", phrase.CountOf(versions, "version"), phrase.CountOf(len(all.Buckets), "bucket"), verb)
 	if all.Locked > 0 {
 		text += fmt.Sprintf("%d stay until their retention in the mode Compliance ends\n", all.Locked)
+	}
+	if skipped > 0 {
+		text += fmt.Sprintf("%d not restored: `catena replicate kept list --only-copies` has the ids with which to restore each by itself\n", skipped)
 	}
 	return out.Print(all, text)
 }
@@ -105,5 +112,5 @@ func formatKept(page *adminapi.KeptPage) (text string) {
 		}
 		text += "\n"
 	}
-	return text
+	return text + formatFindings("not restored: ", page.Skipped)
 }

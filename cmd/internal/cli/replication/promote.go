@@ -60,7 +60,8 @@ func promoteCommand(env cli.Env) *cobra.Command {
 
 func formatPromotion(bucket string, p *adminapi.Promotion) string {
 	if p.Standby == nil {
-		return bucket + " is writable, and refuses its source. What had not arrived is missing: `catena replicate status` at the source shows that.\n"
+		return bucket + " is writable, and refuses its source. What had not arrived is missing: `catena replicate status` at the source shows that.\n" +
+			"To bring it back to a source that has lost it, run `catena migrate " + bucket + " --from THIS_SITE` there.\n"
 	}
 	var lines []string
 	if p.Keys > 0 {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
@@ -38,7 +40,7 @@ func siteCommand(env cli.Env) *cobra.Command {
 func formatExactly(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
 func formatSite(site *adminapi.Site) (text string) {
-	if site.Source == nil && site.Standby == nil {
+	if site.Source == nil && site.Standby == nil && len(site.Replicas) == 0 {
 		return "This site has no standby, and is none.\n"
 	}
 	if site.Standby != nil {
@@ -47,7 +49,7 @@ func formatSite(site *adminapi.Site) (text string) {
 	if site.Source != nil {
 		text += formatSource(site.Source)
 	}
-	return text
+	return text + formatReplicas(site.Replicas)
 }
 
 // sourceStates has the format of each state, with the standby's address. It is read-only.
@@ -64,15 +66,60 @@ func formatSource(st *adminapi.SourceStatus) string {
 	if st.State == adminapi.SiteRetired {
 		return text + formatNotes(st.Problems)
 	}
+	if st.State == adminapi.SiteHandedOver && st.Pending+st.Failed > 0 {
+		text = "This site is read-only, and has handed over to " + st.Endpoint + " WITHOUT some writes, which stay only here. Run `catena replicate promote` there.\n"
+	}
 	copied := "The copy is not complete."
-	if !st.CompleteUpTo.IsZero() {
-		copied = "The copy is complete up to " + formatExactly(st.CompleteUpTo) + "."
+	if upTo := st.Except.UpTo(st.CompleteUpTo); !upTo.IsZero() {
+		copied = formatComplete(upTo, st.Except)
 	}
 	counts := fmt.Sprintf("%s, %d changes pending, %d failed.", phrase.CountOf(st.Buckets, "bucket"), st.Pending, st.Failed)
 	if st.Failed > 0 {
 		counts += " `catena replicate status BUCKET` has the reasons."
 	}
-	return text + formatNotes(append([]string{copied, counts}, st.Problems...))
+	return text + formatNotes(slices.Concat([]string{copied, counts}, st.Except.Reasons(), st.Problems, waysOut(st)))
+}
+
+// formatComplete returns a sentence. except may be nil.
+func formatComplete(upTo time.Time, except *adminapi.Exceptions) string {
+	text := "The copy is complete up to " + formatExactly(upTo)
+	if except != nil {
+		text += " except " + except.String()
+	}
+	return text + "."
+}
+
+// waysOut returns the advice for a handover that is stuck.
+func waysOut(st *adminapi.SourceStatus) []string {
+	if step := status.HandoverExit(st); step != "" {
+		return []string{"Next: " + step + "."}
+	}
+	return nil
+}
+
+// formatClaim describes what the source has last reported. A standby cannot know what has happened there since.
+func formatClaim(st *adminapi.StandbyStatus) (lines []string) {
+	upTo, reported := st.Except.UpTo(st.CompleteUpTo), formatExactly(st.LastContact)
+	switch {
+	case st.IsFinal && st.Kept.OnlyCopies > 0:
+		lines = append(lines, "All that the old site had at "+reported+" has arrived, but earlier writes to this site are hidden.")
+	case st.IsFinal:
+		lines = append(lines, "Up to the old site's last report at "+reported+", no write is missing.")
+	case !upTo.IsZero():
+		lines = append(lines, formatComplete(upTo, st.Except)+" The source has reported that. Later writes may be missing.")
+	case !st.WasCompleteUpTo.IsZero():
+		lines = append(lines, "The copy was complete up to "+formatExactly(st.WasCompleteUpTo)+". There has since been a gap, such as a new bucket, "+
+			"a refused setting, or objects lost here. Later writes and what the gap concerns may be missing.")
+	default:
+		lines = append(lines, "The source has not reported a complete copy, so anything may be missing.")
+	}
+	if st.HasHandedOver {
+		lines = append(lines, "It had handed over by then. If `catena replicate unpair --force` has made it writable since, its later writes are only there.")
+	}
+	if st.Except != nil {
+		lines = append(lines, "Keys that have failed are missing here, or have OLDER contents.")
+	}
+	return append(lines, st.Except.Reasons()...)
 }
 
 func formatStandby(st *adminapi.StandbyStatus) (text string) {
@@ -88,17 +135,7 @@ func formatStandby(st *adminapi.StandbyStatus) (text string) {
 	if !st.At.IsZero() {
 		lines = append(lines, "It has returned to "+formatExactly(st.At)+".")
 	}
-	switch {
-	case st.IsFinal:
-		lines = append(lines, "The old site has handed over, so no write is missing.")
-	case !st.WasCompleteUpTo.IsZero():
-		lines = append(lines, "The copy was complete up to "+formatExactly(st.WasCompleteUpTo)+". There has since been a gap, such as a new bucket, "+
-			"a refused setting, or objects lost here. Later writes and what the gap concerns may be missing.")
-	case st.CompleteUpTo.IsZero():
-		lines = append(lines, "The source has not reported a complete copy, so anything may be missing.")
-	default:
-		lines = append(lines, "The copy is complete up to "+formatExactly(st.CompleteUpTo)+", as the source reported. Later writes may be missing.")
-	}
+	lines = append(lines, formatClaim(st)...)
 	if st.State == adminapi.SiteStandby && !st.LastContact.IsZero() {
 		lines = append(lines, "The source last reported at "+formatExactly(st.LastContact)+".")
 	}
@@ -110,7 +147,8 @@ func formatStandby(st *adminapi.StandbyStatus) (text string) {
 			phrase.CountOf(int(k.Versions), "version"), phrase.FormatSize(k.Bytes), phrase.CountOf(k.Buckets, "deleted bucket")))
 	}
 	if n := st.Kept.OnlyCopies; n > 0 {
-		lines = append(lines, fmt.Sprintf("%d of those may exist nowhere else: see `catena replicate kept list --only-copies`.", n))
+		lines = append(lines, fmt.Sprintf("%d of those may exist nowhere else, and clients do not see them. `catena replicate kept list --only-copies` lists them, "+
+			"and `catena replicate kept restore --only-copies` brings them back at a writable site.", n))
 	}
 	return text + formatNotes(lines)
 }
@@ -120,17 +158,22 @@ func handoverCommand(env cli.Env) *cobra.Command {
 		Use: "handover", Short: "Stop all writes, and wait until the standby has them", Args: cli.NoArgs,
 		Long: "Make this site read-only, and wait until its standby has every write. Then run `catena replicate promote` at the standby, and\n" +
 			"give clients its address. Multipart uploads that have not been completed must start again there.\n\n" +
+			"It refuses to begin while the standby is away, a first copy is under way, a copy is paused or held, or keys have failed.\n" +
 			"The handover goes on if the command is interrupted. --cancel makes this site writable again, unless the standby has been promoted.\n" +
 			"--json prints the last response to POST /v1/site." + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	cancel := c.Flags().Bool("cancel", false, "take the handover back")
+	leaveFailed := c.Flags().Bool("leave-failed", false, "go on without the keys that cannot be copied, which then stay only at this site")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		in, goal := adminapi.ChangeSource{Action: adminapi.HandOver}, adminapi.SiteHandedOver
+		if *cancel && *leaveFailed {
+			return cli.Usage(errors.New("--cancel and --leave-failed exclude each other"))
+		}
+		in, goal := adminapi.ChangeSource{Action: adminapi.HandOver, LeaveFailed: *leaveFailed}, adminapi.SiteHandedOver
 		if *cancel {
 			in.Action, goal = adminapi.CancelHandover, adminapi.SiteSending
 		}
-		site, err := call(c.Context(), flags, adminapi.OpChangeSource, in)
+		site, err := changeWhenReady(c.Context(), flags, in)
 		if err != nil {
 			return err
 		}
@@ -142,6 +185,25 @@ func handoverCommand(env cli.Env) *cobra.Command {
 	return c
 }
 
+// readyWait is long enough for the first copy of a new, small bucket, and for the checks after a restart of either site.
+const readyWait = 20 * time.Second
+
+// changeWhenReady repeats a request for a short time, if its refusal may pass. The site is writable meanwhile.
+func changeWhenReady(ctx context.Context, flags *cli.AdminFlags, in adminapi.ChangeSource) (adminapi.Site, error) {
+	end := time.Now().Add(readyWait)
+	for {
+		site, err := call(ctx, flags, adminapi.OpChangeSource, in)
+		if !hasCause(err, adminapi.CauseNotReady) || time.Now().After(end) {
+			return site, err
+		}
+		select {
+		case <-ctx.Done():
+			return site, err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
 // awaitSource waits for a state, and prints what holds it up.
 func awaitSource(ctx context.Context, flags *cli.AdminFlags, site adminapi.Site, goal string) (_ adminapi.Site, err error) {
 	begun, shown := site.Source, ""
@@ -150,7 +212,11 @@ func awaitSource(ctx context.Context, flags *cli.AdminFlags, site adminapi.Site,
 		if st == nil || st.State != begun.State {
 			return site, errors.New("the state has changed meanwhile: " + formatSite(&site))
 		}
-		if text := formatSource(st); (st.Failed > 0 || len(st.Problems) > 0) && text != shown {
+		if st.IsBlockedByKeys() && st.Checked.After(begun.Checked) {
+			fmt.Fprint(flags.Env.Stderr, phrase.Printable(formatSource(st), "\n"))
+			return site, errors.New("keys have failed since the handover began, so it cannot end. NEITHER SITE ACCEPTS WRITES until you take one of these steps")
+		}
+		if text := formatSource(st); len(st.Problems) > 0 && text != shown {
 			fmt.Fprint(flags.Env.Stderr, phrase.Printable(text, "\n"))
 			shown = text
 		}
@@ -175,6 +241,9 @@ func callAgain[In, Out any](ctx context.Context, flags *cli.AdminFlags, op admin
 	return out, err
 }
 
+const forceWarning = "warning: this site accepts writes, and the other one has not been told. After a handover it still reports that it has them all.\n" +
+	"Do not promote it: run `catena replicate pair` there when it is back. If it has been promoted, both sites accept writes, which are never merged.\n"
+
 func unpairCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "unpair", Short: "Stop sending to the standby", Args: cli.NoArgs,
@@ -188,6 +257,9 @@ func unpairCommand(env cli.Env) *cobra.Command {
 		site, err := call(c.Context(), flags, adminapi.OpChangeSource, in)
 		if err != nil {
 			return err
+		}
+		if in.Force {
+			fmt.Fprint(env.Stderr, forceWarning)
 		}
 		return out.Print(site, "This site has no standby now.\n")
 	}

@@ -50,13 +50,25 @@ func reportCommand(env cli.Env, format func([]adminapi.ReplicationStatus) string
 		case err != nil:
 			return err
 		case len(all.Replications) > 0:
-			return out.Print(all, format(all.Replications))
+			return out.Print(all, format(all.Replications)+formatReplicas(all.Replicas))
+		case len(all.Replicas) > 0:
+			return out.Print(all, formatReplicas(all.Replicas))
 		case in.Bucket != "":
 			return out.Print(all, "The bucket "+in.Bucket+" is not replicated.\n")
 		}
 		return out.Print(all, noReplications)
 	}
 	return c
+}
+
+func formatReplicas(all []adminapi.SingleReplica) (text string) {
+	for _, r := range all {
+		text += fmt.Sprintf("%s is a read-only replica of %q at another site, since %s.\n", r.Bucket, r.Source, r.Since.Format(time.RFC3339))
+	}
+	if text != "" {
+		text += "  Only the source knows how complete a replica is. `catena replicate promote --bucket NAME` makes one writable, and ends its copying.\n"
+	}
+	return text
 }
 
 func formatList(all []adminapi.ReplicationStatus) string {
@@ -114,6 +126,9 @@ func formatStatus(r *adminapi.ReplicationStatus, now time.Time) string {
 	}
 	if r.Error != "" {
 		line("error", "%s", r.Error)
+	}
+	if r.IsDenied && r.Site == "" {
+		line("next", "the target refuses the keys: repeat `catena replicate add %s --to %s` with valid ones", r.Bucket, r.Target)
 	}
 	if !r.ErrorSince.IsZero() {
 		line("since", "%s", formatMoment(r.ErrorSince, now))

@@ -23,7 +23,7 @@ func showReplication(r request) error {
 	// The reports of the status are too old to show a change that was just made.
 	fresh, err := adminapi.OpReplications.Call(r.Context(), r.admin, adminapi.ReplicationsRequest{})
 	if data["Err"] = err; err == nil {
-		overview.Buckets = fresh.Replications
+		overview.Buckets, overview.Replicas = fresh.Replications, fresh.Replicas
 	}
 	var shown []shownCopy
 	for _, report := range overview.Buckets {

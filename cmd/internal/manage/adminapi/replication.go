@@ -25,7 +25,7 @@ const CauseNoReplication = "NoSuchReplication"
 const CauseProbeFailed = "ProbeFailed"
 
 // AddReplication keeps a copy of a bucket at another store. The server probes the target first. A request for a target that the bucket
-// already has replaces its keys, rules and bandwidth. It needs the role `s3api` and feature level 24.
+// already has replaces its keys and all settings but those in `keep`. It needs the role `s3api` and feature level 24.
 type AddReplication struct {
 	Bucket    string            `json:"bucket"`               // the bucket here
 	To        string            `json:"to"`                   // the URL of the target. Without a bucket, the name is the same as here
@@ -36,6 +36,9 @@ type AddReplication struct {
 	Rules     []ReplicationRule `json:"rules"`                // a ReplicationRule for each set of objects to copy
 	Bandwidth int64             `json:"bandwidth,omitempty"`  // the most bytes to send in a second
 	DryRun    bool              `json:"dry_run,omitempty"`    // store nothing, and do not probe the target
+	// Keep names the settings that stay as they are if the bucket has the target: `prefix`, `tag`, `deletes`, `no-delete-markers`,
+	// `storage-class`, `bandwidth`, `target-region` or `target-ca`.
+	Keep []string `json:"keep,omitempty"`
 }
 
 // Validate checks the name of the bucket.
@@ -55,12 +58,13 @@ type ReplicationRule struct {
 
 // AddedReplication is the response to AddReplication.
 type AddedReplication struct {
-	ID        string   `json:"id"`              // the id of the replication
-	Target    string   `json:"target"`          // the URL of the target's bucket
-	IsCatena  bool     `json:"catena"`          // whether the target gets the whole history
-	IsNew     bool     `json:"new"`             // whether the bucket did not have this target
-	IsChanged bool     `json:"changed"`         // whether anything was stored
-	Notes     []string `json:"notes,omitempty"` // what the target cannot keep, and what the probe has done
+	ID        string   `json:"id"`                // the id of the replication
+	Target    string   `json:"target"`            // the URL of the target's bucket
+	IsCatena  bool     `json:"catena"`            // whether the target gets the whole history
+	IsNew     bool     `json:"new"`               // whether the bucket did not have this target
+	IsChanged bool     `json:"changed"`           // whether anything was stored
+	Changes   []string `json:"changes,omitempty"` // what has changed for a target that the bucket had
+	Notes     []string `json:"notes,omitempty"`   // what the target cannot keep, and what the probe has done
 }
 
 // ReplicationsRequest is the body of POST /v1/replication/status.
@@ -78,7 +82,8 @@ func (r ReplicationsRequest) Validate() error {
 
 // Replications is the response to a ReplicationsRequest.
 type Replications struct {
-	Replications []ReplicationStatus `json:"replications"` // a ReplicationStatus for each bucket and target
+	Replications []ReplicationStatus `json:"replications"`       // a ReplicationStatus for each bucket and target
+	Replicas     []SingleReplica     `json:"replicas,omitempty"` // each SingleReplica among the buckets here
 }
 
 // Values of ReplicationStatus.State.
@@ -117,6 +122,7 @@ type ReplicationStatus struct {
 	Failures     []ReplicationFinding `json:"failures,omitempty"`      // a ReplicationFinding for the first 100 keys. Only a request for one bucket has them
 	Error        string               `json:"error,omitempty"`         // what holds up the copying
 	ErrorSince   time.Time            `json:"error_since,omitzero"`    // when that began
+	IsDenied     bool                 `json:"denied,omitempty"`        // whether the error is that the target refuses the keys
 	Copied       Tally                `json:"copied"`                  // the versions that the target has confirmed. A crash can lose some of this count
 	Comparing    *Comparison          `json:"comparing,omitempty"`     // the Comparison that is under way
 	Compared     *Comparison          `json:"last_compared,omitempty"` // the last Comparison that has ended

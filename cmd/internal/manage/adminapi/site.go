@@ -47,6 +47,9 @@ const (
 	DiscardKept = "discard"
 )
 
+// CauseNotReady means that a handover is refused for a reason that may pass by itself.
+const CauseNotReady = "NotReady"
+
 // MinKeep and MaxKeep limit the time for which a standby keeps versions.
 const (
 	MinKeep = time.Second
@@ -58,10 +61,26 @@ type SiteRequest struct{}
 
 // Site describes a cluster as a source, a standby, or neither.
 type Site struct {
-	Identity SiteIdentity   `json:"identity"`          // the SiteIdentity that a standby needs of its source
-	CanPair  bool           `json:"can_pair"`          // whether its feature level allows a pairing
-	Source   *SourceStatus  `json:"source,omitempty"`  // a SourceStatus, if it has a standby
-	Standby  *StandbyStatus `json:"standby,omitempty"` // a StandbyStatus, if it is or was one
+	Identity SiteIdentity    `json:"identity"`           // the SiteIdentity that a standby needs of its source
+	CanPair  bool            `json:"can_pair"`           // whether its feature level allows a pairing
+	Source   *SourceStatus   `json:"source,omitempty"`   // a SourceStatus, if it has a standby
+	Standby  *StandbyStatus  `json:"standby,omitempty"`  // a StandbyStatus, if it is or was one
+	Replicas []SingleReplica `json:"replicas,omitempty"` // each SingleReplica that it has
+}
+
+// SingleReplica is a read-only bucket to which another Catena copies one of its own.
+type SingleReplica struct {
+	Bucket string    `json:"bucket"` // the bucket here
+	Source string    `json:"source"` // the name of the bucket that it copies
+	Since  time.Time `json:"since"`  // when it became a replica
+}
+
+// Exceptions describes the changes that could not be copied to a standby. It lacks their keys, or has older versions of them.
+type Exceptions struct {
+	CopiedUpTo time.Time            `json:"copied_up_to,omitzero"` // before it, the standby has confirmed every other change
+	Changes    int64                `json:"changes"`               // their number
+	Keys       []ReplicationFinding `json:"keys,omitempty"`        // a ReplicationFinding for up to 10 keys, each as BUCKET/KEY
+	HasMore    bool                 `json:"more,omitempty"`        // whether further keys may have failed
 }
 
 // SiteIdentity tells sites apart. It holds no secret.
@@ -80,32 +99,36 @@ type SiteIdentity struct {
 type SourceStatus struct {
 	// State is `sending`, `handing-over` (read-only, while the last writes leave), `handed-over`, `resuming` (a handover is being taken back)
 	// or `retired` (read-only, because the standby was promoted).
-	State        string    `json:"state"`
-	Standby      string    `json:"standby"`                 // the id of the standby
-	Endpoint     string    `json:"endpoint"`                // its address
-	CompleteUpTo time.Time `json:"complete_up_to,omitzero"` // before it, the standby has confirmed every change. It is absent during the first copy
-	Buckets      int       `json:"buckets"`                 // the buckets that are copied
-	Pending      int64     `json:"pending"`                 // the changes that wait
-	Failed       int64     `json:"failed"`                  // the changes that could not be copied
-	Problems     []string  `json:"problems,omitempty"`      // what holds up the copy
-	NeedsPairing bool      `json:"needs_pairing,omitempty"` // whether the standby has lost the key of this site, and so probably its data
-	Checked      time.Time `json:"checked,omitzero"`        // the time of these figures
+	State        string      `json:"state"`
+	Standby      string      `json:"standby"`                 // the id of the standby
+	Endpoint     string      `json:"endpoint"`                // its address
+	CompleteUpTo time.Time   `json:"complete_up_to,omitzero"` // before it, the standby has confirmed every change. It is absent during the first copy
+	Buckets      int         `json:"buckets"`                 // the buckets that are copied
+	Pending      int64       `json:"pending"`                 // the changes that wait
+	Failed       int64       `json:"failed"`                  // the changes that could not be copied
+	Except       *Exceptions `json:"except,omitempty"`        // the Exceptions, if changes have failed
+	LeavesFailed bool        `json:"leaves_failed,omitempty"` // whether the handover goes on without those
+	Problems     []string    `json:"problems,omitempty"`      // what holds up the copy
+	NeedsPairing bool        `json:"needs_pairing,omitempty"` // whether the standby has lost the key of this site, and so probably its data
+	Checked      time.Time   `json:"checked,omitzero"`        // the time of these figures
 }
 
 // StandbyStatus describes a standby, also after its promotion.
 type StandbyStatus struct {
-	State           string    `json:"state"`                       // `standby`, `promoting` or `promoted`
-	Source          string    `json:"source"`                      // the id of its source
-	KeepSeconds     int64     `json:"keep_seconds"`                // how long it keeps what is replaced or removed
-	Earliest        time.Time `json:"earliest,omitzero"`           // the earliest time for a promotion, if there is one
-	CompleteUpTo    time.Time `json:"complete_up_to,omitzero"`     // what the source claims, by its clock. It is absent during the first copy of a bucket
-	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"` // the last time that the source has claimed, if it now claims none
-	IsFinal         bool      `json:"final,omitempty"`             // whether the source has handed over, so that no write is missing
-	LastContact     time.Time `json:"last_contact,omitzero"`       // the time of that claim
-	Promoted        time.Time `json:"promoted,omitzero"`           // since when it refuses the source
-	At              time.Time `json:"at,omitzero"`                 // the time to which the promotion has returned
-	KeysDisabled    bool      `json:"keys_disabled,omitempty"`     // whether the promotion has disabled the copied keys
-	Kept            KeptTally `json:"kept"`                        // a KeptTally
+	State           string      `json:"state"`                       // `standby`, `promoting` or `promoted`
+	Source          string      `json:"source"`                      // the id of its source
+	KeepSeconds     int64       `json:"keep_seconds"`                // how long it keeps what is replaced or removed
+	Earliest        time.Time   `json:"earliest,omitzero"`           // the earliest time for a promotion, if there is one
+	CompleteUpTo    time.Time   `json:"complete_up_to,omitzero"`     // what the source claims, by its clock. It is absent during the first copy of a bucket
+	WasCompleteUpTo time.Time   `json:"was_complete_up_to,omitzero"` // the last time that the source has claimed, if it now claims none
+	IsFinal         bool        `json:"final,omitempty"`             // whether it had handed over, and no write was missing then
+	HasHandedOver   bool        `json:"handed_over,omitempty"`       // whether it had handed over, with or without exceptions
+	Except          *Exceptions `json:"except,omitempty"`            // the Exceptions, if changes had failed
+	LastContact     time.Time   `json:"last_contact,omitzero"`       // the time of that claim
+	Promoted        time.Time   `json:"promoted,omitzero"`           // since when it refuses the source
+	At              time.Time   `json:"at,omitzero"`                 // the time to which the promotion has returned
+	KeysDisabled    bool        `json:"keys_disabled,omitempty"`     // whether the promotion has disabled the copied keys
+	Kept            KeptTally   `json:"kept"`                        // a KeptTally
 }
 
 // KeptTally counts what a standby keeps.
@@ -155,8 +178,9 @@ type Pairing struct {
 
 // ChangeSource changes the state of a site that has a standby. A handover and its cancellation continue in the background.
 type ChangeSource struct {
-	Action string `json:"action"`          // `handover`, `cancel` or `unpair`
-	Force  bool   `json:"force,omitempty"` // `unpair` makes a read-only site writable, although the other one may be too
+	Action      string `json:"action"`                 // `handover`, `cancel` or `unpair`
+	Force       bool   `json:"force,omitempty"`        // `unpair` makes a read-only site writable, although the other one may be too
+	LeaveFailed bool   `json:"leave_failed,omitempty"` // `handover` goes on without the keys that cannot be copied
 }
 
 // PromoteRequest begins a promotion, or follows the one that is under way. It waits a few seconds for the end.
@@ -184,7 +208,7 @@ type KeptRequest struct {
 	Bucket     string     `json:"bucket,omitempty"`      // the default is all. Without a key, `restore` brings back a deleted bucket
 	Key        string     `json:"key,omitempty"`         // the key for `restore`
 	ID         string     `json:"id,omitempty"`          // the id for `restore`, from a listing
-	OnlyCopies bool       `json:"only_copies,omitempty"` // only those versions that may never have left this site
+	OnlyCopies bool       `json:"only_copies,omitempty"` // only those versions that may never have left this site. `restore` then takes all, and no key
 	After      KeptCursor `json:"after,omitzero"`        // the KeptCursor of the previous page
 }
 
@@ -197,10 +221,11 @@ type KeptCursor struct {
 
 // KeptPage is the response to a KeptRequest.
 type KeptPage struct {
-	Versions []KeptVersion `json:"versions"`          // each KeptVersion that was listed, restored or discarded
-	Buckets  []KeptBucket  `json:"buckets,omitempty"` // likewise each KeptBucket
-	Locked   int           `json:"locked,omitempty"`  // the versions and buckets that object lock keeps from being discarded
-	Next     KeptCursor    `json:"next,omitzero"`     // absent on the last page
+	Versions []KeptVersion        `json:"versions"`          // each KeptVersion that was listed, restored or discarded
+	Buckets  []KeptBucket         `json:"buckets,omitempty"` // likewise each KeptBucket
+	Skipped  []ReplicationFinding `json:"skipped,omitempty"` // a ReplicationFinding for each only copy that `restore` has left hidden
+	Locked   int                  `json:"locked,omitempty"`  // the versions and buckets that object lock keeps from being discarded
+	Next     KeptCursor           `json:"next,omitzero"`     // absent on the last page
 }
 
 // KeptVersion is a version or delete marker that clients no longer see.

@@ -14,7 +14,8 @@ import (
 	"catena/s3api/objects"
 )
 
-var errOwnCopy = errors.New("the source's address leads to an unfinished copy, probably in Catena itself; give the source's present address with --from")
+var errOwnCopy = errors.New("the bucket at the source's address is itself a read-only copy. If it is a replica, run `catena replicate promote --bucket NAME` " +
+	"there first. If it is an unfinished copy of a migration, the address probably leads to Catena itself; give the source's present address with --from")
 
 // Bucket reads one bucket during one pass.
 type Bucket struct {

@@ -42,7 +42,7 @@ var (
 var kinds = map[string]error{
 	"MigrationOtherData": ErrOtherData, "MigrationOtherSource": ErrOtherSource, "MigrationFinished": ErrFinished,
 	"MigrationAbandoned": ErrAbandoned, "MigrationSuperseded": ErrSuperseded, "NoSuchMigration": ErrNotMigrating,
-	"ReplicaPromoted": ErrPromoted, "ReplicaBehind": ErrBehind, "ReplicationDenied": ErrNotReplicator,
+	"ReplicaPromoted": ErrPromoted, "ReplicaBehind": ErrBehind, "ReplicationDenied": ErrNotReplicator, "QuotaExceeded": ErrFull,
 	"VersionLocked": ErrLocked, "BadDigest": ErrMismatch, "InvalidBucketState": ErrUnacceptable, "InsufficientStorage": ErrFull,
 	"NoSuchBucket": ErrNotFound, "NoSuchKey": ErrNotFound, "NoSuchVersion": ErrNotFound, "NoSuchUpload": ErrNotFound,
 	"RequestTimeout": ErrRetry, "IncompleteBody": ErrRetry, "OperationAborted": ErrRetry, "ConditionalRequestConflict": ErrRetry,

@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
 	"catena/s3api/objects"
 )
@@ -44,6 +45,8 @@ type Bucket struct {
 	Created    time.Time          `json:"created,omitzero"`
 	Versioning objects.Versioning `json:"versioning,omitempty"`
 	Lock       objects.BucketLock `json:"lock,omitzero"`
+	// ID tells the source from a bucket that a migration has given the same name and date.
+	ID objects.BucketID `json:"id,omitzero"`
 }
 
 // Position tells the states of a standby apart.
@@ -62,6 +65,10 @@ type Progress struct {
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	// IsFinal means that the source accepts no more writes, and that all of them have arrived.
 	IsFinal bool `json:"final,omitempty"`
+	// HasHandedOver is like IsFinal, but allows for exceptions.
+	HasHandedOver bool `json:"handed_over,omitempty"`
+	// Except is nil unless changes have failed. CompleteUpTo stops before the first of them.
+	Except *adminapi.Exceptions `json:"except,omitempty"`
 }
 
 // Call has the arguments of all operations.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/events/registry"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // The history has an entry for each state of each item of the catalog. Its name tells when the state arrived, so finding the catalog
@@ -178,8 +179,8 @@ func (s *Service) replaceClaim(ctx context.Context, c claim) error {
 		if c.Number != old.Number+1 {
 			return nil, errOtherPosition()
 		}
-		if c.CompleteUpTo.IsZero() {
-			c.WasCompleteUpTo = cmp.Or(old.CompleteUpTo, old.WasCompleteUpTo)
+		if c.copiedUpTo().IsZero() {
+			c.WasCompleteUpTo = cmp.Or(old.copiedUpTo(), old.WasCompleteUpTo)
 		}
 		public, err := json.Marshal(c)
 		return &registry.Entry{Public: public}, err
@@ -192,11 +193,17 @@ func (s *Service) addClaim(ctx context.Context, c claim) error {
 		return err
 	}
 	last := &s.lastClaim
-	isNews := last.Pairing != c.Pairing || last.CompleteUpTo.IsZero() || c.Received.Sub(last.Received) >= claimEvery
-	if c.CompleteUpTo.IsZero() || !isNews {
+	isNews := last.Pairing != c.Pairing || last.copiedUpTo().IsZero() || c.Received.Sub(last.Received) >= claimEvery
+	if c.copiedUpTo().IsZero() || !isNews {
 		return nil
 	}
-	c.IsFinal = false // a source can take that back
+	if last.Pairing != c.Pairing { // the first comparison has hidden what the source lacks
+		s.isTallyStale.Store(true)
+	}
+	c.IsFinal, c.HasHandedOver = false, false // a source can take that back
+	if e := c.Except; e != nil {              // the names would take too much room
+		c.Except = &adminapi.Exceptions{CopiedUpTo: e.CopiedUpTo, Changes: e.Changes, HasMore: true}
+	}
 	public, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -218,8 +225,11 @@ func (s *Service) claimAt(ctx context.Context, in *inbound, t time.Time) (claim,
 		return claim{}, err
 	}
 	if c.History != s.cfg.Engine.History() { // a recovery may have lost what the claim covers
-		c.WasCompleteUpTo = cmp.Or(c.CompleteUpTo, c.WasCompleteUpTo)
-		c.CompleteUpTo, c.IsFinal = time.Time{}, false
+		c.WasCompleteUpTo = cmp.Or(c.copiedUpTo(), c.WasCompleteUpTo)
+		c.CompleteUpTo, c.IsFinal, c.HasHandedOver = time.Time{}, false, false
+		if c.Except != nil {
+			c.Except.CopiedUpTo = time.Time{}
+		}
 	}
 	return *c, nil
 }

@@ -34,7 +34,7 @@ func (s *Service) Kept(ctx context.Context, q adminapi.KeptRequest) (page admina
 	}
 	switch q.Action {
 	case adminapi.RestoreKept:
-		err = s.restore(ctx, q, &page)
+		err = s.restore(ctx, q, records, &page)
 	case adminapi.DiscardKept:
 		if err = s.forgetEarlierStates(ctx, q); err == nil {
 			err = s.walkKept(ctx, q, records, &page)
@@ -43,6 +43,9 @@ func (s *Service) Kept(ctx context.Context, q adminapi.KeptRequest) (page admina
 		err = s.walkKept(ctx, q, records, &page)
 	default:
 		err = refuse("unknown action %q", q.Action)
+	}
+	if q.Action != adminapi.ListKept && page.Next.Bucket == "" {
+		s.isTallyStale.Store(true)
 	}
 	return page, err
 }
@@ -77,7 +80,7 @@ func describeKept(bucket string, it *cluster.Row) adminapi.KeptVersion {
 	return v
 }
 
-// walkKept lists or discards a page.
+// walkKept lists, restores or discards a page.
 func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records map[string]tablet.Record, page *adminapi.KeptPage) error {
 	in, err := inboundRecord.read(ctx, s.own)
 	if err != nil {
@@ -92,14 +95,14 @@ func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records 
 		if name == q.After.Bucket {
 			after = q.After
 		}
-		if len(page.Versions)+len(page.Buckets) > 0 {
+		if len(page.Versions)+len(page.Buckets)+len(page.Skipped) > 0 {
 			page.Next = adminapi.KeptCursor{Bucket: name}
 			return nil
 		}
 		if err := s.walkRows(ctx, in, q, name, after, page); err != nil || page.Next.Bucket != "" {
 			return err
 		}
-		if m.State != tablet.ReplicaDeleted {
+		if m.State != tablet.ReplicaDeleted || q.Action == adminapi.RestoreKept {
 			continue
 		}
 		if err := s.visitDeleted(ctx, in, q, name, m, page); err != nil {
@@ -126,6 +129,9 @@ func (s *Service) walkRows(ctx context.Context, in *inbound, q adminapi.KeptRequ
 			page.Next = adminapi.KeptCursor{Bucket: bucket, Key: it.Key, ID: it.Row.KeptID().String()}
 			break
 		}
+	}
+	if q.Action == adminapi.RestoreKept {
+		return s.restoreRows(ctx, bucket, rows, page)
 	}
 	if q.Action == adminapi.DiscardKept {
 		all := len(rows)
@@ -184,8 +190,8 @@ func (s *Service) visitDeleted(ctx context.Context, in *inbound, q adminapi.Kept
 	return nil
 }
 
-// restore makes a kept version the current one of its key, or brings back a deleted bucket.
-func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, page *adminapi.KeptPage) error {
+// restore makes a kept version the current one of its key, or brings back a deleted bucket or a page of only copies.
+func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, records map[string]tablet.Record, page *adminapi.KeptPage) error {
 	snapshot, err := s.cfg.Directory.Latest(ctx)
 	if err != nil {
 		return err
@@ -198,8 +204,10 @@ func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, page *adm
 		return s.restoreBucket(ctx, q.Bucket, page)
 	case isHidden(q.Bucket):
 		return refuse("the bucket is deleted: restore it first, without a key")
+	case q.OnlyCopies && q.Key == "":
+		return s.restoreOnlyCopies(ctx, q, records, page)
 	case q.Bucket == "" || q.Key == "" || !isID:
-		return refuse("name a bucket, a key and an id that `catena replicate kept list` shows")
+		return refuse("name a bucket, a key and an id that `catena replicate kept list` shows, or pass --only-copies")
 	}
 	for it, err := range s.cfg.Backend.KeptRows(ctx, q.Bucket, q.Key, tablet.KeptID{}) {
 		if err != nil {
@@ -210,8 +218,7 @@ func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, page *adm
 		}
 		if o := &it.Row; o.KeptID() == id && !o.Trace.IsNote {
 			page.Versions = append(page.Versions, describeKept(q.Bucket, &it))
-			step := tablet.Reinstate{From: id, Version: o.VersionID, Birth: o.Birth(), Tags: o.Meta.Tags, Lock: o.Meta.Lock, ACL: o.Meta.ACL}
-			return s.cfg.Backend.Reinstate(ctx, q.Bucket, q.Key, step)
+			return s.reinstate(ctx, q.Bucket, &it)
 		}
 	}
 	return refuse("the key has no kept version %s", q.ID)
@@ -222,9 +229,10 @@ func (s *Service) restoreBucket(ctx context.Context, hidden string, page *admina
 	name, _, _ := strings.Cut(hidden, hiddenMark)
 	defer s.cfg.Authorizer.Forget(name)
 	var run uint64
+	restored := adminapi.KeptBucket{Name: hidden}
 	err := s.cfg.Backend.RenameReplica(ctx, hidden, name, func(rec *tablet.Record) (err error) {
 		m := &rec.Migration
-		page.Buckets = []adminapi.KeptBucket{{Name: hidden, Removed: millis(m.Finished)}}
+		restored.Removed = millis(m.Finished)
 		run, err = s.cfg.Backend.NewRun()
 		m.State, m.Source, m.Run = tablet.ReplicaRewinding, "", run
 		return err
@@ -235,5 +243,6 @@ func (s *Service) restoreBucket(ctx context.Context, hidden string, page *admina
 	if err != nil {
 		return err
 	}
+	page.Buckets = append(page.Buckets, restored)
 	return s.openForClients(ctx, name, run)
 }

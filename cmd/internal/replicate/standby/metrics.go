@@ -12,14 +12,14 @@ import (
 // observeEvery is how often each gateway reads the status, and how long it waits for it.
 const observeEvery = 5 * time.Second
 
-// LastStatus returns a recent result of Status, or nil before the first. It does not block. The caller must not change it.
+// LastStatus returns a recent result of Status without the single replicas, or nil before the first. It does not block. The caller must not change it.
 func (s *Service) LastStatus() *adminapi.Site { return s.observed.Load() }
 
 // runObserver refreshes LastStatus. After a failure the old status stays, and its times make the copy look older.
 func (s *Service) runObserver(ctx context.Context) {
 	for {
 		limited, cancel := context.WithTimeout(ctx, observeEvery)
-		if site, err := s.Status(limited); err == nil {
+		if site, err := s.pairStatus(limited); err == nil {
 			s.observed.Store(&site)
 		}
 		cancel()

@@ -84,8 +84,24 @@ func (s *Service) joinPromotion(q adminapi.PromoteRequest) (*promotion, error) {
 		defer close(p.done)
 		defer cancel()
 		p.err = s.promote(ctx, p)
+		if p.err == nil {
+			p.err = s.countOnlyCopies(ctx, q)
+		}
 	})
 	return p, nil
+}
+
+// countOnlyCopies renews the count after a promotion. The command waits for that only at a site to which clients have written.
+func (s *Service) countOnlyCopies(ctx context.Context, q adminapi.PromoteRequest) error {
+	in, err := inboundRecord.read(ctx, s.own)
+	if err == nil && in != nil && !in.HadData && !q.Again {
+		s.isTallyStale.Store(true)
+		return nil
+	}
+	if err := s.recount(ctx); err != nil {
+		return fmt.Errorf("this site is writable, but cannot count its hidden writes; see `catena replicate kept list --only-copies`: %w", err)
+	}
+	return nil
 }
 
 func (s *Service) forgetPromotion(p *promotion) {

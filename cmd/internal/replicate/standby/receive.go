@@ -319,8 +319,9 @@ func (c *call) progress(ctx context.Context) error {
 	}
 	next := claim{
 		Pairing: c.in.Pairing, Number: p.After.Claims + 1, History: p.After.History,
-		Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal,
+		Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal, HasHandedOver: p.HasHandedOver, Except: p.Except,
 	}
+	trimExceptions(next.Except)
 	if err := c.addClaim(ctx, next); err != nil {
 		return err
 	}

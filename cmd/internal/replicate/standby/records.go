@@ -77,20 +77,27 @@ type outbound struct {
 	Frozen time.Time `json:"frozen,omitzero"`
 	// MayBeFinal is set before the standby is told that no write is missing.
 	MayBeFinal bool `json:"may_be_final,omitempty"`
+	// LeavesFailed lets the handover end without the changes that have failed.
+	LeavesFailed bool `json:"leaves_failed,omitempty"`
 }
 
 // claim is what a source has told its standby about the copy.
 type claim struct {
-	Pairing      string    `json:"pairing"`
-	Received     time.Time `json:"received"`
-	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
-	IsFinal      bool      `json:"final,omitempty"`
+	Pairing       string               `json:"pairing"`
+	Received      time.Time            `json:"received"`
+	CompleteUpTo  time.Time            `json:"complete_up_to,omitzero"`
+	IsFinal       bool                 `json:"final,omitempty"`
+	HasHandedOver bool                 `json:"handed_over,omitempty"`
+	Except        *adminapi.Exceptions `json:"except,omitempty"`
 	// Number counts the claims of the pairing. History identifies the standby's recoveries before this one.
 	Number  uint64 `json:"number,omitempty"`
 	History string `json:"history,omitempty"`
-	// WasCompleteUpTo is the last CompleteUpTo of the pairing, if this one is zero.
+	// WasCompleteUpTo is the last copiedUpTo of the pairing, if this one is zero.
 	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"`
 }
+
+// copiedUpTo returns the time before which all but the exceptions has arrived, or zero.
+func (c *claim) copiedUpTo() time.Time { return c.Except.UpTo(c.CompleteUpTo) }
 
 // siteSpace is the namespace of the single records.
 const siteSpace = "standby"

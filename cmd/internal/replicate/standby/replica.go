@@ -90,9 +90,12 @@ func (c *call) checkSingle(ctx context.Context, rec *tablet.Record) error {
 		return nil
 	case c.isFrom(m, singleSource) && m.IsReplication:
 		return errPromoted()
+	case m.IsReplica():
+		return conflict("MigrationOtherSource", "The bucket is the replica of another bucket, perhaps an earlier one of this name, or another user has begun it. "+
+			"If its source is lost, get it back: run `catena replicate promote --bucket "+rec.Name+"` at the target, and then `catena migrate "+rec.Name+" --from TARGET` here.")
 	case m.IsUnfinished():
-		return conflict("MigrationOtherSource", "The bucket is a copy of another source, or another user has begun it.")
-	case c.Bucket.Source == replica.SourceOf(rec.Name, rec.Created): // it has no subscriber yet while its first target is probed
+		return conflict("MigrationOtherSource", "The bucket is being migrated from another source.")
+	case c.Bucket.ID == rec.ID && c.Bucket.Source == replica.SourceOf(rec.Name, rec.Created): // it has no subscriber yet while its first target is probed
 		return conflict("MigrationOtherData", "The target is the bucket itself, so the copies would form a loop.")
 	case slices.ContainsFunc(rec.Subscribers, func(s tablet.Subscriber) bool { return s.IsReplica }):
 		return conflict("MigrationOtherData", "The bucket is itself copied to a target, so the copies could form a loop.")
@@ -105,7 +108,8 @@ func (c *call) checkSingle(ctx context.Context, rec *tablet.Record) error {
 func (c *call) requireUnused(ctx context.Context) error {
 	err := c.cfg.Backend.RequireUnused(ctx, c.Bucket.Name)
 	if objects.KindOf(err) == objects.KindBucketState {
-		return conflict("MigrationOtherData", "The bucket has objects or uploads of its own. A replica needs a missing or empty bucket.")
+		return conflict("MigrationOtherData", "The bucket has objects or uploads of its own. A replica needs a missing or empty bucket: "+
+			"name one in the URL, as in --to https://HOST/NAME. `catena migrate` fetches what this one has.")
 	}
 	return err
 }

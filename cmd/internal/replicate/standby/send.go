@@ -97,7 +97,7 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 		}
 		return false
 	}
-	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint}
+	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint, LeavesFailed: out.LeavesFailed}
 	err = x.round(ctx, out, status)
 	if errors.Is(err, replica.ErrPromoted) {
 		x.cfg.Logger.Warn("the standby has been promoted, so this site becomes read-only", "standby", out.Endpoint)
@@ -113,7 +113,7 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 		text = err.Error()
 		status.Problems = append(status.Problems, text)
 		status.NeedsPairing = errors.Is(err, errUnpaired)
-		status.CompleteUpTo = x.lastConfirmed(ctx, status)
+		limitTimes(status, x.lastConfirmed(ctx, status))
 	}
 	if text != "" && text != x.lastError {
 		x.cfg.Logger.Warn("cannot bring the standby up to date", "standby", status.Endpoint, "err", err)
@@ -123,7 +123,7 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 	if err := sentRecord.write(ctx, x.own, status); err != nil && ctx.Err() == nil {
 		x.cfg.Logger.Warn("cannot record the state of the standby", "err", err)
 	}
-	return err == nil && status.State == adminapi.SiteHandingOver && status.Failed == 0 && len(status.Problems) == 0
+	return err == nil && status.State == adminapi.SiteHandingOver && (status.Failed == 0 || status.LeavesFailed) && len(status.Problems) == 0
 }
 
 // lastConfirmed returns the time to show after a failed round. It never advances, because nothing is known of the standby now.
@@ -132,7 +132,10 @@ func (x *sender) lastConfirmed(ctx context.Context, status *adminapi.SourceStatu
 	if err != nil || last == nil || last.Standby != status.Standby || status.NeedsPairing {
 		return time.Time{}
 	}
-	return slices.MinFunc([]time.Time{last.CompleteUpTo, status.CompleteUpTo}, time.Time.Compare)
+	if status.Except == nil {
+		return last.CompleteUpTo
+	}
+	return last.Except.UpTo(last.CompleteUpTo)
 }
 
 // change changes the record, unless an operator has done so since it was read.
@@ -151,11 +154,11 @@ func (x *sender) connect(ctx context.Context, out *outbound) error {
 		return nil
 	}
 	x.disconnect()
-	e, err := x.own.Get(ctx, siteSpace, keyRecord)
-	if err = errors.Join(err, e.Err); err != nil {
-		return fmt.Errorf("read the key for the standby; `catena replicate pair` replaces it: %w", err)
+	secret, err := x.readKey(ctx)
+	if err != nil {
+		return err
 	}
-	x.secret = string(e.Secret)
+	x.secret = secret
 	if x.client, x.closeClient, err = connect(out, x.secret); err == nil {
 		x.connected = *out
 	}
@@ -169,47 +172,31 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	if err := x.connect(ctx, out); err != nil {
 		return err
 	}
-	switch out.State {
-	case adminapi.SiteResuming:
-		out, err = x.resume(ctx, out)
-	case adminapi.SiteHandingOver:
-		out, err = x.freezeSite(ctx, out)
+	out, position, alignErr := x.advance(ctx, out) // without the standby, the round still counts and records changes
+	if errors.Is(alignErr, errFenced) {
+		return alignErr
 	}
-	if err != nil {
-		return err
-	}
-	position, alignErr := x.align(ctx, out) // without the standby, the round still counts and records changes
 	began := now()
-	records, err := x.cfg.Backend.AllBuckets(ctx)
+	c, err := x.readCopies(ctx, out)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(records, func(name string, _ tablet.Record) bool { return isHidden(name) })
-	all, err := x.cfg.Engine.List(ctx, "")
-	if err != nil {
-		return err
-	}
-	isHeld, err := x.addReports(ctx, out, all, records, status)
-	if err != nil {
-		return err
-	}
+	c.sumUp(status, began) // the catalog is no newer
 	var found problems
 	switch {
 	case alignErr != nil:
 		err = alignErr
-	case isHeld:
+	case c.isHeld():
 		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`. " +
 			"The standby then hides the buckets and removes the users that only it has, so promote it instead if you need those")
 	default:
-		err = x.sendCatalog(ctx, out, records, &found) // first, so that the standby has a bucket before its versions come
+		err = x.sendCatalog(ctx, out, c.records, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)
 	}
-	err = errors.Join(err, x.followBuckets(ctx, out, all, records, &found))
+	err = errors.Join(err, x.followBuckets(ctx, out, c.all, c.records, &found))
 	status.Problems = found
 	if len(found) > 0 {
-		status.CompleteUpTo = time.Time{}
-	} else if len(records) == 0 || status.CompleteUpTo.After(began) {
-		status.CompleteUpTo = began // the catalog is no newer
+		limitTimes(status, time.Time{})
 	}
 	if err != nil {
 		return err
@@ -217,37 +204,25 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	return x.sendProgress(ctx, out, position, status)
 }
 
+// advance carries out a handover or its cancellation, and then aligns the sites. It returns the record even with an error.
+func (x *sender) advance(ctx context.Context, out *outbound) (_ *outbound, at replica.Position, err error) {
+	next := out
+	switch out.State {
+	case adminapi.SiteResuming:
+		next, err = x.resume(ctx, out)
+	case adminapi.SiteHandingOver:
+		next, err = x.freezeSite(ctx, out)
+	}
+	if err != nil {
+		return out, at, err
+	}
+	at, err = x.align(ctx, next)
+	return next, at, err
+}
+
 // isCurrent reports whether a replication copies an existing bucket to the standby.
 func isCurrent(r *rule.Replication, out *outbound, records map[string]tablet.Record) bool {
 	return r.Site == out.Pairing && r.BucketID == records[r.Bucket].ID && r.Target.Endpoint == out.Endpoint
-}
-
-// addReports adds up the reports of the buckets. It reports whether the site has been recovered, so that the standby may have what
-// was lost here.
-func (x *sender) addReports(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record,
-	status *adminapi.SourceStatus,
-) (isHeld bool, err error) {
-	reports, err := x.cfg.Engine.Reports(ctx, "")
-	if err != nil {
-		return false, err
-	}
-	counts := map[string]bool{}
-	for i := range all {
-		counts[all[i].ID] = isCurrent(&all[i], out, records)
-	}
-	var times []time.Time
-	for _, r := range reports {
-		if !counts[r.ID] {
-			continue
-		}
-		times = append(times, r.CompleteUpTo)
-		status.Pending, status.Failed = status.Pending+r.Pending, status.Failed+r.Failed
-		isHeld = isHeld || r.State == adminapi.ReplicationHeld
-	}
-	if status.Buckets = len(records); len(times) > 0 && len(times) == len(records) {
-		status.CompleteUpTo = slices.MinFunc(times, time.Time.Compare)
-	}
-	return isHeld, nil
 }
 
 // followBuckets adds a replication to each bucket, and removes the others. A held one stays, because its bucket may have been lost.
@@ -379,14 +354,21 @@ func (x *sender) sendItems(ctx context.Context, items catalog) error {
 
 // sendProgress tells the standby up to when it is complete. That ends a handover once it covers all writes.
 func (x *sender) sendProgress(ctx context.Context, out *outbound, at replica.Position, status *adminapi.SourceStatus) (err error) {
-	isDrained := out.State == adminapi.SiteHandingOver && status.CompleteUpTo.After(out.Frozen.Add(settleTime)) && status.Pending+status.Failed == 0
+	isCopied := status.Except.UpTo(status.CompleteUpTo).After(out.Frozen.Add(settleTime)) && status.Pending == 0
+	isDrained := out.State == adminapi.SiteHandingOver && isCopied && (status.Failed == 0 || out.LeavesFailed)
 	if isDrained {
 		if out, err = x.change(ctx, out, func(o *outbound) { o.MayBeFinal = true }); err != nil {
 			return err
 		}
 	}
-	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, IsFinal: isDrained || out.State == adminapi.SiteHandedOver}
+	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, Except: status.Except, HasHandedOver: isDrained || out.State == adminapi.SiteHandedOver}
+	progress.IsFinal = progress.HasHandedOver && status.Pending+status.Failed == 0
 	if err := x.sendClaim(ctx, out, at, progress); err != nil || !isDrained {
+		return err
+	}
+	// A command that sees the new state must also see what was left behind.
+	status.Checked = now()
+	if err := sentRecord.write(ctx, x.own, status); err != nil {
 		return err
 	}
 	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandedOver })

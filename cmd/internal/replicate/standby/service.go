@@ -54,6 +54,8 @@ type Service struct {
 	workers  sync.WaitGroup
 	// observed is the result of LastStatus.
 	observed atomic.Pointer[adminapi.Site]
+	// isTallyStale asks the sweeper of this gateway to count what is kept.
+	isTallyStale atomic.Bool
 
 	// receiving serializes the changes of the catalog that this gateway receives. It guards the next two fields.
 	receiving sync.Mutex

@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -28,6 +29,15 @@ func connect(out *outbound, secret string) (*replica.Client, func(), error) {
 	}
 	var transport http.RoundTripper = remote.Transport{Pool: pool, Limiter: &remote.Limiter{}}
 	return replica.NewClient(out.Endpoint, out.AccessKey, secret, transport), pool.CloseIdleConnections, nil
+}
+
+// readKey returns the secret of outbound.AccessKey.
+func (s *Service) readKey(ctx context.Context) (string, error) {
+	e, err := s.own.Get(ctx, siteSpace, keyRecord)
+	if err = errors.Join(err, e.Err); err != nil {
+		return "", fmt.Errorf("read the key for the standby; `catena replicate pair` replaces it: %w", err)
+	}
+	return string(e.Secret), nil
 }
 
 // Pair makes this site send everything to a standby that has accepted it. Repeating it changes the address, the key or the bandwidth.
@@ -66,7 +76,7 @@ func (s *Service) Pair(ctx context.Context, q adminapi.Pairing) error {
 			return nil, refuse("this site has a standby at %s: run `catena replicate unpair` first", old.Endpoint)
 		}
 		if old != nil && old.Pairing == next.Pairing {
-			next.State, next.Frozen, next.MayBeFinal = old.State, old.Frozen, old.MayBeFinal
+			next.State, next.Frozen, next.MayBeFinal, next.LeavesFailed = old.State, old.Frozen, old.MayBeFinal, old.LeavesFailed
 		}
 		return &next, put(ctx, s.own, siteSpace, keyRecord, &registry.Entry{Secret: []byte(q.Keys.SecretKey)})
 	})
@@ -99,6 +109,11 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 	if q.Action == adminapi.Unpair {
 		return s.unpair(ctx, q.Force)
 	}
+	if q.Action == adminapi.HandOver {
+		if err := s.checkHandover(ctx, q.LeaveFailed); err != nil {
+			return err
+		}
+	}
 	_, err := outboundRecord.update(ctx, s.own, func(out *outbound) (*outbound, error) {
 		switch {
 		case out == nil:
@@ -108,9 +123,11 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteResuming:
 			return nil, refuse("the last handover is still being cancelled")
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteSending:
-			out.State = adminapi.SiteHandingOver
+			out.State, out.LeavesFailed = adminapi.SiteHandingOver, q.LeaveFailed
+		case q.Action == adminapi.HandOver && q.LeaveFailed:
+			out.LeavesFailed = true
 		case q.Action == adminapi.CancelHandover && out.State != adminapi.SiteSending:
-			out.State = adminapi.SiteResuming
+			out.State, out.LeavesFailed = adminapi.SiteResuming, false
 		case q.Action != adminapi.HandOver && q.Action != adminapi.CancelHandover:
 			return nil, refuse("unknown action %q", q.Action)
 		}

@@ -2,14 +2,49 @@ package standby
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/iam"
 )
 
-// Status describes this site. It reads a few records, and does not contact the other site.
-func (s *Service) Status(ctx context.Context) (site adminapi.Site, err error) {
+// Status describes this site. It does not contact the other site.
+func (s *Service) Status(ctx context.Context) (adminapi.Site, error) {
+	site, err := s.pairStatus(ctx)
+	if err != nil {
+		return site, err
+	}
+	site.Replicas, err = s.Replicas(ctx, "")
+	return site, err
+}
+
+// Replicas returns the single replicas at this site, or only that with the given name.
+func (s *Service) Replicas(ctx context.Context, bucket string) (all []adminapi.SingleReplica, err error) {
+	if !s.cfg.Allowed() {
+		return nil, nil
+	}
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(records)) {
+		m := records[name].Migration
+		rest, isSingle := strings.CutPrefix(m.Source, singleSource)
+		if !isSingle || !m.IsReplica() || bucket != "" && bucket != name {
+			continue
+		}
+		_, source, _ := strings.Cut(rest, " ")
+		source, _, _ = strings.Cut(source, "/")
+		all = append(all, adminapi.SingleReplica{Bucket: name, Source: source, Since: millis(m.Began)})
+	}
+	return all, nil
+}
+
+// pairStatus is like Status without the single replicas, so it reads only a few records.
+func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error) {
 	site.Identity = adminapi.SiteIdentity{ID: s.cfg.Site, FirstAccount: s.cfg.FirstAccount, AdminKey: s.cfg.Admin().ID}
 	if site.CanPair = s.cfg.Allowed(); !site.CanPair {
 		return site, nil
@@ -50,6 +85,7 @@ func (s *Service) standbyStatus(ctx context.Context) (*adminapi.StandbyStatus, e
 	st := &adminapi.StandbyStatus{
 		State: in.State, Source: in.Source, KeepSeconds: int64(in.Keep / time.Second), Earliest: in.earliest(),
 		CompleteUpTo: last.CompleteUpTo, WasCompleteUpTo: last.WasCompleteUpTo, IsFinal: last.IsFinal, LastContact: last.Received,
+		HasHandedOver: last.HasHandedOver, Except: last.Except,
 		Promoted: in.Fenced, At: in.At, KeysDisabled: in.DisableKeys,
 	}
 	tally, err := tallyRecord.read(ctx, s.own)
@@ -72,6 +108,6 @@ func (s *Service) sourceStatus(ctx context.Context) (*adminapi.SourceStatus, err
 	if st == nil || st.Standby != out.Standby {
 		st = &adminapi.SourceStatus{}
 	}
-	st.State, st.Standby, st.Endpoint = out.State, out.Standby, out.Endpoint
+	st.State, st.Standby, st.Endpoint, st.LeavesFailed = out.State, out.Standby, out.Endpoint, out.LeavesFailed
 	return st, nil
 }

@@ -27,6 +27,11 @@ func (s *Service) runSweeper(ctx context.Context) {
 	var last time.Time
 	var took time.Duration
 	for pause(ctx, minSweepPause) {
+		if s.isTallyStale.Swap(false) {
+			if err := s.recount(ctx); err != nil && ctx.Err() == nil {
+				s.cfg.Logger.Warn("cannot count what this site has kept", "err", err)
+			}
+		}
 		if !s.isLeader() {
 			continue
 		}
@@ -91,9 +96,54 @@ func (s *Service) sweepBucket(ctx context.Context, in *inbound, name string, m t
 			return err
 		}
 	}
+	addDeleted(tally, contents)
+	return nil
+}
+
+// recount counts like a sweep, but frees nothing.
+func (s *Service) recount(ctx context.Context) error {
+	in, err := inboundRecord.read(ctx, s.own)
+	if err != nil || in == nil {
+		return err
+	}
+	records, err := s.cfg.Backend.AllBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	tally := adminapi.KeptTally{Counted: now()}
+	for name, rec := range records {
+		if !rec.Migration.IsReplication {
+			continue
+		}
+		err := s.countBucket(ctx, in, name, rec.Migration, &tally)
+		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+			return fmt.Errorf("bucket %s: %w", name, err)
+		}
+	}
+	return tallyRecord.write(ctx, s.own, &tally)
+}
+
+func (s *Service) countBucket(ctx context.Context, in *inbound, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
+	for it, err := range s.cfg.Backend.KeptRows(ctx, name, "", tablet.KeptID{}) {
+		if err != nil {
+			return err
+		}
+		in.markOnlyCopy(&it.Row)
+		if t := it.Row.Trace; !t.IsNote {
+			count(tally, &it.Row, t.IsOnlyCopy)
+		}
+	}
+	if m.State != tablet.ReplicaDeleted {
+		return nil
+	}
+	contents, err := s.countDeleted(ctx, in, name, m)
+	addDeleted(tally, contents)
+	return err
+}
+
+func addDeleted(tally *adminapi.KeptTally, contents adminapi.KeptTally) {
 	tally.Buckets++
 	tally.Versions, tally.Bytes, tally.OnlyCopies = tally.Versions+contents.Versions, tally.Bytes+contents.Bytes, tally.OnlyCopies+contents.OnlyCopies
-	return nil
 }
 
 func count(tally *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {

@@ -1,0 +1,79 @@
+package standby
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"catena/cmd/internal/manage/adminapi"
+)
+
+// This file refuses a handover that could not end, because neither site accepts writes meanwhile.
+
+// probeTimeout is how long the standby may take to answer before a handover.
+const probeTimeout = 5 * time.Second
+
+const notBegun = "the handover has not begun: "
+
+func notReady(format string, args ...any) error {
+	return &adminapi.Refusal{Reason: notBegun + fmt.Sprintf(format, args...), Cause: adminapi.CauseNotReady}
+}
+
+// checkHandover accepts a site in any state but sending, since ChangeSource decides about those.
+func (s *Service) checkHandover(ctx context.Context, leavesFailed bool) error {
+	out, err := outboundRecord.read(ctx, s.own)
+	if err != nil || out == nil || out.State != adminapi.SiteSending {
+		return err
+	}
+	secret, err := s.readKey(ctx)
+	if err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if err := probe(limited, out, secret); err != nil {
+		return refuse(notBegun+"%v", err)
+	}
+	c, err := s.readCopies(ctx, out)
+	if err != nil {
+		return err
+	}
+	if err := c.checkFollowing(); err != nil {
+		return err
+	}
+	if c.except != nil && !leavesFailed {
+		return refuse(notBegun+"the standby cannot get %s\n  %s\nRemove the cause or the versions, and run `catena replicate resync BUCKET`. "+
+			"Or pass --leave-failed: they then stay only at this site", c.except, strings.Join(c.except.Reasons(), "\n  "))
+	}
+	last, err := s.sourceStatus(ctx)
+	if last != nil && len(last.Problems) > 0 {
+		return notReady("%s", strings.Join(last.Problems, "; "))
+	}
+	return err
+}
+
+// checkFollowing returns an error unless the standby follows the changes of each bucket.
+func (c *copies) checkFollowing() error {
+	for name, rec := range c.records {
+		if m := rec.Migration; m.IsUnfinished() && m.Source != handoverSource {
+			return refuse(notBegun+"another site writes to the bucket %s: run `catena replicate promote --bucket %[1]s` or `catena migrate finish` first", name)
+		}
+	}
+	for _, r := range c.reports {
+		switch {
+		case r.State == adminapi.ReplicationHeld:
+			return refuse(notBegun+"the copy of %s is held: %s", r.Bucket, r.Reason)
+		case r.State == adminapi.ReplicationPaused:
+			return refuse(notBegun+"the copy of %s is paused: run `catena replicate resume %[1]s --to %s` first", r.Bucket, r.Target)
+		case r.Error != "":
+			return notReady("the copy of %s fails: %s", r.Bucket, r.Error)
+		case r.CopiedUpTo.IsZero():
+			return notReady("the first copy or a repair of %s is under way. Repeat this once `catena replicate site` shows a complete copy", r.Bucket)
+		}
+	}
+	if len(c.reports) != len(c.records) {
+		return notReady("the first copy of a bucket has not begun: see `catena replicate site`")
+	}
+	return nil
+}
