@@ -189,6 +189,7 @@ func (w *writer) chooseSetting(bucket string) write {
 	s := pick(w,
 		setting{query: "tagging", document: w.tagging()},
 		setting{query: "policy", document: w.policy(`"Principal":"*",`, bucket)},
+		setting{query: "website", document: "<WebsiteConfiguration><IndexDocument><Suffix>" + w.word() + "</Suffix></IndexDocument></WebsiteConfiguration>"},
 		setting{query: "cors", document: "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>https://" + w.word() +
 			".example</AllowedOrigin></CORSRule></CORSConfiguration>"},
 		setting{query: "lifecycle", document: "<LifecycleConfiguration><Rule><ID>" + w.word() +
