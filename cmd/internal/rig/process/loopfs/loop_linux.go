@@ -101,6 +101,8 @@ func (l *FS) BypassCache(ctx context.Context) error {
 
 // PowerCut drops everything that was not synced. The file system then returns only errors, until it
 // is unmounted and remounted.
+//
+// A sync that overlaps the call may succeed although its data is lost. So kill a process first if it has no other copy.
 func (l *FS) PowerCut() error {
 	f, err := os.Open(l.Mount)
 	if err != nil {

@@ -55,10 +55,11 @@ func (x *trial) missEachSource() {
 	}
 }
 
+// cutPower kills first, because a sync during loopfs.FS.PowerCut may lie. What was not synced is lost all the same.
 func (x *trial) cutPower(machines ...machine) {
 	for _, m := range machines {
-		require.NoError(x.t, m.disk.PowerCut())
 		m.Kill()
+		require.NoError(x.t, m.disk.PowerCut())
 	}
 	for _, m := range machines {
 		require.NoError(x.t, m.disk.Unmount(x.t.Context()))
