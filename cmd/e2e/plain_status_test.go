@@ -65,7 +65,7 @@ func TestTheHeadlineOfTheStatusIsTrue(t *testing.T) {
 				require.EventuallyWithT(t, func(c *assert.CollectT) {
 					out, _ := operate(t, srv, "status") // the output has the error
 					assert.Contains(c, out, headline)
-					assert.Equal(c, i+1, strings.Count(out, " has failed."), out)
+					assert.Equal(c, i+1, strings.Count("\n"+out, "\nDisk "), out)
 					assert.NotRegexp(c, "chain|tablet|voter|chunk|position", out)
 				}, time.Minute, 200*time.Millisecond)
 				switch {

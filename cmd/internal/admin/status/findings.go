@@ -25,6 +25,9 @@ type Finding struct {
 	// Stores and Hosts are what it is about, if anything.
 	Stores []adminapi.Store
 	Hosts  []string
+
+	// diskFault is set if the finding is about a fault of Stores.
+	diskFault fault
 }
 
 // The values of Finding.Action. The first two are about its only store.

@@ -36,8 +36,19 @@ func (o Overview) Headline() string {
 	if len(o.Problems) == 0 {
 		return o.Effect
 	}
-	cause := o.Problems[0].Title
-	if more := len(o.Problems) - 1; more > 0 {
+	cause, what := o.Problems[0].Title, o.Problems[0].diskFault
+	alike, more := 0, 0
+	for _, f := range o.Problems[1:] {
+		if what.level != Good && f.diskFault == what {
+			alike += len(f.Stores)
+		} else {
+			more++
+		}
+	}
+	if alike > 0 {
+		cause += " " + sentence(spelled(alike, "more disk "+what.one, "more disks "+what.many))
+	}
+	if more > 0 {
 		cause += fmt.Sprintf(" There %s %s.", byCount(more, "is", "are"), spelled(more, "more problem", "more problems"))
 	}
 	return cause + " " + o.Effect
@@ -129,8 +140,27 @@ func cautionsOf(st adminapi.Status) (out []string) {
 	add(replacedMayHelp(st) && len(StoresInUse(st.Stores)) < len(st.Stores) && !slices.ContainsFunc(st.Stores, isWantedBack),
 		"A replaced disk may still have the unreadable files. To use it again, start once with its directory and `--replaced-store DIR`.")
 	add(len(linesOf(st, printSoleCopies)) > 0 && st.Coding == nil,
-		fmt.Sprintf("To accept writes with one copy, run `catena factor 2`, and `catena factor %d` when the disks are replaced.", st.Factor))
-	return append(out, sentences(linesOf(st, printKeptStores)...)...)
+		fmt.Sprintf("To accept writes with one copy, run `catena factor 2`, and `catena factor %d` when the disks are replaced. Until then, the loss of one more disk loses the new files too.", st.Factor))
+	return slices.Concat(out, hostRemovals(st), sentences(linesOf(st, printKeptStores)...))
+}
+
+// hostRemovals returns how to go on without each host that is down, unless files may depend on its return.
+func hostRemovals(st adminapi.Status) (out []string) {
+	if st.Leader == "" || hasUnreadable(st) {
+		return nil
+	}
+	// A remedy has a step or a caution if a store needs more than the start of its host.
+	needsCare := func(s adminapi.Store) bool {
+		advice := storeAdviceOf(s)
+		return s.OnlyCopy > 0 || advice.Step != "" || len(advice.Lines) > 0
+	}
+	for _, n := range st.Nodes {
+		if !isDown(n) || n.Locked || n.Intent != "" || isInMaintenance(n) || slices.ContainsFunc(StoresOfNode(st, n), needsCare) {
+			continue
+		}
+		out = append(out, fmt.Sprintf("Only if host %s is lost for good, run `catena node remove %.8s`. If too few hosts remain, first add one with `--join`.", n.Host, n.ID))
+	}
+	return out
 }
 
 // progressText describes the copies that run, or why missing ones do not.

@@ -63,6 +63,8 @@ func hostFault(st adminapi.Status, n adminapi.Node) (fault, string) {
 		return fault{Notice, "is drained and switched off", "are drained and switched off"}, fmt.Sprintf("If it will not return, run `catena node remove %.8s`.", n.ID)
 	case isInMaintenance(n):
 		return fault{Warning, "is down for maintenance", "are down for maintenance"}, "Start Catena there as soon as the work is done."
+	case n.Intent == adminapi.ActionRemove && st.Leader != "" && st.Unwritable == 0 && !hasUnreadable(st):
+		return fault{Danger, "is down", "are down"}, "Wait for the repair, and keep its disks until then. Add hosts, if too few are left for the missing copies."
 	case hasLiveNode:
 		return fault{Danger, "has a Catena process that is down", "have Catena processes that are down"}, start
 	}
@@ -193,7 +195,7 @@ func diskFindings(st adminapi.Status) (out findings) {
 		}
 		key := fmt.Sprint(what.one, own.Step, own.Command, own.Lines)
 		if _, ok := index[key]; !ok {
-			own.Level = what.level
+			own.Level, own.diskFault = what.level, what
 			own.IsStanding = what == formerDamage && s.Remedy != nil && isVerifiedSinceDamage(&s)
 			index[key] = len(out)
 			out = append(out, own)

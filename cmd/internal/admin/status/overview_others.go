@@ -90,12 +90,13 @@ func directoryFindings(st adminapi.Status) (out findings) {
 			Step:  "Make it writable or set another one with `--state-dir`, and restart.",
 		})
 		for _, d := range n.Ignored {
-			path := d.Path
+			path, step := d.Path, "If its disk was replaced or removed, take it out of the directories that the server starts with."
 			if d.Covered {
-				path = "below the mount point of " + path
+				path, step = "below the mount point of "+path, ""
 			}
 			out = append(out, Finding{
-				Level: Warning, IsStanding: true, Title: fmt.Sprintf("The directory %s on host %s is not used.", path, n.Host), Hosts: hosts, Lines: sentences(d.Reason),
+				Level: Warning, IsStanding: true, Title: fmt.Sprintf("The directory %s on host %s is not used.", path, n.Host), Hosts: hosts,
+				Lines: sentences(d.Reason), Step: step,
 			})
 		}
 	}
@@ -214,6 +215,10 @@ func hintFindings(st adminapi.Status) findings {
 	}
 	add(st.Paused, Finding{Title: "Moves and drains are stopped. Repairs go on.", Step: "Resume the moves.", Action: ActionResume, Command: "catena plan resume"})
 	add(st.FactorGrowth != "" && len(st.Nodes) > 0, Finding{Title: sentence(st.FactorGrowth), Lines: []string{"Any `catena factor N` cancels that."}})
+	// The advice for an outage lowers the factor, and nothing raises it again.
+	add(st.Factor == 2 && st.Coding == nil && st.FactorGrowth == "" && !HasSeveralNodes(st) && countUsable(st.Stores) >= 3, Finding{
+		Title: "Files get two copies, although there are disks for three.", Step: "Unless you want that, run `catena factor 3`.",
+	})
 	migrations := bodyOf(st, printMigrations)
 	add(len(migrations) > 0, Finding{Title: "Buckets that are moving in are read-only until `catena migrate finish`.", Lines: migrations})
 	if u := st.Uploads; u != nil {

@@ -79,7 +79,7 @@ var conditions = []struct {
 	{Warning, "have three copies", "all of them fail", func(s *scene) { s.Stores[0].Space.Machine, s.Stores[1].Space.Machine = "m", "m" }},
 	{Warning, "have three copies", "Stop no host", func(s *scene) { s.SharingHost = 1 }},
 	{Warning, "have three copies", "no witness", func(s *scene) { s.Witness = &adminapi.Witness{Problem: "move it"} }},
-	{Warning, "have three copies", "Another history", func(s *scene) { s.Ignored = []adminapi.IgnoredDir{{Path: "/x", Reason: "another history"}} }},
+	{Warning, "have three copies", "Another history.\n  Next: If its disk was replaced", func(s *scene) { s.Ignored = []adminapi.IgnoredDir{{Path: "/x", Reason: "another history"}} }},
 	{Warning, "survive the loss", "not spread widely enough", func(s *scene) { s.code(adminapi.Coding{Margin: 2, Warnings: []string{"too few voters"}}) }},
 	{Warning, "delete files early", "--debug-lifecycle-day", func(s *scene) { s.Expiry = &adminapi.Expiry{ShortDaySeconds: 1} }},
 	{Warning, "is not complete", "Keep the previous", func(s *scene) { s.Encryption = &adminapi.Encryption{Notes: []string{"keep the previous key"}} }},
@@ -101,6 +101,7 @@ var conditions = []struct {
 	{Warning, "No file can be stored yet", "Start the others", func(s *scene) { s.AwaitedPeers = 4 }},
 	{Danger, "Host h3 is down. All files can be read and written, and have two copies instead of three.", "Next: Start Catena", (*scene).loseThirdHost},
 	{Danger, "Host h3 is down.", "deletes its data", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},
+	{Danger, "Host h3 is down.", "Next: Wait for the repair", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},
 	{Danger, "Host h3 is down. No file can be read", "", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Roles = []string{"s3api"} }},
 	{Danger, "Hosts h2 and h3 are down, or cut off from this one. This host cannot tell", "before you recover", func(s *scene) { s.stop(1); s.stop(2); s.Leader = "" }},
 	{Danger, "key is unavailable. Reads and writes can fail.", "Vault is sealed", func(s *scene) { s.Encryption = &adminapi.Encryption{Problems: []string{"Vault is sealed"}} }},
@@ -191,6 +192,46 @@ func TestSeveralCausesEachHaveTheirStep(t *testing.T) {
 	st.Full, full.Full, full.Next, full.Remedy = 2, true, "its chains refuse", &adminapi.Remedy{Step: "Make room."}
 	require.Equal(t, "Host h3 is down. There is one more problem. Files can be read, but uploads can fail. Stored files have two copies instead of three.", OverviewOf(st).Headline())
 	require.Regexp(t, "\n  Next: Start Catena.*\n\nDisk h1:/d is full.\n  Next: Make room.\n", plainText(t, st))
+}
+
+func TestTheHeadlineCountsDisksWithTheSameFault(t *testing.T) {
+	st := newScene()
+	for i := range st.Stores {
+		s := &st.Stores[i]
+		s.State, s.Next, s.Remedy = "failed", "replace it", &adminapi.Remedy{Step: "Replace it.", Command: s.ID}
+	}
+	st.AuditLogErrors = []string{"full"}
+	require.Contains(t, OverviewOf(st).Headline(), "Disk h1:/d has failed. Two more disks have failed. There is one more problem.")
+}
+
+func TestALostHostCanBeGivenUpUnlessFilesNeedIt(t *testing.T) {
+	const removal = "catena node remove h3"
+	require.Contains(t, plainText(t, newScene((*scene).loseThirdHost)), removal)
+	for name, change := range map[string]func(*scene){
+		"no leader":   func(s *scene) { s.Leader = "" },
+		"only copy":   func(s *scene) { s.Stores[2].OnlyCopy = 1 },
+		"unreadable":  func(s *scene) { s.code(adminapi.Coding{Unreadable: 1}) },
+		"maintenance": func(s *scene) { s.Nodes[2].MaintenanceUntil = time.Now() },
+		"caution": func(s *scene) {
+			s.Stores[2].Next, s.Stores[2].Remedy = "keep it", &adminapi.Remedy{Cautions: []string{"Keep it."}}
+		},
+	} {
+		require.NotContains(t, plainText(t, newScene((*scene).loseThirdHost, change)), removal, name)
+	}
+}
+
+func TestADeletedDirectoryWithTheLastCopyWarnsOfARestart(t *testing.T) {
+	a := absent()
+	facts(gone, onlyCopy(1))(a)
+	require.Contains(t, remedyText(*a.remedy()), "do not restart yet")
+}
+
+func TestALoweredFactorIsRecalledOnceTheDisksAreBack(t *testing.T) {
+	st := newScene()
+	st.Factor, st.Nodes = 2, nil
+	require.Contains(t, plainText(t, st), "catena factor 3")
+	st.Stores = st.Stores[:2]
+	require.NotContains(t, plainText(t, st), "catena factor 3")
 }
 
 func TestNoRoomIsPromisedWhileWritesFail(t *testing.T) {

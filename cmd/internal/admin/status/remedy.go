@@ -199,7 +199,7 @@ func (a *absence) diskRemedy() (r adminapi.Remedy) {
 		r.Cautions = []string{keepDirectory + " unless the disk is lost for good: it may have the only intact copies of files that are damaged on others."}
 	}
 	if f.Gone {
-		r.Cautions = append(r.Cautions, "If the directory was deleted, a restart frees its files that the server still has open in /proc/PID/fd.")
+		r.Cautions = append(r.Cautions, "If the directory was deleted, do not restart yet. The server still has some of its files open in /proc/PID/fd, and a restart loses them for good.")
 	}
 	return r
 }

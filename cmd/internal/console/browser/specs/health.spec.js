@@ -87,7 +87,8 @@ test("a killed host is one problem, and two leave the state unknown", async (t) 
   for (const text of [await page.getByRole("main").innerText(), await on.cli("status")]) {
     assert.ok(text.includes(news) && text.includes(h3.dirs[0]), text);
     assert.match(text, /Next: Start Catena/);
-    assert.doesNotMatch(text.replaceAll("catena store", ""), jargon);
+    assert.match(text, /Only if host h3 is lost for good/);
+    assert.doesNotMatch(text.replaceAll(/catena (store|node)/g, ""), jargon);
   }
   await check(page, "health-host-down");
   await page.locator("#details summary").click();
