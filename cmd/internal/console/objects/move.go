@@ -6,19 +6,29 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"catena/cmd/internal/console/web"
 )
 
-const parallelCopies = 8
+const (
+	parallelCopies = 8
+	// quotaWait is how long a copy waits for a quota to notice the deletion of earlier sources.
+	quotaWait  = 15 * time.Second
+	quotaPause = 250 * time.Millisecond
+)
 
 const (
 	errTaken   refusal = "The destination has another object of this name."
 	errChanged refusal = "It has changed meanwhile, so it stays. The destination may have its earlier state."
 	errMissing refusal = "It no longer exists."
 )
+
+// errQuota ends a move, because each further object would wait for a new measurement of the quota.
+var errQuota = web.Errorf(http.StatusConflict,
+	"The quota has no room for the next copy, which counts beside its original and any old versions. Raise the quota, and do this again.")
 
 // errLarge means that an object needs a partCopy.
 var errLarge = errors.New("too large for one copy")
@@ -73,7 +83,27 @@ func (m *move) run(r *web.Request, s selection) error {
 	if err == nil && m.Done == 0 && len(m.Refusals) == 1 { // a single object needs no counts
 		return web.Errorf(http.StatusForbidden, "Nothing was %s. %s", strings.ToLower(m.verb), m.Refusals[0])
 	}
+	if err == nil && m.Refused == 0 && !m.keepsSource {
+		err = requireFoldersGone(r, s)
+	}
 	return m.respond(r, s.URL("objects"), err)
+}
+
+// requireFoldersGone returns an error if a client has written behind the walk. The user might delete that as a leftover.
+func requireFoldersGone(r *web.Request, s selection) error {
+	for _, item := range s.items {
+		if !item.IsFolder {
+			continue
+		}
+		hasKeys, err := s.At(item.Key).hasKeys(r, false)
+		if err != nil {
+			return err
+		}
+		if hasKeys {
+			return web.Errorf(http.StatusConflict, "New objects were written to %s meanwhile, and are only there. Stop the client that writes them, and do this again.", web.Visible(item.Key))
+		}
+	}
+	return nil
 }
 
 func (m *move) moveBatch(r *web.Request, batch []entry) error {
@@ -88,6 +118,9 @@ func (m *move) moveBatch(r *web.Request, batch []entry) error {
 	}
 	failure := copies.Wait()
 	for i, result := range results {
+		if code := web.Code(result); failure == nil && (code == "SlowDown" || code == "QuotaExceeded") {
+			result = m.moveAlone(r, batch[i].Key)
+		}
 		if errors.Is(result, errLarge) {
 			m.Large = append(m.Large, partCopy{Key: batch[i].Key})
 			continue
@@ -99,6 +132,25 @@ func (m *move) moveBatch(r *web.Request, batch []entry) error {
 		return failure
 	}
 	return m.moveLarge(r)
+}
+
+// moveAlone tries an object again while no other copy runs, because those of its batch may have taken the rest of a quota.
+func (m *move) moveAlone(r *web.Request, key string) error {
+	deadline := time.Now().Add(quotaWait)
+	for {
+		err := m.moveObject(r, key, copyWhole)
+		if web.Code(err) == "QuotaExceeded" {
+			return errQuota
+		}
+		if web.Code(err) != "SlowDown" || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-time.After(quotaPause):
+		case <-r.Context().Done():
+			return r.Context().Err()
+		}
+	}
 }
 
 // moveLarge works on m.Large until that is empty, or the round ends.

@@ -121,11 +121,15 @@ func (f moveForm) sideEffects(m *move) (effects []string) {
 			effects = append(effects, effect)
 		}
 	}
+	expiries := readExpiries(f.r, m.to.Bucket)
 	for _, e := range f.samples() {
 		source := e.sample()
+		for _, x := range expiries {
+			add(x.covers(m.destination(source.Key)) && !x.covers(source), x.warning)
+		}
 		wasPublic, isPublic := f.r.IsPublic(source.Bucket, source.Key), f.r.IsPublic(m.to.Bucket, m.destination(source.Key).Key)
 		add(!wasPublic && isPublic, "The destination is public. Anybody will be able to read what is private now.")
-		add(wasPublic && !isPublic && !f.KeepsSource, "The destination is not public. Public links will stop working.")
+		add(wasPublic && !isPublic && !f.KeepsSource, "What is public now will be private under its new name. Public links will stop working.")
 		add(wasPublic && isPublic && !f.KeepsSource, "Public links will change, and the present ones will stop working.")
 	}
 	for _, item := range f.items {

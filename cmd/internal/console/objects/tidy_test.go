@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/minio/minio-go/v7/pkg/tags"
 	"github.com/stretchr/testify/require"
 
@@ -272,4 +273,54 @@ func TestEmptyingReportsLockedVersions(t *testing.T) {
 	require.Empty(t, f.uploads())
 	f.root.Post(at("empty"), "phrase", bucket, "bypass", "on")
 	require.Equal(t, []string{"held"}, f.keys(true))
+}
+
+func TestAMoveReportsWhatWasWrittenBehindIt(t *testing.T) {
+	f := start(t, false, "d/k")
+	objects.AfterCopy(t, func(string) error {
+		f.write("d/a", "late")
+		return nil
+	})
+	require.Contains(t, finish(f.root, at("objects-rename"), "folder", "d/", "name", "e").Body, "New objects were written to d/")
+	require.Equal(t, []string{"d/a", "e/k"}, f.keys(false))
+}
+
+func TestAMoveAsksBeforeAnotherRuleCanExpireItsObjects(t *testing.T) {
+	f := startWith(t)
+	for _, key := range []string{"k", "tmp/k", "d/logs/k"} {
+		f.write(key, key)
+	}
+	rule := func(prefix, status string, e lifecycle.Expiration) lifecycle.Rule {
+		return lifecycle.Rule{ID: prefix, Status: status, RuleFilter: lifecycle.Filter{Prefix: prefix}, Expiration: e}
+	}
+	date := lifecycle.ExpirationDate{Time: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}
+	require.NoError(t, f.S3.SetBucketLifecycle(t.Context(), bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{
+		rule("tmp/", "Enabled", lifecycle.Expiration{Days: 1}),
+		rule("off/", "Disabled", lifecycle.Expiration{Days: 1}),
+		rule("e/logs/", "Enabled", lifecycle.Expiration{Date: date}),
+	}}))
+	move := func(fields ...string) string {
+		return f.root.Post(at("objects-move"), append(fields, "start", "")...).Body
+	}
+	require.Regexp(t, "“tmp/” deletes .* after 1 day", move("object", "k", "to", "tmp", "name", "n"))
+	require.Contains(t, move("folder", "d/", "name", "e"), "from 2020-01-02 on")
+	move("object", "tmp/k", "name", "l")
+	move("object", "k", "to", "off")
+	require.Equal(t, []string{"d/logs/k", "off/k", "tmp/l"}, f.keys(false))
+}
+
+func TestAMoveNeedsQuotaForOnlyOneCopyUnlessVersionsStay(t *testing.T) {
+	for hasVersions, want := range map[bool]string{false: "Renamed 4 objects.", true: "Raise the quota"} {
+		f := startWith(t)
+		if hasVersions {
+			require.NoError(t, f.S3.EnableVersioning(t.Context(), bucket))
+		}
+		for i := range 4 {
+			f.write(fmt.Sprint("d/", i), noise(1<<20))
+		}
+		_, err := adminapi.OpQuotas.Call(t.Context(), f.Admin, adminapi.QuotasRequest{Action: adminapi.SetQuota, Bucket: bucket, Limit: 6 << 20})
+		require.NoError(t, err)
+		require.Contains(t, finish(f.root, at("objects-rename"), "folder", "d/", "name", "e").Body, want)
+		require.Len(t, f.keys(false), 4)
+	}
 }

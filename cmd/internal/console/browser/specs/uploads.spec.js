@@ -124,6 +124,38 @@ for (const who of ["root", "user"]) {
   });
 }
 
+test("a long rename during an upload outlasts a lost connection, and Back works after it", async (t) => {
+  await server.s3("PUT", "uploads-rounds");
+  await Promise.all(Array.from({ length: 500 }, (_, i) => server.s3("PUT", `uploads-rounds/old/${i}`, "x")));
+  const page = await open(t, "objects?bucket=uploads-rounds");
+  await page.route("**/upload?*", () => {}); // it never ends
+  await drop(page, localFile("pending.txt", "x"));
+  await see(page, "Uploading 1 file");
+  await page.getByLabel("Select old").check();
+  await page.getByRole("button", { name: "Rename" }).click();
+  const shown = covering(page);
+  await shown.getByLabel("Name", { exact: true }).fill("new");
+  let isCut = true;
+  await page.route("**/objects-rename?*", (route) => (isCut && route.request().postData()?.includes("progress=") ? route.abort() : route.continue()));
+
+  // The server pauses after its first copy, until the round is over.
+  const started = page.keyboard.press("Enter");
+  while (!(await server.s3("HEAD", "uploads-rounds/new/0")).ok) t.signal.throwIfAborted();
+  process.kill(Number(server.pid), "SIGSTOP");
+  await new Promise((resolve) => setTimeout(resolve, 3100));
+  process.kill(Number(server.pid), "SIGCONT");
+  await started;
+
+  await shown.getByText("Continue when the server is back").waitFor();
+  await check(page, "move-interrupted");
+  isCut = false;
+  await shown.getByRole("button", { name: "Continue" }).click();
+  await shown.getByText("Renamed 500 objects.").waitFor();
+  await Promise.all([page.waitForEvent("framedetached"), page.evaluate("history.back()")]);
+  await shown.getByRole("link", { name: "new", exact: true }).waitFor();
+  await see(page, "Uploading 1 file");
+});
+
 test("an upload whose key is revoked says so, and goes on after a sign-in", async (t) => {
   const as = await server.addUser("uploads-revoked", "--policy", "readwrite", "--bucket", "uploads-user");
   const page = await open(t, "objects?bucket=uploads-user", { as });
