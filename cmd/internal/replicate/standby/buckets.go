@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"catena/chain"
 	"catena/chain/tablet"
+	"catena/s3api/bucketsetting"
 	"catena/s3api/iam"
 	"catena/s3api/objects"
 )
@@ -172,7 +174,16 @@ func (a *applier) applySetting(ctx context.Context, bucket, name string, value [
 	if err := a.requireRoom(ctx); err != nil {
 		return err
 	}
-	return a.cfg.Backend.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: name, Value: value})
+	setting := objects.PutSetting{Bucket: bucket, Name: name, Value: value}
+	if name == bucketsetting.Website.Stored && len(value) > 0 { // it is the only setting that is newer than pairings
+		setting.NeedsFeature = chain.FeatureWebsites
+	}
+	err = a.cfg.Backend.PutSetting(ctx, setting)
+	if objects.KindOf(err) == objects.KindNeedsUpgrade {
+		a.problems.add("the %s of the bucket %s: run `catena upgrade` at the standby", name, bucket)
+		return nil
+	}
+	return err
 }
 
 // mapAccess renames the first account in a bucket's policy and ACL.

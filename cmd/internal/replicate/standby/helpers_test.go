@@ -16,12 +16,14 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/importer"
 	"catena/cmd/internal/replicate"
 	"catena/s3api"
 	"catena/s3api/access"
+	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/edge"
 	"catena/s3api/iam"
@@ -45,13 +47,16 @@ type site struct {
 	sender   *sender
 	// recoveries stands for the history of the cluster.
 	recoveries atomic.Int64
+	// feature is the feature level.
+	feature atomic.Uint32
 }
 
 func newSite(t *testing.T, name string) *site {
 	s := &site{t: t, admin: iam.Key{ID: "admin-" + name, Secret: "secret-of-site-" + name}}
 	first := fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	allowed, secrets := func() bool { return true }, func() [][32]byte { return [][32]byte{{1}} }
-	backend, memory := clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}})
+	s.feature.Store(chain.NewestFeature)
+	backend, memory := clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}}, func(c *cluster.Config) { c.Feature = s.feature.Load })
 	directory, err := iam.New(iam.Config{
 		Records: backend, MasterKey: [32]byte{1}, ReloadInterval: time.Nanosecond, KeyOptionsAllowed: allowed,
 		Root: sigv4.Credential{SecretKey: s.admin.Secret, Principal: sigv4.Principal{AccessKey: s.admin.ID, ID: first, DisplayName: "root"}},
