@@ -134,6 +134,11 @@ func (l *FS) Thaw(ctx context.Context) error { return run(ctx, "fsfreeze", "-u",
 
 // Unmount unmounts the file system, lazily if a process still has files open in it.
 func (l *FS) Unmount(ctx context.Context) error {
+	// An open file or another mount namespace can keep the device alive. Its cache must not overwrite what a later mount writes.
+	if l.device != "" {
+		_ = run(ctx, "sync", l.device) // it fails for a lost disk
+		l.device = ""
+	}
 	var err error
 	for range 20 {
 		if err = run(ctx, "umount", l.Mount); err == nil {

@@ -36,3 +36,23 @@ func TestPowerCutLosesOnlyWhatWasNotSynced(t *testing.T) {
 	b, _ = os.ReadFile(lost)
 	require.NotEqual(t, "gone", string(b))
 }
+
+func TestAnEarlierMountThatEndsLateChangesNothing(t *testing.T) {
+	if why := MountProblem(); why != "" {
+		t.Skip(why)
+	}
+	l, err := New(t.Context(), t.TempDir(), "disk", 64<<20)
+	require.NoError(t, err)
+	defer l.Unmount(t.Context())
+	held, err := os.Create(filepath.Join(l.Mount, "held"))
+	require.NoError(t, err)
+	require.NoError(t, held.Sync())
+	require.NoError(t, l.PowerCycle(t.Context()))
+
+	later := filepath.Join(l.Mount, "later")
+	require.NoError(t, os.WriteFile(later, []byte("x"), 0o600))
+	require.NoError(t, l.Unmount(t.Context()))
+	require.NoError(t, held.Close())
+	require.NoError(t, l.Remount(t.Context()))
+	require.FileExists(t, later)
+}
