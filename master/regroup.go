@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file lets the masters of a single process go on without a majority. One listed voter gets a configuration of itself alone.
+// This file lets the masters of a single process go on without a majority. One listed voter becomes the only voter.
 // The driver then adds the other directories like new ones.
 //
 // Invariant: a log from before a regrouping never runs again, because several of them could be a majority of their old configuration.

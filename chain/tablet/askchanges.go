@@ -253,7 +253,8 @@ func (x *queryRun) changes(a AskChanges) {
 		}
 		c.IsScanning, c.After, c.Seen = false, nil, c.ScanBegan
 	}
-	if p.out.More = c.HasGap; !c.HasGap {
+	p.out.More = c.HasGap
+	if !c.HasGap {
 		c.Seen = x.v.Applied.Time
 	}
 }
@@ -264,7 +265,8 @@ func (p *changePage) addRecent(c *ChangeCursor) bool {
 	var recent []journalRow
 	isKnown := c.At == x.v.position()
 	x.v.readJournal(c.At, func(j *Journal) { recent, isKnown = j.take(BucketSlot{x.q.Bucket, p.slot}, c.At.Rev) })
-	if c.HasGap = c.HasGap || !isKnown; c.HasGap {
+	c.HasGap = c.HasGap || !isKnown
+	if c.HasGap {
 		return true
 	}
 	_, end := changeSpan(&x.v.Tablet, x.q.Bucket, p.slot) // the range may be newer than the rows

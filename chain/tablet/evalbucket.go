@@ -16,7 +16,8 @@ func (x *eval) setRecord(a *SetRecord) Answer {
 		return Answer{Status: Locked}
 	}
 	if a.MoveTo != "" {
-		if key = recordKey(a.MoveTo); !x.contains(a.MoveTo) || x.get(key) != nil {
+		key = recordKey(a.MoveTo)
+		if !x.contains(a.MoveTo) || x.get(key) != nil {
 			return Answer{Status: PreconditionFailed}
 		}
 		x.deleteRecord(cur)

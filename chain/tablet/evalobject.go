@@ -13,7 +13,8 @@ func (x *eval) putObject(a *PutObject) Answer {
 		return Answer{Status: s}
 	}
 	o := a.Object
-	if o.Unconverted = 0; !blobConforms(&o.Meta, &o.Layout, a.Manifest, o.PartSizes) {
+	o.Unconverted = 0
+	if !blobConforms(&o.Meta, &o.Layout, a.Manifest, o.PartSizes) {
 		o.Unconverted = o.Size
 	}
 	ans := x.write(&o, old)

@@ -266,7 +266,8 @@ func (s *expiryScan) transition(scope *lifecycle.Scope, v *lifecycle.Version, ro
 		return
 	}
 	o, err := decObject(row)
-	if s.x.fail(err); o.Meta.Code.IsZero() || o.Size < o.Meta.MinCoded.Bytes() {
+	s.x.fail(err)
+	if o.Meta.Code.IsZero() || o.Size < o.Meta.MinCoded.Bytes() {
 		s.room.take(v.Key)
 		s.out.Transitions = append(s.out.Transitions, NamedVersion{Key: v.Key, VersionID: o.VersionID, Rev: o.Rev})
 	}

@@ -225,7 +225,8 @@ func (x *queryRun) kept(a AskKept) {
 	left := newRoom(max(a.Max, 1))
 	x.fail(x.r.Scan(lo, hi, func(row, value []byte) bool {
 		k, keyErr := parseRowKey(row)
-		if x.res.More = !left.take(k.key); x.res.More {
+		x.res.More = !left.take(k.key)
+		if x.res.More {
 			return false
 		}
 		o, err := decObject(value)

@@ -110,7 +110,8 @@ func (x *queryRun) buckets(a AskBuckets) {
 		if _, hasKeys := x.v.Tablet.FirstKeyOf(k.bucket); !hasKeys {
 			return true
 		}
-		if out.More = len(out.Items) == MaxPage || size >= maxPageValues; out.More {
+		out.More = len(out.Items) == MaxPage || size >= maxPageValues
+		if out.More {
 			return false
 		}
 		size += len(value)

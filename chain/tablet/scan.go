@@ -253,7 +253,8 @@ func (x *queryRun) records(a AskRecords) {
 		if r, bad = decRecord(value); bad != nil {
 			return false
 		}
-		if out.More = len(out.Records) >= limit || size >= maxPageValues; out.More {
+		out.More = len(out.Records) >= limit || size >= maxPageValues
+		if out.More {
 			return false
 		}
 		out.Next = string(key[1+16+len(BucketRecordPrefix):])

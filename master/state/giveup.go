@@ -181,13 +181,16 @@ type LostChain struct {
 	Positions []chain.ChainID `json:",omitempty"`
 }
 
+// IsHold reports whether l describes a hold instead of a chain: see chain.Loss.IsHold.
+func (l *LostChain) IsHold() bool { return l.Chain == 0 }
+
 // IsSystem reports whether the chain has the system tablet.
 func (l *LostChain) IsSystem() bool { return l.Kind == chain.KindIndex && len(l.Tablet.Start) == 0 }
 
 // Effect describes what is lost with the chain.
 func (l *LostChain) Effect() string {
 	switch {
-	case l.Chain == 0: // see chain.Loss.IsHold
+	case l.IsHold():
 		return "the masters were restored without some writes, so the stores keep their replicas from before that, and all chunks that have no row"
 	case l.IsSystem():
 		return "all accounts, users, access keys, policies, quotas and named keys are lost, and with these keys all objects that have SSE-S3 or SSE-KMS. " +

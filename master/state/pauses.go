@@ -29,12 +29,14 @@ func (p *planner) pauseForAbsent(c *chainView, a *absence) (why string, left int
 		if s == nil {
 			return "", 0
 		}
-		if left = p.graceLeft(c, a, c.joiner(s.ID)); left == 0 { // it waits for a slot
+		left = p.graceLeft(c, a, c.joiner(s.ID))
+		if left == 0 { // it waits for a slot
 			return "", 0
 		}
 		return fmt.Sprintf("%s. Waiting another %d s before starting a copy", cause, wholeSeconds(left)), left
 	}
-	if left = p.graceLeft(c, a, cfg.Syncing[0]); left > 0 {
+	left = p.graceLeft(c, a, cfg.Syncing[0])
+	if left > 0 {
 		return fmt.Sprintf("%s. Waiting another %d s before %s takes its place", cause, wholeSeconds(left), cfg.Syncing[0]), left
 	}
 	return p.pauseForJoiner(c, cause, a.lasted, a.patience)

@@ -214,7 +214,8 @@ func (w *wholeRead) record(ctx context.Context, n shardResult) {
 		part.hasEnded = true
 	default:
 		part.done += uint32(len(n.bytes))
-		if part.hasEnded = part.done == w.e.ShardSize; part.hasEnded {
+		part.hasEnded = part.done == w.e.ShardSize
+		if part.hasEnded {
 			w.c.outages.served(service{w.position(n.number).Chain, false})
 		} else {
 			w.ask(ctx, n.number)

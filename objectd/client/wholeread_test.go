@@ -148,7 +148,8 @@ func TestAWholeReadSurvivesTwoFaults(t *testing.T) {
 				h.fault = func(number int) error {
 					mu.Lock()
 					defer mu.Unlock()
-					if reads[number]++; reads[number] > goodReads && (number == i/6 || number == i%6) {
+					reads[number]++
+					if reads[number] > goodReads && (number == i/6 || number == i%6) {
 						return faults[(i+number)%len(faults)]
 					}
 					return nil

@@ -16,7 +16,8 @@ func SetsOfK(code chain.Code, shards [][]byte) iter.Seq[[][]byte] {
 				return yield(set)
 			}
 			for i := from; i <= len(shards)-lacking; i++ {
-				if set[i] = shards[i]; set[i] != nil && !extend(i+1, lacking-1) {
+				set[i] = shards[i]
+				if set[i] != nil && !extend(i+1, lacking-1) {
 					return false
 				}
 				set[i] = nil

@@ -49,7 +49,8 @@ func (d *sharedDisk) before(op vfs.Op) error {
 	if d.observe != nil {
 		d.observe()
 	}
-	if d.changes++; d.changes == d.takeAt {
+	d.changes++
+	if d.changes == d.takeAt {
 		d.free, d.isGreedy = 0, true
 	}
 	switch op.Kind {
@@ -130,7 +131,8 @@ func (d *sharedDisk) set(change func()) {
 // takeAfter lets the other program begin at the nth change from now on. With 0, it begins at once.
 func (d *sharedDisk) takeAfter(n int) {
 	d.set(func() {
-		if d.takeAt = d.changes + n; n == 0 {
+		d.takeAt = d.changes + n
+		if n == 0 {
 			d.free, d.isGreedy = 0, true
 		}
 	})

@@ -150,7 +150,7 @@ func lostFor(res *master.LossOutcome, buckets map[string]tablet.Record) adminapi
 
 func lostChainFor(l *state.LostChain, buckets map[string]tablet.Record) adminapi.LostChain {
 	out := adminapi.LostChain{Chain: l.Chain, Kind: l.Kind.String(), System: l.IsSystem(), Stores: l.Stores, Effect: l.Effect()}
-	if l.Chain == 0 {
+	if l.IsHold() {
 		out.Kind, out.Stores = "", append([]chain.StoreID{}, l.Stores...)
 	}
 	if l.Kind != chain.KindIndex {

@@ -33,7 +33,8 @@ func (b blockSet) skip(from, limit int64, isInSet bool) int64 {
 		if isInSet {
 			others = ^others
 		}
-		if others >>= i % 64; others != 0 {
+		others >>= i % 64
+		if others != 0 {
 			return min((i+int64(bits.TrailingZeros64(others)))*format.Block, limit)
 		}
 	}
