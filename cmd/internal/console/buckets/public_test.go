@@ -99,3 +99,22 @@ func TestTheWebsiteFormKeepsRoutingRules(t *testing.T) {
 	require.Contains(t, root.Post("website?bucket=data", "kind", "redirect", "target", "a.test").Body, "The rule that /* leads to /new")
 	require.Contains(t, s.Call(t, "GET", "data?website", ""), "<Key>b</Key></ErrorDocument>"+rules)
 }
+
+func TestAFolderFromMcLosesItsListingToo(t *testing.T) {
+	s, root := start(t, "data")
+	const everybody = `{"Sid":"","Effect":"Allow","Principal":{"AWS":["*"]},`
+	s.Call(t, "PUT", "data?policy", `{"Version":"2012-10-17","Statement":[`+
+		everybody+`"Action":["s3:GetBucketLocation"],"Resource":["arn:aws:s3:::data"]},`+
+		everybody+`"Action":["s3:ListBucket"],"Resource":["arn:aws:s3:::data"],"Condition":{"StringEquals":{"s3:prefix":["a/","b"]}}},`+
+		everybody+`"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::data/a/*","arn:aws:s3:::data/b*"]}]}`)
+	status := func(query string) int {
+		return consoletest.Visit(t, s.Config.S3[0], "GET", "http://127.0.0.1/data?"+query).Status
+	}
+	for _, folder := range []string{"a/", "b"} {
+		require.Equal(t, http.StatusOK, status("location"))
+		require.Equal(t, http.StatusOK, status("prefix="+folder))
+		root.Post("unpublish?bucket=data&prefix=" + folder)
+		require.Equal(t, http.StatusForbidden, status("prefix="+folder))
+	}
+	require.Contains(t, root.Get("bucket?bucket=data").Body, `"badge ok">Private`)
+}

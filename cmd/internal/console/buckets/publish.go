@@ -98,10 +98,13 @@ func unpublish(b bucket) error {
 	if err := b.write(bucketsetting.Policy, nil, []byte(text)); err != nil {
 		return err
 	}
+	left, err := anonymous.Inspect(text, b.Name)
 	switch {
+	case err != nil:
+		return err
 	case b.IsPublic(b.Name, folder+anyFile):
 		return b.done("Removed the folder from the list, but its files are still public. See Public access for the reason.")
-	case len(p.Others) > 0 || p.HasACLs || p.ACLErr != nil:
+	case len(left.Others) > 0 || p.HasACLs || p.ACLErr != nil:
 		return b.done("Removed the folder from the list. Other statements or ACLs may still make some of its files public.")
 	}
 	back := b.settingsURL()

@@ -71,7 +71,7 @@ func PublishFolder(text, bucket, folder string) (string, error) {
 	return doc.String(), nil
 }
 
-// UnpublishFolder undoes PublishFolder for a folder and those in it. Other statements may keep them public.
+// UnpublishFolder undoes PublishFolder for a folder and those in it, and ends their listing. Other statements may keep them public.
 func UnpublishFolder(text, bucket, folder string) (string, error) {
 	doc, err := parse(text, bucket)
 	if err != nil {
@@ -93,6 +93,46 @@ func UnpublishFolder(text, bucket, folder string) (string, error) {
 			kept = append(kept, s.encode())
 		}
 	}
-	doc.Statement = kept
-	return doc.String(), nil
+	doc.Statement = nil
+	for _, raw := range kept {
+		if rest := withoutListing(raw, folder); rest != nil {
+			doc.Statement = append(doc.Statement, rest)
+		}
+	}
+	return withoutLoneLocation(doc.String(), bucket)
+}
+
+// withoutListing removes a folder from a statement that lets anybody list some prefixes, as `mc anonymous` writes it.
+// It returns nil if no prefix is left, and any other statement as it is.
+func withoutListing(raw json.RawMessage, folder string) json.RawMessage {
+	const key = "s3:prefix"
+	var s struct {
+		statement
+		Condition map[string]map[string]list[string]
+	}
+	if !decodeStrict(raw, &s) || s.Effect != "Allow" || !isEveryone(s.Principal) || !slices.Equal(s.Action, []string{"s3:ListBucket"}) {
+		return raw
+	}
+	isInside := func(prefix string) bool { return strings.HasPrefix(prefix, folder) }
+	for _, operator := range []string{"StringEquals", "StringLike"} {
+		values := s.Condition[operator]
+		if !slices.ContainsFunc(values[key], isInside) {
+			continue
+		}
+		values[key] = slices.DeleteFunc(values[key], isInside)
+		if len(values[key]) == 0 {
+			return nil
+		}
+		raw, _ = json.Marshal(s) // it came from JSON
+	}
+	return raw
+}
+
+// withoutLoneLocation removes the public s3:GetBucketLocation that mc adds for a folder, once nothing else is public.
+func withoutLoneLocation(text, bucket string) (string, error) {
+	rest, allowed, err := split(text, bucket)
+	if err != nil || !slices.Equal(allowed, []string{"s3:GetBucketLocation"}) || slices.ContainsFunc(rest.Statement, rest.needsNoKey) {
+		return text, err
+	}
+	return rest.String(), nil
 }
