@@ -227,4 +227,19 @@ func TestBucketCommands(t *testing.T) {
 		`{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/k*"}}`))
 	require.Contains(t, c.run("bucket unpublish site"), "still give public access")
 	require.Contains(t, c.run("bucket list --json"), `"public": "custom"`)
+
+	const everybody = `"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/k*"`
+	for printed, condition := range map[string]string{
+		`access to "k"`: "",
+		"127.0.0.0/24":  `,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/24"}}`,
+		"Anonymous":     `,"Condition":{"StringEquals":{"aws:PrincipalType":"Anonymous"}}`, // as after a migration
+	} {
+		require.NoError(t, clientOf(t, c.srv).SetBucketPolicy(t.Context(), "site", `{"Statement":{`+everybody+condition+`}}`))
+		require.Contains(t, c.run("bucket unpublish site"), "`catena bucket unpublish site --all`", printed)
+		require.Contains(t, c.run("bucket unpublish site --all --dry-run"), printed)
+		require.Equal(t, [3]int{200, 403, 403}, c.publicRights("site"), printed)
+		c.run("bucket publish site --level public")
+		require.Contains(t, c.run("bucket unpublish site --all"), printed)
+		require.Equal(t, [3]int{403, 403, 403}, c.publicRights("site"), printed)
+	}
 }

@@ -53,7 +53,7 @@ func (e Editor) Apply(ctx context.Context, s bucketspec.Spec) (bucketspec.Result
 	for _, d := range s.Documents() {
 		steps = append(steps, func(ctx context.Context) error { return x.setDocument(ctx, d) })
 	}
-	for _, step := range append(steps, x.setPublic) {
+	for _, step := range append(steps, x.setPublic, x.makePrivate) {
 		err := step(ctx)
 		for try := 1; try < maxAttempts && objects.KindOf(err) == objects.KindConflict; try++ {
 			err = step(ctx)
@@ -178,8 +178,8 @@ func (x *edit) setPublic(ctx context.Context) error {
 	if err := x.editPolicy(&wanted); err != nil {
 		return err
 	}
-	if PublicLevel(x.spec.Name, wanted) == anonymous.Custom {
-		x.Warnings = append(x.Warnings, "other statements of its policy, or its ACL, still give public access")
+	if err := x.warnOfOtherAccess(wanted); err != nil {
+		return err
 	}
 	if x.spec.Public != anonymous.None && x.spec.Public != anonymous.Upload && stored.Encryption.Algorithm == "aws:kms" {
 		x.Warnings = append(x.Warnings, "clients without a key cannot download objects with sse-kms: use sse-s3")

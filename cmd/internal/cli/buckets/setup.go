@@ -61,11 +61,17 @@ func publishCommand(env cli.Env) *cobra.Command {
 }
 
 func unpublishCommand(env cli.Env) *cobra.Command {
-	return changeCommand(env, &cobra.Command{
+	c := &cobra.Command{
 		Use: "unpublish NAME", Short: "Make a published bucket private again", Args: cli.WantArgs(1, 1),
 		Long: "Undo `catena bucket publish`. The command warns if other statements of the policy, or the bucket's ACL, still give public access.\n" +
-			"It does not look at the ACLs of objects.",
-	}, func(ctx context.Context, a provision.Applier, args []string) error {
+			"It does not look at the ACLs of objects.\n\n" +
+			"With --all, it ends all access without a key, like Private in the console, and prints what it removes.",
+	}
+	all := c.Flags().Bool("all", false, "also end the access that public folders, other statements and ACLs give")
+	return changeCommand(env, c, func(ctx context.Context, a provision.Applier, args []string) error {
+		if *all {
+			return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Private: true}, true)
+		}
 		return applyBucket(ctx, a, bucketspec.Spec{Name: args[0], Public: anonymous.None}, true)
 	})
 }

@@ -16,6 +16,8 @@ import (
 type Spec struct {
 	Name   string          `json:"name"`
 	Public anonymous.Level `json:"public,omitempty"`
+	// Private ends all access without a key. The level None ends only what another level has allowed.
+	Private bool `json:"private,omitempty"`
 	// Versioned suspends versioning if it is false.
 	Versioned *bool `json:"versioned,omitempty"`
 	Quota     int64 `json:"quota_bytes,omitempty"`
@@ -64,6 +66,9 @@ func (s Spec) Validate() error {
 	}
 	if level, _ := anonymous.Parse(string(s.Public)); level != s.Public {
 		return errors.New("public: want none, read, download, upload or public")
+	}
+	if s.Private && s.Public != "" {
+		return errors.New("give either public or private, not both")
 	}
 	if e, err := ParseEncryption(string(s.Encryption)); s.Encryption != "" && (err != nil || e != s.Encryption) {
 		return fmt.Errorf("encryption: %w", errEncryption)
