@@ -107,6 +107,8 @@ func (id *Identity) entityValue(key string) string {
 		return cmp.Or(id.Principal.RoleARN, id.Principal.ARN)
 	case key == "aws:principalisawsservice":
 		return "false"
+	case key == "catena:usespassword" && id.UsesPassword():
+		return "true"
 	}
 	return ""
 }

@@ -51,9 +51,13 @@ func TestNoRouteHasRightsOfItsOwn(t *testing.T) {
 			require.Equal(t, http.StatusForbidden, got.Status, route.Pattern)
 		}
 	}
-	page := s.SignIn(t, s.AddUser(t, "viewer", allow("iam:GetUser"))).Get("user?name=ann")
-	require.Contains(t, page.Body, "needs the permission iam:ListAccessKeys")
-	require.NotRegexp(t, "No keys|No policies|None yet", page.Body)
+	viewer := s.SignIn(t, s.AddUser(t, "viewer", allow("iam:Get*")))
+	page := viewer.Get("user?name=ann")
+	require.Contains(t, page.Body, "only what you may see")
+	require.NotRegexp(t, "Access keys|Groups|No policies|None yet", page.Body)
+	page = viewer.Get("policy?arn=arn:aws:iam::aws:policy/IAMFullAccess")
+	require.Equal(t, http.StatusOK, page.Status)
+	require.NotContains(t, page.Body, "Granted to")
 }
 
 func TestLimitedKeysCreateNoWiderOnes(t *testing.T) {

@@ -154,7 +154,13 @@ func keysOf(c iamclient.Client, owner string) iamclient.Client {
 func changeKey(r *web.Request) error {
 	owner, id, verb := field(r, "name"), r.FormValue("key"), r.FormValue("do")
 	c := keysOf(r.IAM(), owner)
-	ask := web.Confirmation{Title: verb + " key " + id + "?", Action: verb + " key", Back: ownerURL(owner)}
+	user := cmp.Or(owner, r.User.Name)
+	isPassword := id == user && (owner != "" || r.User.Identity.Entity.Kind == iam.KindUser)
+	noun, name := "password", "the password of "+user
+	if !isPassword {
+		noun, name = "key", nameKey(r, owner, id)
+	}
+	ask := web.Confirmation{Title: verb + " " + name + "?", Action: verb + " " + noun, Back: ownerURL(owner)}
 	var change func(context.Context, string) error
 	switch verb {
 	case "Enable":
@@ -163,12 +169,15 @@ func changeKey(r *web.Request) error {
 		change = c.DisableKey
 		ask.Effects = []string{"Programs and share links that use it stop working until you enable it again.", "Its sign-ins and temporary keys end now, and do not come back."}
 	case "Delete":
-		change, ask.Text = c.RemoveKey, "This cannot be undone. If you are unsure what uses the key, disable it first."
+		change, ask.Text = c.RemoveKey, "This cannot be undone. If you are unsure what uses it, disable it first."
 		ask.Effects = []string{"Programs and share links that use it stop working.", "Its sign-ins and temporary keys end."}
 	default:
 		return invalid("A key can be enabled, disabled or deleted.")
 	}
 	if ask.Effects != nil && !r.Confirmed() {
+		if isPassword {
+			ask.Text = user + " can then no longer sign in by name, until an administrator sets a password."
+		}
 		if id == r.User.Principal.Origin {
 			ask.Effects = append(ask.Effects, "Your sign-in to this console ends, because it uses this key.")
 		}
@@ -177,7 +186,18 @@ func changeKey(r *web.Request) error {
 	if err := change(r.Context(), id); err != nil {
 		return err
 	}
-	return r.Done(ask.Back, verb+"d key "+id+".")
+	return r.Done(ask.Back, verb+"d "+name+".")
+}
+
+// nameKey includes the label of a key, because people do not recognize its id.
+func nameKey(r *web.Request, owner, id string) string {
+	keys, _ := r.IAM().Keys(r.Context(), owner) // the id has to do for a user who may not list keys
+	for _, k := range keys {
+		if k.ID == id && k.Name != "" {
+			return "key “" + web.Visible(k.Name) + "” (" + id + ")"
+		}
+	}
+	return "key " + id
 }
 
 // deleteKeys succeeds only after it has seen the user without a key. Until then, the holder of one could create the next.

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/console/consoletest"
+	"catena/cmd/internal/manage/iamclient"
+	"catena/cmd/internal/minio/dialect"
 )
 
 func TestPasswords(t *testing.T) {
@@ -115,4 +117,31 @@ func TestListsKeepTheirPlace(t *testing.T) {
 	for _, page := range []string{"-1", "x", "99999999999999999999"} {
 		require.Contains(t, root.Get("users?page="+page).Body, "dev-00")
 	}
+}
+
+func TestUsersFromMinIOManageTheirKeysOnlyWithThePassword(t *testing.T) {
+	s := consoletest.Start(t)
+	id, password := iamclient.Identity{Kind: iamclient.User, Name: "ann"}, consoletest.Key{Access: "ann", Secret: "the first one"}
+	program, bob := s.SignIn(t, s.AddUser(t, "ann", "")), s.AddUser(t, "bob", "")
+	s.SignIn(t, consoletest.Root).Post("user-password?name=ann", "password", password.Secret)
+	require.NoError(t, s.IAM.PutInlinePolicy(t.Context(), id, dialect.OwnKeysName, dialect.OwnKeys))
+
+	ann := s.SignIn(t, password)
+	require.Contains(t, ann.Get("connect").Body, "Get a key")
+	require.Contains(t, ann.Post("key-add", "id", "cam", "label", "Camera").Body, "Created an access key")
+	require.Contains(t, ann.Post("key-change?key=cam&do=Delete").Body, "Delete key “Camera” (cam)?")
+	require.Contains(t, ann.Post("key-change?key=cam&do=Delete", "confirmed", "").Body, "Deleted key")
+	require.Regexp(t, `(?s)Delete the password of ann\?.*no longer sign in`, ann.Post("key-change?key=ann&do=Delete").Body)
+	require.Contains(t, ann.Post("password", "current", password.Secret, "password", "the second", "repeated", "the second").Body, "Changed your password")
+	require.Equal(t, http.StatusForbidden, ann.Post("user-key-add?name=bob").Status)
+	require.Equal(t, http.StatusForbidden, ann.Post("user-key-change?name=bob&do=Delete", "key", bob.Access, "confirmed", "").Status)
+
+	require.NotContains(t, program.Get("connect").Body, "Get a key")
+	require.Equal(t, http.StatusForbidden, program.Post("key-add").Status)
+	require.Equal(t, http.StatusForbidden, program.Post("key-change?key=ann&do=Delete", "confirmed", "").Status)
+
+	denial, err := dialect.TranslateForKey(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["admin:CreateServiceAccount"]}]}`)
+	require.NoError(t, err)
+	require.NoError(t, s.IAM.PutInlinePolicy(t.Context(), id, "no-keys", denial))
+	require.Equal(t, http.StatusForbidden, ann.Post("key-add").Status)
 }

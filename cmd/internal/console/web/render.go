@@ -58,7 +58,7 @@ func (r *Request) navigation() (groups []navGroup) {
 		group := navGroup{Name: name}
 		for _, area := range r.console.areas {
 			for _, l := range area.Nav {
-				if l.Group == name && (r.User.IsOperator || r.console.audiences["GET /"+l.Page] != Operators) && (l.Show == nil || l.Show(r)) {
+				if l.Group == name && r.showsLink(l) {
 					group.Links = append(group.Links, l)
 				}
 			}
@@ -68,6 +68,17 @@ func (r *Request) navigation() (groups []navGroup) {
 		}
 	}
 	return groups
+}
+
+func (r *Request) showsLink(l Link) bool {
+	return (r.User.IsOperator || r.console.audiences["GET /"+l.Page] != Operators) && (l.Show == nil || l.Show(r))
+}
+
+// isInMenu reports whether the user's menu has a page.
+func (r *Request) isInMenu(page string) bool {
+	return slices.ContainsFunc(r.console.areas, func(area Area) bool {
+		return slices.ContainsFunc(area.Nav, func(l Link) bool { return l.Page == page && r.showsLink(l) })
+	})
 }
 
 // view is one rendering of a page. After an error it renders nothing more.
@@ -134,6 +145,7 @@ func (v *view) send(status int, body template.HTML) error {
 func (v *view) funcs() template.FuncMap {
 	return template.FuncMap{
 		"allows":    v.r.Allows,
+		"isInMenu":  v.r.isInMenu,
 		"include":   v.include,
 		"user":      func() *User { return v.r.User },
 		"static":    func(name string) (string, error) { return v.r.console.assets().url(name) },

@@ -19,7 +19,12 @@ const OwnKeysName = "minio-own-keys"
 
 // OwnKeys is an identity policy with the rights that all users of MinIO have: to describe themselves, and to add, list and remove their
 // service accounts. It needs no translation.
+//
+// The second statement is for the console, which calls IAM. IAM treats the password like any other key, so a service account with
+// these rights could replace it.
 const OwnKeys = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 	`"Action":["iam:GetUser","iam:ListGroupsForUser","iam:ListAttachedUserPolicies","iam:CreateAccessKey","iam:ListAccessKeys","iam:DeleteAccessKey"],` +
 	`"Resource":"arn:aws:iam::*:user/${aws:username}","Condition":{"StringEquals":{"` + ActionKey + `":` +
-	`["admin:GetUser","admin:CreateServiceAccount","admin:ListServiceAccounts","admin:RemoveServiceAccount"]}}}]}`
+	`["admin:GetUser","admin:CreateServiceAccount","admin:ListServiceAccounts","admin:RemoveServiceAccount"]}}},` +
+	`{"Effect":"Allow","Action":["iam:ChangePassword","iam:CreateAccessKey","iam:ListAccessKeys","iam:DeleteAccessKey"],` +
+	`"Resource":"arn:aws:iam::*:user/${aws:username}","Condition":{"Bool":{"catena:UsesPassword":"true"},"Null":{"` + ActionKey + `":"true"}}}]}`

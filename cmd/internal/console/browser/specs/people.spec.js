@@ -148,6 +148,14 @@ test("people: an outage names the way in, and the page returns afterwards", asyn
   await eventually("the grace ends", async () => (await page.reload())?.status() === 503);
   await see(page, /root's key.*catena status/);
   await check(page, "users-unreadable");
+
+  const admin = await open(t, "./", { on, as: null });
+  await signIn(admin, root.access, "a wrong guess");
+  await see(admin, "secret key is wrong");
+  await signIn(admin, root.access, root.secret);
+  await press(menu(admin), "Health");
+  await admin.getByRole("heading", { name: /Host alpha is down/ }).waitFor();
+  await check(admin, "root-in-outage");
   process.kill(main.pid, "SIGCONT");
   await page.getByRole("heading", { name: "Check access" }).waitFor();
 });
