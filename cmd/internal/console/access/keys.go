@@ -176,7 +176,7 @@ func changeKey(r *web.Request) error {
 	}
 	if ask.Effects != nil && !r.Confirmed() {
 		if isPassword {
-			ask.Text = user + " can then no longer sign in by name, until an administrator sets a password."
+			ask.Text = user + " can then no longer sign in by name."
 		}
 		if id == r.User.Principal.Origin {
 			ask.Effects = append(ask.Effects, "Your sign-in to this console ends, because it uses this key.")

@@ -80,7 +80,7 @@ export async function startServer({ disks = 1, args = [], env = {}, address } = 
 
     /** Runs a command as root, and returns its output. @param {string[]} words */
     async cli(...words) {
-      return (await promisify(execFile)(binary, words, { env: { ...shared, ...sourceKeys } })).stdout;
+      return (await promisify(execFile)(binary, words, { env: { ...shared, ...env, ...sourceKeys } })).stdout;
     },
 
     /** Runs `catena user add`. @param {string[]} words @returns {Promise<Key>} */

@@ -3,16 +3,35 @@ package web
 import (
 	"maps"
 	"net/http"
+	"regexp"
 
 	"catena/s3api/access"
 	"catena/s3api/iam"
 	"catena/s3api/policy"
+	"catena/s3api/s3err"
 )
 
 // The functions in this file predict the gateway's decisions, so that a page offers what will work. They write no audit entry.
 
+// readingAction matches the actions of S3 and IAM that change nothing.
+var readingAction = regexp.MustCompile(`(?i)^\w+:(Get|List|Simulate)`)
+
+// checkSite returns an error if the site is read-only, and the action would change it.
+func (r *Request) checkSite(action string) error {
+	err := r.site().CheckWrite()
+	if err == nil || readingAction.MatchString(action) {
+		return nil
+	}
+	return Errorf(http.StatusConflict, "%s", s3err.From(err).Message)
+}
+
+func (r *Request) site() iam.Site { return r.console.cfg.Directory.Site() }
+
 // DecideS3 returns the decision on an S3 request that the user would send through the console. It ignores s.Identity.
 func (r *Request) DecideS3(s access.Simulation) (policy.Decision, error) {
+	if r.checkSite(s.Action) != nil {
+		return policy.Decision{Effect: policy.ExplicitDeny, Reason: "this site is read-only"}, nil
+	}
 	keys := policy.Keys{"aws:useragent": {userAgent}}
 	for _, key := range []string{"aws:sourceip", "aws:securetransport"} {
 		keys[key] = r.Conditions().Values(key)
@@ -24,6 +43,9 @@ func (r *Request) DecideS3(s access.Simulation) (policy.Decision, error) {
 
 // Require returns an error unless the user may perform an action of S3 on a bucket.
 func (r *Request) Require(action, bucket string) error {
+	if err := r.checkSite(action); err != nil {
+		return err
+	}
 	d, err := r.DecideS3(access.Simulation{Action: action, Bucket: bucket})
 	switch {
 	case err != nil:
@@ -54,13 +76,13 @@ func (r *Request) AllowsIAMOn(action string, target *iam.Entity, params policy.K
 		}
 	}
 	req.Context = contexts{keys, params, r.Conditions(), id}
-	return policy.Evaluate(&req, &set).Effect == policy.Allow
+	return r.checkSite(action) == nil && policy.Evaluate(&req, &set).Effect == policy.Allow
 }
 
 // CouldAllow reports whether the user might perform an action on something that a form has yet to name.
 func (r *Request) CouldAllow(action string) bool {
 	set := r.User.Identity.PolicySet()
-	return set.CouldAllow(r.User.Identity.Principal, action)
+	return r.checkSite(action) == nil && set.CouldAllow(r.User.Identity.Principal, action)
 }
 
 // Identities returns the gateway's copy of all accounts. A page must authorize whatever it shows of them.

@@ -133,6 +133,33 @@ test("people: one who may only look can page and search, and is offered no actio
   await see(page, "people-team-10");
 });
 
+test("people: a password works at a standby, which says what it is and offers no change", async (t) => {
+  const other = { CATENA_ACCESS_KEY: "standbyroot", CATENA_SECRET_KEY: "the-secret-of-the-standby" };
+  const source = await startServer();
+  t.after(source.stop);
+  const on = await startServer({ env: other });
+  t.after(on.stop);
+  await source.s3("PUT", "files");
+  await source.s3("PUT", "files/a.txt", "a");
+  const as = { access: "deputy", secret: "the deputy's password" };
+  const admin = await open(t, "why", { on: source });
+  await admin.request.post("user-add", { form: { name: as.access, password: as.secret, administrator: "on" } });
+  await on.cli("replicate", "pair", "--from", new URL(source.adminURL).host, "--to", new URL(on.s3URL).origin);
+  const client = new AwsClient({ accessKeyId: as.access, secretAccessKey: as.secret, service: "s3" });
+  await eventually("the file is copied", async () => (await client.fetch(`${on.s3URL}files/a.txt`)).ok);
+
+  const page = await open(t, "./", { on, as });
+  const changes = /^(Add|Change|Create|Delete|Disable|Edit|Empty|Grant|Make|Move|New|Rename|Reset|Turn|Upload)/;
+  for (const address of ["buckets", "objects?bucket=files", "bucket?bucket=files", "users", "user?name=deputy", "keys", "object?bucket=files&key=a.txt"]) {
+    assert.equal((await page.goto(address))?.status(), 200, address);
+    await see(page, "read-only standby");
+    const actions = await page.locator("main :is(button, .button):visible").allInnerTexts();
+    assert.deepEqual(actions.filter((text) => changes.test(text.trim())), [], address);
+  }
+  await see(page, "Download");
+  await check(page, "at-standby");
+});
+
 test("people: an outage names the way in, and the page returns afterwards", async (t) => {
   const [first, second] = await freeAddresses(2);
   const main = await startServer({ args: ["--host", "alpha", "--listen", first] });
