@@ -37,7 +37,7 @@ func showEmpty(r *web.Request, f folder) error {
 	if err != nil {
 		return err
 	}
-	content, err := e.entry().describe(r, "the whole content,", e.HasVersions)
+	content, err := e.entry().describe(r, "The whole content,", e.HasVersions)
 	if err != nil {
 		return err
 	}
