@@ -157,7 +157,8 @@ func (s mcStore) fieldsOf(message string) map[string]any {
 				walk(fmt.Sprint(path, ".", i), item)
 			}
 		default:
-			if fields[path] = v; varyingFields.MatchString(path) && v != "" {
+			fields[path] = v
+			if varyingFields.MatchString(path) && v != "" {
 				fields[path] = fmt.Sprintf("a %T", v)
 			}
 		}

@@ -21,7 +21,8 @@ func (env Env) ReadKey(variable, role string) (key string, err error) {
 			return "", fmt.Errorf("%s_FILE: %w", variable, err)
 		}
 	}
-	if key = strings.TrimSpace(key); key == "" {
+	key = strings.TrimSpace(key)
+	if key == "" {
 		return "", fmt.Errorf("no keys for the %s: set %s or %[2]s_FILE", role, variable)
 	}
 	return key, nil

@@ -59,7 +59,8 @@ func (l *ledger) lock(ctx context.Context, key string) (unlock func(), err error
 	for {
 		var other chan struct{}
 		l.with(func() {
-			if other = l.busy[key]; other == nil {
+			other = l.busy[key]
+			if other == nil {
 				l.busy[key] = own
 			}
 		})
@@ -149,7 +150,8 @@ func (l *ledger) resolveDoubt(key string, since time.Time) {
 	if d == nil {
 		return
 	}
-	if d.due = slices.DeleteFunc(d.due, func(t time.Time) bool { return !t.After(since) }); len(d.due) == 0 {
+	d.due = slices.DeleteFunc(d.due, func(t time.Time) bool { return !t.After(since) })
+	if len(d.due) == 0 {
 		delete(l.doubts, key)
 	}
 }

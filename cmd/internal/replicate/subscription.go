@@ -22,7 +22,8 @@ func subscriberFor(r *rule.Replication, p progress, old tablet.Subscriber) table
 		prefixes = append(prefixes, enabled.Prefix)
 	}
 	slices.Sort(prefixes)
-	if prefixes = slices.Compact(prefixes); len(prefixes) > maxFilters {
+	prefixes = slices.Compact(prefixes)
+	if len(prefixes) > maxFilters {
 		prefixes = []string{r.Rules.Prefix()}
 	}
 	next := old

@@ -46,7 +46,8 @@ func MarkVersions(ctx context.Context, b *cluster.Cluster, in adminapi.ConvertRe
 	if err != nil {
 		return out, bucketError(err)
 	}
-	if out.Replicates = code.IsZero(); out.Replicates {
+	out.Replicates = code.IsZero()
+	if out.Replicates {
 		if out.OpposingRules, err = opposingRules(ctx, b, in); err != nil {
 			return out, bucketError(err)
 		}

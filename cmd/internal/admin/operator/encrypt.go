@@ -47,7 +47,8 @@ func (a accessAdmin) startEncryption(ctx context.Context, in adminapi.EncryptReq
 		return job, err
 	}
 	want, hadDefault := b.Encryption, b.Encryption.Algorithm != ""
-	if want.Algorithm = cmp.Or(want.Algorithm, "AES256"); in.Key != "" {
+	want.Algorithm = cmp.Or(want.Algorithm, "AES256")
+	if in.Key != "" {
 		want.Algorithm, want.KeyID = "aws:kms", in.Key
 	}
 	key, mode := kms.Key{Account: iam.AccountID(b.Owner), Name: kms.S3Key}, objects.Encryption{Mode: objects.SSES3}

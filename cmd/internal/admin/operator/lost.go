@@ -203,7 +203,8 @@ func (o *Operator) LostObjects(ctx context.Context, at adminapi.LostPosition) (a
 				Bucket: at.Bucket, Key: v.Key, Version: v.VersionID, IsLatest: v.IsLatest, Size: v.Size, LacksKey: v.LacksKey,
 			})
 		}
-		if at.Key, at.Version = page.NextKey, page.NextVersion; at.Key == "" {
+		at.Key, at.Version = page.NextKey, page.NextVersion
+		if at.Key == "" {
 			names = names[1:]
 		}
 	}

@@ -72,7 +72,8 @@ func bodyOf(st adminapi.Status, write section) []string {
 
 func splitLines(text string) (out []string) {
 	for line := range strings.Lines(phrase.Printable(text, "\n")) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			out = append(out, line)
 		}
 	}

@@ -229,7 +229,8 @@ func unexplainedFindings(st adminapi.Status, level Level) (out findings) {
 	})
 	filling := slices.DeleteFunc(inUse, func(s adminapi.Store) bool { return !isFilling(st, s) })
 	isShort := lacksRedundancy(st) || st.Unwritable > 0 || countChainsBelow(withoutPositions(st), st.Factor) > 0
-	switch level = max(level, Warning); {
+	level = max(level, Warning)
+	switch {
 	case hasUnreadable(st) && !hasDamagedFiles(st):
 		out = append(out, Finding{Level: Danger, Title: "The disks in use lack some data.", Step: "Keep all old disks. " + seeDetails})
 	case isShort && len(filling) > 0:

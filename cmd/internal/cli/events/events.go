@@ -59,7 +59,8 @@ func call[In, Out any](ctx context.Context, s *session, op adminapi.Operation[In
 		return out, err
 	}
 	fmt.Fprintln(s.env.Stderr, phrase.Printable(reason, ""))
-	if s.force = s.env.Confirm(); !s.force {
+	s.force = s.env.Confirm()
+	if !s.force {
 		return out, errors.New("nothing was changed: answer yes, or add --yes")
 	}
 	err = s.flags.CallThroughFailover(ctx, cli.NewProgress(s.env), send)

@@ -100,7 +100,8 @@ func listLostObjects(ctx context.Context, flags *cli.AdminFlags, out *cli.Output
 		if out.AsJSON {
 			all = append(all, page.Objects...)
 		}
-		if at = page.Next; at != nil {
+		at = page.Next
+		if at != nil {
 			p.Show("checking bucket " + at.Bucket)
 		}
 	}

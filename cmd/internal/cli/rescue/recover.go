@@ -63,7 +63,8 @@ func RecoverCommand(env cli.Env) *cobra.Command {
 		for _, w := range l.Warnings {
 			env.Warn(w)
 		}
-		if r.settings = l.Config; len(r.settings.Dirs) == 0 {
+		r.settings = l.Config
+		if len(r.settings.Dirs) == 0 {
 			return cli.WrongArgs(c)
 		}
 		if r.overrides.NewStores, err = env.Paths(r.overrides.NewStores); err != nil {

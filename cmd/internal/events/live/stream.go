@@ -155,7 +155,8 @@ func (s *stream) nameOf(id objects.BucketID) (string, error) {
 		for _, b := range page.Buckets {
 			s.names[b.ID] = b.Name
 		}
-		if list.After = page.Next; list.After == "" {
+		list.After = page.Next
+		if list.After == "" {
 			break
 		}
 	}

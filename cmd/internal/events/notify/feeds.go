@@ -228,7 +228,8 @@ func (s *Service) editSetAside(ctx context.Context, name string, verb tablet.Edi
 			continue
 		}
 		n, err := s.cfg.Store.EditAllChanges(ctx, b.ID(), verb)
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}

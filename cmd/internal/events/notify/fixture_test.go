@@ -180,7 +180,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if status != http.StatusOK {
 		return
 	}
-	if r.events = append(r.events, doc.Records...); doc.Event == "s3:TestEvent" {
+	r.events = append(r.events, doc.Records...)
+	if doc.Event == "s3:TestEvent" {
 		r.tests++
 	}
 }

@@ -110,7 +110,8 @@ func (h *health) fail(a attempt, f failure, reason string, now time.Time) (next 
 	case setAside:
 		delete(h.failed, a.id)
 	}
-	if isNews = now.Sub(h.loggedAt) >= logEvery; isNews {
+	isNews = now.Sub(h.loggedAt) >= logEvery
+	if isNews {
 		h.loggedAt, h.isLogged = now, h.isFailing
 	}
 	return next, isNews

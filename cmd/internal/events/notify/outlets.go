@@ -103,7 +103,8 @@ func (s *Service) loadOutlets(ctx context.Context) (outletSet, error) {
 func findID(name string, ids []target.ID) (target.ID, error) {
 	found := slices.DeleteFunc(slices.Clone(ids), func(id target.ID) bool { return string(id) != name && id.Name() != name })
 	slices.Sort(found)
-	switch found = slices.Compact(found); len(found) {
+	found = slices.Compact(found)
+	switch len(found) {
 	case 0:
 		return "", fmt.Errorf("%w: %.100q", ErrNotFound, name)
 	case 1:

@@ -113,7 +113,8 @@ func (s *Service) Skip(ctx context.Context, name, bucket, key string) (total int
 			continue
 		}
 		n, err := s.skipInFeed(ctx, &feeds[i], key)
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}

@@ -156,7 +156,8 @@ func (s *target) handle(ctx context.Context, _ *tablet.Feed, changes []tablet.Ch
 	results, failed := make([]error, len(changes)), map[string]error{}
 	for i := range changes {
 		c := &changes[i]
-		if results[i] = failed[c.Key]; results[i] == nil && s.fail != nil {
+		results[i] = failed[c.Key]
+		if results[i] == nil && s.fail != nil {
 			results[i] = s.fail(ctx, c)
 		}
 		if results[i] == nil {

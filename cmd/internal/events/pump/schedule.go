@@ -116,7 +116,8 @@ func (s *schedule) add(c *tablet.Change) {
 		k = s.addKey(c.Key)
 	}
 	if c.Sequencer.Compare(k.last) > 0 { // an older row was set aside and is sent again
-		if k.isCut = k.isCut || !s.hasRoom(k); k.isCut {
+		k.isCut = k.isCut || !s.hasRoom(k)
+		if k.isCut {
 			return
 		}
 		k.last = c.Sequencer

@@ -126,7 +126,8 @@ func (o Option) normalize(value string) (string, error) {
 			return "", errors.New("must be a duration, such as 30s")
 		}
 	case Choice:
-		if value = strings.ToLower(value); !slices.Contains(o.Choices, value) {
+		value = strings.ToLower(value)
+		if !slices.Contains(o.Choices, value) {
 			return "", errors.New("must be one of " + strings.Join(o.Choices, ", "))
 		}
 	case URL:

@@ -31,7 +31,8 @@ func ParseKey(word string) (Entry, error) {
 // Lines returns the lines of a configuration that are neither empty nor comments.
 func Lines(text string) (lines []string) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			lines = append(lines, line)
 		}
 	}

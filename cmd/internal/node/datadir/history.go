@@ -99,7 +99,8 @@ func chooseHistory(given []DirState, o Options) (found []DirState, _ Options, pr
 		}
 	}
 	found = setAsideHistories(given, history)
-	if problems = checkStruck(byState(found, Identified)); len(problems) > 0 {
+	problems = checkStruck(byState(found, Identified))
+	if len(problems) > 0 {
 		return nil, o, problems
 	}
 	if history.Last() != seen.History {

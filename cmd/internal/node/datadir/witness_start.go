@@ -27,7 +27,8 @@ func (t *start) readListed() map[uint64][]chain.StoreID {
 	for _, d := range t.found {
 		own = append(own, d.Path)
 	}
-	if t.testsCopies = len(listed) > 0 && t.cfg.othersServe(r.hostKey(), own); t.testsCopies {
+	t.testsCopies = len(listed) > 0 && t.cfg.othersServe(r.hostKey(), own)
+	if t.testsCopies {
 		return nil
 	}
 	return listed

@@ -263,7 +263,8 @@ func (r *Report) preview(cfg Config, f *state.Findings, self chain.Node) error {
 	if err := build(); err != nil {
 		return err
 	}
-	if r.MayLackChains = r.Source == FromReplicas && len(cfg.Missing) >= int(r.State.Factor); r.MayLackChains {
+	r.MayLackChains = r.Source == FromReplicas && len(cfg.Missing) >= int(r.State.Factor)
+	if r.MayLackChains {
 		o.DataChains = cfg.presumeDataChains(r.State, len(r.Plan.Base.Tablets))
 		if err := build(); err != nil {
 			return err

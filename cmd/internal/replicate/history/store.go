@@ -43,7 +43,8 @@ func (s *Store) List(ctx context.Context, prefix, after string) plan.Listing {
 					return
 				}
 			}
-			if cursor = next; next == (protocol.Cursor{}) {
+			cursor = next
+			if next == (protocol.Cursor{}) {
 				return
 			}
 		}

@@ -177,7 +177,8 @@ func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bo
 		in.FirstAs = q.Source.FirstAccount
 	}
 	if old != nil { // only such a site has copies
-		if in.Unshared = old.Unshared; in.Shared.IsZero() {
+		in.Unshared = old.Unshared
+		if in.Shared.IsZero() {
 			in.Unshared = append(in.Unshared, now())
 		}
 	}

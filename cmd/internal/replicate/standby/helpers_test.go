@@ -227,7 +227,8 @@ func (s *site) onlyCopies() (names []string) {
 			name, _, _ := strings.Cut(b.Name, hiddenMark)
 			names = append(names, name)
 		}
-		if q.After = page.Next; q.After.Bucket == "" {
+		q.After = page.Next
+		if q.After.Bucket == "" {
 			return names
 		}
 	}

@@ -95,7 +95,8 @@ func (s *Service) openStates(ctx context.Context, states map[string]state, known
 			}
 			text = e.Secret
 		}
-		if size += len(text); size > maxCatalog {
+		size += len(text)
+		if size > maxCatalog {
 			return nil, nil, errTooLarge()
 		}
 		c[item], opened[st.String()] = text, text
@@ -148,7 +149,8 @@ func (s *Service) trimHistory(ctx context.Context, horizon time.Time) error {
 				return err
 			}
 		}
-		if previous = st; st.digest != removed {
+		previous = st
+		if st.digest != removed {
 			return nil
 		}
 		return put(ctx, s.own, historySpace, st.String(), nil)

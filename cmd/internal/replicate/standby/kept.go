@@ -125,7 +125,8 @@ func (s *Service) walkRows(ctx context.Context, in *inbound, q adminapi.KeptRequ
 		if !q.OnlyCopies || it.Row.Trace.IsOnlyCopy {
 			rows = append(rows, it)
 		}
-		if seen++; seen == keptPage {
+		seen++
+		if seen == keptPage {
 			page.Next = adminapi.KeptCursor{Bucket: bucket, Key: it.Key, ID: it.Row.KeptID().String()}
 			break
 		}

@@ -291,7 +291,8 @@ func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error
 		return nil, err
 	}
 	return s.changeAttempt(ctx, in, func(in *inbound) {
-		if in.Claim = last; in.Fenced.IsZero() {
+		in.Claim = last
+		if in.Fenced.IsZero() {
 			in.Fenced = now()
 		}
 	})

@@ -294,7 +294,8 @@ func (c *call) apply(ctx context.Context) error {
 	if err := a.apply(ctx, items); err != nil {
 		return err
 	}
-	if c.reply.Problems = a.problems; !c.in.Since.IsZero() {
+	c.reply.Problems = a.problems
+	if !c.in.Since.IsZero() {
 		return nil
 	}
 	_, err = inboundRecord.update(ctx, c.own, func(in *inbound) (*inbound, error) {

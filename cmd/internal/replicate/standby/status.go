@@ -46,7 +46,8 @@ func (s *Service) Replicas(ctx context.Context, bucket string) (all []adminapi.S
 // pairStatus is like Status without the single replicas, so it reads only a few records.
 func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error) {
 	site.Identity = adminapi.SiteIdentity{ID: s.cfg.Site, FirstAccount: s.cfg.FirstAccount, AdminKey: s.cfg.Admin().ID}
-	if site.CanPair = s.cfg.Allowed(); !site.CanPair {
+	site.CanPair = s.cfg.Allowed()
+	if !site.CanPair {
 		return site, nil
 	}
 	in, err := inboundRecord.read(ctx, s.own)

@@ -218,7 +218,8 @@ func (s *Service) dropBucket(ctx context.Context, name string, m tablet.Migratio
 		if _, err := s.cfg.Backend.DeleteMany(ctx, name, deletes); err != nil {
 			return false, err
 		}
-		if list.AfterKey, list.AfterVersion = page.NextKey, page.NextVersion; page.NextKey == "" {
+		list.AfterKey, list.AfterVersion = page.NextKey, page.NextVersion
+		if page.NextKey == "" {
 			break
 		}
 	}

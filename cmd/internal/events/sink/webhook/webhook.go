@@ -64,7 +64,8 @@ func Open(t target.Target) (sink.Sink, error) {
 }
 
 func authorization(token string, user *url.Userinfo) string {
-	switch token = strings.TrimSpace(token); {
+	token = strings.TrimSpace(token)
+	switch {
 	case strings.Contains(token, " "):
 		return token
 	case token != "":

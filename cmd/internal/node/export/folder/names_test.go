@@ -63,7 +63,8 @@ func (windowsTree) stored(name string) (string, error) {
 	names := strings.Split(strings.ToLower(name), "/")
 	for i, name := range names {
 		base, _, _ := strings.Cut(name, ".")
-		if names[i] = strings.TrimRight(name, ". "); name != "." && names[i] == "" || base == "con" || strings.ContainsAny(name, "<>:\"\\|?*\n") {
+		names[i] = strings.TrimRight(name, ". ")
+		if name != "." && names[i] == "" || base == "con" || strings.ContainsAny(name, "<>:\"\\|?*\n") {
 			return "", syscall.EINVAL
 		}
 	}
