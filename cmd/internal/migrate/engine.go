@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
 	"catena/cmd/internal/migrate/drives"
 	"catena/cmd/internal/migrate/protocol"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/carry"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/retry"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
 )
 

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/replicate/local"
 	"catena/cmd/internal/replicate/remote"
 )

@@ -15,10 +15,10 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/pump"
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/cluster"
@@ -153,7 +153,8 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func repeat(ctx context.Context, every time.Duration, work func(context.Context)) {
-	for work(ctx); retry.Sleep(ctx, every) == nil; {
+	work(ctx)
+	for retry.Pause(ctx, every) {
 		work(ctx)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/replicate/local"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"

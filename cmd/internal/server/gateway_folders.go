@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/provision"
 	"catena/cmd/internal/node/datadir"
 )
@@ -31,10 +32,8 @@ func (srv *server) bucketFolders(found []datadir.Folder) (folders []datadir.Fold
 func (srv *server) watchFolders(ctx context.Context, a provision.Applier) {
 	seen := srv.Identity.Folders()
 	for end := time.Now().Add(srv.Config.FolderWatch); time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return
-		case <-time.After(250 * time.Millisecond):
 		}
 		found := slices.DeleteFunc(srv.Identity.FindFolders(), func(f datadir.Folder) bool { return slices.Contains(seen, f) })
 		seen = slices.Concat(seen, found)

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/node/config"
 	"catena/objectd/expiry"
@@ -39,18 +40,9 @@ func (srv *server) addClusterSettings() {
 	})
 }
 
-// pauseForRetry waits for settingsRetry, and reports whether ctx is still alive.
-func pauseForRetry(ctx context.Context) bool {
-	select {
-	case <-time.After(settingsRetry):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 func (srv *server) logSettingDifferences(ctx context.Context) {
 	settings, isComplete := srv.API.CompareSettings(ctx)
-	for tries := 1; !isComplete && len(settings.Differences) == 0 && tries < maxComparisons && pauseForRetry(ctx); tries++ {
+	for tries := 1; !isComplete && len(settings.Differences) == 0 && tries < maxComparisons && retry.Pause(ctx, settingsRetry); tries++ {
 		settings, isComplete = srv.API.CompareSettings(ctx)
 	}
 	for _, s := range settings.Differences {
@@ -65,7 +57,7 @@ func (srv *server) storeUploadRule(ctx context.Context) {
 		srv.Log.Warn("upload-expiry has no effect until `catena upgrade` has run")
 	}
 	hasWarned := false
-	for isAlive := true; isAlive; isAlive = pauseForRetry(ctx) {
+	for isAlive := true; isAlive; isAlive = retry.Pause(ctx, settingsRetry) {
 		k := srv.Keys.Current()
 		if !srv.AccountsAllowed() || k.IsZero() || k.IsLocked() {
 			continue

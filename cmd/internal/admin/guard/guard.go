@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -68,10 +69,7 @@ func (g *Guard) Run(ctx context.Context) {
 			g.Log.Info("no pod may stop", "reason", reason, "override", "kubectl delete pod NAME")
 		}
 		g.lastReason = reason
-		select {
-		case <-ctx.Done():
-		case <-time.After(roundEvery):
-		}
+		retry.Pause(ctx, roundEvery)
 	}
 }
 

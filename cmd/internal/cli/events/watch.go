@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/watch"
@@ -91,10 +92,7 @@ func (w *watcher) run(c *cobra.Command, args []string) error {
 			fmt.Fprintln(w.env.Stderr, "disconnected, so changes may be missing from here on; retrying")
 			w.isConnected = false
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(adminapi.PollEvery):
-		}
+		retry.Pause(ctx, adminapi.PollEvery)
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/migrate"
 	"catena/cmd/internal/migrate/protocol"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
 )
 

@@ -11,6 +11,7 @@ import (
 
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -196,10 +197,8 @@ func changeWhenReady(ctx context.Context, flags *cli.AdminFlags, in adminapi.Cha
 		if !hasCause(err, adminapi.CauseNotReady) || time.Now().After(end) {
 			return site, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, time.Second) {
 			return site, err
-		case <-time.After(time.Second):
 		}
 	}
 }
@@ -220,10 +219,8 @@ func awaitSource(ctx context.Context, flags *cli.AdminFlags, site adminapi.Site,
 			fmt.Fprint(flags.Env.Stderr, phrase.Printable(text, "\n"))
 			shown = text
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, adminapi.PollEvery) {
 			return site, fmt.Errorf("%w; the server goes on, and this site is read-only meanwhile: see `catena replicate site`", ctx.Err())
-		case <-time.After(adminapi.PollEvery):
 		}
 		if site, err = callAgain(ctx, flags, adminapi.OpSite, adminapi.SiteRequest{}); err != nil {
 			return site, err

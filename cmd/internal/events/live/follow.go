@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/base/retry"
 )
 
 const (
@@ -115,22 +116,12 @@ func (f *following) await(ctx context.Context, version uint64) {
 }
 
 func (f *following) watchNodes(ctx context.Context) {
-	for pause(ctx) {
+	for retry.Pause(ctx, retryInterval) {
 		f.mu.Lock()
 		if ctx.Err() == nil {
 			f.updateFollowers()
 		}
 		f.mu.Unlock()
-	}
-}
-
-// pause waits for retryInterval, and reports whether ctx is still valid.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(retryInterval):
-		return true
 	}
 }
 
@@ -165,7 +156,7 @@ func (f *following) follow(ctx context.Context, node chain.NodeID, w *follower) 
 		case ctx.Err() != nil, err != nil && wasInterrupted:
 		case err != nil:
 			f.noteTried(w, p.Version)
-			pause(ctx)
+			retry.Pause(ctx, retryInterval)
 		case b.HasOverflowed:
 			f.hub.overflowListeners()
 			p = Poll{Session: rand.Text()}

@@ -13,6 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/message"
 	"catena/cmd/internal/events/pump"
 	"catena/cmd/internal/events/registry"
@@ -143,10 +144,7 @@ func repeat(ctx context.Context, pause time.Duration, round func(context.Context
 		limited, cancel := context.WithTimeout(ctx, roundTimeout)
 		round(limited)
 		cancel()
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, pause)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
@@ -53,7 +54,7 @@ func subscribe(t testing.TB, c *cluster.Cluster, name string) {
 
 // AwaitChanges waits a little, because tablets in memory answer at once.
 func (w *world) AwaitChanges(ctx context.Context, start []byte, a tablet.AskActivity) (*tablet.ActivityResult, error) {
-	sleep(ctx, 50*time.Millisecond)
+	retry.Pause(ctx, 50*time.Millisecond)
 	return w.Cluster.AwaitChanges(ctx, start, a)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 )
 
 // Store reads and removes change rows. *cluster.Cluster implements it.
@@ -88,20 +89,8 @@ func (p *Pump) Run(ctx context.Context) {
 				delete(stops, id)
 			}
 		}
-		if !sleep(ctx, recheckEvery) {
+		if !retry.Pause(ctx, recheckEvery) {
 			return
 		}
-	}
-}
-
-// sleep waits, and reports whether ctx has lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
 )
@@ -58,7 +59,7 @@ func runRandom(t *testing.T, w *world, seed uint64) {
 	}
 	s := &target{fail: func(ctx context.Context, _ *tablet.Change) error {
 		n := calls.Add(1)
-		sleep(ctx, time.Duration(n%7)*time.Millisecond)
+		retry.Pause(ctx, time.Duration(n%7)*time.Millisecond)
 		return map[uint64]error{3: errRefused, 4: errRefused, 20: Away(errRefused)}[n%53]
 	}}
 	routes := map[string]Route{"hook": {Handle: s.handle, BatchSize: 1 + int(seed%3), Parallel: 3, WholeKeys: seed%2 == 0}}

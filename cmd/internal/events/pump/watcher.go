@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 )
 
 const (
@@ -44,7 +45,7 @@ func newWatcher(p *Pump, t chain.Tablet) *watcher {
 func (w *watcher) run(ctx context.Context) {
 	defer w.running.Wait()
 	ask := tablet.AskActivity{WaitMs: awaitFor.Milliseconds()}
-	for pause, isFailing := time.Duration(0), false; sleep(ctx, pause); {
+	for pause, isFailing := time.Duration(0), false; retry.Pause(ctx, pause); {
 		res, err := w.pump.cfg.Store.AwaitChanges(ctx, w.tablet.Start, ask)
 		if err != nil {
 			if !isFailing && ctx.Err() == nil {

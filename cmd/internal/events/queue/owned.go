@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/pump"
 	"catena/s3api/iam"
 )
@@ -173,10 +174,8 @@ func (s *Service) run(q *ownedQueue) {
 	})
 	s.running.Go(func() { p.Run(ctx) })
 	for !s.dropIfUnused(q) {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, handoverTime) {
 			return
-		case <-time.After(handoverTime):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/cmd/internal/base/retry"
 )
 
 const (
@@ -109,10 +110,8 @@ func (o *owners) avoid(id chain.NodeID, cause error) {
 // reach a second owner.
 func (o *owners) probe(id chain.NodeID) {
 	for o.cfg.Map().Node(id) != nil {
-		select {
-		case <-o.ctx.Done():
+		if !retry.Pause(o.ctx, probeInterval) {
 			return
-		case <-time.After(probeInterval):
 		}
 		if _, err := o.call(o.ctx, id, order{}, replyMargin); err == nil {
 			break

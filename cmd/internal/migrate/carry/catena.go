@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/iamclient"
 	"catena/cmd/internal/migrate/carry/accounts"
 	"catena/cmd/internal/migrate/protocol"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
 	"catena/cmd/internal/minio/sealed"
 	"catena/s3api/iam"

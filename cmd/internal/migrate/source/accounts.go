@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/protocol"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/minio/sealed"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/retry"
 )
 
 // Body is the content of a version, or a range of it. It returns io.EOF only after the last byte.

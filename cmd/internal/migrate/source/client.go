@@ -23,8 +23,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/migrate/protocol"
-	"catena/cmd/internal/migrate/retry"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/retry"
 )
 
 // page is a response of ListObjectVersions or ListObjectsV2.

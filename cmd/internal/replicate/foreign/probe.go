@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
 	"catena/cmd/internal/replicate/rule"

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"catena/cmd/internal/migrate/retry"
+	"catena/cmd/internal/base/retry"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/migrate/plan"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/migrate/target"
 )
 

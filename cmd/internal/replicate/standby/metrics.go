@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -23,7 +24,7 @@ func (s *Service) runObserver(ctx context.Context) {
 			s.observed.Store(&site)
 		}
 		cancel()
-		if !pause(ctx, observeEvery) {
+		if !retry.Pause(ctx, observeEvery) {
 			return
 		}
 	}

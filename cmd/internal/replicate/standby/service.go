@@ -11,7 +11,6 @@ import (
 
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/migrate/retry"
 	"catena/cmd/internal/replicate"
 	"catena/s3api/access"
 	"catena/s3api/cluster"
@@ -101,9 +100,6 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func (s *Service) isLeader() bool { return s.cfg.Allowed() && s.cfg.IsLeader() }
-
-// pause reports whether ctx has lasted for d.
-func pause(ctx context.Context, d time.Duration) bool { return retry.Sleep(ctx, d) == nil }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 

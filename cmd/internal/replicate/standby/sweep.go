@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
@@ -26,7 +27,7 @@ const (
 func (s *Service) runSweeper(ctx context.Context) {
 	var last time.Time
 	var took time.Duration
-	for pause(ctx, minSweepPause) {
+	for retry.Pause(ctx, minSweepPause) {
 		if s.isTallyStale.Swap(false) {
 			if err := s.recount(ctx); err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Warn("cannot count what this site has kept", "err", err)

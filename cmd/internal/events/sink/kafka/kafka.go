@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/events/sink/link"
 	"catena/cmd/internal/events/target"
@@ -114,9 +115,7 @@ func (c *conn) awaitTopic(ctx context.Context) error {
 		if attempt == retries || !kerr.IsRetriable(err) {
 			return fmt.Errorf("topic %s: %w", c.topic, err)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, retryPause) {
 			return link.Stall(fmt.Sprintf("topic %s: %v", c.topic, err))
 		}
 	}

@@ -32,3 +32,6 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 	return context.Cause(ctx)
 }
+
+// Pause is like Sleep, and reports whether ctx is still alive.
+func Pause(ctx context.Context, d time.Duration) bool { return Sleep(ctx, d) == nil }
