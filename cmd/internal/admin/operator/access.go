@@ -241,6 +241,15 @@ func (a accessAdmin) finish(e *audit.Entry, err error) error {
 	return accessError(err)
 }
 
+// finishChange is like finish, and records a refusal as an invalid request.
+func (a accessAdmin) finishChange(e *audit.Entry, err error) error {
+	if _, isRefused := errors.AsType[*adminapi.Refusal](err); isRefused {
+		_ = a.finish(e, s3err.New(s3err.InvalidRequest)) // err has the better text
+		return err
+	}
+	return a.finish(e, err)
+}
+
 // Simulate handles adminapi.OpSimulate.
 func (o *Operator) Simulate(ctx context.Context, in adminapi.SimulateRequest) (adminapi.Decision, error) {
 	a, err := o.accessAdmin()

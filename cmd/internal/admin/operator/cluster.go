@@ -106,13 +106,11 @@ const featureWait = 5 * time.Second
 // awaitFeature waits until this node uses a feature level and has marked its directories, so that requests after an upgrade
 // see the new level. The upgrade is valid even if the wait ends early.
 func (srv *Server) awaitFeature(ctx context.Context, level uint32) {
-	ctx, cancel := context.WithTimeout(ctx, featureWait)
-	defer cancel()
-	defer srv.Subscribe(func(m *chain.Map) {
-		if m.Feature >= level {
-			srv.Local.MarkFeature(m)
-			cancel()
+	srv.awaitMap(ctx, featureWait, func(m *chain.Map) bool {
+		if m.Feature < level {
+			return false
 		}
-	})()
-	<-ctx.Done()
+		srv.Local.MarkFeature(m)
+		return true
+	})
 }

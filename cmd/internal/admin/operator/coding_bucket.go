@@ -125,12 +125,5 @@ func (srv *Server) awaitCode(ctx context.Context, code chain.Code) {
 	if code.IsZero() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, featureWait)
-	defer cancel()
-	defer srv.Subscribe(func(m *chain.Map) {
-		if m.Coding.Has(code) {
-			cancel()
-		}
-	})()
-	<-ctx.Done()
+	srv.awaitMap(ctx, featureWait, func(m *chain.Map) bool { return m.Coding.Has(code) })
 }

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 
 	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/admin/listener"
@@ -12,7 +11,6 @@ import (
 	"catena/s3api/iam"
 	"catena/s3api/policy"
 	"catena/s3api/route"
-	"catena/s3api/s3err"
 )
 
 func init() {
@@ -91,11 +89,7 @@ func (a accessAdmin) auditEvents(ctx context.Context, action, resource, outcome 
 	}
 	e := a.newEntry(listener.CallOf(ctx).Caller, "AdminEvents")
 	e.Verdict = audit.NewVerdict("events:"+action, resource, policy.Decision{Effect: policy.Allow, Reason: reason})
-	if _, ok := errors.AsType[*adminapi.Refusal](err); ok {
-		_ = a.finish(e, s3err.New(s3err.InvalidRequest)) // err has the better text
-		return err
-	}
-	return a.finish(e, err)
+	return a.finishChange(e, err)
 }
 
 // addEvents adds the targets to a status, if this node is a gateway.

@@ -2,13 +2,11 @@ package operator
 
 import (
 	"context"
-	"errors"
 
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/audit"
 	"catena/s3api/policy"
-	"catena/s3api/s3err"
 )
 
 func init() {
@@ -95,9 +93,5 @@ func (a accessAdmin) finishSite(ctx context.Context, action string, err error) e
 	if err == nil {
 		call.Info("site changed", "action", action)
 	}
-	if _, isRefused := errors.AsType[*adminapi.Refusal](err); isRefused {
-		_ = a.finish(e, s3err.New(s3err.InvalidRequest)) // err has the better text
-		return err
-	}
-	return a.finish(e, err)
+	return a.finishChange(e, err)
 }

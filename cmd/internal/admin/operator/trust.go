@@ -52,7 +52,7 @@ func (o *Operator) changeTrust(ctx context.Context, c state.ChangeTrust) error {
 	}
 	// A node that has just joined, or was just upgraded, is about to record its key. It would need a token after a new CA.
 	// The wait also applies below chain.FeatureSecrets, because this node's map may lag behind an upgrade.
-	srv.awaitMap(ctx, func(m *chain.Map) bool {
+	srv.awaitMap(ctx, trustWait, func(m *chain.Map) bool {
 		return !slices.ContainsFunc(m.Nodes, func(n chain.Node) bool { return n.Trust.Key.IsZero() && !n.Trust.Locked })
 	})
 	err := srv.Operator.ChangeTrust(ctx, c)
@@ -62,9 +62,9 @@ func (o *Operator) changeTrust(ctx context.Context, c state.ChangeTrust) error {
 	return operatorError(err)
 }
 
-// awaitMap waits up to trustWait for a map that meets a condition.
-func (srv *Server) awaitMap(ctx context.Context, met func(*chain.Map) bool) {
-	ctx, cancel := context.WithTimeout(ctx, trustWait)
+// awaitMap waits up to limit for a map that meets a condition.
+func (srv *Server) awaitMap(ctx context.Context, limit time.Duration, met func(*chain.Map) bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer srv.Subscribe(func(m *chain.Map) {
 		if met(m) {

@@ -188,11 +188,8 @@ func (w *widening) checkSpace() error {
 
 // leastHours returns the whole hours that the conversion of all versions takes if each node with stores works at its rate.
 func (w *widening) leastHours() int64 {
-	nodes := map[string]bool{}
-	for _, s := range status.StoresInUse(w.st.Stores) {
-		nodes[s.Host] = true
-	}
-	perHour := w.rate * int64(len(nodes)) * int64(time.Hour/time.Second)
+	nodes := len(status.StoresPerHost(w.st))
+	perHour := w.rate * int64(nodes) * int64(time.Hour/time.Second)
 	return (w.converted.Bytes + w.converted.VersionBytes) / max(perHour, 1)
 }
 

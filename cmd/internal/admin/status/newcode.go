@@ -15,7 +15,7 @@ import (
 // NewCodeSummary returns sentences on how much fits, what may fail, and what the code rules out.
 func NewCodeSummary(st adminapi.Status, c chain.Coding) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	layout := state.Layout{Stores: storesPerHost(st), Code: c.Code, Factor: uint8(st.Factor), HasWitness: hasWitness(st)}
+	layout := state.Layout{Stores: StoresPerHost(st), Code: c.Code, Factor: uint8(st.Factor), HasWitness: hasWitness(st)}
 	tolerance := layout.Tolerance()
 	stores, disks := len(StoresInUse(st.Stores)), countDisks(st)
 
@@ -39,15 +39,14 @@ func NewCodeSummary(st adminapi.Status, c chain.Coding) (lines []string) {
 
 // firstRoomText begins the sentence on how much fits. It has no figure while a store is away, because that would be too low.
 func firstRoomText(st adminapi.Status, code chain.Code) string {
-	isAway := func(s adminapi.Store) bool { return !s.Serves() || s.Space == nil }
 	if st.Usable == nil || st.Usable.Code != code || slices.ContainsFunc(StoresInUse(st.Stores), isAway) {
 		return "Once all stores serve, `catena status` says how much fits;"
 	}
 	return fmt.Sprintf("Up to %s fit:", phrase.FormatSize(st.Usable.Free))
 }
 
-// storesPerHost counts the stores of each host, in the order in which the hosts have joined.
-func storesPerHost(st adminapi.Status) (counts []int) {
+// StoresPerHost counts the stores of each host, in the order in which the hosts have joined.
+func StoresPerHost(st adminapi.Status) (counts []int) {
 	var hosts []string
 	for _, s := range StoresInUse(st.Stores) {
 		if !slices.Contains(hosts, s.Host) {
