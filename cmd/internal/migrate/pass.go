@@ -240,30 +240,16 @@ func (p *pass) findUnlistable(ctx context.Context) error {
 }
 
 func (p *pass) listHere(ctx context.Context, after string) plan.Listing {
-	return func(yield func(plan.Version, error) bool) {
+	return protocol.Listing(after, func(at target.Cursor) (page []target.Version, next target.Cursor, err error) {
 		if _, exists := p.e.earlier[p.name]; !exists && p.mode == carry.Plan {
-			return
+			return nil, target.Cursor{}, nil
 		}
-		for cursor := (target.Cursor{Key: after}); ; {
-			var page []target.Version
-			var next target.Cursor
-			if err := p.e.call(ctx, func() (err error) {
-				page, next, err = p.e.Target.List(ctx, p.name, "", cursor)
-				return err
-			}); err != nil {
-				yield(plan.Version{}, err)
-				return
-			}
-			for _, v := range page {
-				if !yield(protocol.ToPlan(v), nil) {
-					return
-				}
-			}
-			if cursor = next; next == (target.Cursor{}) {
-				return
-			}
-		}
-	}
+		err = p.e.call(ctx, func() (err error) {
+			page, next, err = p.e.Target.List(ctx, p.name, "", at)
+			return err
+		})
+		return page, next, err
+	})
 }
 
 // prefetch runs a listing ahead of its consumer. A cancelled listing ends with an error.

@@ -86,3 +86,26 @@ func VersionOf(it *objects.Info, isMarker bool) Version {
 	}
 	return v
 }
+
+// Listing returns the versions of the keys after the given one. It calls readPage until that returns a zero cursor or fails.
+func Listing(after string, readPage func(Cursor) ([]Version, Cursor, error)) plan.Listing {
+	return func(yield func(plan.Version, error) bool) {
+		cursor := Cursor{Key: after}
+		for {
+			page, next, err := readPage(cursor)
+			if err != nil {
+				yield(plan.Version{}, err)
+				return
+			}
+			for _, v := range page {
+				if !yield(ToPlan(v), nil) {
+					return
+				}
+			}
+			if next == (Cursor{}) {
+				return
+			}
+			cursor = next
+		}
+	}
+}

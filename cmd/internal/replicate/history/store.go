@@ -31,24 +31,9 @@ func (s *Store) Prepare(ctx context.Context, source objects.Bucket) error {
 
 // List implements remote.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) plan.Listing {
-	return func(yield func(plan.Version, error) bool) {
-		for cursor := (protocol.Cursor{Key: after}); ; {
-			page, next, err := s.Peer.List(ctx, prefix, cursor)
-			if err != nil {
-				yield(plan.Version{}, err)
-				return
-			}
-			for _, v := range page {
-				if !yield(protocol.ToPlan(v), nil) {
-					return
-				}
-			}
-			cursor = next
-			if next == (protocol.Cursor{}) {
-				return
-			}
-		}
-	}
+	return protocol.Listing(after, func(at protocol.Cursor) ([]protocol.Version, protocol.Cursor, error) {
+		return s.Peer.List(ctx, prefix, at)
+	})
 }
 
 // versions returns those of a key at the target, oldest first.
