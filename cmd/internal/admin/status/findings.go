@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
@@ -80,20 +78,11 @@ func splitLines(text string) (out []string) {
 	return out
 }
 
-// sentence adds a capital and a full stop to a phrase that is not empty.
-func sentence(s string) string {
-	if s == "" {
-		return ""
-	}
-	first, size := utf8.DecodeRuneInString(s)
-	return string(unicode.ToUpper(first)) + strings.TrimSuffix(s[size:], ".") + "."
-}
-
 // sentences returns a sentence for each phrase that is not empty.
 func sentences(phrases ...string) (out []string) {
 	for _, s := range phrases {
 		if s != "" {
-			out = append(out, sentence(s))
+			out = append(out, phrase.Sentence(s))
 		}
 	}
 	return out

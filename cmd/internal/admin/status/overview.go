@@ -17,7 +17,7 @@ import (
 type Overview struct {
 	// Level is Good only if `catena status --wait` would not wait.
 	Level Level
-	// Effect says whether files can be read and written, and how many copies they have.
+	// Effect states whether files can be read and written, and how many copies they have.
 	Effect string
 	// Problems has one finding for each fault, the most urgent first. Notes has the findings that are no news.
 	Problems, Notes []Finding
@@ -46,7 +46,7 @@ func (o Overview) Headline() string {
 		}
 	}
 	if alike > 0 {
-		cause += " " + sentence(spelled(alike, "more disk "+what.one, "more disks "+what.many))
+		cause += " " + phrase.Sentence(spelled(alike, "more disk "+what.one, "more disks "+what.many))
 	}
 	if more > 0 {
 		cause += fmt.Sprintf(" There %s %s.", byCount(more, "is", "are"), spelled(more, "more problem", "more problems"))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -88,7 +89,7 @@ func hostFindings(st adminapi.Status) (out []Finding) {
 		f := &out[index[key]]
 		f.Hosts, f.Stores = appendNew(f.Hosts, n.Host), append(f.Stores, own.Stores...)
 		f.Lines, f.Details = appendNew(f.Lines, own.Lines...), appendNew(f.Details, own.Details...)
-		f.Title = sentence(named("host", f.Hosts) + " " + byCount(len(f.Hosts), what.one, what.many))
+		f.Title = phrase.Sentence(named("host", f.Hosts) + " " + byCount(len(f.Hosts), what.one, what.many))
 	}
 	return out
 }
@@ -133,7 +134,7 @@ func networkFindings(st adminapi.Status) (out findings) {
 		}
 	}
 	out.addIf(len(hosts) > 0, Finding{
-		Level: Danger, Title: sentence(named("host", hosts) + " cannot connect to all others"), Hosts: hosts, Details: linesOf(st, printBrokenLinks),
+		Level: Danger, Title: phrase.Sentence(named("host", hosts) + " cannot connect to all others"), Hosts: hosts, Details: linesOf(st, printBrokenLinks),
 		Step: "Check the firewalls and `--advertise`, and send clients elsewhere. Do not remove a host that runs.",
 	})
 	return out
@@ -202,10 +203,10 @@ func diskFindings(st adminapi.Status) (out findings) {
 		}
 		f := &out[index[key]]
 		f.Stores, f.Details = append(f.Stores, s), appendNew(f.Details, own.Details...)
-		f.Title = sentence(disksText(st, f.Stores) + " " + byCount(len(f.Stores), what.one, what.many))
+		f.Title = phrase.Sentence(disksText(st, f.Stores) + " " + byCount(len(f.Stores), what.one, what.many))
 	}
 	out.addIf(len(nearlyFull) > 0, Finding{
-		Level: Warning, Title: sentence(disksText(st, nearlyFull) + byCount(len(nearlyFull), " is", " are") + " nearly full"), Stores: nearlyFull,
+		Level: Warning, Title: phrase.Sentence(disksText(st, nearlyFull) + byCount(len(nearlyFull), " is", " are") + " nearly full"), Stores: nearlyFull,
 		Lines: []string{"Overwrites may be slowed down, and long downloads of deleted files may break off."},
 		Step:  "Add a disk with `catena store add NEW_DIR`, or delete files from buckets.",
 	})
@@ -234,7 +235,7 @@ func unexplainedFindings(st adminapi.Status, level Level) (out findings) {
 	case hasUnreadable(st) && !hasDamagedFiles(st):
 		out = append(out, Finding{Level: Danger, Title: "The disks in use lack some data.", Step: "Keep all old disks. " + seeDetails})
 	case isShort && len(filling) > 0:
-		title := sentence(disksText(st, filling) + byCount(len(filling), " is", " are") + " being filled from the others")
+		title := phrase.Sentence(disksText(st, filling) + byCount(len(filling), " is", " are") + " being filled from the others")
 		out = append(out, Finding{Level: level, Title: title, Stores: filling, Step: "Wait for the repair, and keep any old disk until it has ended."})
 	case isShort:
 		out.addIf(!slices.ContainsFunc(st.Stores, hasDamage), Finding{Level: level, Title: "Some copies are not in place.", Step: "Wait for the repair. " + seeDetails})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
 
@@ -31,10 +32,10 @@ func effectOf(st adminapi.Status) (Level, string) {
 		if level == Good || hasUnreadable(st) {
 			return Danger, limit
 		}
-		return Danger, limit + " " + sentence(copies.subject+" "+copies.predicate)
+		return Danger, limit + " " + phrase.Sentence(copies.subject+" "+copies.predicate)
 	}
 	if st.MissingReads > 0 || st.Encryption != nil && st.Encryption.Lost > 0 {
-		return max(level, Warning), "Some files may be unreadable. " + sentence(copies.subject+" "+copies.predicate)
+		return max(level, Warning), "Some files may be unreadable. " + phrase.Sentence(copies.subject+" "+copies.predicate)
 	}
 	text := "All files can be read and written"
 	if hasReadOnlyBuckets(st) {

@@ -115,7 +115,7 @@ func eventFindings(e *adminapi.Events) (out findings) {
 		}
 		f := Finding{
 			Level: level, Title: fmt.Sprintf("Event target %s needs attention: %s.", t.ID, condition),
-			Step: sentence(targetStep(t)), Action: ActionTargets, Details: targetSentences(t),
+			Step: phrase.Sentence(targetStep(t)), Action: ActionTargets, Details: targetSentences(t),
 		}
 		t.Failing, t.Stuck = false, nil
 		f.Lines = targetSentences(t)
@@ -138,7 +138,7 @@ func siteFindings(o *adminapi.ReplicationOverview) (out findings) {
 		return nil
 	}
 	for _, f := range ReplicationFindings(o) {
-		f.Title, f.Step, f.Lines, f.Action = sentence(f.Title), sentence(f.Step), sentences(f.Lines...), ActionReplication
+		f.Title, f.Step, f.Lines, f.Action = phrase.Sentence(f.Title), phrase.Sentence(f.Step), sentences(f.Lines...), ActionReplication
 		out = append(out, f)
 	}
 	if lines := sentences(SiteLines(o)...); len(lines) > 0 {
@@ -157,7 +157,7 @@ func setupFindings(st adminapi.Status) (out findings) {
 	disks := storesByDisk(st)
 	for _, stores := range disks {
 		f := Finding{
-			Title: sentence(disksText(st, stores) + " are on one physical disk: if it fails, all of them fail"), Stores: stores,
+			Title: phrase.Sentence(disksText(st, stores) + " are on one physical disk: if it fails, all of them fail"), Stores: stores,
 			Step: "For real data, give each directory a disk of its own.",
 		}
 		if len(disks) > 1 && !HasSeveralNodes(st) && haveMostMasters(st, stores) {
@@ -214,7 +214,7 @@ func hintFindings(st adminapi.Status) findings {
 		out.addIf(applies, f)
 	}
 	add(st.Paused, Finding{Title: "Moves and drains are stopped. Repairs go on.", Step: "Resume the moves.", Action: ActionResume, Command: "catena plan resume"})
-	add(st.FactorGrowth != "" && len(st.Nodes) > 0, Finding{Title: sentence(st.FactorGrowth), Lines: []string{"Any `catena factor N` cancels that."}})
+	add(st.FactorGrowth != "" && len(st.Nodes) > 0, Finding{Title: phrase.Sentence(st.FactorGrowth), Lines: []string{"Any `catena factor N` cancels that."}})
 	// The advice for an outage lowers the factor, and nothing raises it again.
 	add(st.Factor == 2 && st.Coding == nil && st.FactorGrowth == "" && !HasSeveralNodes(st) && countUsable(st.Stores) >= 3, Finding{
 		Title: "Files get two copies, although there are disks for three.", Step: "Unless you want that, run `catena factor 3`.",
@@ -222,10 +222,10 @@ func hintFindings(st adminapi.Status) findings {
 	migrations := bodyOf(st, printMigrations)
 	add(len(migrations) > 0, Finding{Title: "Buckets that are moving in are read-only until `catena migrate finish`.", Lines: migrations})
 	if u := st.Uploads; u != nil {
-		add(u.ExpirySeconds == 0 && u.IdleSeconds >= forgottenAfter, Finding{Title: "Space is taken by " + UploadsText(u.Total) + ".", Step: sentence(abortUploadsAdvice)})
+		add(u.ExpirySeconds == 0 && u.IdleSeconds >= forgottenAfter, Finding{Title: "Space is taken by " + UploadsText(u.Total) + ".", Step: phrase.Sentence(abortUploadsAdvice)})
 	}
 	for _, line := range st.IgnoredSettings {
-		add(true, Finding{Title: sentence(line)})
+		add(true, Finding{Title: phrase.Sentence(line)})
 	}
 	add(len(st.Settings.Unknown) > 0, Finding{Title: "An earlier release runs on " + named("host", st.Settings.Unknown) + ", so the settings that protect data cannot be compared."})
 	add(len(st.Forced) > 0 && !hasUnreleasedLoss(st.Forced), Finding{

@@ -29,7 +29,7 @@ func PrintOverview(w io.Writer, st adminapi.Status) error {
 		printDisks(&b, st)
 	}
 	if o.Room != nil {
-		printLines(&b, "", sentence(UsableText(*o.Room)))
+		printLines(&b, "", phrase.Sentence(UsableText(*o.Room)))
 	}
 	for _, f := range o.Notes {
 		label := "\nNote: "

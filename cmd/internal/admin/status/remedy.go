@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
 )
@@ -114,7 +115,7 @@ func fullRemedy(s *adminapi.Store, f fullness) (r adminapi.Remedy) {
 		r.Step = "Use the drained disk again, which has room."
 		r.Command = fmt.Sprintf("catena store drain --cancel %.8s", f.drainedWithRoom.ID)
 	case otherFiles != "":
-		r.Step = sentence(otherFiles)
+		r.Step = phrase.Sentence(otherFiles)
 	case f.hasNoObjects:
 		r.Step = "Replace it with a larger disk. Deleting files from buckets frees nothing here."
 	case f.stuck:
@@ -145,10 +146,10 @@ func (a *absence) remedy() *adminapi.Remedy {
 	case a.view.Lost.Store.GivenUp:
 		return &adminapi.Remedy{
 			Cautions: []string{"The others went on without it. Any data on it belongs to another history, and `catena export` reads that."},
-			Step:     sentence(absentAdvice.first(a)),
+			Step:     phrase.Sentence(absentAdvice.first(a)),
 		}
 	case a.isLeftByRecovery():
-		return &adminapi.Remedy{Step: sentence(absentAdvice.first(a))}
+		return &adminapi.Remedy{Step: phrase.Sentence(absentAdvice.first(a))}
 	case a.silentNode != nil:
 		r = a.hostRemedy()
 	default:
@@ -183,7 +184,7 @@ func (a *absence) diskRemedy() (r adminapi.Remedy) {
 	case a.isExpendable() && isRepairable && a.stuck == "":
 		return replaceRemedy("Replace the disk, unless the server repairs it by itself in the next minutes.", a.store.ID)
 	case !a.isSimplyLost():
-		return adminapi.Remedy{Step: sentence(returns.first(a)), Cautions: sentences(reasonsToKeep.first(a))}
+		return adminapi.Remedy{Step: phrase.Sentence(returns.first(a)), Cautions: sentences(reasonsToKeep.first(a))}
 	case a.isExpendable():
 		return replaceRemedy("Replace the disk. If it was only unplugged or moved, put it back and restart instead.", a.store.ID)
 	}

@@ -30,6 +30,12 @@ func ParseSize(text string) (Size, error) {
 	return Size(n.Int64()), nil
 }
 
+// ParseRate parses bytes a second: a size, with or without "/s".
+func ParseRate(text string) (int64, error) {
+	size, err := ParseSize(strings.TrimSuffix(text, "/s"))
+	return int64(size), err
+}
+
 // HasUnit reports whether the text of a size has a unit.
 func HasUnit(size string) bool { return strings.ContainsAny(strings.ToLower(size), "bkmgtpe") }
 

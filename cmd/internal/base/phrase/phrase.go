@@ -6,6 +6,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/docker/go-units"
 )
@@ -119,4 +120,13 @@ func Printable(s, keep string) string {
 		}
 		return r
 	}, s)
+}
+
+// Sentence adds a capital and a full stop to a phrase that is not empty.
+func Sentence(s string) string {
+	if s == "" {
+		return ""
+	}
+	first, size := utf8.DecodeRuneInString(s)
+	return string(unicode.ToUpper(first)) + strings.TrimSuffix(s[size:], ".") + "."
 }

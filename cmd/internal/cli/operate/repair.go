@@ -100,11 +100,11 @@ func parseCap(text string) (int64, error) {
 	if strings.EqualFold(text, "none") {
 		return 0, nil
 	}
-	n, err := input.ParseSize(strings.TrimSuffix(text, "/s"))
+	n, err := input.ParseRate(text)
 	if err != nil || n <= 0 {
 		return 0, errors.New("want a size per second such as 100MiB, or none")
 	}
-	return int64(n), nil
+	return n, nil
 }
 
 func parseSeconds(text string) (uint32, error) {

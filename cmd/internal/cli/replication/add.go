@@ -115,11 +115,11 @@ func parseBandwidth(text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	size, err := input.ParseSize(strings.TrimSuffix(text, "/s"))
+	size, err := input.ParseRate(text)
 	if err != nil || size < rule.MinBandwidth {
 		return 0, fmt.Errorf("--bandwidth: want a size of at least %s, such as 10MiB", input.Size(rule.MinBandwidth))
 	}
-	return int64(size), nil
+	return size, nil
 }
 
 // readCA returns the text of the file of --target-ca, or "" if there is none.
