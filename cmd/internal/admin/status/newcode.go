@@ -39,7 +39,7 @@ func NewCodeSummary(st adminapi.Status, c chain.Coding) (lines []string) {
 
 // firstRoomText begins the sentence on how much fits. It has no figure while a store is away, because that would be too low.
 func firstRoomText(st adminapi.Status, code chain.Code) string {
-	if st.Usable == nil || st.Usable.Code != code || slices.ContainsFunc(StoresInUse(st.Stores), isAway) {
+	if st.Usable == nil || st.Usable.Code != code || slices.ContainsFunc(StoresInUse(st.Stores), hasUnknownRoom) {
 		return "Once all stores serve, `catena status` says how much fits;"
 	}
 	return fmt.Sprintf("Up to %s fit:", phrase.FormatSize(st.Usable.Free))

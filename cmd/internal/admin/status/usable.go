@@ -48,10 +48,10 @@ func awaitsStores(st adminapi.Status) bool {
 
 // HasStoreAway reports whether a store with replicas does not serve, or its space is unknown.
 func HasStoreAway(st adminapi.Status) bool {
-	return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Replicas > 0 && isAway(s) })
+	return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Replicas > 0 && hasUnknownRoom(s) })
 }
 
-func isAway(s adminapi.Store) bool { return !s.Serves() || s.Space == nil }
+func hasUnknownRoom(s adminapi.Store) bool { return !s.Serves() || s.Space == nil }
 
 // UsableWith returns how much would fit with a code, or with copies if it is zero.
 func UsableWith(st adminapi.Status, code chain.Code, copies int) adminapi.Usable {
@@ -63,7 +63,7 @@ func UsableWith(st adminapi.Status, code chain.Code, copies int) adminapi.Usable
 // storesWithSpace returns the stores that take new objects, unless they are full.
 func storesWithSpace(st adminapi.Status) (stores []capacity.Store) {
 	for _, s := range st.Stores {
-		if isAway(s) || s.Intent != "" {
+		if hasUnknownRoom(s) || s.Intent != "" {
 			continue
 		}
 		c := capacity.Store{Domain: [4]string{s.Zone, s.Rack, s.Host, s.ID}, Used: s.Space.Used, Free: s.Space.Free, Slack: storeSlack}
