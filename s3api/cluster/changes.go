@@ -134,7 +134,8 @@ func (c *Cluster) EditAllChanges(ctx context.Context, f tablet.FeedID, verb tabl
 		if err := c.EditChanges(ctx, f, edits); err != nil {
 			return n, err
 		}
-		if n += len(page); !more {
+		n += len(page)
+		if !more {
 			return n, nil
 		}
 	}

@@ -182,7 +182,8 @@ func (r *request) commitConversion(ctx context.Context, src *source, act *tablet
 
 // rewrite stores the bytes of a blob in the code of its version, and verifies them. It moves ciphertext without a key.
 func (r *request) rewrite(ctx context.Context, src *source, old *oldBlob, pace func(int) error) (*blob, error) {
-	if r.mustCode = !r.code.IsZero() && old.size >= r.minCoded.Bytes(); r.mustCode && !r.c.cfg.Coder.CanCode(r.code) {
+	r.mustCode = !r.code.IsZero() && old.size >= r.minCoded.Bytes()
+	if r.mustCode && !r.c.cfg.Coder.CanCode(r.code) {
 		return nil, r.errNoGroup()
 	}
 	if err := r.c.cfg.AdmitRewrite(r.code, old.size, true); err != nil {

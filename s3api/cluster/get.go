@@ -282,7 +282,8 @@ func (r *reader) charge(isPrefetch bool) int64 {
 	case whole > 0 && isPrefetch:
 		return 0 // the current piece makes room when it ends
 	}
-	if n *= r.memoryPerByte(); !c.reads.take(n) {
+	n *= r.memoryPerByte()
+	if !c.reads.take(n) {
 		return 0
 	}
 	return n

@@ -61,7 +61,8 @@ func (c *Cluster) VersionRows(ctx context.Context, bucket string) iter.Seq2[Row,
 					return
 				}
 			}
-			if ask.AfterKey, ask.AfterVersion = key, version; key == "" {
+			ask.AfterKey, ask.AfterVersion = key, version
+			if key == "" {
 				return
 			}
 		}

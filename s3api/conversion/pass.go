@@ -85,7 +85,8 @@ func (p *pass) save(ctx context.Context) error {
 	}
 	j := p.snapshot()
 	hasEnded := !old.hasPass() // by a save whose reply was lost
-	if j.rev = old.rev; old.ID != j.ID || old.Worker != j.Worker || hasEnded {
+	j.rev = old.rev
+	if old.ID != j.ID || old.Worker != j.Worker || hasEnded {
 		return &objects.Error{Kind: objects.KindConflict, Op: "save encryption job", Bucket: p.bucket}
 	}
 	return saveJob(ctx, p.e.cfg.Store, p.bucket, j)

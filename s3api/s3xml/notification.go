@@ -74,7 +74,8 @@ func notificationRule(r *NotificationRule) reader {
 	var filters []filterRule
 	filter := list("FilterRule", 0, 2, &filters, func(f *filterRule) reader {
 		return group(required("Name", trimmed(&f.name)), optional("Value", verbatim(&f.value))).then(func() error {
-			switch f.name = strings.ToLower(f.name); {
+			f.name = strings.ToLower(f.name)
+			switch {
 			case len(filters) == 2 && filters[0].name == f.name:
 				return errors.New("a filter cannot have more than one " + f.name)
 			case f.name == "prefix":

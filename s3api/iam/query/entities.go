@@ -149,7 +149,8 @@ func (r *request) changeMembership(change func([]string, string) []string) error
 		return notFound("user", name)
 	}
 	user = user.Clone()
-	if user.Groups = change(user.Groups, r.target.ID); len(user.Groups) > MaxGroupsPerUser {
+	user.Groups = change(user.Groups, r.target.ID)
+	if len(user.Groups) > MaxGroupsPerUser {
 		return overQuota("GroupsPerUser", MaxGroupsPerUser)
 	}
 	return r.tx.Put(user)

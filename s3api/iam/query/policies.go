@@ -102,7 +102,8 @@ func attachPolicy(r *request) error {
 	if err != nil {
 		return err
 	}
-	if r.target.Attached = with(r.target.Attached, id); len(r.target.Attached) > MaxAttached {
+	r.target.Attached = with(r.target.Attached, id)
+	if len(r.target.Attached) > MaxAttached {
 		return overQuota("PoliciesPer"+nouns[r.target.Kind], MaxAttached)
 	}
 	return r.save()

@@ -119,7 +119,8 @@ func read[T any](b bucket, row *bucketsetting.Setting, decode func(io.Reader) (T
 		return s
 	}
 	var body []byte
-	switch body, s.header, s.Err = b.call(http.MethodGet, row.Query, nil, nil); {
+	body, s.header, s.Err = b.call(http.MethodGet, row.Query, nil, nil)
+	switch {
 	case s.Err == nil:
 		s.Value, s.Err = decode(bytes.NewReader(body))
 		s.IsSet = s.Err == nil

@@ -22,7 +22,8 @@ func showReplication(r request) error {
 	data := fields{}
 	// The reports of the status are too old to show a change that was just made.
 	fresh, err := adminapi.OpReplications.Call(r.Context(), r.admin, adminapi.ReplicationsRequest{})
-	if data["Err"] = err; err == nil {
+	data["Err"] = err
+	if err == nil {
 		overview.Buckets, overview.Replicas = fresh.Replications, fresh.Replicas
 	}
 	var shown []shownCopy

@@ -127,7 +127,8 @@ func (r KMSRequest) Validate() error {
 	case KMSRewrap:
 		used.SkipAbsent, used.AcceptDataLoss = r.SkipAbsent, r.AcceptDataLoss
 	case KMSCreate, KMSEnsure, KMSRotate, KMSDisable, KMSEnable:
-		if used.Account, used.Name = r.Account, r.Name; r.Name == "" {
+		used.Account, used.Name = r.Account, r.Name
+		if r.Name == "" {
 			return errors.New("the name of a key is required")
 		}
 	default:
