@@ -52,7 +52,7 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 	}
 	return evaluate(&policy.Request{
 		Principal: id.Principal, Action: string(action), Resource: "*", ResourceAccount: id.Principal.Account,
-		Context: callerKeys{keys, id},
+		Context: policy.Contexts{keys, id},
 	}, id.PolicySet())
 }
 
@@ -71,18 +71,4 @@ func (p *Permit) writer() string {
 		return p.target.bucket.Owner
 	}
 	return p.req.Principal.ID
-}
-
-// callerKeys has the condition keys of a request without a resource.
-type callerKeys struct {
-	request  policy.Context
-	identity *iam.Identity
-}
-
-// Values implements policy.Context.
-func (k callerKeys) Values(key string) []string {
-	if values := k.request.Values(key); values != nil {
-		return values
-	}
-	return k.identity.Values(key)
 }

@@ -32,6 +32,19 @@ type Context interface {
 	Values(key string) []string
 }
 
+// Contexts takes each key from the first context that has it.
+type Contexts []Context
+
+// Values implements Context.
+func (all Contexts) Values(key string) []string {
+	for _, c := range all {
+		if values := c.Values(key); values != nil {
+			return values
+		}
+	}
+	return nil
+}
+
 // Keys is a Context that ignores the case of keys. No two keys may differ only in case.
 type Keys map[string][]string
 

@@ -82,12 +82,9 @@ func knownBuckets(r *web.Request) (names []string, isComplete bool) {
 		}
 		return names, err == nil
 	}
-	id := r.User.Identity
-	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
-		for _, folder := range p.Policy.Folders(id) {
-			bucket, _, _ := strings.Cut(folder, "/")
-			names = append(names, bucket)
-		}
+	for _, folder := range r.NamedFolders() {
+		bucket, _, _ := strings.Cut(folder, "/")
+		names = append(names, bucket)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), false

@@ -129,14 +129,8 @@ func listFrom(r *web.Request, token string) (listing, error) {
 
 // namedInPolicies returns the buckets and folders that the user's own policies spell out. It reveals no other name.
 func namedInPolicies(r *web.Request) (rows []row) {
-	id := r.User.Identity
-	var paths []string
-	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
-		paths = append(paths, p.Policy.Folders(id)...)
-	}
-	slices.Sort(paths)
 	shown := "" // the last path that has a row; it covers those below it
-	for _, path := range slices.Compact(paths) {
+	for _, path := range r.NamedFolders() {
 		name, folder, _ := strings.Cut(path, "/")
 		b, err := newBucket(r, name)
 		if err != nil || len(rows) == adminapi.MaxUsageBuckets || shown != "" && strings.HasPrefix(path, shown) || !b.mayUse(folder) || b.isMissing() {

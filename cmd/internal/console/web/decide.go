@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 
 	"catena/s3api/access"
 	"catena/s3api/iam"
@@ -75,7 +76,7 @@ func (r *Request) AllowsIAMOn(action string, target *iam.Entity, params policy.K
 			keys["iam:ResourceTag/"+name] = []string{value}
 		}
 	}
-	req.Context = contexts{keys, params, r.Conditions(), id}
+	req.Context = policy.Contexts{keys, params, r.Conditions(), id}
 	return r.checkSite(action) == nil && policy.Evaluate(&req, &set).Effect == policy.Allow
 }
 
@@ -90,14 +91,12 @@ func (r *Request) Identities() (*iam.Snapshot, error) {
 	return r.console.cfg.Directory.Current(r.Context())
 }
 
-type contexts []policy.Context
-
-// Values implements policy.Context.
-func (all contexts) Values(key string) []string {
-	for _, c := range all {
-		if values := c.Values(key); values != nil {
-			return values
-		}
+// NamedFolders returns the buckets and folders that the user's own policies spell out, sorted. Each ends with a slash.
+func (r *Request) NamedFolders() (paths []string) {
+	id := r.User.Identity
+	for _, p := range slices.Concat(id.Policies, id.SessionPolicies, id.KeyPolicies) {
+		paths = append(paths, p.Policy.Folders(id)...)
 	}
-	return nil
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }

@@ -80,7 +80,7 @@ func (c *call) authorize(ctx context.Context) error {
 	}
 	c.principal = caller.Principal.ARN
 	c.in.Account = cmp.Or(c.in.Account, caller.Principal.Account)
-	keys := conditionKeys{
+	keys := policy.Contexts{
 		policy.Keys{"aws:resourceaccount": {c.in.Account}},
 		c.cfg.Authorizer.RequestKeys(c.http),
 		caller,
@@ -97,19 +97,6 @@ func (c *call) authorize(ctx context.Context) error {
 // arn returns the resource of the call. That of a listing stands for all queues of the account.
 func (c *call) arn() string {
 	return "arn:aws:sqs:" + c.cfg.Region + ":" + c.in.Account + ":" + cmp.Or(c.in.Queue, "*")
-}
-
-// conditionKeys takes each key from the first context that has it.
-type conditionKeys []policy.Context
-
-// Values implements policy.Context.
-func (k conditionKeys) Values(key string) []string {
-	for _, keys := range k {
-		if values := keys.Values(key); values != nil {
-			return values
-		}
-	}
-	return nil
 }
 
 // IsAllowed implements edge.Permit.
