@@ -69,7 +69,7 @@ func showLost(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, p *cl
 
 // mayHaveLostObjects reports whether objects with rows may be lost, and whether they can be listed now.
 func mayHaveLostObjects(lost *adminapi.Lost) bool {
-	leavesRows := func(c adminapi.LostChain) bool { return c.System || !isHold(c) && c.Kind != chain.KindIndex.String() }
+	leavesRows := func(c adminapi.LostChain) bool { return c.System || !c.IsHold() && c.Kind != chain.KindIndex.String() }
 	return len(lost.Chains) == 0 && slices.ContainsFunc(lost.GivenUp, leavesRows)
 }
 

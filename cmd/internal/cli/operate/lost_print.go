@@ -15,18 +15,15 @@ func describeLost(lost *adminapi.Lost) string {
 	if len(lost.Chains)+len(lost.GivenUp) == 0 {
 		return "no chain is lost\n"
 	}
-	givenUp := slices.DeleteFunc(slices.Clone(lost.GivenUp), isHold)
+	givenUp := slices.DeleteFunc(slices.Clone(lost.GivenUp), adminapi.LostChain.IsHold)
 	return describeHolds(lost.GivenUp) + describeChains("given up", givenUp, lost.KnowsBuckets) + describeChains("lost", lost.Chains, lost.KnowsBuckets)
 }
-
-// isHold is like chain.Loss.IsHold.
-func isHold(c adminapi.LostChain) bool { return c.Chain == 0 }
 
 // describeHolds returns a line for each restore after which the stores have kept data.
 func describeHolds(givenUp []adminapi.LostChain) (text string) {
 	for _, c := range givenUp {
 		switch {
-		case !isHold(c):
+		case !c.IsHold():
 		case c.Released:
 			text += "released: what the stores kept after a restore of the masters\n"
 		case len(c.Stores) == 0:

@@ -49,7 +49,7 @@ func jobCommand(env cli.Env, in *adminapi.ReplicationJobRequest, summarize summa
 	c.RunE = func(c *cobra.Command, args []string) error {
 		in.Bucket = args[0]
 		job, err := followJob(c.Context(), flags, *in)
-		if in.Action == adminapi.CopyBack && hasCause(err, adminapi.CauseNoReplication) {
+		if in.Action == adminapi.CopyBack && adminapi.HasCause(err, adminapi.CauseNoReplication) {
 			return fmt.Errorf("%w\n%s", err, rebuiltHelp)
 		}
 		if err != nil {

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -43,11 +42,6 @@ func call[In, Out any](ctx context.Context, flags *cli.AdminFlags, op adminapi.O
 		return err
 	})
 	return out, err
-}
-
-func hasCause(err error, cause string) bool {
-	refusal, ok := errors.AsType[*adminapi.Refusal](err)
-	return ok && refusal.Cause == cause
 }
 
 func formatNotes(notes []string) (text string) {

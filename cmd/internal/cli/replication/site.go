@@ -194,7 +194,7 @@ func changeWhenReady(ctx context.Context, flags *cli.AdminFlags, in adminapi.Cha
 	end := time.Now().Add(readyWait)
 	for {
 		site, err := call(ctx, flags, adminapi.OpChangeSource, in)
-		if !hasCause(err, adminapi.CauseNotReady) || time.Now().After(end) {
+		if !adminapi.HasCause(err, adminapi.CauseNotReady) || time.Now().After(end) {
 			return site, err
 		}
 		if !retry.Pause(ctx, time.Second) {

@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -23,8 +22,7 @@ type restorePage struct {
 
 // HasConflict reports whether an unfinished restore is in the way.
 func (p restorePage) HasConflict() bool {
-	refusal, ok := errors.AsType[*adminapi.Refusal](p.Err)
-	return ok && refusal.Cause == adminapi.CauseUnfinishedRestore
+	return adminapi.HasCause(p.Err, adminapi.CauseUnfinishedRestore)
 }
 
 // Exact formats a time for a request.

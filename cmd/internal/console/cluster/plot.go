@@ -38,7 +38,7 @@ func (u unit) roundUp(v float64) float64 {
 }
 
 type graph struct {
-	// Basis says what the summaries of the lines are.
+	// Basis states what the summaries of the lines are.
 	Title, Basis string
 	Lines        []line
 	// Top and Middle label the axis. They are empty if no value is above zero.

@@ -7,6 +7,7 @@ import (
 
 	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -59,7 +60,7 @@ func actOnTarget(r request) error {
 	back := web.URL("target", "target", in.Target)
 	out, err := adminapi.OpActOnTarget.Call(r.Context(), r.admin, in)
 	if reason, ok := adminapi.NeedsForce(err); ok {
-		ask := web.Confirmation{Title: "Discard these events?", Text: "This cannot be undone.", Lost: []string{sentence(reason)}, Action: "Discard events", Back: back}
+		ask := web.Confirmation{Title: "Discard these events?", Text: "This cannot be undone.", Lost: []string{phrase.Sentence(reason)}, Action: "Discard events", Back: back}
 		if in.Action == adminapi.RemoveTarget {
 			ask.Title, ask.Action = "Remove "+in.Target+"?", "Remove target"
 		}
@@ -71,11 +72,8 @@ func actOnTarget(r request) error {
 	if in.Action == adminapi.RemoveTarget {
 		back = "targets"
 	}
-	return r.Done(back, sentence(out.Summary))
+	return r.Done(back, phrase.Sentence(out.Summary))
 }
-
-// sentence formats a line of the commands' output that begins with a word.
-func sentence(line string) string { return strings.ToUpper(line[:1]) + line[1:] + "." }
 
 func showTargetForm(r request) error {
 	all, _ := eventadmin.Kinds() // only a name can be wrong

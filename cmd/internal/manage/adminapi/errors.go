@@ -21,6 +21,12 @@ const CauseUnfinishedRestore = "UnfinishedRestore"
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
+// HasCause reports whether err is a Refusal with the given cause.
+func HasCause(err error, cause string) bool {
+	refusal, ok := errors.AsType[*Refusal](err)
+	return ok && refusal.Cause == cause
+}
+
 // Temporary returns an error that matches ErrUnavailable, but has the text of its cause. That need not be the masters.
 func Temporary(cause error) error { return temporary{cause} }
 

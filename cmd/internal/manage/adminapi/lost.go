@@ -56,6 +56,9 @@ type LostChain struct {
 	Released bool            `json:"released,omitempty"` // whether its old replicas and chunks may be deleted
 }
 
+// IsHold reports whether c describes a hold instead of a chain: see chain.Loss.IsHold.
+func (c LostChain) IsHold() bool { return c.Chain == 0 }
+
 // LostRange is a range of keys in a bucket.
 type LostRange struct {
 	Bucket string `json:"bucket"`         // its name

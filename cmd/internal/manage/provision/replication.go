@@ -34,7 +34,7 @@ func (d *decoder) replication(n node) (r replication) {
 		"secret-key":     scalar(d, &r.SecretKey, parseOption),
 		"region":         scalar(d, &r.Region, parseWord),
 		"ca":             scalar(d, &r.CA, verbatim),
-		"bandwidth":      scalar(d, &r.Bandwidth, parseBandwidth),
+		"bandwidth":      scalar(d, &r.Bandwidth, input.ParseRate),
 		"prefixes":       d.words(&prefixes, verbatim),
 		"tags":           func(n node) { rule.Tags = d.tags(n) },
 		"deletes":        scalar(d, &rule.Deletes, input.ParseBool),
@@ -74,11 +74,6 @@ func (d *decoder) tags(n node) map[string]string {
 	return tags
 }
 
-func parseBandwidth(text string) (int64, error) {
-	size, err := input.ParseSize(strings.TrimSuffix(text, "/s"))
-	return int64(size), err
-}
-
 // addReplications records those of a bucket. all is nil if the bucket lacks the field.
 func (d *decoder) addReplications(n node, bucket string, all []replication) {
 	if all != nil && len(all) == 0 {
@@ -114,7 +109,7 @@ func (a Applier) Replicate(ctx context.Context, f File) error {
 	for _, r := range f.replications {
 		pass.Try("replication of", r.Bucket, func() error {
 			err := a.Call(ctx, func(ctx context.Context, c adminapi.Client) error { return a.replicate(ctx, c, r.AddReplication) })
-			if refusal, ok := errors.AsType[*adminapi.Refusal](err); ok && refusal.Cause == adminapi.CauseProbeFailed {
+			if adminapi.HasCause(err, adminapi.CauseProbeFailed) {
 				errProbe = ErrProbeFailed
 			}
 			return err
