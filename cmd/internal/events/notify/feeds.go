@@ -70,26 +70,6 @@ func (s *Service) find(ctx context.Context, name string) (target.ID, []cluster.F
 	return id, selectFeeds(all, id), err
 }
 
-// Subscriptions returns the feeds whose rows a queue may hand out, with those of deleted buckets. They may be two seconds old.
-func (s *Service) Subscriptions(ctx context.Context, id target.ID) (feeds []tablet.Feed, _ error) {
-	t, err := s.Lookup(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, surveyEvery)
-	defer cancel()
-	all, err := s.backlogs.get(ctx, cacheTime)
-	if err != nil && all == nil { // otherwise the last answer serves the tablets that are up
-		return nil, err
-	}
-	for _, b := range selectFeeds(all, id) {
-		if s.maySend(b.Owner, t) {
-			feeds = append(feeds, b.Feed)
-		}
-	}
-	return feeds, nil
-}
-
 func useOf(feeds []cluster.FeedBacklog) (u Use) {
 	for i := range feeds {
 		b := &feeds[i]
