@@ -19,6 +19,15 @@ var missedBugs = []string{
 	"FounderStartsOver", "LossNotReported", "LostRoleIsRefusal", "RepeatNotSent", "SilenceIgnored", "StartsEmpty", "StoresNotResent",
 }
 
+// scenarios names the test that must catch a bug, if that needs a witness or an operator's decision. A trial has neither.
+var scenarios = map[string]string{
+	"GoneHostAdmitted":      "TestAClusterRecoversFromEachOfItsHosts/0_1_2",
+	"LostTabletFreesChunks": "TestALostTabletKeepsItsChunksAndReplicasUntilTheRelease",
+	"NoHoldAfterRecovery":   "TestARecoveryHoldsReplication",
+	"OldestReplicaChosen":   "TestARecoveryPrefersTheNewestReplica",
+	"StaleDiskStaysListed":  "TestRandomDisksReturn",
+}
+
 func seededBugs(root string) mutant.Patches {
 	return mutant.Patches{Root: root, Dir: clustersimDir + "/testdata/bugs"}
 }
@@ -82,7 +91,7 @@ func (h *hunt) report(bug string) error {
 		fmt.Fprintf(h.out, "%s: %v\n", bug, err)
 		return err
 	}
-	fmt.Fprintf(h.out, "%s: passes without faults, caught by seed %d: %s\n", bug, seed, verdict)
+	fmt.Fprintf(h.out, "%s: caught by seed %d of %s: %s\n", bug, seed, cmp.Or(scenarios[bug], "the campaign"), verdict)
 	return nil
 }
 
@@ -90,7 +99,7 @@ func (h *hunt) report(bug string) error {
 func (h *hunt) search(bug string) (seed uint64, verdict string, err error) {
 	first, n := max(h.o.seed, 1), cmp.Or(h.o.seeds, bugSeeds)
 	for seed := first; seed < first+n; seed++ {
-		if _, trace, err := (trials{binary: h.binary, bug: bug}).run(seed, 0); err != nil {
+		if trace, err := h.run(scenarios[bug], bug, seed); err != nil {
 			if h.o.trace {
 				fmt.Fprintln(h.out, trace)
 			}
@@ -100,8 +109,24 @@ func (h *hunt) search(bug string) (seed uint64, verdict string, err error) {
 	return 0, "", fmt.Errorf("not caught by seeds %d to %d", first, first+n-1)
 }
 
-// confirm checks that the failure of a seed needs both the bug and the faults.
+// run runs a seed of a scenario, or of the campaign if that is empty.
+func (h *hunt) run(scenario, bug string, seed uint64) (trace string, err error) {
+	t := trials{binary: h.binary, bug: bug}
+	if scenario != "" {
+		return t.runScenario(scenario, seed)
+	}
+	_, trace, err = t.run(seed, 0)
+	return trace, err
+}
+
+// confirm checks that the failure of a seed needs the bug, and in the campaign also the faults.
 func (h *hunt) confirm(bug string, seed uint64) error {
+	if scenario := scenarios[bug]; scenario != "" {
+		if _, err := h.run(scenario, "", seed); err != nil {
+			return fmt.Errorf("seed %d of %s fails without the bug: %w", seed, scenario, err)
+		}
+		return nil
+	}
 	if _, _, err := (trials{binary: h.binary, bug: bug, noFaults: true}).run(seed, 0); err != nil {
 		return fmt.Errorf("seed %d fails without faults: %w", seed, err)
 	}

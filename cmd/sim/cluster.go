@@ -30,14 +30,33 @@ var verdictLine = regexp.MustCompile(`(?m)(?:verdict: |^panic: |^fatal error: ).
 
 // run is a simulation. The trace is always complete.
 func (t trials) run(seed uint64, _ int) (summary, trace string, err error) {
-	cmd := exec.Command(t.binary, "-test.run=^TestTrial$", "-test.v", "-test.timeout=5m")
-	cmd.Env = append(os.Environ(), "CLUSTERSIM_ROUNDS=1", fmt.Sprint("CLUSTERSIM_SEED=", seed), mutant.Env+"="+t.bug)
+	cmd := t.command("^TestTrial$", seed)
+	cmd.Env = append(cmd.Env, "CLUSTERSIM_ROUNDS=1")
 	if t.noFaults {
 		cmd.Env = append(cmd.Env, "CLUSTERSIM_NO_FAULTS=1")
 	}
 	out, err := cmd.CombinedOutput()
 	err = trialError(string(out), err)
 	return fmt.Sprintf("seed %d: %v", seed, err), string(out), err
+}
+
+// failedAssertion matches what a failed scenario has reported.
+var failedAssertion = regexp.MustCompile(`(?s)\tError: (.*?)\tTest: `)
+
+// runScenario runs another test of the simulated cluster in place of a trial.
+func (t trials) runScenario(test string, seed uint64) (trace string, err error) {
+	out, err := t.command(test, seed).CombinedOutput()
+	trace = string(out)
+	if m := failedAssertion.FindStringSubmatch(trace); m != nil {
+		err = fmt.Errorf("%.300s", strings.Join(strings.Fields(m[1]), " "))
+	}
+	return trace, err
+}
+
+func (t trials) command(test string, seed uint64) *exec.Cmd {
+	cmd := exec.Command(t.binary, "-test.run="+test, "-test.v", "-test.failfast", "-test.timeout=5m")
+	cmd.Env = append(os.Environ(), fmt.Sprint("CLUSTERSIM_SEED=", seed), mutant.Env+"="+t.bug)
+	return cmd
 }
 
 // trialError returns the verdict of a trial, given its output and how its process ended.

@@ -49,11 +49,11 @@ func (p *Process) Put(ctx context.Context, bucket, key string, content []byte, c
 
 // Get reads a whole object.
 func (p *Process) Get(ctx context.Context, bucket, key string) (objects.Info, []byte, error) {
-	return p.getVersion(ctx, bucket, key, "")
+	return getVersion(ctx, p.Backend, bucket, key, "")
 }
 
-func (p *Process) getVersion(ctx context.Context, bucket, key, id string) (objects.Info, []byte, error) {
-	o, err := p.Backend.Get(ctx, bucket, key, id)
+func getVersion(ctx context.Context, from objects.Backend, bucket, key, id string) (objects.Info, []byte, error) {
+	o, err := from.Get(ctx, bucket, key, id)
 	if err != nil {
 		return objects.Info{}, nil, err
 	}

@@ -56,6 +56,8 @@ type Config struct {
 	Witness bool
 	// Receiver, if set, gets the events of the targets in package deliveries. Without it, gateways deliver none.
 	Receiver *deliveries.Receiver
+	// Site, if set, is a target for replication. Without it, gateways copy nothing.
+	Site *Site
 	// Logger may be nil.
 	Logger *slog.Logger
 }

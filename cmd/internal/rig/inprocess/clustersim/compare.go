@@ -68,7 +68,7 @@ func (p *Process) extentsOf(ctx context.Context, bucket string) (extents []table
 	if err != nil {
 		return nil, err
 	}
-	all, err := p.listVersions(ctx, bucket)
+	all, err := listVersions(ctx, p.Backend, bucket)
 	if err != nil {
 		return nil, err
 	}

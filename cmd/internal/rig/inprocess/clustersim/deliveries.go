@@ -153,6 +153,9 @@ func (s deliveryStore) Backlog(ctx context.Context) (deliveries.Backlog, error) 
 	feeds, err := s.p.Backend.Backlogs(ctx, "")
 	b := deliveries.Backlog{Dropped: map[string]int{}}
 	for _, f := range feeds {
+		if f.Subscriber.IsReplica {
+			continue
+		}
 		b.Waiting += int(f.Rows + f.Aside)
 		b.Dropped[target.ID(f.Subscriber.Name).Name()] += int(f.Dropped)
 	}

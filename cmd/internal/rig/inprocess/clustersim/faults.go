@@ -41,7 +41,7 @@ const maxClockOffset = 25 * time.Second
 
 // repair ends all faults. What the partitions have held back arrives now.
 func (t *trial) repair() {
-	t.cfg.Log("%s: repair", time.Now().Format("04:05.000"))
+	t.cfg.Log("%s: repair", clockTime(time.Now()))
 	t.Net.Heal()
 	if t.moved != nil && t.hasLostDisk {
 		// The two may be the only voters left. Without a leader, only Serf would tell each where the other is.
@@ -290,6 +290,7 @@ func (t *trial) shiftClock() bool {
 	c.SetClock(offset)
 	t.wrongClocks++
 	t.versions.AllowClockError(t.wrongClocks, offset.Abs())
+	t.copies.allowClockError(offset)
 	t.note(c, fmt.Sprint("clock is off by ", offset), nil)
 	return true
 }

@@ -275,7 +275,7 @@ func (x *lossTest) verifyBucket(name string) {
 
 func (x *lossTest) verifyVersion(v *storedVersion) {
 	name := fmt.Sprintf("%s/%s of %d bytes", v.bucket, v.key, len(v.content))
-	_, got, err := x.p().getVersion(x.ctx, v.bucket, v.key, v.id)
+	_, got, err := getVersion(x.ctx, x.p().Backend, v.bucket, v.key, v.id)
 	switch v.fate {
 	case survives:
 		require.NoError(x.t, err, name)

@@ -14,6 +14,7 @@ import (
 	"catena/chain/tablet"
 	"catena/chain/transport"
 	"catena/cmd/internal/node/wiring"
+	"catena/cmd/internal/replicate"
 	"catena/master"
 	"catena/master/raftlog"
 	"catena/objectd"
@@ -38,6 +39,9 @@ type Process struct {
 	// endpoint listens at address. It is nil outside a Fleet.
 	endpoint *transport.Endpoint
 	address  string
+	// replication and stopReplication are nil unless this is a gateway with a Config.Site.
+	replication     *replicate.Service
+	stopReplication func()
 }
 
 // Alive reports whether the process is still running. Responses count only if Alive is still true
@@ -83,6 +87,9 @@ func (c *Cluster) start(prepare func(*Process)) (*Process, error) {
 	if err == nil {
 		err = p.startEvents()
 	}
+	if err == nil {
+		err = p.startReplication()
+	}
 	if err != nil {
 		return nil, errors.Join(err, p.stop())
 	}
@@ -95,7 +102,7 @@ func (p *Process) wiring() (wiring.Config, error) {
 	c := p.c.cfg
 	cfg := wiring.Config{
 		Clock: clock{time.Now(), p.c.wallClock}, QuarantineGrace: c.QuarantineGrace, Logger: c.Logger,
-		Replaces: map[chain.StoreID]chain.StoreID{}, OnStoreFailed: p.recordFailure,
+		Replaces: map[chain.StoreID]chain.StoreID{}, OnStoreFailed: p.recordFailure, Secrets: clusterSecrets,
 		Masters: master.Config{
 			Cluster: p.c.id, Tablets: c.Tablets, DataChains: c.DataChains, Factor: c.Factor, Code: c.Code, Limits: c.Limits, Timing: c.Timing, Voters: c.Voters,
 			OnVoters: func(ids []chain.StoreID) error { p.withRecord(func() { p.c.voters = ids }); return nil },
@@ -147,6 +154,9 @@ func (p *Process) recordFailure(id chain.StoreID, _ error) {
 // stop stops all parts of the process and waits for them.
 func (p *Process) stop() error {
 	defer p.cancel()
+	if p.stopReplication != nil {
+		p.stopReplication()
+	}
 	err := p.Stop()
 	if p.endpoint != nil {
 		err = errors.Join(err, p.endpoint.Close())

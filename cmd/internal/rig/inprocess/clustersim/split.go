@@ -60,6 +60,7 @@ func (t *trial) beginSplit() {
 		{pick(t.rng, versions.Buckets()), fmt.Sprintf("k%06d", t.rng.IntN(8))},
 		{deliveries.PlainBucket, deliveries.Key(t.rng.Uint32())},
 		{pick(t.rng, deliveries.Buckets()), deliveries.Key(t.rng.Uint32())},
+		{copiedBucket, copiedKey(t.rng.Uint64())},
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

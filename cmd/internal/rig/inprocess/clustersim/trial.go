@@ -55,6 +55,7 @@ type trial struct {
 	ledger, registers *Load
 	versions          *versions.Load
 	events            *deliveries.Load
+	copies            *copyLoad
 	// stock has the objects that make repairs slow, or is nil.
 	stock *Load
 	// load ends when the clients must stop.
@@ -76,8 +77,13 @@ type trial struct {
 // RunTrial forms a fleet, and breaks and repairs it several times under load. It returns an error if the cluster has
 // lost or invented data, or has not recovered in time. It must run in a bubble.
 func RunTrial(cfg TrialConfig) error {
-	t := newTrial(cfg)
-	err := t.form()
+	site, err := StartSite()
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	t := newTrial(cfg, site)
+	err = t.form()
 	if err != nil {
 		return errors.Join(fmt.Errorf("start: %w", err), t.Close())
 	}
@@ -85,19 +91,20 @@ func RunTrial(cfg TrialConfig) error {
 		// Each episode has its own generator, so its faults do not depend on how earlier ones went.
 		t.rng = rand.New(rand.NewPCG(cfg.Seed, uint64(1+i)))
 		t.events.SetAway(t.isReceiverAway(i))
+		site.SetAway(t.isReceiverAway(i))
 		err = t.episode()
 	}
 	return errors.Join(t.check(err), t.Close())
 }
 
-// isReceiverAway reports whether the target of events is away during an episode. It is for up to three in a row.
+// isReceiverAway reports whether the targets of events and replication are away during an episode. They are for up to three in a row.
 func (t *trial) isReceiverAway(episode int) bool {
 	rng := rand.New(rand.NewPCG(t.cfg.Seed, 1+episodes))
 	first, length := rng.IntN(episodes), 1+rng.IntN(3)
 	return !t.cfg.NoFaults && first <= episode && episode < first+length
 }
 
-func newTrial(cfg TrialConfig) *trial {
+func newTrial(cfg TrialConfig, site *Site) *trial {
 	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
 	limits := state.DefaultLimits()
 	limits.Hold = 100 * chain.Millisecond // it doubles with each loss of a store, and a trial has many
@@ -122,7 +129,8 @@ func newTrial(cfg TrialConfig) *trial {
 	if cfg.NoFaults {
 		t.events.Repair()
 	}
-	fleet.Receiver = t.events.Receiver
+	t.copies = &copyLoad{site: site, timeout: timeout}
+	fleet.Receiver, fleet.Site = t.events.Receiver, site
 	t.Fleet = NewFleet(fleet)
 	t.Net.SetDelay(delay)
 	return t
@@ -171,6 +179,7 @@ func (t *trial) form() error {
 	}
 	return errors.Join(
 		t.ledger.Prepare(ctx, p), t.registers.Prepare(ctx, p), t.versions.Prepare(ctx, versionStore{p}), t.events.Prepare(ctx, deliveryStore{p}),
+		t.copies.prepare(ctx, p),
 	)
 }
 
@@ -189,6 +198,7 @@ func (t *trial) episode() error {
 	t.sleep(6 * time.Second)
 	t.repair()
 	t.versions.EndClockError()
+	t.copies.endClockError()
 	if err == nil {
 		err = t.waitServing("after the repair", serveWithin, t.Processes()...)
 	}
@@ -220,7 +230,7 @@ func (t *trial) inject() (names []string, err error) {
 		} else {
 			t.awaitBurst()
 		}
-		t.cfg.Log("%s: %s", time.Now().Format("04:05.000"), f.name)
+		t.cfg.Log("%s: %s", clockTime(time.Now()), f.name)
 		isMasked, mustWait := f.inject(t), t.rng.IntN(3) > 0
 		isMasked = isMasked && !(t.splits() && f.name == mastersDown) // only they can end a split
 		if i == 0 && isMasked && mustWait {
@@ -257,6 +267,7 @@ func (t *trial) addClients(p *Process) {
 		t.clients.Go(func() { p.runVersions(ctx, t.versions) })
 		t.clients.Go(func() { t.ledger.Run(ctx, p) })
 		t.clients.Go(func() { p.runDeliveries(ctx, t.events) })
+		t.clients.Go(func() { t.copies.run(ctx, p) })
 	}
 }
 
@@ -329,6 +340,10 @@ func (t *trial) check(recovery error) error {
 		return err
 	}
 	t.cfg.Log("%s", events)
+	if err := t.copies.check(ctx, p); err != nil {
+		return err
+	}
+	t.cfg.Log("%d versions kept at the site, %d true claims", len(t.copies.kept), t.copies.claims)
 	buckets := append(versions.Buckets(), t.registers.Bucket())
 	for _, l := range []*Load{t.ledger, t.stock} {
 		if l == nil {
@@ -341,5 +356,8 @@ func (t *trial) check(recovery error) error {
 	}
 	return p.Same(ctx, buckets...)
 }
+
+// clockTime formats a time of a bubble, whose clock begins at a full hour.
+func clockTime(t time.Time) string { return t.UTC().Format("04:05.000") }
 
 func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }

@@ -56,7 +56,7 @@ func (s versionStore) Update(ctx context.Context, u objects.Update) error {
 }
 
 func (s versionStore) Get(ctx context.Context, bucket, key, id string) (versions.Object, error) {
-	info, body, err := s.p.getVersion(ctx, bucket, key, id)
+	info, body, err := getVersion(ctx, s.p.Backend, bucket, key, id)
 	return versions.Object{ID: info.VersionID, Body: body, Lock: info.Meta.Lock}, s.p.readResult(ctx, err)
 }
 
@@ -73,9 +73,9 @@ func (p *Process) runVersions(ctx context.Context, l *versions.Load) {
 }
 
 // listVersions returns all versions in a bucket.
-func (p *Process) listVersions(ctx context.Context, bucket string) (all []objects.ListedVersion, err error) {
+func listVersions(ctx context.Context, from objects.Backend, bucket string) (all []objects.ListedVersion, err error) {
 	for ask := (objects.ListVersions{Bucket: bucket, Max: 1000}); ; {
-		page, err := p.Backend.ListVersions(ctx, ask)
+		page, err := from.ListVersions(ctx, ask)
 		if err != nil {
 			return nil, err
 		}
