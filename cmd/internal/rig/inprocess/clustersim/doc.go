@@ -13,6 +13,7 @@
 // RunTrial runs a fleet under random faults. CAMPAIGN.md describes that campaign and its seeded bugs.
 //
 // A Load runs the clients of package load against a process. A trial also runs those of package versions.
+// A Site is a target to which the gateways replicate.
 //
 // The package uses no sockets or files, and takes the time only from package time. So it can run
 // inside a testing/synctest bubble. Tests in which a disk fails use objectd/bubbletest for this. In

@@ -165,4 +165,9 @@ func (s loadStore) readResult(ctx context.Context, err error) error {
 
 func (s loadStore) Divides(prefix string) bool { return s.p.hasBoundaryIn(prefix) }
 
-func (s loadStore) String() string { return s.p.c.Node().Host }
+func (s loadStore) String() string {
+	if s.p.c.host == nil {
+		return "the server"
+	}
+	return s.p.c.Node().Host
+}
