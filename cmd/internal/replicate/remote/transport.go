@@ -33,7 +33,7 @@ func NewPool(ca string, connect Connect) (*http.Transport, error) {
 		DisableCompression: true, // or Go unpacks objects that are stored with Content-Encoding: gzip
 	}
 	if connect == nil {
-		t.DialContext, t.Proxy = (&net.Dialer{Timeout: connectTime}).DialContext, http.ProxyFromEnvironment
+		t.DialContext, t.Proxy = dial, http.ProxyFromEnvironment
 	}
 	if ca == "" {
 		return t, nil
@@ -47,6 +47,20 @@ func NewPool(ca string, connect Connect) (*http.Transport, error) {
 	}
 	t.TLSClientConfig = &tls.Config{RootCAs: roots}
 	return t, nil
+}
+
+// dial opens a connection that discards its unsent bytes when it is closed, also by the death of the process. Otherwise the kernel
+// delivers an abandoned request once a broken link is back, and that may replace a newer copy.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: connectTime}
+	conn, err := dialer.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.(*net.TCPConn).SetLinger(0); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
 }
 
 // Transport limits the rate at which bodies are sent, and ends the requests that make no progress.
