@@ -27,4 +27,5 @@
 //	go run ./cmd/torture -mode rolling -old-binary /path/to/catena
 //	go run ./cmd/torture -mode changes -scenarios add-host,rebuild -data 4096
 //	go run ./cmd/torture -mode shards -data 256
+//	go run ./cmd/torture -mode soak -minutes 30
 package main

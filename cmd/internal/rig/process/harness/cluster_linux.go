@@ -200,3 +200,6 @@ func (c *Cluster) Gateways() (all []load.Gateway) {
 	}
 	return all
 }
+
+// CloseIdleConnections closes those of the clients that Gateways returns.
+func (c *Cluster) CloseIdleConnections() { c.transport.CloseIdleConnections() }

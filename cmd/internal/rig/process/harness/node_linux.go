@@ -42,6 +42,8 @@ type Node struct {
 	// Binary is the program of the next start. If Alone is set, that start has no --listen.
 	Binary string
 	Alone  bool
+	// AccessKey and SecretKey are the admin credentials. Only a node of another site needs its own.
+	AccessKey, SecretKey string
 
 	c   *Cluster
 	log *os.File
@@ -65,13 +67,13 @@ func (n *Node) clockFile() string       { return filepath.Join(n.c.memDir(), n.N
 
 // listeners returns the options with which a client reaches the daemon.
 func (n *Node) listeners() *Options {
-	return &Options{S3: n.address(s3Port), Admin: n.address(adminPort), AccessKey: accessKey, SecretKey: secretKey}
+	return &Options{S3: n.address(s3Port), Admin: n.address(adminPort), AccessKey: n.AccessKey, SecretKey: n.SecretKey}
 }
 
 // Gateway returns a client for the node's S3 listener.
 func (n *Node) Gateway() load.Gateway {
 	return load.Gateway{
-		Address: n.address(s3Port), Admin: n.address(adminPort), AccessKey: accessKey, SecretKey: secretKey, Transport: n.c.transport,
+		Address: n.address(s3Port), Admin: n.address(adminPort), AccessKey: n.AccessKey, SecretKey: n.SecretKey, Transport: n.c.transport,
 	}
 }
 
@@ -80,7 +82,7 @@ func (n *Node) Admin() adminapi.Client { return n.listeners().AdminClient() }
 
 // AddNode creates a host. It does not start the daemon.
 func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
-	n = &Node{Command: spec.Command, Binary: c.cfg.Binary, c: c}
+	n = &Node{Command: spec.Command, Binary: c.cfg.Binary, AccessKey: accessKey, SecretKey: secretKey, c: c}
 	if n.Host, err = c.network.AddHost(ctx, spec.Command+strconv.Itoa(len(c.created)+1)); err != nil {
 		return nil, err
 	}
@@ -103,7 +105,7 @@ func (c *Cluster) AddNode(ctx context.Context, spec Spec) (n *Node, err error) {
 func (n *Node) Start() error {
 	o := Options{
 		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
-		Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
+		AccessKey: n.AccessKey, SecretKey: n.SecretKey, Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
 		Args: []string{"--release-grace", "20s", "--log-format", "text"},
 		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile(), "NO_PROXY=*"},
 	}

@@ -51,6 +51,15 @@ func (c *Cluster) status(ctx context.Context) (adminapi.Status, *Node, error) {
 	return adminapi.Status{}, nil, errors.Join(errs...)
 }
 
+// AwaitStatus returns a status with a leader. It retries, because a busy machine may delay the answers of a healthy cluster.
+func (c *Cluster) AwaitStatus(ctx context.Context) (st adminapi.Status, err error) {
+	err = c.Poll(ctx, "a node knows the leader", time.Minute, func(ctx context.Context) (err error) {
+		st, _, err = c.status(ctx)
+		return err
+	})
+	return st, err
+}
+
 // AnyStatus returns the status from a node that responds, even if it knows no leader. turn selects the node that is asked first.
 func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, error) {
 	var errs []error
@@ -73,7 +82,7 @@ func (n *Node) status(ctx context.Context) (adminapi.Status, error) {
 
 // Leader returns the node of the leading master.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
-	st, _, err := c.status(ctx)
+	st, err := c.AwaitStatus(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -17,8 +17,15 @@ import (
 
 // Run runs a command of the node's binary on its host, against its daemon, and returns the standard output.
 func (n *Node) Run(ctx context.Context, args ...string) (string, error) {
+	return n.RunWith(ctx, nil, args...)
+}
+
+// RunWith is like Run, with more variables.
+func (n *Node) RunWith(ctx context.Context, env []string, args ...string) (string, error) {
 	n.c.Logf("run on %s: catena %s", n.Name, strings.Join(args, " "))
-	out, err := Output(n.listeners().operator(ctx, append(n.Wrap(n.Binary), args...)))
+	cmd := n.listeners().operator(ctx, append(n.Wrap(n.Binary), args...))
+	cmd.Env = append(cmd.Env, env...)
+	out, err := Output(cmd)
 	return strings.TrimSpace(out), err
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/load"
 )
 
 // roundsPerPair is the default number of rounds for a pair.
@@ -95,15 +96,19 @@ func (t *trial) checkSplits(ctx context.Context, before int) error {
 }
 
 func (t *trial) round(ctx context.Context, s schedule) error {
-	t.cluster.Logf("begin %s", s.name)
-	l := t.newLoad(normalPause, false)
 	if n := s.wrongClocks(); n > 0 {
 		t.versions.AllowClockError(n, slices.Max(clockJumps))
 	}
 	if t.events != nil {
 		t.events.SetAway(t.rounds%roundsPerCluster != 1)
 	}
-	if err := t.under(ctx, l, t.cluster.Gateways(), func() error { return perform(ctx, t.cluster, s) }); err != nil {
+	return t.roundWith(ctx, s, t.newLoad(normalPause, false), func() error { return perform(ctx, t.cluster, s) })
+}
+
+// roundWith runs a load while inject performs the schedule, and checks it once the cluster has healed.
+func (t *trial) roundWith(ctx context.Context, s schedule, l *load.Load, inject func() error) error {
+	t.cluster.Logf("begin %s", s.name)
+	if err := t.under(ctx, l, t.cluster.Gateways(), inject); err != nil {
 		return err
 	}
 	v, ended := l.Verdict(), time.Now()

@@ -65,6 +65,14 @@ func (t *trial) joinAll(ctx context.Context) error {
 
 func (t *trial) firstGateway() *harness.Node { return t.cluster.Select((*harness.Node).HasGateway)[0] }
 
+// codedFrom returns a size from which all objects must be coded. A cluster keeps the bound of the release that has founded it.
+func (t *trial) codedFrom() int64 {
+	if t.firstBinary != "" {
+		return chain.MinCoded
+	}
+	return chain.DefaultBound
+}
+
 // awaitCoded waits until the objects are coded.
 func (t *trial) awaitCoded(ctx context.Context, objects []load.Object) error {
 	return t.cluster.Poll(ctx, "all large objects are coded", changeWithin, func(ctx context.Context) error {
@@ -83,7 +91,7 @@ func (t *trial) checkShards(ctx context.Context) error {
 		return nil
 	}
 	for _, l := range t.loads {
-		if err := t.awaitCoded(ctx, l.Objects(chain.DefaultBound)); err != nil {
+		if err := t.awaitCoded(ctx, l.Objects(t.codedFrom())); err != nil {
 			return err
 		}
 	}

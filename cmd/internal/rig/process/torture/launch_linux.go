@@ -11,7 +11,9 @@ import (
 	"strings"
 	"syscall"
 
+	"catena/chain"
 	"catena/cmd/internal/rig/process/harness"
+	"catena/cmd/internal/rig/process/release"
 )
 
 // ClusterModes returns the modes that run several processes in network namespaces.
@@ -32,7 +34,7 @@ func ClusterModes() []Mode {
 	for i := range modes {
 		modes[i].Launch = isolate
 	}
-	return modes
+	return append(modes, Mode{Name: "soak", Run: runSoak, Launch: isolateWithRelease})
 }
 
 // isolate implements Mode.Launch. It builds the server and repeats the command in new namespaces. It
@@ -53,6 +55,20 @@ func isolate(ctx context.Context, cfg Config, args []string, errOut io.Writer) (
 		return 1, true
 	}
 	return code, true
+}
+
+// isolateWithRelease is like isolate. Without Config.OldBinary, it builds the newest release that has an older feature level.
+func isolateWithRelease(ctx context.Context, cfg Config, args []string, errOut io.Writer) (code int, done bool) {
+	if cfg.OldBinary != "" || harness.IsolationProblem() != "" {
+		return isolate(ctx, cfg, args, errOut)
+	}
+	older := slices.DeleteFunc(slices.Clone(release.All), func(r release.Release) bool { return r.Level >= chain.NewestFeature })
+	binary, err := older[len(older)-1].Binary(ctx)
+	if err != nil {
+		fmt.Fprintln(errOut, err)
+		return 1, true
+	}
+	return isolate(ctx, cfg, slices.Concat(args, []string{"-old-binary", binary}), errOut)
 }
 
 func runIsolated(ctx context.Context, cfg Config, args []string, errOut io.Writer) (int, error) {

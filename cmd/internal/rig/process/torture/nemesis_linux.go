@@ -21,17 +21,21 @@ type nemesis struct {
 	dropped int
 
 	mu sync.Mutex
-	// busy has the nodes with a fault in progress.
+	// busy has the nodes with a fault in progress, and the spared ones.
 	busy map[*harness.Node]bool
 }
 
 // perform runs a schedule on a healthy cluster. Afterwards all nodes run and can reach each other.
-func perform(ctx context.Context, c *harness.Cluster, s schedule) error {
+// The spared nodes suffer only partitions.
+func perform(ctx context.Context, c *harness.Cluster, s schedule, spared ...*harness.Node) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
 	n := &nemesis{cluster: c, leader: leader, busy: map[*harness.Node]bool{}}
+	for _, node := range spared {
+		n.busy[node] = true
+	}
 	begin := time.Now()
 	errs := make([]error, len(s.faults)+1)
 	var wg sync.WaitGroup

@@ -35,21 +35,26 @@ func runRolling(ctx context.Context, cfg Config, rounds int) (Result, error) {
 			if err := t.grow(ctx); err != nil {
 				return err
 			}
-			// The clients of this load never retry, so they can check that no read is stale while leases change hands.
-			l, gateways := t.newLoad(lightPause, true), t.cluster.Gateways()
-			err := t.under(ctx, l, gateways, func() error {
-				return t.withUsers(ctx, gateways, largeBody, func(u *users) (err error) {
-					f, err = t.restartAll(ctx, name, u)
-					return err
-				})
-			})
-			if err != nil {
-				return err
-			}
-			return t.check(ctx, l)
+			f, err = t.restartUnderLoad(ctx, name)
+			return err
 		})
 		return f, err
 	})
+}
+
+func (t *trial) restartUnderLoad(ctx context.Context, name string) (f figures, err error) {
+	// The clients of this load never retry, so they can check that no read is stale while leases change hands.
+	l, gateways := t.newLoad(lightPause, true), t.cluster.Gateways()
+	err = t.under(ctx, l, gateways, func() error {
+		return t.withUsers(ctx, gateways, largeBody, func(u *users) (err error) {
+			f, err = t.restartAll(ctx, name, u)
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f, t.check(ctx, l)
 }
 
 // restPeriod is how long the load runs on a complete cluster between two steps.
@@ -62,7 +67,7 @@ func (t *trial) restartAll(ctx context.Context, name string, u *users) (figures,
 			return nil, err
 		}
 	}
-	before, _, err := t.cluster.Observe(ctx)
+	before, err := t.cluster.AwaitStatus(ctx)
 	if err == nil && t.firstBinary != "" {
 		err = t.upgrade(ctx, before.Feature)
 	}
@@ -111,7 +116,7 @@ func (t *trial) upgrade(ctx context.Context, from uint32) error {
 	}
 	t.logf("  %s", out)
 	harness.Sleep(ctx, restPeriod)
-	st, _, err := t.cluster.Observe(ctx)
+	st, err := t.cluster.AwaitStatus(ctx)
 	if err == nil && st.Feature != chain.NewestFeature {
 		err = fmt.Errorf("torture: the feature level is %d after the upgrade, want %d", st.Feature, chain.NewestFeature)
 	}

@@ -44,7 +44,7 @@ type Config struct {
 	// Until is the time after which no new round begins. Zero means no limit. A round in progress
 	// is completed.
 	Until time.Time
-	// Length is the duration of a siege, of churn, of full CPU load, or of an outage of the masters.
+	// Length is the duration of a siege, of churn, of a soak's rounds, of full CPU load, or of an outage of the masters.
 	Length time.Duration
 	// Pairs selects the pairs of a partition and a fault for a cluster. The default is all.
 	Pairs []string
