@@ -111,27 +111,39 @@ func (s *soak) run(ctx context.Context) error {
 // extraFault is a fault that lasts while it calls during.
 type extraFault func(ctx context.Context, during func() error) error
 
+func noExtraFault(_ context.Context, during func() error) error { return during() }
+
 // runPhase runs a round with each extra fault, and more rounds until the time is over.
 func (s *soak) runPhase(ctx context.Context, length time.Duration, extras ...extraFault) ([]footprint, error) {
 	began := time.Now()
 	for i := 0; i < len(extras) || time.Since(began) < length; i++ {
-		plan := pairSchedule(s.rng, soakPairs[s.rounds%len(soakPairs)], pairLength)
-		inject := func() error { return perform(ctx, s.cluster, plan, s.survivor) }
-		s.events.SetAway(s.rounds%3 == 1)
-		err := s.roundWith(ctx, plan, s.newLoad(lightPause, false), func() error {
-			if i < len(extras) {
-				return extras[i](ctx, inject)
-			}
-			return inject()
-		})
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", plan.name, err)
+		extra := extraFault(noExtraFault)
+		if i < len(extras) {
+			extra = extras[i]
+		}
+		if err := s.runRound(ctx, extra); err != nil {
+			return nil, err
 		}
 	}
 	if err := s.awaitQuiet(ctx); err != nil {
 		return nil, err
 	}
 	return s.measure(ctx, s.survivor, s.standby.Node)
+}
+
+// runRound keeps the load running until the cluster has healed. Two faults may stop three hosts for most of the schedule.
+func (s *soak) runRound(ctx context.Context, extra extraFault) error {
+	plan := pairSchedule(s.rng, soakPairs[s.rounds%len(soakPairs)], pairLength)
+	s.events.SetAway(s.rounds%3 == 1)
+	return s.roundWith(ctx, plan, s.newLoad(lightPause, false), func() error {
+		err := extra(ctx, func() error { return perform(ctx, s.cluster, plan, s.survivor) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", plan.name, err)
+		}
+		err = s.cluster.WaitHealed(ctx)
+		harness.Sleep(ctx, restPeriod)
+		return err
+	})
 }
 
 // withLostDisk fails a disk of the survivor. Afterwards it mounts an empty one in its place, and waits until that is in use.
