@@ -69,6 +69,9 @@ func (x *sender) align(ctx context.Context, out *outbound) (replica.Position, er
 		return m.Position, err
 	}
 	x.isUnpaired = false
+	if m.Position != x.seen { // another gateway has had a turn, and may have applied another catalog
+		x.applied, x.seen = "", m.Position
+	}
 	if m.isSourceOlder {
 		x.cfg.Logger.Warn("this site has an older state than its standby, so replication is held; see `catena replicate status`", "standby", out.Endpoint)
 		x.applied = ""
@@ -136,6 +139,7 @@ func (x *sender) sendClaim(ctx context.Context, out *outbound, at replica.Positi
 		return err
 	}
 	at.Claims++
+	x.seen = at
 	return x.confirm(ctx, out, at)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/objects"
 )
 
 func TestARecoveryOfTheStandbyReopensAHandover(t *testing.T) {
@@ -53,4 +54,24 @@ func (s *site) report() adminapi.ReplicationStatus {
 	require.NoError(s.t, err)
 	require.Len(s.t, reports, 1)
 	return reports[0]
+}
+
+func TestASenderThatReturnsUndoesTheCatalogOfAnother(t *testing.T) {
+	a, b := newPair(t)
+	require.NoError(t, a.s3.SuspendVersioning(t.Context(), "data"))
+	b.awaitCopy(a)
+
+	other := &sender{Service: a.Service}
+	defer other.disconnect()
+	require.NoError(t, a.s3.EnableVersioning(t.Context(), "data"))
+	other.step(t.Context())
+	copied, err := b.cfg.Backend.Bucket(t.Context(), "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningEnabled, copied.Versioning)
+
+	require.NoError(t, a.s3.SuspendVersioning(t.Context(), "data"))
+	b.awaitCopy(a)
+	copied, err = b.cfg.Backend.Bucket(t.Context(), "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningSuspended, copied.Versioning)
 }

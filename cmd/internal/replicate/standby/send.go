@@ -45,6 +45,8 @@ type sender struct {
 	applied   string
 	appliedAt time.Time
 	refused   []string
+	// seen is the position of the standby after this sender's last probe or claim.
+	seen replica.Position
 	// isUnpaired is set once the claims have been withdrawn for a standby that lacks the key.
 	isUnpaired bool
 	// lastError keeps the log free of repetitions.
@@ -63,7 +65,11 @@ func (s *Service) runSender(ctx context.Context) {
 	defer x.disconnect()
 	for {
 		began, wait := time.Now(), sendPause
-		if s.isLeader() && x.step(ctx) {
+		isLeader := s.isLeader()
+		if !isLeader {
+			x.applied = "" // another gateway may apply a catalog, even without a claim
+		}
+		if isLeader && x.step(ctx) {
 			wait = handoverPause
 		} else {
 			wait = min(max(wait, sendShare*time.Since(began)), maxSendPause)
