@@ -57,3 +57,34 @@ func TestIdleRequestsLeaveTheSlotsAndEndAtShutdown(t *testing.T) {
 		require.Less(t, time.Since(began), time.Second)
 	})
 }
+
+func TestConcurrentShutdownsAllReturn(t *testing.T) {
+	release := make(chan chan struct{}, 1)
+	cfg := Config{
+		Authorize: func(context.Context, *Request) (Permit, error) { return nil, nil },
+		Handler: func(context.Context, *Request) (*Response, error) {
+			released := make(chan struct{})
+			release <- released
+			<-released
+			return &Response{}, nil
+		},
+	}
+	inBubble(t, cfg, func(t *testing.T, p *pipes, srv *Server) {
+		c := p.dial(t)
+		io.WriteString(c, callOf("Action=Wait"))
+		released := <-release
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		results := make(chan error, 3)
+		for range cap(results) {
+			go func() { results <- srv.Shutdown(ctx) }()
+		}
+		synctest.Wait()
+		close(released)
+		c.read(t, "POST")
+		c.Close()
+		for range cap(results) {
+			require.NoError(t, <-results)
+		}
+	})
+}

@@ -178,6 +178,7 @@ func (s *Server) clock() time.Duration { return time.Since(s.began) }
 func (s *Server) waitForConns(ctx context.Context) error {
 	for {
 		if s.conns.len() == 0 {
+			s.wakeShutdown() // another call may be waiting too
 			return nil
 		}
 		select {
@@ -191,12 +192,17 @@ func (s *Server) waitForConns(ctx context.Context) error {
 func (s *Server) forget(c *conn) {
 	s.conns.remove(c)
 	if s.stopping.Load() {
-		select {
-		case s.connClosed <- struct{}{}:
-		default:
-		}
+		s.wakeShutdown()
 	}
 	s.cfg.Observer.ConnClosed()
+}
+
+// wakeShutdown makes one call of Shutdown count the connections again.
+func (s *Server) wakeShutdown() {
+	select {
+	case s.connClosed <- struct{}{}:
+	default:
+	}
 }
 
 // addrOf returns the address of a peer. It returns the zero Addr if there is none, as for a pipe.
