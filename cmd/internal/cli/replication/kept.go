@@ -32,7 +32,7 @@ func keptCommand(env cli.Env) *cobra.Command {
 			"--only-copies restores all only copies of the bucket, or of the site. One whose key has a newer write stays hidden, and is listed." + keptJSONHelp,
 	})
 	discard := keptAction(env, adminapi.DiscardKept, &cobra.Command{
-		Use: "discard [BUCKET] --accept-data-loss", Short: "Free kept versions and buckets before their time", Args: cli.WantArgs(0, 1),
+		Use: "discard [BUCKET] --i-accept-data-loss", Short: "Free kept versions and buckets before their time", Args: cli.WantArgs(0, 1),
 		Long: "Free the kept versions and deleted buckets now, only copies included. No promotion can bring them back." + keptJSONHelp,
 	})
 	c.AddCommand(list, restore, discard)
@@ -44,7 +44,7 @@ func keptAction(env cli.Env, action string, c *cobra.Command) *cobra.Command {
 	in, isAccepted := adminapi.KeptRequest{Action: action}, action != adminapi.DiscardKept
 	c.Flags().BoolVar(&in.OnlyCopies, "only-copies", false, "only what was written here, and may never have left")
 	if action == adminapi.DiscardKept {
-		c.Flags().BoolVar(&isAccepted, "accept-data-loss", false, "confirm that the versions are gone for good")
+		c.Flags().BoolVar(&isAccepted, "i-accept-data-loss", false, "confirm that the versions are gone for good")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 || len(args) > 0 && args[0] == "" { // an empty name would stand for all buckets
@@ -54,7 +54,7 @@ func keptAction(env cli.Env, action string, c *cobra.Command) *cobra.Command {
 			return cli.WrongArgs(c)
 		}
 		if !isAccepted {
-			return cli.Usage(errors.New("this destroys what a promotion could bring back: check it with `catena replicate kept list`, and pass --accept-data-loss"))
+			return cli.Usage(errors.New("this destroys what a promotion could bring back: check it with `catena replicate kept list`, and pass --i-accept-data-loss"))
 		}
 		args = append(args, "", "", "")
 		in.Bucket, in.Key, in.ID = args[0], args[1], args[2]

@@ -26,6 +26,7 @@ import (
 )
 
 const restoreHelp = "Use this when the logs of most masters are lost for good. It prepares the directories of ONE stopped node, and changes no store.\n" +
+	"If a node with the role master is left, prefer `catena recover`, which needs no backup.\n" +
 	"DIR... is one of these:\n" +
 	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
 	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +

@@ -264,7 +264,7 @@ func settings() []setting {
 		{name: "region", usage: "`name` of the region to report; signatures for any region are accepted", value: func(c *Config) value { return (*text)(&c.Region) }},
 		{name: "trusted-proxies", usage: "`CIDR` of proxies whose X-Forwarded-* headers are trusted; separate several with commas", value: func(c *Config) value { return (*prefixes)(&c.TrustedProxies) }},
 		{name: "cors-origins", usage: "`origin` of web pages that may use buckets without CORS rules, like https://*.example.com, or * for all; separate several with commas", value: func(c *Config) value { return (*list)(&c.CORSOrigins) }},
-		{name: "tls-cert", form: formPath, usage: "PEM `file` with the certificate chain for both listeners; reloaded when it changes", value: func(c *Config) value { return (*text)(&c.TLSCert) }},
+		{name: "tls-cert", form: formPath, usage: "PEM `file` with the certificate chain for S3, the admin API, the console and websites; reloaded when it changes", value: func(c *Config) value { return (*text)(&c.TLSCert) }},
 		{name: "tls-key", form: formPath, usage: "PEM `file` with the certificate's private key", value: func(c *Config) value { return (*text)(&c.TLSKey) }},
 		{name: "tls-self-signed", usage: "create a certificate and keep it in the data directories", value: func(c *Config) value { return (*boolean)(&c.TLSSelfSigned) }},
 		{name: "require-signed-payload", usage: "refuse UNSIGNED-PAYLOAD over plain HTTP", value: func(c *Config) value { return (*boolean)(&c.RequireSignedPayload) }},

@@ -148,7 +148,7 @@ func TestAPromotionReturnsToTheMomentBeforeABreakIn(t *testing.T) {
 	require.Equal(t, good, b.client(b.newKeys("key add --root --account "+copiedRoot(b))).describe())
 	b.run("fsck")
 
-	b.run("replicate kept discard --accept-data-loss")
+	b.run("replicate kept discard --i-accept-data-loss")
 	require.Equal(t, adminapi.KeptPage{Versions: []adminapi.KeptVersion{}}, b.kept(""))
 	b.run("fsck")
 }
