@@ -3,7 +3,6 @@ package tablet
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"strings"
 
@@ -126,15 +125,6 @@ func NewSequencer(timeMs int64, rev uint64, index uint16) (s Sequencer) {
 	binary.BigEndian.PutUint64(s[6:], rev)
 	binary.BigEndian.PutUint16(s[14:], index)
 	return s
-}
-
-// ParseSequencer reverses Sequencer.String.
-func ParseSequencer(text string) (Sequencer, error) {
-	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(Sequencer{}) {
-		return Sequencer{}, fmt.Errorf("sequencer %q does not have 32 hex digits", text)
-	}
-	return Sequencer(raw), nil
 }
 
 // String returns 32 hex digits in upper case. Their order is that of the sequencers.

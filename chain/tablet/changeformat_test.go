@@ -67,16 +67,6 @@ func TestGoldenChangesDecode(t *testing.T) {
 	require.Equal(t, sampleBacklogRow(), *b)
 }
 
-func FuzzSequencer(f *testing.F) {
-	f.Add(sampleChange().Sequencer.String())
-	f.Add("00")
-	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := ParseSequencer(text); err == nil {
-			require.Equal(t, strings.ToUpper(text), s.String())
-		}
-	})
-}
-
 func FuzzFilterWithWildcards(f *testing.F) {
 	for _, seed := range [][3]string{{"a*b", "*.jpg", "a/b/c.jpg"}, {"ab", "bc", "abc"}, {"", "", ""}, {"*a*a", "a", "aa"}, {"a", "b*c", "abcbc"}} {
 		f.Add(seed[0], seed[1], seed[2])

@@ -477,6 +477,8 @@ func decodeAll(b []byte) {
 	decRecord(b)
 	decChange(b)
 	decBacklogRow(b)
+	decChangeRow(b, b)
+	decRange(b)
 }
 
 // FuzzCheckedCommandsMakeReadableRows checks that a valid command never creates an entry that a

@@ -39,11 +39,16 @@ func HandleJSON[In, Out any](e *Endpoint, service string, from chain.Roles, limi
 
 // CallJSON calls a service of HandleJSON on LaneControl. See Request.ReplyFrom for replyFrom.
 func CallJSON[Out any](ctx context.Context, e *Endpoint, to chain.NodeID, replyFrom chain.Roles, service string, in any) (out Out, err error) {
+	return CallJSONOn[Out](ctx, e, LaneControl, to, replyFrom, service, in)
+}
+
+// CallJSONOn is like CallJSON on any lane. A large reply would delay the heartbeats on LaneControl.
+func CallJSONOn[Out any](ctx context.Context, e *Endpoint, lane Lane, to chain.NodeID, replyFrom chain.Roles, service string, in any) (out Out, err error) {
 	head, err := json.Marshal(in)
 	if err != nil {
 		return out, fmt.Errorf("%s: encode request: %w", service, err)
 	}
-	reply, err := e.Call(ctx, Request{To: to, Lane: LaneControl, Service: service, Message: Message{Head: head}, ReplyFrom: replyFrom})
+	reply, err := e.Call(ctx, Request{To: to, Lane: lane, Service: service, Message: Message{Head: head}, ReplyFrom: replyFrom})
 	if err != nil {
 		return out, err
 	}

@@ -11,8 +11,7 @@ import (
 // the checksums that are sealed. It returns KindNoSuchBucket unless the bucket has the given id.
 func (c *Cluster) ListDetailed(ctx context.Context, id objects.BucketID, l objects.ListVersions) (page ImportedPage, err error) {
 	r := c.request("list detailed", l.Bucket, "")
-	ask := tablet.AskVersions{Prefix: l.Prefix, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max, Rows: true}
-	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, ask, func(it *tablet.VersionItem) error {
+	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, askRows(l), func(it *tablet.VersionItem) error {
 		info := c.request(r.op, r.bucket, it.Key).info(it.Row)
 		page.Versions = append(page.Versions, ImportedItem{Info: info, IsMarker: it.Row.DeleteMarker})
 		return nil

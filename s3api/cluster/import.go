@@ -102,8 +102,7 @@ func (c *Cluster) ListImported(ctx context.Context, l objects.ListVersions) (pag
 	if _, err := r.migratedRecord(ctx); err != nil {
 		return page, err
 	}
-	ask := tablet.AskVersions{Prefix: l.Prefix, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max, Rows: true}
-	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, ask, func(it *tablet.VersionItem) error {
+	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, askRows(l), func(it *tablet.VersionItem) error {
 		one, envelope := c.request(r.op, r.bucket, it.Key), it.Row.Meta.Envelope
 		if err := one.openDigests(ctx, envelope); err != nil {
 			return err

@@ -122,8 +122,7 @@ type LostPage struct {
 // ListLost checks a page of a bucket's versions. It takes no delimiter.
 func (c *Cluster) ListLost(ctx context.Context, l objects.ListVersions) (page LostPage, err error) {
 	r := c.request("list lost objects", l.Bucket, "")
-	ask := tablet.AskVersions{Prefix: l.Prefix, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max, Rows: true}
-	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, ask, func(it *tablet.VersionItem) error {
+	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, askRows(l), func(it *tablet.VersionItem) error {
 		v := LostVersion{Key: it.Key, VersionID: it.VersionID, Size: it.Row.Size, IsLatest: it.IsLatest}
 		lacksBytes, err := c.lacksBytes(ctx, l.Bucket, it)
 		if err == nil && !lacksBytes {

@@ -88,6 +88,11 @@ func (c *Cluster) ListVersions(ctx context.Context, l objects.ListVersions) (obj
 	return page, err
 }
 
+// askRows asks for a page of versions with their rows. It ignores the delimiter.
+func askRows(l objects.ListVersions) tablet.AskVersions {
+	return tablet.AskVersions{Prefix: l.Prefix, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max, Rows: true}
+}
+
 // eachVersion calls fn for the items of a page, which can span tablets. It returns the position of the next page, if there is one.
 func (r *request) eachVersion(ctx context.Context, ask tablet.AskVersions, fn func(*tablet.VersionItem) error) (nextKey, nextVersion string, err error) {
 	w := &listing{r: r, key: max(ask.Prefix, ask.AfterKey)}

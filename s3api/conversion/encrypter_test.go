@@ -71,9 +71,9 @@ func (f *jobFixture) run(gateways int, d time.Duration) EncryptionJob {
 		wg.Go(func() { NewEncrypter(EncrypterConfig{Store: f.store, BytesPerSecond: stepBytes}).Run(ctx) })
 	}
 	wg.Wait()
-	job, err := EncryptionProgress(f.Context(), f.store, "b")
+	job, err := loadJob(f.Context(), f.store, "b")
 	require.NoError(f, err)
-	return job
+	return job.EncryptionJob
 }
 
 // encrypted reads the encrypted versions, and returns their number.

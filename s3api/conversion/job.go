@@ -98,12 +98,6 @@ func StartEncryption(ctx context.Context, s EncryptionStore, bucket string, e ob
 	return job, err
 }
 
-// EncryptionProgress returns the last job of a bucket.
-func EncryptionProgress(ctx context.Context, s EncryptionStore, bucket string) (EncryptionJob, error) {
-	j, err := loadJob(ctx, s, bucket)
-	return j.EncryptionJob, err
-}
-
 // StopEncryption removes the job of a bucket. Its work ends within seconds. All versions stay readable, also one that is partly encrypted.
 func StopEncryption(ctx context.Context, s EncryptionStore, bucket string) error {
 	return s.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: jobSetting})

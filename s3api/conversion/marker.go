@@ -166,21 +166,15 @@ func (m *Marker) mark(ctx context.Context, bucket string, j *MarkJob) error {
 
 // countUploads counts the unfinished uploads that began before a time.
 func (m *Marker) countUploads(ctx context.Context, bucket string, before time.Time) (n int, err error) {
-	for list := (objects.ListUploads{Bucket: bucket, Max: markPage}); ; {
-		page, err := m.Store.ListUploads(ctx, list)
+	for u, err := range objects.AllUploads(ctx, m.Store, objects.ListUploads{Bucket: bucket, Max: markPage}) {
 		if err != nil {
 			return 0, err
 		}
-		for _, u := range page.Uploads {
-			if u.Initiated.Before(before) {
-				n++
-			}
+		if u.Initiated.Before(before) {
+			n++
 		}
-		if !page.Truncated {
-			return n, nil
-		}
-		list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload
 	}
+	return n, nil
 }
 
 // save stores a job, or removes it if it has ended. It fails with KindConflict if the setting has changed since the job was loaded.

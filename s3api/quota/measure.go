@@ -100,23 +100,17 @@ func versionBytes(u objects.Usage) int64 {
 }
 
 func uploadBytes(ctx context.Context, b Backend, bucket string) (sum int64, err error) {
-	for list := (objects.ListUploads{Bucket: bucket, Max: pageSize}); ; {
-		page, err := b.ListUploads(ctx, list)
+	for u, err := range objects.AllUploads(ctx, b, objects.ListUploads{Bucket: bucket, Max: pageSize}) {
 		if err != nil {
 			return 0, err
 		}
-		for _, u := range page.Uploads {
-			n, err := partBytes(ctx, b, objects.ListParts{Bucket: bucket, Key: u.Key, UploadID: u.ID, Max: pageSize})
-			if err != nil {
-				return 0, err
-			}
-			sum += RowBytes + n
+		n, err := partBytes(ctx, b, objects.ListParts{Bucket: bucket, Key: u.Key, UploadID: u.ID, Max: pageSize})
+		if err != nil {
+			return 0, err
 		}
-		if !page.Truncated {
-			return sum, nil
-		}
-		list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload
+		sum += RowBytes + n
 	}
+	return sum, nil
 }
 
 // partBytes returns the size of an upload's parts, or 0 if the upload has ended.

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -126,21 +125,11 @@ func askGateways[In, Out any](ctx context.Context, srv *Server, service string, 
 	return c
 }
 
-// askGateway is like transport.CallJSON. It avoids the control lane, where a large answer would delay heartbeats.
-func askGateway[Out any](ctx context.Context, e *transport.Endpoint, node chain.NodeID, service string, in any) (out Out, err error) {
-	head, err := json.Marshal(in)
-	if err != nil {
-		return out, err
-	}
-	reply, err := e.Call(ctx, transport.Request{
-		To: node, Lane: transport.LaneData, Service: service, Message: transport.Message{Head: head}, ReplyFrom: chain.RoleGateway,
-	})
-	switch {
-	case errors.Is(err, transport.ErrNotSent), errors.Is(err, context.DeadlineExceeded):
+// askGateway calls a service of another gateway.
+func askGateway[Out any](ctx context.Context, e *transport.Endpoint, node chain.NodeID, service string, in any) (Out, error) {
+	out, err := transport.CallJSONOn[Out](ctx, e, transport.LaneData, node, chain.RoleGateway, service, in)
+	if errors.Is(err, transport.ErrNotSent) || errors.Is(err, context.DeadlineExceeded) {
 		return out, errors.New("it does not respond, or runs an older release")
-	case err != nil:
-		return out, err
 	}
-	err = json.Unmarshal(reply.Head, &out)
 	return out, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli/serve"
 )
 
@@ -26,15 +27,6 @@ func (h *host) probe(name string) error {
 	}
 	_, err = h.send(req)
 	return err
-}
-
-func (c *client) pause(d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	}
 }
 
 func (c *client) readyCommand() *cobra.Command {
@@ -77,7 +69,7 @@ func (c *client) awaitReady(name string, check func() error) error {
 		if attempt%5 == 0 {
 			c.print(fmt.Sprintf("The cluster '%s' is not ready: %v", name, err), object{"alias": name, "healthy": false, "error": err.Error()})
 		}
-		err = c.pause(time.Second)
+		err = retry.Sleep(c.ctx, time.Second)
 		if err != nil {
 			return err
 		}
@@ -101,7 +93,7 @@ func (c *client) pingCommand() *cobra.Command {
 			if n == count || err == nil && untilAlive || err != nil && failures == maxErrors {
 				return err
 			}
-			err = c.pause(time.Duration(interval) * time.Second)
+			err = retry.Sleep(c.ctx, time.Duration(interval)*time.Second)
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -76,22 +75,11 @@ func (o *owners) ask(ctx context.Context, in order) (rep reply, err error) {
 	return rep, err
 }
 
-// call sends an order. It avoids the control lane, where a large reply would delay heartbeats.
-func (o *owners) call(ctx context.Context, to chain.NodeID, in order, timeout time.Duration) (rep reply, err error) {
+// call sends an order.
+func (o *owners) call(ctx context.Context, to chain.NodeID, in order, timeout time.Duration) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	head, err := json.Marshal(in)
-	if err != nil {
-		return rep, err
-	}
-	m, err := o.cfg.Endpoint.Call(ctx, transport.Request{
-		To: to, Lane: transport.LaneIndex, Service: serviceName, Message: transport.Message{Head: head}, ReplyFrom: chain.RoleGateway,
-	})
-	if err != nil {
-		return rep, err
-	}
-	err = json.Unmarshal(m.Head, &rep)
-	return rep, err
+	return transport.CallJSONOn[reply](ctx, o.cfg.Endpoint, transport.LaneIndex, to, chain.RoleGateway, serviceName, in)
 }
 
 // avoid passes a gateway's queues on to the next candidates until it answers again.

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,12 @@ func Resolve(arn string, targets []target.Target) (target.ID, bool) {
 		return "", false
 	}
 	return found[0].ID(), true
+}
+
+// TargetName returns the name of the target in an ARN, or the whole text if that is invalid.
+func TargetName(arn string) string {
+	name, _ := parseARN(arn)
+	return cmp.Or(name, arn)
 }
 
 // parseARN returns no name for an invalid ARN, and no kind for Amazon's spelling.

@@ -36,30 +36,23 @@ func (s *System) newEraser() (conversion.Eraser, error) {
 
 // Uploads implements conversion.Eraser.
 func (e eraser) Uploads(ctx context.Context, bucket string) ([]conversion.Wait, error) {
-	list := objects.ListUploads{Bucket: bucket, Max: uploadsPage}
-	for {
-		page, err := e.s.Backend.ListUploads(ctx, list)
+	for listed, err := range objects.AllUploads(ctx, e.s.Backend, objects.ListUploads{Bucket: bucket, Max: uploadsPage}) {
 		if err != nil {
 			return nil, err
 		}
-		for _, listed := range page.Uploads {
-			// The listing does not show the encryption. Backend.Upload would count as the start of a part, and keep the upload from expiring.
-			parts, err := e.s.Backend.ListParts(ctx, objects.ListParts{Bucket: bucket, Key: listed.Key, UploadID: listed.ID, Max: 1})
-			if objects.KindOf(err) == objects.KindNoSuchUpload {
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			if u := parts.Upload; u.Meta.Encryption.Mode == objects.Unencrypted {
-				return []conversion.Wait{uploadWait(u)}, nil
-			}
+		// The listing does not show the encryption. Backend.Upload would count as the start of a part, and keep the upload from expiring.
+		parts, err := e.s.Backend.ListParts(ctx, objects.ListParts{Bucket: bucket, Key: listed.Key, UploadID: listed.ID, Max: 1})
+		if objects.KindOf(err) == objects.KindNoSuchUpload {
+			continue
 		}
-		if !page.Truncated {
-			return nil, nil
+		if err != nil {
+			return nil, err
 		}
-		list.AfterKey, list.AfterUpload = page.NextKey, page.NextUpload
+		if u := parts.Upload; u.Meta.Encryption.Mode == objects.Unencrypted {
+			return []conversion.Wait{uploadWait(u)}, nil
+		}
 	}
+	return nil, nil
 }
 
 // bucketID returns the id of a bucket. After it has succeeded, the process has a map.

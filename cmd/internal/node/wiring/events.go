@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/events/pump"
 )
@@ -89,12 +90,7 @@ func (s *System) IsGatewayAlive(id chain.NodeID) bool {
 
 func (s *System) pingGateways(ctx context.Context) {
 	missed := map[chain.NodeID]int{}
-	for {
-		select {
-		case <-time.After(pingEvery):
-		case <-ctx.Done():
-			return
-		}
+	for retry.Pause(ctx, pingEvery) {
 		next := map[chain.NodeID]int{}
 		nodes, states := s.askGateways(ctx, eventsQuestion{IsPing: true})
 		for i, n := range nodes {

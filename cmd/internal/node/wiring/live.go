@@ -2,7 +2,6 @@ package wiring
 
 import (
 	"context"
-	"encoding/json"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -63,18 +62,7 @@ func (p livePeers) Nodes() (nodes []chain.NodeID) {
 	return nodes
 }
 
-// Poll implements live.Peers. It avoids the control lane, where a large reply would delay heartbeats.
-func (p livePeers) Poll(ctx context.Context, node chain.NodeID, poll live.Poll) (b live.Batch, err error) {
-	head, err := json.Marshal(poll)
-	if err != nil {
-		return b, err
-	}
-	reply, err := p.cfg.Network.Endpoint.Call(ctx, transport.Request{
-		To: node, Lane: transport.LaneData, Service: liveService, Message: transport.Message{Head: head}, ReplyFrom: writers,
-	})
-	if err != nil {
-		return b, err
-	}
-	err = json.Unmarshal(reply.Head, &b)
-	return b, err
+// Poll implements live.Peers.
+func (p livePeers) Poll(ctx context.Context, node chain.NodeID, poll live.Poll) (live.Batch, error) {
+	return transport.CallJSONOn[live.Batch](ctx, p.cfg.Network.Endpoint, transport.LaneData, node, writers, liveService, poll)
 }

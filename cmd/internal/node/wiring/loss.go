@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/cmd/internal/base/retry"
 )
 
 // This file starts the work that follows from an upgrade, a forced start or a loss. Each step follows from the map and can be repeated.
@@ -65,9 +66,7 @@ func (s *System) mendBuckets(ctx context.Context) {
 				isLogged = true
 				s.cfg.Logger.Warn("cannot compare the records of buckets with their tablets; retrying", "err", err)
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !retry.Pause(ctx, pause) {
 				return
 			}
 		}
