@@ -133,15 +133,27 @@ func (b *bulk) respond(r *web.Request, back string, err error) error {
 }
 
 func (b *bulk) delete(r *web.Request, batch []entry) (err error) {
+	for _, res := range b.remove(r, batch) {
+		err = cmp.Or(err, b.note(res.ObjectName, res.Err))
+	}
+	return err
+}
+
+// remove deletes entries, and returns the result for each.
+func (b *bulk) remove(r *web.Request, batch []entry) (results []minio.RemoveObjectResult) {
+	if len(batch) == 0 {
+		return nil
+	}
 	keys := make(chan minio.ObjectInfo, len(batch))
 	for _, e := range batch {
 		keys <- minio.ObjectInfo{Key: e.Key, VersionID: e.Version}
 	}
 	close(keys)
 	for res := range r.S3().RemoveObjectsWithResult(r.Context(), batch[0].Bucket, keys, minio.RemoveObjectsOptions{GovernanceBypass: b.bypassesGovernance}) {
-		err = cmp.Or(err, b.note(cmp.Or(res.ObjectName, batch[0].Key), res.Err))
+		res.ObjectName = cmp.Or(res.ObjectName, batch[0].Key)
+		results = append(results, res)
 	}
-	return err
+	return results
 }
 
 // deleteEffects describes a deletion for each result of versioning.
@@ -164,21 +176,6 @@ func deleteSelection(r *web.Request, s selection) error {
 	state := versioning(r, s.Bucket)
 	return r.Confirm(web.Confirmation{
 		Title: "Delete " + s.title() + "?", Text: deleteEffects[state], Lost: lost, Safe: state == minio.Enabled, Action: "Delete", Back: s.URL("objects"),
-	})
-}
-
-func purgeSelection(r *web.Request, s selection) error {
-	b := &bulk{verb: "Deleted", noun: "version", hasVersions: true}
-	if r.Confirmed() {
-		return b.run(r, s, b.delete)
-	}
-	lost, err := s.describe(r, true)
-	if err != nil {
-		return err
-	}
-	return r.Confirm(web.Confirmation{
-		Title: "Delete all versions of " + s.title() + "?", Text: "This includes the current versions, and cannot be undone. You will lose:", Lost: lost,
-		Action: "Delete all versions", Phrase: "delete", Back: s.URL("objects"),
 	})
 }
 

@@ -81,7 +81,7 @@ func (e emptying) delete(r *web.Request, b *bulk) error {
 			return err
 		}
 	}
-	err := b.walk(r, selection{folder: e.folder, items: []entry{e.entry()}}, b.delete)
+	err := b.purge(r, selection{folder: e.folder, items: []entry{e.entry()}})
 	if err != nil || b.Refused > 0 {
 		return err
 	}

@@ -191,6 +191,7 @@ func TestThePublicMarkAgreesWithTheGateway(t *testing.T) {
 	asked := f.root.Post(at("objects-rename"), "folder", "open/", "name", "closed", "start", "")
 	require.Equal(t, http.StatusOK, asked.Status)
 	require.Contains(t, asked.Body, "Public links will stop working")
+	require.Contains(t, asked.Body, "The old folder stays public")
 	require.ElementsMatch(t, keys, f.keys(false))
 }
 

@@ -135,6 +135,8 @@ func (f moveForm) sideEffects(m *move) (effects []string) {
 	for _, item := range f.items {
 		if item.IsFolder {
 			exists, _ := f.To.At(m.destination(item.Key).Key).hasKeys(f.r, false) // merging replaces nothing, so a doubt needs no warning
+			add(!f.KeepsSource && f.r.IsPublic(item.Bucket, item.sample().Key),
+				"The old folder stays public, also for files that are uploaded there later. To end that, make it private in the bucket's Settings.")
 			add(exists, "The destination has a folder of this name, and the two will be merged. If an earlier attempt was interrupted, this continues it.")
 		}
 	}

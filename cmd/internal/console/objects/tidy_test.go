@@ -275,6 +275,26 @@ func TestEmptyingReportsLockedVersions(t *testing.T) {
 	require.Equal(t, []string{"held"}, f.keys(true))
 }
 
+func TestDeletingAllVersionsUncoversNoLockedOne(t *testing.T) {
+	for page, form := range map[string][]string{
+		"empty":         {"phrase", bucket},
+		"objects-purge": {"folder", "d/"},
+	} {
+		f := start(t, true, "d/a", "d/z", "d/z")
+		held := minio.PutObjectOptions{LegalHold: minio.LegalHoldEnabled, SendContentMd5: true}
+		for _, key := range []string{"d/fixed", "d/withdrawn"} {
+			f.put(key, "old", held)
+			f.write(key, "between")
+			f.write(key, "new")
+		}
+		f.remove("d/withdrawn")
+
+		require.Regexp(t, `(?s)Deleted 6 versions.*no older one takes its place.*That leaves 4 versions`, finish(f.root, at(page), form...).Body, page)
+		require.Equal(t, []string{"d/fixed"}, f.keys(false), page)
+		require.Equal(t, "new", f.read("d/fixed"), page)
+	}
+}
+
 func TestAMoveReportsWhatWasWrittenBehindIt(t *testing.T) {
 	f := start(t, false, "d/k")
 	objects.AfterCopy(t, func(string) error {
