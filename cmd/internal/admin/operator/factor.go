@@ -106,18 +106,18 @@ func factorEffects(c adminapi.FactorChange) []string {
 			"The extra copies are removed after --quarantine-grace (by default a day), or at once if the store is full.", c.Shrink, c.To))
 	}
 	if c.Live < c.To {
-		out = append(out, fmt.Sprintf("Only %s now, so no chain gets %d copies until stores return or are added. The following holds only after that.",
+		out = append(out, fmt.Sprintf("Only %s now, so no chain gets %d copies until stores return or are added.",
 			phrase.CountText(int64(c.Live), "store works", "stores work"), c.To))
 	}
 	switch c.To {
 	case 1:
 		out = append(out, "Every object then has a single copy: a lost disk loses its data permanently.")
 	case 2:
-		out = append(out, "Every object then has two copies. If a disk is lost, a single server with a witness goes on, and acknowledges writes with the one copy that is left. "+
+		out = append(out, "With enough stores, every object has two copies. If a disk is lost, a single server with a witness goes on, and acknowledges writes with the one copy that is left. "+
 			"Elsewhere, some objects can be neither read nor written until another disk has copies of them, "+
 			"and with fewer than three disks, the loss of one can stop the cluster, because it needs most of its masters.")
 	default:
-		out = append(out, fmt.Sprintf("Every object then has %d copies. A write is acknowledged when all serving members have "+
+		out = append(out, fmt.Sprintf("With enough stores, every object has %d copies. A write is acknowledged when all serving members have "+
 			"synced it; a chain with fewer than %d accepts no writes.", c.To, c.MinAck))
 	}
 	return out

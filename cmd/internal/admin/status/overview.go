@@ -130,12 +130,13 @@ func cautionsOf(st adminapi.Status) (out []string) {
 	}
 	isShort := st.Leader == "" || st.VotersReady < st.VotersWanted || lacksRedundancy(st)
 	cannotStart := !HasSeveralNodes(st) && KnowsChains(st) && !canStartWith(st, len(mastersWithFiles(st)))
+	hasDiskLeft := HasSeveralNodes(st) || slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Serves() })
 	add(cutOffText(st) != "", "If the other hosts run, the cluster may work without this one. Run `catena status` there before you recover anything.")
 	add(len(last) > 0, "Do not touch "+disksText(st, last)+": some files cannot be read without "+byCount(len(last), "it.", "them."))
 	add(isShort && HasSeveralNodes(st), "Until this is over, stop no host and remove no disk that works.")
 	add(isShort && !HasSeveralNodes(st), "Until this is over, remove no disk that works.")
 	add(cannotStart, "The server cannot start again until most of its disks are back.")
-	add(cannotStart || st.Leader == "", "Nothing is repaired until most hosts and disks work. Only if they are lost for good, stop this server and run `catena recover DIR...`.")
+	add((cannotStart || st.Leader == "") && hasDiskLeft, "Nothing is repaired until most hosts and disks work. Only if they are lost for good, stop this server and run `catena recover DIR...`.")
 	add(st.Leader != "" && hasUnreadable(st), "Only if the missing disks are lost for good, `catena lost` and `catena status --verbose` show how to go on without them.")
 	add(replacedMayHelp(st) && len(StoresInUse(st.Stores)) < len(st.Stores) && !slices.ContainsFunc(st.Stores, isWantedBack),
 		"A replaced disk may still have the unreadable files. To use it again, start once with its directory and `--replaced-store DIR`.")

@@ -226,6 +226,18 @@ func TestADeletedDirectoryWithTheLastCopyWarnsOfARestart(t *testing.T) {
 	require.Contains(t, remedyText(*a.remedy()), "do not restart yet")
 }
 
+func TestARecoveryIsAdvisedOnlyWhileADiskIsLeft(t *testing.T) {
+	for left := range 2 {
+		st := newScene(func(s *scene) {
+			s.Leader, s.Nodes = "", s.Nodes[:1]
+			for i := left; i < len(s.Stores); i++ {
+				s.Stores[i].State, s.Stores[i].Alive = "failed", false
+			}
+		})
+		require.Equal(t, left > 0, strings.Contains(strings.Join(cautionsOf(st), " "), "catena recover"))
+	}
+}
+
 func TestALoweredFactorIsRecalledOnceTheDisksAreBack(t *testing.T) {
 	st := newScene()
 	st.Factor, st.Nodes = 2, nil

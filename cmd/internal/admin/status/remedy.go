@@ -200,7 +200,8 @@ func (a *absence) diskRemedy() (r adminapi.Remedy) {
 		r.Cautions = []string{keepDirectory + " unless the disk is lost for good: it may have the only intact copies of files that are damaged on others."}
 	}
 	if f.Gone {
-		r.Cautions = append(r.Cautions, "If the directory was deleted, do not restart yet. The server still has some of its files open in /proc/PID/fd, and a restart loses them for good.")
+		r.Cautions = append(r.Cautions, "If the directory was deleted, do not restart yet. The server still has some of its files open, and loses them for good when it stops. "+
+			"List them with `ls -l /proc/PID/fd | grep deleted`, and copy each /proc/PID/fd/NUMBER to another disk, under its old name.")
 	}
 	return r
 }
