@@ -11,7 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"catena/s3api/edge/head"
+	"catena/s3api/route"
 )
 
 func FuzzConn(f *testing.F) {
@@ -29,17 +33,43 @@ func FuzzConn(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte, cut uint16) {
 		n := min(int(cut), len(data))
-		if a, b := answers(t, srv, data), answers(t, srv, data[:n], data[n:]); a != b {
+		if a, b := answers(t, srv.Serve, data), answers(t, srv.Serve, data[:n], data[n:]); a != b {
 			t.Fatalf("answers %q, cut %q", a, b)
 		}
 	})
 }
 
-func answers(t *testing.T, srv *Server, pieces ...[]byte) string {
+// Whatever a visitor asks for, a website reads only an object of its own bucket, and only anonymously.
+func FuzzAVisitReadsOnlyItsBucket(f *testing.F) {
+	for _, target := range []string{"/", "/a%20b?acl", "/../other/k", "//other/k", "/%2e%2e%2fk", "/%", "http://other/k"} {
+		f.Add(target)
+	}
+	f.Fuzz(func(t *testing.T, target string) {
+		check := func(_ context.Context, req *Request) (*Response, error) {
+			assert.True(t, req.Principal.Anonymous)
+			assert.Equal(t, "site", req.Bucket)
+			assert.Contains(t, []route.Operation{route.GetObject, route.HeadObject}, req.Op)
+			return &Response{}, nil
+		}
+		srv, err := New(Config{Handler: check, Credentials: credentials{}, Authorize: func(context.Context, *Request) (Permit, error) { return nil, nil },
+			HeadTimeout: time.Second, BodyTimeout: time.Second, LingerTimeout: 10 * time.Millisecond})
+		require.NoError(t, err)
+		defer srv.Shutdown(t.Context())
+		sites := Websites{
+			BucketOf: func(string, head.Fields) (string, error) { return "site", nil },
+			Handler:  func(_ context.Context, v *Visit) (*Response, error) { return v.Read(v.Key) },
+		}
+		serve := func(ln net.Listener) error { return srv.ServeWebsites(ln, sites) }
+		codes := answers(t, serve, []byte("GET "+target+" HTTP/1.1\r\nHost: h\r\n\r\n"))
+		require.NotContains(t, codes, "500")
+	})
+}
+
+func answers(t *testing.T, serve func(net.Listener) error, pieces ...[]byte) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	go srv.Serve(ln)
+	go serve(ln)
 	defer ln.Close()
 	c, err := net.Dial("tcp", ln.Addr().String())
 	require.NoError(t, err)

@@ -48,3 +48,18 @@ func FuzzHosts(f *testing.F) {
 		require.True(t, strings.HasPrefix(HostName(host), bucket))
 	})
 }
+
+func FuzzAValidRedirectKeepsItsAddress(f *testing.F) {
+	for _, address := range []string{"a.test", "HTTPS://a.test:8443/", "://", "a.test/b?c"} {
+		f.Add(address)
+	}
+	f.Fuzz(func(t *testing.T, address string) {
+		site := Config{RedirectAll: new(RedirectTo(address))}
+		if site.Validate() != nil {
+			return
+		}
+		_, location := site.Route(Page{Protocol: "http", Key: "k"}, 0)
+		require.Regexp(t, `^https?://[!-~]+/k$`, location)
+		require.Contains(t, location, site.RedirectAll.Address())
+	})
+}

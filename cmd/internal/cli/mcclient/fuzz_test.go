@@ -1,6 +1,7 @@
 package mcclient
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,5 +53,33 @@ func FuzzDownloadStaysInItsFolder(f *testing.F) {
 		beside, err := os.ReadDir(parent)
 		require.NoError(t, err)
 		require.Len(t, beside, 1)
+	})
+}
+
+func FuzzAPeriodKeepsItsNumberAndUnit(f *testing.F) {
+	for _, text := range []string{"30d", "1Y", "007d", "30", "1dy", "-1d"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		n, unit, err := parsePeriod(text)
+		if err == nil {
+			require.Regexp(t, fmt.Sprintf("(?i)^0*%d%c$", n, unit[0]), text)
+		}
+	})
+}
+
+func FuzzAPlaceKeepsItsBucketAndKey(f *testing.F) {
+	for _, path := range []string{"", "b", "b/", "b/k//l", "/k"} {
+		f.Add(path)
+	}
+	c := &client{hosts: map[string]*host{"s": {name: "s"}}}
+	f.Fuzz(func(t *testing.T, path string) {
+		p, err := c.parseTarget("s/" + path)
+		if err != nil {
+			require.Equal(t, "/", path[:1])
+			return
+		}
+		require.Equal(t, "s/"+path, p.String())
+		require.Contains(t, []string{p.bucket(), p.bucket() + "/" + p.key()}, path)
 	})
 }

@@ -130,22 +130,32 @@ func (c *client) setEncryption(p place, args []string) error {
 	return c.report(err, fmt.Sprintf("Auto encryption configuration has been set successfully for %s", p), object{"url": p.String()})
 }
 
+// parsePeriod parses the length of a retention.
+func parsePeriod(text string) (uint, minio.ValidityUnit, error) {
+	period := strings.ToLower(text)
+	digits, unit := strings.TrimSuffix(period, "d"), minio.Days
+	if strings.HasSuffix(period, "y") {
+		digits, unit = strings.TrimSuffix(period, "y"), minio.Years
+	}
+	n, err := strconv.ParseUint(digits, 10, 31)
+	if err != nil || digits == period {
+		return 0, "", errors.New("want a period in days or years, such as 30d or 1y")
+	}
+	return uint(n), unit, nil
+}
+
 func (c *client) retentionCommands() *cobra.Command {
 	var isDefault bool
 	set := c.onBucket("set --default governance|compliance PERIOD ALIAS/BUCKET", "Lock new objects for a period, such as 30d or 1y", 3, 3, func(p place, args []string) error {
 		if !isDefault {
 			return errors.New("only the default of a bucket is supported, with --default")
 		}
-		mode, period := minio.RetentionMode(strings.ToUpper(args[0])), strings.ToLower(args[1])
-		digits, unit := strings.TrimSuffix(period, "d"), minio.Days
-		if strings.HasSuffix(period, "y") {
-			digits, unit = strings.TrimSuffix(period, "y"), minio.Years
+		mode := minio.RetentionMode(strings.ToUpper(args[0]))
+		n, unit, err := parsePeriod(args[1])
+		if err != nil {
+			return err
 		}
-		n, err := strconv.ParseUint(digits, 10, 31)
-		if err != nil || digits == period {
-			return errors.New("want a period in days or years, such as 30d or 1y")
-		}
-		err = p.host.SetObjectLockConfig(c.ctx, p.bucket(), &mode, new(uint(n)), &unit)
+		err = p.host.SetObjectLockConfig(c.ctx, p.bucket(), &mode, &n, &unit)
 		return c.report(err, fmt.Sprintf("Object locking '%s' is configured for %d%s.", mode, n, unit), object{"mode": mode, "validity": fmt.Sprint(n, unit)})
 	})
 	set.Flags().BoolVar(&isDefault, "default", false, "set the default of the bucket; required")

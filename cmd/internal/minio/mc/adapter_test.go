@@ -386,7 +386,10 @@ func FuzzBucketRoute(f *testing.F) {
 }
 
 func FuzzBodies(f *testing.F) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(endpoints)), func(name string) bool { return name[0] != 'P' })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(endpoints)), func(name string) bool {
+		_, body := sample(name, "victim")
+		return body == "" || name[0] == 'G'
+	})
 	for i, name := range names {
 		_, body := sample(name, "victim")
 		f.Add(uint8(i), body)
