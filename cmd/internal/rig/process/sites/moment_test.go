@@ -1,12 +1,14 @@
 package sites
 
 import (
+	"context"
 	"crypto/md5"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,8 +35,8 @@ func restic(s *site, k keys, args ...string) {
 	require.NoError(s.t, err, "%s", out)
 }
 
-// pairWithKeys pairs two sites, and returns a client with the credential that the source stores.
-func pairWithKeys(a, b *site) *replica.Client {
+// pairWithKeys pairs two sites, and returns the credential that the source stores.
+func pairWithKeys(a, b *site) keys {
 	ctx := a.t.Context()
 	source, err := adminapi.OpSite.Call(ctx, a.AdminClient(), adminapi.SiteRequest{})
 	require.NoError(a.t, err)
@@ -44,7 +46,7 @@ func pairWithKeys(a, b *site) *replica.Client {
 	require.NoError(a.t, err)
 	_, err = b.client(keys{k.AccessKey, k.SecretKey}).ListBuckets(ctx)
 	requireCode(a.t, "AccessDenied", err)
-	return replica.NewClient(b.Endpoint(), k.AccessKey, k.SecretKey, &http.Transport{DisableKeepAlives: true})
+	return keys{k.AccessKey, k.SecretKey}
 }
 
 // moment returns a time that lies between what has happened and what follows.
@@ -54,20 +56,37 @@ func moment() string {
 	return time.Now().UTC().Format(time.RFC3339Nano)
 }
 
-// ruin does to a source what its admin credentials allow.
+// expire has a lifecycle rule remove all versions with a prefix, and waits for that. The site needs a short day.
+func expire(a *site, bucket, prefix string) {
+	c := a.client(a.admin())
+	hasPrefix := func(v minio.ObjectInfo) bool { return strings.HasPrefix(v.Key, prefix) && !v.IsDeleteMarker }
+	require.True(a.t, slices.ContainsFunc(c.versions(bucket), hasPrefix))
+	rule := lifecycle.Rule{
+		ID: "all", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: prefix},
+		Expiration: lifecycle.Expiration{Days: 1}, NoncurrentVersionExpiration: lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 1},
+	}
+	require.NoError(a.t, c.SetBucketLifecycle(a.t.Context(), bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}}))
+	a.await("the versions and their markers expire", func(context.Context) error {
+		left := slices.DeleteFunc(c.versions(bucket), func(v minio.ObjectInfo) bool { return !strings.HasPrefix(v.Key, prefix) })
+		return expect(len(left) == 0, left)
+	})
+}
+
+// ruin does to a source what its admin credentials allow. Only expiry removes restic's index.
 func ruin(a *site) {
 	c, ctx := a.client(a.admin()), a.t.Context()
 	c.tag("history", "small", "bad")
 	for i, v := range c.versions("backups") {
-		if i%2 == 0 {
+		switch {
+		case strings.HasPrefix(v.Key, "index/"):
+		case i%2 == 0:
 			c.put("backups", v.Key, "overwritten")
-		} else {
+		default:
 			c.remove("backups", v.Key, "")
 		}
 	}
 	require.NoError(a.t, c.EnableVersioning(ctx, "backups"))
-	rules := &lifecycle.Configuration{Rules: []lifecycle.Rule{{ID: "all", Status: "Enabled", Expiration: lifecycle.Expiration{Days: 1}}}}
-	require.NoError(a.t, c.SetBucketLifecycle(ctx, "backups", rules))
+	expire(a, "backups", "index/")
 	for _, v := range c.versions("plain") {
 		c.remove("plain", v.Key, "")
 	}
@@ -102,9 +121,10 @@ func TestAPromotionReturnsToTheMomentBeforeABreakIn(t *testing.T) {
 	if os.Getenv("CATENA_E2E") == "" {
 		t.Skip("restic is not installed: see cmd/e2e/install.sh")
 	}
-	a, b := newSite(t, "a"), newSite(t, "b")
+	a, b := newSite(t, "a", "--debug-lifecycle-day=1s"), newSite(t, "b", "--debug-lifecycle-day=1s")
 	atA, atB := a.client(a.admin()), b.client(a.admin())
-	source := pairWithKeys(a, b)
+	pairing := pairWithKeys(a, b)
+	source := replica.NewClient(b.Endpoint(), pairing.access, pairing.secret, &http.Transport{DisableKeepAlives: true})
 	atA.fill()
 	backup := a.newKeys("user add backup --policy readwrite --bucket backups")
 	root, err := harness.Root()

@@ -46,6 +46,14 @@ func (c client) tag(bucket, key, value string) {
 	require.NoError(c.t, c.PutObjectTagging(c.t.Context(), bucket, key, set, minio.PutObjectTaggingOptions{}))
 }
 
+// requireNoOperator checks that the admin API refuses some keys, for a command that the admin credentials could run.
+func (s *site) requireNoOperator(command string, all ...keys) {
+	s.t.Helper()
+	for _, k := range all {
+		s.refuses("does not accept the keys: InvalidAccessKeyId", command, "CATENA_ACCESS_KEY="+k.access, "CATENA_SECRET_KEY="+k.secret)
+	}
+}
+
 func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	a, b := newSite(t, "a"), newSite(t, "b")
 	atA, atB := a.client(a.admin()), b.client(a.admin())
@@ -53,7 +61,7 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	backup := a.newKeys("user add backup --policy readwrite --bucket plain")
 	require.NoError(t, atA.SetBucketEncryption(t.Context(), "history", sse.NewConfigurationSSES3())) // older versions stay as they are
 	b.refuses("not a standby", "replicate promote")
-	b.follow(a, "")
+	pairing := pairWithKeys(a, b)
 
 	tenant := a.newKeys("account add tenant")
 	a.client(tenant).makeBucket("later", false)
@@ -75,7 +83,10 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	requireCode(t, "SiteIsReadOnly", atB.tryPut("plain", "new", "x"))
 	requireCode(t, "SiteIsReadOnly", atB.MakeBucket(t.Context(), "new", minio.MakeBucketOptions{}))
 	requireCode(t, "SiteIsReadOnly", atB.SetBucketPolicy(t.Context(), "plain", ""))
-	b.refuses("", "replicate promote", "CATENA_ACCESS_KEY="+a.AccessKey, "CATENA_SECRET_KEY="+a.SecretKey)
+	_, err = b.reader(a.admin()).CallIAM(t.Context(), "CreateUser", "UserName", "intruder")
+	require.ErrorContains(t, err, ": 409 ") // the error has only the status
+	b.requireNoOperator("replicate promote", a.admin(), pairing)
+	b.requireNoOperator("replicate kept discard --accept-data-loss", a.admin(), pairing)
 	migration := &target.Client{Endpoint: b.Endpoint(), AccessKey: a.AccessKey, SecretKey: a.SecretKey, Transport: &http.Transport{DisableKeepAlives: true}}
 	require.Equal(t, "AccessDenied", target.CodeOf(migration.Check(t.Context(), "new", "x")))
 
@@ -90,6 +101,7 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	_, err = b.client(backup).tryGet("plain", "small", "")
 	requireCode(t, "InvalidAccessKeyId", err)
 	require.Len(t, b.kept("").Buckets, 1)
+	a.awaitMetric(`catena_s3_replication_copied_bytes_total\{bucket="plain",.*\} [1-9].*`)
 	require.Len(t, b.kept("plain").Versions, 1)
 
 	a.Kill()
@@ -98,6 +110,13 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	atB.put("plain", "new", "x")
 	b.client(tenant).makeBucket("later", true)
 	b.run("replicate promote")
+
+	// The source's root now writes, and is still no operator.
+	b.requireNoOperator("replicate kept discard --accept-data-loss", a.admin(), pairing)
+	require.Equal(t, "AccessDenied", target.CodeOf(migration.Check(t.Context(), "new", "x")))
+	_, err = b.reader(pairing).CallIAM(t.Context(), "CreateAccessKey")
+	require.ErrorContains(t, err, ": 403 ")
+	require.Len(t, b.kept("plain").Versions, 1)
 
 	a.restart()
 	a.awaitSource(adminapi.SiteRetired)
@@ -246,11 +265,19 @@ func TestGoingBackKeepsWritesThatNeverLeft(t *testing.T) {
 	a.awaitCopy()
 	require.Equal(t, atB.describe(), atA.describe())
 	require.Equal(t, "during the failover", a.client(user).get("plain", "new"))
-	reports, err := adminapi.OpReplications.Call(t.Context(), b.AdminClient(), adminapi.ReplicationsRequest{})
-	require.NoError(t, err)
-	for _, r := range reports.Replications {
-		require.Less(t, r.Copied.Bytes, int64(1000), "only the differences are copied")
-	}
+	var copied int64
+	b.await("both buckets have counted the differences", func(ctx context.Context) error {
+		reports, err := adminapi.OpReplications.Call(ctx, b.AdminClient(), adminapi.ReplicationsRequest{})
+		if err != nil {
+			return err
+		}
+		copied = 0
+		for _, r := range reports.Replications {
+			copied += r.Copied.Bytes
+		}
+		return expect(len(reports.Replications) == 2 && copied >= int64(len("second")+len("during the failover")), reports)
+	})
+	require.Less(t, copied, int64(1000), "only the differences are copied")
 	only := a.kept("--only-copies").Versions
 	require.Len(t, only, 2)
 
