@@ -101,6 +101,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 }
 
 // rareMetric matches the metrics that have no series without TLS or replication, or before their first event.
+// TestTheMetricsFollowACopy in package replicate checks the names that the alerts of replication use.
 var rareMetric = regexp.MustCompile(`tls_certificate|s3_aborted_responses|s3_overload|transport_(dropped|failures)|s3_replication_`)
 
 func TestPrometheusSeesALostDisk(t *testing.T) {
