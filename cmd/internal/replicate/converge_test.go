@@ -226,6 +226,52 @@ func TestAResyncChangesNothingThatIsEqual(t *testing.T) {
 	})
 }
 
+// In minio/minio#12919, the markers that were made during a resync went missing. The test holds up the comparison until the marker has arrived.
+func TestAMarkerIsCopiedDuringAResync(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		w.restart(rarely)
+		w.from.enableVersions()
+		w.add(rule.Rule{})
+		w.awaitComplete()
+		w.from.do("PUT k", "v")
+		w.requireEqual()
+
+		listed, copied := make(chan struct{}), make(chan struct{})
+		noteListing, release := sync.OnceFunc(func() { close(listed) }), sync.OnceFunc(func() { close(copied) })
+		defer release()
+		w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			listsAll := r.URL.Query().Has("list-type") && !r.URL.Query().Has("prefix") ||
+				strings.HasSuffix(r.URL.RawQuery, "=List") && !bytes.Contains(body, []byte(`"key":`))
+			reports, err := w.Reports(r.Context(), bucket)
+			if !listsAll || err != nil || reports[0].Comparing == nil {
+				next.ServeHTTP(out, r)
+				return
+			}
+			stale := httptest.NewRecorder()
+			next.ServeHTTP(stale, r)
+			noteListing()
+			<-copied
+			out.WriteHeader(stale.Code)
+			out.Write(stale.Body.Bytes())
+		})
+		_, err := w.Resync(t.Context(), bucket, "")
+		require.NoError(t, err)
+		<-listed
+		w.from.do("DELETE k", "")
+		require.Eventually(t, func() bool { return len(w.to().keys()) == 0 }, patience, 10*time.Millisecond)
+		want := w.to().describe(catena)
+		require.Len(t, want, 2, "the target has the version and its marker")
+
+		released := time.Now()
+		release()
+		w.await(func(s status) bool { return s.Compared.Finished.After(released) })
+		w.requireEqual()
+		require.Equal(t, want, w.to().describe(catena))
+	})
+}
+
 // Another store confirms the deletion of an id that it has never used, and keeps the object.
 func TestAPurgeReachesAStoreWithIDsOfItsOwn(t *testing.T) {
 	w := newWorld(t, plain)

@@ -248,6 +248,8 @@ func TestTheProbeRefusesWhatCannotWork(t *testing.T) {
 	for right, matches := range map[string]func(*http.Request) bool{
 		"s3:PutObject)":         isPut,
 		"s3:PutObjectRetention": func(r *http.Request) bool { return r.Header.Get("X-Amz-Object-Lock-Mode") != "" },
+		"s3:PutObjectLegalHold": func(r *http.Request) bool { return r.Method == http.MethodPut && r.URL.Query().Has("legal-hold") },
+		"s3:GetObjectLegalHold": func(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Query().Has("legal-hold") },
 		"s3:DeleteObject":       func(r *http.Request) bool { return r.Method == http.MethodDelete },
 		"s3:ListBucket":         func(r *http.Request) bool { return r.URL.Query().Has("list-type") },
 	} {
@@ -277,6 +279,26 @@ func TestTwoWayRulesAreRefused(t *testing.T) {
 	r.Target.Endpoint = w.from.Endpoint
 	_, err := service.Put(t.Context(), r, s3test.SecretKey, replicate.PutOptions{})
 	require.ErrorContains(t, err, "loop")
+}
+
+func TestAnotherStoreThatReplicatesBackIsRefused(t *testing.T) {
+	w := newWorld(t, plain)
+	replicateTo := func(name string) {
+		w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+			if !r.URL.Query().Has("replication") {
+				next.ServeHTTP(out, r)
+				return
+			}
+			fmt.Fprintf(out, "<ReplicationConfiguration><Rule><Destination><Bucket>arn:aws:s3:::%s</Bucket></Destination></Rule></ReplicationConfiguration>", name)
+		})
+	}
+	replicateTo(bucket)
+	_, err := w.put(w.replication(rule.Rule{}))
+	require.ErrorAs(t, err, new(*adminapi.Refusal))
+	require.ErrorContains(t, err, "two-way replication")
+
+	replicateTo("other-" + bucket)
+	w.add(rule.Rule{})
 }
 
 func TestSeveralTargetsAreIndependent(t *testing.T) {
