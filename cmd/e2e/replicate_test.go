@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,7 +83,8 @@ func (r *copyRig) fill(prefix string) {
 // copyEverything fills the bucket before and after it gets its target, and changes what has been copied.
 func (r *copyRig) copyEverything(notes ...string) {
 	r.fill("old/")
-	r.run("add data --deletes --to http://"+r.to.addr, 0, notes...)
+	r.run("add data --deletes --bandwidth 100MiB --to http://"+r.to.addr, 0, notes...)
+	r.await(func(s adminapi.ReplicationStatus) bool { return s.Bandwidth == 100<<20 })
 	r.awaitCopied()
 	r.fill("new/")
 	r.from.do(r.t, "PUT", "data/old/large", "tagging=", "<Tagging><TagSet><Tag><Key>later</Key><Value>1</Value></Tag></TagSet></Tagging>",
@@ -99,7 +101,9 @@ func (r *copyRig) requireSameCurrent(lost string) {
 	r.t.Helper()
 	ignored := regexp.MustCompile(`  \d+ latest=\w+| (Etag|Last-Modified|X-Amz-Checksum-Crc32|X-Amz-Meta-Catena-Etag)="(\\"|[^"])*"|bytes [\d/-]+` + lost)
 	describe := func(s s3Side) string {
-		return ignored.ReplaceAllString(strings.Join(s.describe(r.t, "data", false), "\n"), "")
+		lines := s.describe(r.t, "data", false)
+		slices.Sort(lines) // SeaweedFS lists "a/1" before "a-1"
+		return ignored.ReplaceAllString(strings.Join(lines, "\n"), "")
 	}
 	require.Equal(r.t, describe(r.from), describe(r.to))
 }
@@ -146,6 +150,13 @@ func TestReplicateToMinIO(t *testing.T) {
 	r.copyEverything("current version")
 	r.requireSameCurrent("")
 
+	r.run("pause data", 0) // no comparison repairs the copy before the command sees it
+	r.to.put(t, "data/new/a.txt", "written at the target")
+	r.run("verify data", 1, `"new/a.txt"`, "1 different", "the copy differs")
+	r.run("resume data", 0)
+	r.awaitCopied()
+	r.requireSameCurrent("")
+
 	s.kill()
 	require.NoError(t, os.RemoveAll(filepath.Join(s.dir, "data")))
 	s.start("server data --address " + s.addr)
@@ -165,6 +176,7 @@ func TestReplicateToSeaweedFS(t *testing.T) {
 	s.awaitReady()
 	r := newCopyRig(t, s.s3Side)
 	r.copyEverything("current version")
+	r.requireSameCurrent("")
 }
 
 func TestReplicateToGarage(t *testing.T) {
