@@ -27,7 +27,7 @@ func promoteCommand(env cli.Env) *cobra.Command {
 	var in adminapi.PromoteRequest
 	at := c.Flags().String("at", "", "the `time` to return to, such as 2026-03-01T12:00:00Z, or 90m for that long ago")
 	c.Flags().BoolVar(&in.DisableKeys, "disable-keys", false, "disable all keys and roles that came from the old site")
-	c.Flags().BoolVar(&in.Again, "again", false, "return to another time, although this site has been promoted")
+	c.Flags().BoolVar(&in.Again, "again", false, "return to the time of --at, although this site has been promoted")
 	c.Flags().StringVar(&in.Bucket, "bucket", "", "promote only this `bucket`, which is a single replica")
 	c.RunE = func(c *cobra.Command, _ []string) (err error) {
 		if c.Flags().Changed("at") {
@@ -52,7 +52,7 @@ func promoteCommand(env cli.Env) *cobra.Command {
 			if err := out.Print(p, formatPromotion(in.Bucket, &p)); err != nil {
 				return err
 			}
-			return phrase.ListError("this site is writable, but these could not be restored", p.Problems)
+			return phrase.ListError("this site is writable, but these could not be restored. Remove the causes, and repeat the command with --again", p.Problems)
 		}
 	}
 	return c
@@ -66,6 +66,9 @@ func formatPromotion(bucket string, p *adminapi.Promotion) string {
 	var lines []string
 	if p.Keys > 0 {
 		lines = append(lines, fmt.Sprintf("Of %d keys, %d versions were brought back, and %d later ones are hidden and kept.", p.Keys, p.Restored, p.Removed))
+	}
+	if len(p.Problems) > 0 {
+		lines = append(lines, "The return is NOT complete: see the errors below.")
 	}
 	if p.Lost > 0 {
 		lines = append(lines, fmt.Sprintf("%d versions of that time are missing, because they had been discarded.", p.Lost))

@@ -55,6 +55,9 @@ func (a *applier) applyBuckets(ctx context.Context, want map[string]*bucket) err
 		return err
 	}
 	for name, rec := range records {
+		if a.shapes != nil && !a.owns(rec.Migration) {
+			a.problems.add("bucket %s: it is still visible, because it was being created or migrated. `catena migrate finish` or `abandon` ends a migration", name)
+		}
 		if b := want[name]; isHidden(name) || !a.owns(rec.Migration) || b != nil && b.Created == rec.Created {
 			continue
 		}

@@ -239,7 +239,7 @@ func (s *Service) restoreBucket(ctx context.Context, hidden string, page *admina
 		return err
 	})
 	if objects.KindOf(err) == objects.KindBucketExists {
-		return refuse("another bucket has the name %s now", name)
+		return refuse("another bucket has the name %s now. `catena export` can copy the objects of %s to files", name, hidden)
 	}
 	if err != nil {
 		return err

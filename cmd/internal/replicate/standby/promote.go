@@ -118,6 +118,7 @@ func (s *Service) promote(ctx context.Context, p *promotion) error {
 		return err
 	}
 	if in.State == adminapi.SitePromoted { // an earlier attempt may have stopped before its last step
+		p.problems = in.Problems
 		return s.endPromotion(ctx, in)
 	}
 	if in, err = s.fenceSource(ctx, in); err != nil {
@@ -141,7 +142,7 @@ func (s *Service) promote(ctx context.Context, p *promotion) error {
 	if err := s.openAll(ctx, in); err != nil {
 		return err
 	}
-	in, err = s.changeAttempt(ctx, in, func(in *inbound) { in.State = adminapi.SitePromoted })
+	in, err = s.changeAttempt(ctx, in, func(in *inbound) { in.State, in.Problems = adminapi.SitePromoted, a.problems })
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func (s *Service) beginPromotion(ctx context.Context, q adminapi.PromoteRequest)
 		if in == nil {
 			return s.lostInbound(ctx, q, attempt)
 		}
-		isRepeated := (q.At.IsZero() || q.At.Equal(in.At)) && (!q.DisableKeys || in.DisableKeys)
+		isRepeated := !q.Again && (q.At.IsZero() || q.At.Equal(in.At)) && (!q.DisableKeys || in.DisableKeys)
 		if in.State == adminapi.SitePromoted && isRepeated && out == nil {
 			return in, nil
 		}
@@ -201,13 +202,15 @@ func checkPromotion(in *inbound, out *outbound, q adminapi.PromoteRequest) error
 	isPromoted, earliest := in.State == adminapi.SitePromoted, in.earliest()
 	switch {
 	case isPromoted && out != nil:
-		return refuse("this site is not a standby: it has one at %s", out.Endpoint)
-	case isPromoted && (q.At.IsZero() || q.At.Equal(in.At)):
+		return refuse("this site is not a standby: it has one at %s. To correct the time of its own promotion, run `catena replicate unpair` first", out.Endpoint)
+	case isPromoted && q.Again && q.At.IsZero():
+		return refuse("--again needs the time to return to: pass --at")
+	case isPromoted && !q.Again && (q.At.IsZero() || q.At.Equal(in.At)):
 		return refuse("this site has been promoted already. Disable keys with `catena account disable-keys`")
 	case isPromoted && !q.Again:
-		return refuse("this site has been promoted already. With --again it returns to the other time. What clients have written since is then " +
-			"kept and listed, but their changes of identities and settings are lost")
-	case q.At.IsZero() || q.At.Equal(in.At):
+		return refuse("this site has been promoted already. With --again it returns to the other time. The objects and buckets that clients have " +
+			"added since are then hidden and kept, but their changes of identities and settings are lost")
+	case !isPromoted && (q.At.IsZero() || q.At.Equal(in.At)):
 		return nil
 	case q.At.After(now()):
 		return refuse("%s is in the future: the standby's clock shows %s", formatTime(q.At), formatTime(now()))
@@ -266,14 +269,16 @@ func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error
 	if err != nil {
 		return nil, err
 	}
-	isCopy := func(m tablet.Migration) bool { return m.Source == in.Pairing || m.Source == in.promotedSource() }
 	// A request in flight can rename a bucket that a pass has listed, so passes repeat until one finds nothing to change.
 	for isChanged := true; isChanged; {
 		var changes atomic.Int64
-		err := s.eachReplicaChange(ctx, isCopy, func(rec *tablet.Record) error {
+		err := s.eachReplicaChange(ctx, in.isFenced, func(rec *tablet.Record) error {
 			m := &rec.Migration
 			if m.Run != in.Attempt {
 				changes.Add(1)
+			}
+			if !m.IsReplication {
+				m.IsReplication, m.Shared = true, nothingShared
 			}
 			if m.State != tablet.ReplicaDeleted {
 				m.State = tablet.ReplicaRewinding
@@ -296,6 +301,15 @@ func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error
 			in.Fenced = now()
 		}
 	})
+}
+
+// isFenced reports whether a promotion takes a bucket. A return to a time also takes those that were added here, so that it can hide them.
+// An unfinished migration cannot become a replica.
+func (in *inbound) isFenced(m tablet.Migration) bool {
+	if in.At.IsZero() {
+		return m.Source == in.Pairing || m.Source == in.promotedSource()
+	}
+	return m.IsReplica() || !m.IsUnfinished()
 }
 
 // rewindAll returns all buckets to the time of the promotion. Deleted ones are included, so that no lock of a later version holds them.

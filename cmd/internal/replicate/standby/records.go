@@ -38,6 +38,8 @@ type inbound struct {
 	DisableKeys bool      `json:"disable_keys,omitempty"`
 	// Claim is the source's last one before At or Fenced.
 	Claim claim `json:"claim,omitzero"`
+	// Problems has what the last promotion could not restore, so that a repeated request reports it too.
+	Problems []string `json:"problems,omitempty"`
 }
 
 // isReadOnly reports whether the site is still a standby. in may be nil.
