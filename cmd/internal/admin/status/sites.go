@@ -86,7 +86,7 @@ func standbyFindings(s *adminapi.StandbyStatus, now time.Time) (out []Finding) {
 		out = append(out, nextStep(Warning, "this standby is read-only, and its source had handed over when it last reported, at "+momentText(s.LastContact, now),
 			"if the source is still read-only, run `catena replicate promote` here. If it was made writable with `unpair --force`, run `catena replicate pair` here instead"))
 	case s.LastContact.IsZero():
-		out = append(out, nextStep(Warning, "this standby has had no report from its source yet", "if that lasts, "+askSource))
+		out = append(out, nextStep(Warning, "this standby has had no report from its source yet", "if `catena replicate pair` has failed, repeat it. Otherwise "+askSource))
 	case isOlder(s.LastContact, longSilence, now):
 		out = append(out, nextStep(Warning, "this standby has had no report from its source since "+momentText(s.LastContact, now),
 			askSource+". If the source is lost, run `catena replicate promote` here"))

@@ -140,10 +140,26 @@ func (f *pairFlags) pair(ctx context.Context) (adminapi.Site, error) {
 	if f.pairing.Keys, err = call(ctx, f.admin, adminapi.OpAcceptSource, f.accept); err != nil {
 		return source, err
 	}
-	if source, err = callSource(ctx, f, adminapi.OpPair, f.pairing); err != nil {
-		return source, fmt.Errorf("%w\nThis site is read-only now, but gets nothing. Repeat the command, or undo it with `catena replicate promote`", err)
+	paired, err := callSource(ctx, f, adminapi.OpPair, f.pairing)
+	if err != nil {
+		return paired, fmt.Errorf("%w\n%s", err, adviseAfterFailure(&source, &own))
 	}
-	return source, nil
+	return paired, nil
+}
+
+// adviseAfterFailure returns the next step if only the standby has accepted a pairing. The arguments are from before the command.
+// A promotion undoes the command only if this site was writable, and had nothing to do with the source.
+func adviseAfterFailure(source, own *adminapi.Site) string {
+	const repeat = "Remove the cause, and repeat the command. Do not promote this site while the source is in use: both would accept writes"
+	wasStandby := own.Standby != nil && own.Standby.State != adminapi.SitePromoted
+	wasPaired := source.Source != nil && source.Source.Standby == own.Identity.ID
+	switch {
+	case wasStandby && wasPaired:
+		return "This site is still a read-only standby, and the earlier pairing stays in effect. " + repeat
+	case wasStandby, wasPaired, own.Source != nil, source.Identity.PromotedFrom == own.Identity.ID:
+		return "This site is a read-only standby, but gets nothing. " + repeat
+	}
+	return "This site is read-only now, but gets nothing. Repeat the command, or undo it with `catena replicate promote`"
 }
 
 func (f *pairFlags) checkSource(source, own *adminapi.Site) error {

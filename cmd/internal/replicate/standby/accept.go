@@ -22,7 +22,8 @@ const (
 
 func isPairingUser(e *iam.Entity) bool { return e.Path == pairingPath }
 
-// Accept makes this site a standby, and returns the credential for its source. It can be repeated, which replaces the credential.
+// Accept makes this site a standby, and returns the credential for its source. It can be repeated. The earlier credential then works until
+// the source has used the new one, so a pairing that fails half way breaks nothing.
 func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi.StandbyKeys, error) {
 	var keys adminapi.StandbyKeys
 	if err := s.requireUpgrade(); err != nil {
@@ -159,7 +160,7 @@ func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bo
 		if !old.Since.IsZero() {
 			old.Since = old.earliest() // a longer time brings nothing back
 		}
-		old.Keep = max(old.Keep, keep)
+		old.Keep, old.EarlierUsers = max(old.Keep, keep), old.users()
 		return old, nil
 	}
 	in := &inbound{State: adminapi.SiteStandby, Pairing: rand.Text(), Source: q.Source.ID, Keep: keep, HadData: hasData}
@@ -217,21 +218,50 @@ func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Enti
 		return key, err
 	}
 	err = s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) (err error) {
-		var earlier []*iam.Entity
-		for _, e := range tx.List(iam.KindUser, user.Account, "") {
-			if isPairingUser(e) {
-				earlier = append(earlier, e)
-			}
-		}
-		for _, e := range earlier {
-			if err := tx.Delete(e); err != nil {
-				return err
-			}
+		err = s.deletePairingUsers(tx, func(id string) bool { return !slices.Contains(in.EarlierUsers, id) })
+		if err != nil {
+			return err
 		}
 		key, err = tx.CreateKey(user, now())
 		return err
 	})
 	return key, err
+}
+
+func (s *Service) deletePairingUsers(tx *iam.Tx, isStale func(id string) bool) error {
+	var stale []*iam.Entity
+	for _, e := range tx.List(iam.KindUser, iam.AccountID(s.cfg.FirstAccount), "") {
+		if isPairingUser(e) && isStale(e.ID) {
+			stale = append(stale, e)
+		}
+	}
+	for _, e := range stale {
+		if err := tx.Delete(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// revokeEarlierUsers ends the keys that are older than the caller's. The record changes last, so the next call repeats what has failed.
+func (c *call) revokeEarlierUsers(ctx context.Context) error {
+	users := c.in.users()
+	stale := users[:slices.Index(users, c.caller.Entity.ID)]
+	if len(stale) == 0 {
+		return nil
+	}
+	isStale := func(id string) bool { return slices.Contains(stale, id) }
+	err := c.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error { return c.deletePairingUsers(tx, isStale) })
+	if err != nil {
+		return err
+	}
+	_, err = inboundRecord.update(ctx, c.own, func(in *inbound) (*inbound, error) {
+		if in != nil {
+			in.EarlierUsers = slices.DeleteFunc(in.EarlierUsers, isStale)
+		}
+		return in, nil
+	})
+	return err
 }
 
 func (s *Service) setSite(ctx context.Context, site iam.Site) error {

@@ -70,7 +70,7 @@ func (a *applier) planIdentities(snapshot *iam.Snapshot, entities []iam.Portable
 	var imports, removals []*entityChange
 	for _, e := range entities {
 		e = a.mapping().Entity(e)
-		if !a.isFollowed(e.Account) || e.ID == a.in.User || isPairingUser(&e.Entity) {
+		if !a.isFollowed(e.Account) || slices.Contains(a.in.users(), e.ID) || isPairingUser(&e.Entity) {
 			continue
 		}
 		old, exists := have[e.ID]
@@ -200,18 +200,23 @@ func (a *applier) disableKeys(ctx context.Context) error {
 	return nil
 }
 
-// disableAccount spares the key of the pairing. All that it can still do is learn of the promotion, which makes the old site read-only.
+// disableAccount spares the keys of the pairing. All that they can still do is learn of the promotion, which makes the old site read-only.
 func (a *applier) disableAccount(tx *iam.Tx, account string) error {
 	if err := tx.DisableAccountKeys(account); err != nil {
 		return err
 	}
-	user := tx.ByID(a.in.User)
-	if user == nil || user.Account != account || !isPairingUser(user) {
-		return nil
+	for _, id := range a.in.users() {
+		user := tx.ByID(id)
+		if user == nil || user.Account != account || !isPairingUser(user) {
+			continue
+		}
+		user = user.Clone()
+		for i := range user.Keys {
+			user.Keys[i].Generation = tx.Generation(account)
+		}
+		if err := tx.Put(user); err != nil {
+			return err
+		}
 	}
-	user = user.Clone()
-	for i := range user.Keys {
-		user.Keys[i].Generation = tx.Generation(account)
-	}
-	return tx.Put(user)
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"catena/cmd/internal/manage/adminapi"
@@ -228,7 +229,7 @@ func (c *call) checkPairing(ctx context.Context) (err error) {
 		return err
 	}
 	switch {
-	case c.in == nil || c.in.User != c.caller.Entity.ID:
+	case c.in == nil || !slices.Contains(c.in.users(), c.caller.Entity.ID):
 		return denied("The key belongs to no pairing. Run `catena replicate pair` again.")
 	case c.in.State != adminapi.SiteStandby:
 		return errPromoted()
@@ -317,6 +318,10 @@ func (c *call) progress(ctx context.Context) error {
 	p := c.Progress
 	if p.After.History != c.cfg.Engine.History() {
 		return errOtherPosition()
+	}
+	// A source probes with a new key before it stores it, so only a claim proves that it has the key.
+	if err := c.revokeEarlierUsers(ctx); err != nil {
+		return err
 	}
 	next := claim{
 		Pairing: c.in.Pairing, Number: p.After.Claims + 1, History: p.After.History,

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/events/registry"
@@ -21,6 +22,8 @@ type inbound struct {
 	Source string        `json:"source"`
 	User   string        `json:"user"`
 	Keep   time.Duration `json:"keep"`
+	// EarlierUsers has the users that User is to replace, the oldest first. Their keys work until the source has used a later one.
+	EarlierUsers []string `json:"earlier_users,omitempty"`
 	// FirstAs is the canonical id of the source's account that becomes the first account here. Without it, that account gets nothing.
 	FirstAs string `json:"first_as,omitempty"`
 	// HadData is set if the site was in use before, and Shared is up to when the source has its writes.
@@ -44,6 +47,9 @@ type inbound struct {
 
 // isReadOnly reports whether the site is still a standby. in may be nil.
 func (in *inbound) isReadOnly() bool { return in != nil && in.State != adminapi.SitePromoted }
+
+// users returns the users whose keys the source may have, the oldest first.
+func (in *inbound) users() []string { return append(slices.Clip(in.EarlierUsers), in.User) }
 
 // promotedSource replaces Pairing as the source of the buckets, once a promotion has begun.
 func (in *inbound) promotedSource() string { return in.Pairing + " promoted" }
