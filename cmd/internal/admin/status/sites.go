@@ -40,6 +40,9 @@ func copiedText(complete time.Time, except *adminapi.Exceptions, now time.Time) 
 	return completeText(except.CopiedUpTo, now) + " except " + except.String()
 }
 
+// LostStandbyExit is the way out for a read-only site whose standby is gone.
+const LostStandbyExit = "If the other site is lost for good, `catena replicate unpair --force` makes this one writable"
+
 // HandoverExit returns the ways out of a handover or a cancellation that is stuck, or "".
 func HandoverExit(s *adminapi.SourceStatus) string {
 	switch {
@@ -50,7 +53,7 @@ func HandoverExit(s *adminapi.SourceStatus) string {
 	case s.State == adminapi.SiteHandingOver:
 		return "remove the cause, or make this site writable again with `catena replicate handover --cancel`"
 	case s.State == adminapi.SiteHandedOver, s.State == adminapi.SiteResuming:
-		return "bring the standby back. If it is lost, and nobody has promoted it, `catena replicate unpair --force` makes this site writable"
+		return "bring the standby back. " + LostStandbyExit
 	}
 	return ""
 }
@@ -114,7 +117,7 @@ func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
 	switch {
 	case s.State == adminapi.SiteRetired:
 		return one(Danger, "this site is read-only, because its standby has been promoted",
-			"give clients the address "+s.Endpoint+". To go back, run `catena replicate pair` here, which keeps the writes that never left")
+			"give clients the address "+s.Endpoint+". To go back, run `catena replicate pair` here, which keeps the writes that never left. "+LostStandbyExit)
 	case s.State == adminapi.SiteHandedOver:
 		return one(Warning, "this site is read-only, because it has handed over", "run `catena replicate promote` at the standby")
 	case s.IsBlockedByKeys():

@@ -177,7 +177,8 @@ func (f *pairFlags) checkSource(source, own *adminapi.Site) error {
 	case source.Standby != nil && source.Standby.State != adminapi.SitePromoted:
 		return errors.New("the source is a standby itself: promote it first")
 	case sending != nil && sending.State == adminapi.SiteRetired:
-		return errors.New("the standby of the source has been promoted: to go back, run the command at the old site, with the promoted one as --from")
+		return errors.New("the standby of the source has been promoted: to go back, run the command at the old site, with the promoted one as --from. " +
+			"If the promoted one is lost for good, run `catena replicate unpair --force` at the source, and repeat this command")
 	case sending != nil && sending.Standby != own.Identity.ID && sending.Endpoint != f.pairing.Endpoint:
 		return fmt.Errorf("the source has a standby at %s: run `catena replicate unpair` at the source first", sending.Endpoint)
 	}

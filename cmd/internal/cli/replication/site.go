@@ -59,7 +59,7 @@ var sourceStates = map[string]string{
 	adminapi.SiteHandingOver: "This site is read-only, and is sending its last writes to %s.\n",
 	adminapi.SiteHandedOver:  "This site is read-only, and %s has all its writes. Run `catena replicate promote` there.\n",
 	adminapi.SiteResuming:    "This site becomes writable again once %s has confirmed that it was not promoted.\n",
-	adminapi.SiteRetired:     "This site is read-only, because %s has been promoted. To go back, run `catena replicate pair` here.\n",
+	adminapi.SiteRetired:     "This site is read-only, because %s has been promoted. To go back, run `catena replicate pair` here.\n" + status.LostStandbyExit + ".\n",
 }
 
 func formatSource(st *adminapi.SourceStatus) string {

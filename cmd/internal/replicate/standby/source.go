@@ -119,7 +119,8 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 		case out == nil:
 			return nil, errNoStandby
 		case out.State == adminapi.SiteRetired:
-			return nil, refuse("the standby has been promoted. To go back, pair the sites in the other direction")
+			return nil, refuse("the standby has been promoted. To go back, pair the sites in the other direction. " +
+				"If it is lost for good, `catena replicate unpair --force` makes this site writable")
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteResuming:
 			return nil, refuse("the last handover is still being cancelled")
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteSending:
