@@ -126,7 +126,8 @@ func loadBucketPolicy(r *web.Request, bucket string) (d document, err error) {
 	}
 	d = document{
 		Title: "Bucket policy", About: "It applies to every request for " + bucket + ". Save an empty text to delete it.", Kind: policy.BucketPolicy, Bucket: bucket,
-		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket, List: "buckets", ListTitle: "Buckets",
+		URL: web.URL("bucket-policy", "bucket", bucket), Back: web.URL("bucket", "bucket", bucket), Parent: bucket,
+		List: r.Place("buckets"), ListTitle: "Buckets",
 		IsReadOnly: !r.Allows(bucketsetting.Policy.PutAction, bucket) && !r.Allows(bucketsetting.Policy.Action("DELETE"), bucket),
 	}
 	if d.Stored, err = r.S3().GetBucketPolicy(r.Context(), bucket); d.Stored == "" {

@@ -189,3 +189,21 @@ func TestListHasPages(t *testing.T) {
 	require.Equal(t, "objects?bucket=bucket-50", link(t, root.Get("buckets?search=T-5"), "objects?"))
 	require.Contains(t, root.Get("buckets?search=a+%3C%2F").Body, "No bucket found")
 }
+
+func TestTheListKeepsItsSearchAndPage(t *testing.T) {
+	s, root := start(t, "data", "logs-a", "logs-b", "logs-c")
+	s.Call(t, "PUT", "logs-b/key", "x")
+	const place = "buckets?after=logs-a&search=logs"
+	root.Get(place)
+	for _, page := range []string{"objects", "object", "space", "bucket", "lifecycle", "bucket-policy"} {
+		require.Equal(t, place, link(t, root.Get(page+"?bucket=logs-b&key=key"), "buckets?"), page)
+	}
+
+	root.Header.Set("X-Refresh", "1")
+	root.Get("buckets?search=data")
+	root.Header.Del("X-Refresh")
+	require.Equal(t, place, root.Post("bucket-delete?bucket=logs-c", "confirmed", "").URL)
+
+	root.Get("buckets")
+	require.NotContains(t, root.Get("objects?bucket=data").Body, "buckets?")
+}

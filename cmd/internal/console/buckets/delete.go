@@ -77,5 +77,5 @@ func remove(b bucket) error {
 	if _, _, err := b.call(http.MethodDelete, "", nil, nil); err != nil {
 		return err
 	}
-	return b.Done("buckets", "Deleted bucket "+b.Name+".")
+	return b.Done(b.Place("buckets"), "Deleted bucket "+b.Name+".")
 }

@@ -88,6 +88,7 @@ func (cfg *Config) list(r *web.Request) error {
 	if p.MayList {
 		p.selectPage(r.FormValue("after"))
 	}
+	r.RememberPlace(web.URL("buckets", "search", p.Search, "after", r.FormValue("after")))
 	var buckets []bucket
 	for _, row := range p.Rows {
 		buckets = append(buckets, bucket{Request: r, Name: row.Name})

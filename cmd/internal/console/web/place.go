@@ -15,7 +15,8 @@ const (
 
 // RememberPlace stores the address of the list that the user is looking at, with its search and its page.
 func (r *Request) RememberPlace(address string) {
-	if len(address) <= maxPlace {
+	isRefresh := r.Header.Get("X-Refresh") != "" // A list that refreshes itself can be in another tab.
+	if len(address) <= maxPlace && !isRefresh {
 		r.SetSealed(placeCookie, address, sessionLifetime)
 	}
 }

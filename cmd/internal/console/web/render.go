@@ -147,6 +147,7 @@ func (v *view) funcs() template.FuncMap {
 		"allows":    v.r.Allows,
 		"isInMenu":  v.r.isInMenu,
 		"include":   v.include,
+		"place":     v.r.Place,
 		"site":      v.r.site,
 		"user":      func() *User { return v.r.User },
 		"static":    func(name string) (string, error) { return v.r.console.assets().url(name) },
