@@ -12,7 +12,7 @@ import (
 func makePrivate(b bucket, p publicAccess) error {
 	if (!p.IsPrivate() || p.HasACLs) && !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Make " + b.Name + " private?", Action: "Make private", Back: b.settingsURL(), Safe: len(p.Others) == 0,
+			Title: "Make " + b.Name + " private?", Action: "Make private", Back: b.returnURL(), Safe: len(p.Others) == 0,
 			Text: "Permanent links stop working, and a website shows no more files. Share links work until they expire. No file is deleted. This removes:",
 			Lost: p.openings(),
 		})
@@ -29,7 +29,7 @@ func makePrivate(b bucket, p publicAccess) error {
 	if err := ignoreACLs(b, p); err != nil {
 		return web.Errorf(web.Status(err), "The bucket policy is private now, but ACLs may still make files public. %s", web.Message(err))
 	}
-	return b.done("The bucket is private.")
+	return b.Done(b.returnURL(), "The bucket is private.")
 }
 
 func ignoreACLs(b bucket, p publicAccess) error {

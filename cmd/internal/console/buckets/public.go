@@ -128,13 +128,13 @@ func setPublic(b bucket) error {
 	if anonymous.Of(text, b.Name) == anonymous.Custom {
 		return b.done("Saved, but other statements of the bucket policy are still public.")
 	}
-	return b.done("Saved the public access.")
+	return b.Done(b.returnURL(), "Saved the public access.")
 }
 
 func confirmLevel(b bucket, l level) error {
 	ask := web.Confirmation{
 		Title: fmt.Sprintf(l.Question, b.Name), Text: l.Means + " They need no key. This covers existing objects and future ones.",
-		Action: l.Action, Back: b.settingsURL(), Safe: !l.AllowsWrites,
+		Action: l.Action, Back: b.returnURL(), Safe: !l.AllowsWrites,
 	}
 	if l.AllowsWrites {
 		ask.Phrase = b.Name

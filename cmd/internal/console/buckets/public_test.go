@@ -2,6 +2,7 @@ package buckets_test
 
 import (
 	"fmt"
+	"html"
 	"net/http"
 	"strings"
 	"testing"
@@ -117,4 +118,27 @@ func TestAFolderFromMcLosesItsListingToo(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, status("prefix="+folder))
 	}
 	require.Contains(t, root.Get("bucket?bucket=data").Body, `"badge ok">Private`)
+}
+
+func TestPublishingReturnsToThePlaceInTheFolder(t *testing.T) {
+	s, root := start(t, "data")
+	s.Call(t, "PUT", "data/www/x", "x")
+	for _, c := range []struct{ prefix, action, level string }{
+		{prefix: "www/", action: "publish?"},
+		{prefix: "www/", action: "unpublish?"},
+		{action: "bucket-public?", level: "read"},
+		{prefix: "www/", action: "bucket-public?", level: "none"},
+	} {
+		place := web.URL("objects", "bucket", "data", "prefix", c.prefix, "search", "x", "sort", "-size", "after", "false.9.0.a")
+		form := root.Get(link(t, root.Get(place), "publish?"))
+		require.Contains(t, html.UnescapeString(form.Body), place+`">Cancel`, c)
+		target := link(t, form, c.action)
+		if c.level != "" {
+			require.Equal(t, place, link(t, root.Post(target, "level", c.level), "objects?"), c)
+		}
+		require.Equal(t, place, root.Post(target, "level", c.level, "confirmed", "").URL, c)
+	}
+
+	typed := root.Post("publish?bucket=data&search=x&from=folder", "folder", "www")
+	require.Equal(t, "objects?bucket=data&prefix=www/", typed.URL, "the search belongs to another folder")
 }

@@ -23,6 +23,35 @@ type publishPage struct {
 	// IsListed is set if the policy names the folder itself, and IsPublic if its files are public for any reason.
 	IsListed, IsPublic bool
 	UsesKMS            bool
+
+	b bucket
+}
+
+// Back returns the address of the folder as the user has left it.
+func (p publishPage) Back() string { return p.b.folderURL("objects") }
+
+// Action returns the address of a form that leads back to the folder.
+func (p publishPage) Action(page string) string { return p.b.folderURL(page, "from", "folder") }
+
+// folderURL returns the address of a page with the query of this request, which has the folder's search, order and page.
+func (b bucket) folderURL(page string, params ...any) string {
+	query := b.URL.Query()
+	query.Del("from")
+	if query.Get("prefix") != "" {
+		query.Set("prefix", b.folder())
+	}
+	for name := range query {
+		params = append(params, name, query.Get(name))
+	}
+	return web.URL(page, params...)
+}
+
+// returnURL returns where a change of public access ends: in the folder if it began there, or else in the settings.
+func (b bucket) returnURL() string {
+	if b.FormValue("from") == "folder" {
+		return b.folderURL("objects")
+	}
+	return b.settingsURL()
 }
 
 // folder returns the folder in the address, or else the typed one. It ends with a slash unless it is empty, so that
@@ -47,7 +76,7 @@ func publishForm(b bucket) error {
 	if err != nil {
 		return err
 	}
-	p := publishPage{Bucket: b.Name, Public: public, UsesKMS: b.usesKMS()}
+	p := publishPage{Bucket: b.Name, Public: public, UsesKMS: b.usesKMS(), b: b}
 	if b.FormValue("prefix") != "" {
 		p.Folder = b.folder()
 		p.IsListed = slices.Contains(public.Folders, p.Folder)
@@ -79,7 +108,10 @@ func publish(b bucket) error {
 	if !b.IsPublic(b.Name, folder+anyFile) {
 		message = "Saved, but a Deny in the bucket policy or the publishing block still keeps visitors from these files."
 	}
-	return b.Done(web.URL("objects", "bucket", b.Name, "prefix", folder), message)
+	if b.FormValue("prefix") == "" { // The user has typed the folder, so the search and the page belong to another one.
+		return b.Done(web.URL("objects", "bucket", b.Name, "prefix", folder), message)
+	}
+	return b.Done(b.folderURL("objects"), message)
 }
 
 func unpublish(b bucket) error {
@@ -107,9 +139,5 @@ func unpublish(b bucket) error {
 	case len(left.Others) > 0 || p.HasACLs || p.ACLErr != nil:
 		return b.done("Removed the folder from the list. Other statements or ACLs may still make some of its files public.")
 	}
-	back := b.settingsURL()
-	if b.FormValue("from") == "folder" {
-		back = web.URL("objects", "bucket", b.Name, "prefix", folder)
-	}
-	return b.Done(back, "Nobody can download the files in "+web.Visible(folder)+" without a key now.")
+	return b.Done(b.returnURL(), "Nobody can download the files in "+web.Visible(folder)+" without a key now.")
 }

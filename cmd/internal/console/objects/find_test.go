@@ -165,6 +165,19 @@ func TestSpaceCountsVersionsAndUploads(t *testing.T) {
 	require.Equal(t, []string{"b"}, f.uploads())
 }
 
+func TestSpaceReturnsToThePlaceInTheFolder(t *testing.T) {
+	f := start(t, false, "a/x")
+	f.leaveUpload("a/b/left")
+	place := at("objects", "prefix", "a/", "search", "x", "sort", "-size", "after", "false.9.0.a")
+	const browse = `href="(objects\?.*?)">.*Browse objects`
+	space := f.root.Get(find(f.root.Get(place), `href="(space\?.*?)"`)[0])
+	require.Equal(t, []string{place}, find(space, browse))
+
+	aborted := f.root.Post(find(space, `formaction="(unfinished-abort\?.*?)"`)[0], "confirmed", "")
+	require.Empty(t, f.uploads())
+	require.Equal(t, []string{place}, find(aborted, browse))
+}
+
 func TestThePublicMarkAgreesWithTheGateway(t *testing.T) {
 	keys := []string{"open/50% a+b", "open/secret", "office/a", "private"}
 	f := startWith(t)

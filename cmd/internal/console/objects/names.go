@@ -33,17 +33,23 @@ type view struct {
 // object names a version of an object, by default the current one.
 type object struct{ Bucket, Key, Version string }
 
+// folderOf returns the folder and the view that the address names.
+func folderOf(r *web.Request) folder {
+	q := r.URL.Query()
+	v := view{
+		Deleted: q.Get("deleted"), Below: q.Get("below"), Search: q.Get("search"),
+		Sort: order(q.Get("sort")), After: q.Get("after"), Until: q.Get("until"),
+	}
+	return folder{Bucket: q.Get("bucket"), Prefix: q.Get("prefix"), view: v}
+}
+
 func onFolder(handle func(*web.Request, folder) error) func(*web.Request) error {
 	return func(r *web.Request) error {
-		q := r.URL.Query()
-		if s3utils.CheckValidBucketName(q.Get("bucket")) != nil {
+		f := folderOf(r)
+		if s3utils.CheckValidBucketName(f.Bucket) != nil {
 			return web.Errorf(http.StatusBadRequest, "The address names no valid bucket.")
 		}
-		v := view{
-			Deleted: q.Get("deleted"), Below: q.Get("below"), Search: q.Get("search"),
-			Sort: order(q.Get("sort")), After: q.Get("after"), Until: q.Get("until"),
-		}
-		return handle(r, folder{Bucket: q.Get("bucket"), Prefix: q.Get("prefix"), view: v})
+		return handle(r, f)
 	}
 }
 

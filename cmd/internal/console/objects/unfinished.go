@@ -74,7 +74,7 @@ func (f folder) abortUploads(r *web.Request) (aborted int64, err error) {
 }
 
 func abortUnfinished(r *web.Request, o object) error {
-	back := folder{Bucket: o.Bucket, Prefix: r.FormValue("prefix")}.URL("space")
+	back := folderOf(r).URL("space")
 	if !r.Confirmed() {
 		return r.Confirm(web.Confirmation{
 			Title: "Abort the upload of " + o.Name() + "?", Text: abortEffect, Lost: []string{"the parts that have arrived"}, Action: "Abort", Back: back,
