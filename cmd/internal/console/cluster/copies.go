@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/console/web"
@@ -74,6 +75,27 @@ func drawingsOf(st adminapi.Status, pieces []adminapi.Piece) (out []*drawing, wo
 	return out, worst
 }
 
+// copiesPages has the addresses of a page of copies and of its neighbours. They are empty where there is no such page.
+type copiesPages struct{ Previous, Current, Next string }
+
+// copiesPagesOf returns the addresses around a page. A page ends after some chunks or some time, so its beginning cannot be
+// computed from its end. The address therefore has the offsets of the earlier pages.
+func copiesPagesOf(in adminapi.ObjectRequest, earlier []string, next int64) (pages copiesPages) {
+	address := func(offset any, earlier []string) string {
+		return web.URL("copies", "bucket", in.Bucket, "key", in.Key, "version", in.VersionID, "offset", offset, "earlier", strings.Join(earlier, " "))
+	}
+	pages.Current = address(in.Offset, earlier)
+	if last := len(earlier) - 1; last >= 0 {
+		pages.Previous = address(earlier[last], earlier[:last])
+	} else if in.Offset > 0 {
+		pages.Previous = address(0, nil)
+	}
+	if next > 0 {
+		pages.Next = address(next, append(earlier, fmt.Sprint(in.Offset)))
+	}
+	return pages
+}
+
 func showCopies(r request) error { return renderCopies(r, false) }
 
 func verifyCopies(r request) error { return renderCopies(r, true) }
@@ -92,6 +114,7 @@ func renderCopies(r request, verify bool) (err error) {
 		return err
 	}
 	data["Object"], data["Error"] = object, err
+	data["Pages"] = copiesPagesOf(in, strings.Fields(r.FormValue("earlier")), object.Next)
 	data["Drawings"], data["Level"] = drawingsOf(r.status, object.Pieces)
 	return r.render("copies", data)
 }

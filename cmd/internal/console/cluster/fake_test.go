@@ -3,8 +3,10 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"html"
 	"log/slog"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -122,4 +124,26 @@ func TestADamagedShardIsNotMergedWithIntactOnes(t *testing.T) {
 	f.object.Pieces[3].Copies[4].State = adminapi.CopyDamaged
 	page := f.open(t, cluster.Pages{}).Get("copies?bucket=bucket&key=k").Body
 	require.Regexp(t, `(?s)Some copies are damaged.*4 chunks, 4.0 MiB.*1 chunk, .*Parity 4\S+ class="badge">damaged`, page)
+}
+
+func TestCopiesHavePagesInBothDirections(t *testing.T) {
+	f := healthyCluster(3, 1)
+	f.object = adminapi.Object{Size: 900, Pieces: []adminapi.Piece{{Kind: "chunk"}}}
+	b := f.open(t, cluster.Pages{})
+	page := b.Get("copies?bucket=bucket&key=k")
+	follow := func(rel string) {
+		m := regexp.MustCompile(`rel="` + rel + `" href="(.*?)"`).FindStringSubmatch(page.Body)
+		require.NotNil(t, m, "%s has no link %s", page.URL, rel)
+		page = b.Get(html.UnescapeString(m[1]))
+	}
+	for _, next := range []int64{100, 500, 600} {
+		f.object.Next = next
+		page = b.Get(page.URL)
+		follow("next")
+	}
+	for _, offset := range []int{500, 100, 0} {
+		follow("prev")
+		require.Contains(t, page.Body, fmt.Sprintf("This page covers %d B to", offset))
+	}
+	require.NotContains(t, page.Body, "Previous page")
 }

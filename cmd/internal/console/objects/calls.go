@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"encoding/xml"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -230,6 +231,29 @@ func (o object) versions(r *web.Request, after string) (versions []entry, next s
 		next = more.fromVersion
 	}
 	return slices.DeleteFunc(versions, func(e entry) bool { return e.Key != o.Key }), next, err
+}
+
+// versionsUntil returns the value of after for the page that ends with a version. If that is gone, the result names the first page.
+// S3 lists only forward, so this reads all newer versions, and keeps a page of them.
+func (o object) versionsUntil(r *web.Request, until string) (after string, err error) {
+	var newer []string
+	err = entry{object: o}.walk(r, true, "", func(batch []entry) error {
+		for _, e := range batch {
+			if e.Version == until {
+				return errEnough
+			}
+			newer = append(newer, e.Version)
+			newer = newer[max(len(newer)-pageSize, 0):]
+		}
+		return nil
+	})
+	switch {
+	case !errors.Is(err, errEnough):
+		return "", err
+	case len(newer) < pageSize:
+		return "", nil
+	}
+	return newer[0], nil
 }
 
 // versioning returns "Enabled", "Suspended", "" if the bucket has never had versions, or versioningUnknown.

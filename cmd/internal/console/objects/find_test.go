@@ -144,6 +144,28 @@ func TestVersionsHideNoRows(t *testing.T) {
 	require.Contains(t, emptied, "This bucket is empty")
 }
 
+func TestVersionsHavePagesInBothDirections(t *testing.T) {
+	f := start(t, true, append(numbered(250, func(int) string { return "k" }), "k2")...)
+	follow := func(p consoletest.Page, rel string) consoletest.Page {
+		return f.root.Get(find(p, `rel="`+rel+`" href="(.*?)#`)[0])
+	}
+	versions := func(p consoletest.Page) []string { return find(p, `"version-delete\?.*?version=(.*?)"`) }
+	first := f.root.Get(at("object", "key", "k"))
+	second := follow(first, "next")
+	third := follow(second, "next")
+	require.Len(t, versions(third), 50)
+
+	back := follow(third, "prev")
+	require.Equal(t, versions(second), versions(back))
+	back = follow(back, "prev")
+	require.Equal(t, versions(first), versions(back))
+	require.NotContains(t, back.Body, "Newer versions")
+
+	opened := f.root.Get(find(third, `href="(object\?[^"]*version=.*?)"`)[0])
+	require.Equal(t, versions(third), versions(opened), "opening a version keeps the page")
+	require.Equal(t, versions(first), versions(f.root.Get(at("object", "key", "k", "until", "deleted"))))
+}
+
 func TestSpaceCountsVersionsAndUploads(t *testing.T) {
 	f := start(t, true, "a", "a.b", "a/1", "a/2/3", "gone/old-one")
 	f.remove("gone/old-one")

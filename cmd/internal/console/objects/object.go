@@ -18,10 +18,10 @@ type objectPage struct {
 	// Kind is a result of kindOf. Text is set if there is none, and the object is a text.
 	Kind, Text string
 	Versions   []entry
-	// Older is where the next page of versions begins.
-	Older string
-	Tags  []pair
-	Lock  *lock
+	// After is the version before this page of versions, and Older the one before the next page.
+	After, Older string
+	Tags         []pair
+	Lock         *lock
 	// Each part of the page needs another permission, and fails alone.
 	ReadErr, VersionsErr, TagsErr error
 
@@ -31,7 +31,8 @@ type objectPage struct {
 func showObject(r *web.Request, o object) error {
 	p := objectPage{object: o, r: r}
 	if versioning(r, o.Bucket) != "" {
-		if p.Versions, p.Older, p.VersionsErr = o.versions(r, r.FormValue("after")); web.IsDenied(p.VersionsErr) {
+		p.VersionsErr = p.readVersions()
+		if web.IsDenied(p.VersionsErr) {
 			p.VersionsErr = nil
 		}
 	}
@@ -52,6 +53,19 @@ func showObject(r *web.Request, o object) error {
 		p.ReadErr = nil
 	}
 	return r.Render("object", p)
+}
+
+// readVersions lists the page of versions that the address names.
+func (p *objectPage) readVersions() (err error) {
+	p.After = p.r.FormValue("after")
+	if until := p.r.FormValue("until"); until != "" {
+		p.After, err = p.versionsUntil(p.r, until)
+		if err != nil {
+			return err
+		}
+	}
+	p.Versions, p.Older, err = p.versions(p.r, p.After)
+	return err
 }
 
 func (p *objectPage) readDetails() {
