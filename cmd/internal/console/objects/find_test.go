@@ -166,6 +166,18 @@ func TestVersionsHavePagesInBothDirections(t *testing.T) {
 	require.Equal(t, versions(first), versions(f.root.Get(at("object", "key", "k", "until", "deleted"))))
 }
 
+func TestABucketIsCalledEmptyOnlyIfTheUserCanTell(t *testing.T) {
+	f := start(t, true, "a")
+	f.remove("a")
+	f.Call(t, "PUT", "plain", "")
+	lister := f.SignIn(t, f.AddUser(t, "ann", `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"*"}`))
+	reader := f.SignIn(t, f.AddUser(t, "bob", `{"Effect":"Allow","Action":["s3:ListBucket","s3:GetBucketVersioning"],"Resource":"*"}`))
+	for _, user := range []*consoletest.Browser{lister, reader} {
+		require.Regexp(t, `(?s)This bucket has no current objects.*may still have versions`, user.Get(at("objects")).Body)
+	}
+	require.Contains(t, reader.Get("objects?bucket=plain").Body, "This bucket is empty")
+}
+
 func TestSpaceCountsVersionsAndUploads(t *testing.T) {
 	f := start(t, true, "a", "a.b", "a/1", "a/2/3", "gone/old-one")
 	f.remove("gone/old-one")

@@ -126,6 +126,9 @@ func (p *folderPage) HasDeleted() bool {
 	return err == nil && len(versions) > 0
 }
 
+// MayHideDeleted reports whether the folder can have versions that the user may not list.
+func (p *folderPage) MayHideDeleted() bool { return p.Versioning != "" && !p.MayShowDeleted() }
+
 // Allows reports whether to offer an action for the folder, or for anything on the page.
 func (p *folderPage) Allows(action string) bool {
 	return p.AllowsOn(p.entry(), action) || slices.ContainsFunc(p.Entries, func(e entry) bool { return p.AllowsOn(e, action) })
