@@ -48,7 +48,8 @@ func saveRetention(r *web.Request, o object) error {
 		}
 		if mode == minio.Compliance && !r.Confirmed() {
 			return r.Confirm(web.Confirmation{
-				Title: "Lock " + o.Name() + " for compliance?", Text: "Until " + until.Format(web.TimeLayout) + ", not even root will be able to:",
+				Title: "Lock " + o.Name() + " for compliance?", TimeIntro: "The retention ends on", Time: until,
+				Text: "Until then, not even root will be able to:",
 				Lost: []string{"delete this version, or its bucket", "shorten or remove the retention"}, Action: "Lock", Back: o.URL("object"),
 			})
 		}

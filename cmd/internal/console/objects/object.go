@@ -131,22 +131,28 @@ func restoreVersion(r *web.Request, o object) error {
 	return r.Done(back, "A copy of that version is now the current one.")
 }
 
+func confirmVersionDeletion(r *web.Request, o object, back string) error {
+	ask := web.Confirmation{
+		Title: "Delete a version of " + o.Name() + "?", Lost: []string{"version " + o.Version}, Action: "Delete version", Back: back,
+		Text: "If it is the current version, the one before it takes its place. This cannot be undone. You will lose:",
+	}
+	h, err := o.head(r)
+	if err == nil {
+		ask.TimeIntro, ask.Time = "It was written on", h.Modified
+		ask.Lost = []string{"this version (" + web.Size(h.Size) + ")"}
+	} else if web.Status(err) == http.StatusMethodNotAllowed {
+		ask.Lost = []string{"a delete marker, which has no data"}
+	}
+	return r.Confirm(ask)
+}
+
 func deleteVersion(r *web.Request, o object) error {
 	if o.Version == "" {
 		return web.Errorf(http.StatusBadRequest, "The address names no version.")
 	}
 	back := o.Current().URL("object")
 	if !r.Confirmed() {
-		lost := "version " + o.Version
-		if h, err := o.head(r); err == nil {
-			lost = "the version of " + h.Modified.Format(web.TimeLayout) + " (" + web.Size(h.Size) + ")"
-		} else if web.Status(err) == http.StatusMethodNotAllowed {
-			lost = "a delete marker, which has no data"
-		}
-		return r.Confirm(web.Confirmation{
-			Title: "Delete a version of " + o.Name() + "?", Lost: []string{lost}, Action: "Delete version", Back: back,
-			Text: "If it is the current version, the one before it takes its place. This cannot be undone. You will lose:",
-		})
+		return confirmVersionDeletion(r, o, back)
 	}
 	if err := o.delete(r); err != nil {
 		return err

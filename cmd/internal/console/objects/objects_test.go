@@ -284,6 +284,7 @@ func TestComplianceAsksFirstAndLocksTheVersionShown(t *testing.T) {
 	form := append(hiddenFields(f.root.Get(at("object", "key", "k"))), "mode", "COMPLIANCE", "until", "2099-01-01")
 	asked := f.root.Post(at("object-retention", "key", "k"), form...)
 	require.Contains(t, asked.Body, "not even root")
+	require.Contains(t, asked.Body, `ends on <time datetime="2099-01-01T23:59:59Z" data-local>`)
 	f.root.Do("PUT", at("upload", "key", "k", "replace", 1), "", strings.NewReader("newer"))
 	current := f.root.Post(at("object-retention", "key", "k"), hiddenFields(asked)...)
 	require.NotContains(t, current.Body, "Compliance until")

@@ -3,11 +3,15 @@ package web
 import (
 	"maps"
 	"net/http"
+	"time"
 )
 
 // Confirmation asks before an action.
 type Confirmation struct {
 	Title, Text string
+	// Time is optional. It ends a sentence above Text, which begins with TimeIntro. The browser shows it in its own zone.
+	Time      time.Time
+	TimeIntro string
 	// Lost lists what the action destroys.
 	Lost []string
 	// Effects lists its other consequences. Each is a whole sentence, so Text need not introduce them.

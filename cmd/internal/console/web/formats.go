@@ -54,15 +54,15 @@ func Visible(name string) string {
 	return b.String()
 }
 
-// TimeLayout is for a time in UTC within a text.
-const TimeLayout = "Jan 2, 2006, 15:04 UTC"
+// timeLayout is for a browser that runs no scripts.
+const timeLayout = "Jan 2, 2006, 15:04 UTC"
 
 // when returns an element that the frame's script converts to the browser's time zone.
 func when(t time.Time) template.HTML {
 	if t = t.UTC(); t.IsZero() {
 		return "–"
 	}
-	return template.HTML(fmt.Sprintf(`<time datetime="%s" data-local>%s</time>`, t.Format(time.RFC3339), t.Format(TimeLayout)))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" data-local>%s</time>`, t.Format(time.RFC3339), t.Format(timeLayout)))
 }
 
 func dict(pairs ...any) map[string]any {

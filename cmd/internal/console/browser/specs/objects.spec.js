@@ -151,6 +151,7 @@ test("a retention and a legal hold keep a version", async (t) => {
   const deleteVersion = async () => {
     await follow(button(page, "Delete version"));
     await page.getByText("cannot be undone").waitFor();
+    await page.getByText(/It was written on .*:\d\d\s[AP]M\./).waitFor();
     await follow(button(page, "Delete version"));
   };
   await button(page, "Edit retention").click();
