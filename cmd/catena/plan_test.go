@@ -231,8 +231,8 @@ func TestUpgradeWithoutANode(t *testing.T) {
 // Regression: the preview said "nothing to move" for a host with the last copies.
 func TestABlockedDrainSaysSo(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
-	require.Contains(t, succeed("plan drain --node h2"), "BLOCKED: 30 replicas", "beside other moves")
+	require.Contains(t, succeed("plan drain --node h2"), "BLOCKED: 30 copies", "beside other moves")
 	c.plan = adminapi.Plan{Stores: c.plan.Stores[1:2]}
-	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 replicas cannot move now")
+	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 copies cannot move now")
 	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"catena/chain"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -37,13 +38,13 @@ func (f Forecast) Summary() string {
 			text += ": " + EstimateText(p.Seconds, &adminapi.Copies{Rate: p.Rate, Basis: p.Basis})
 		}
 	case slices.ContainsFunc(p.Stores, func(s adminapi.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
-		text = "nothing to copy; surplus replicas are removed"
+		text = "nothing to copy; surplus copies are removed"
 	case blocked > 0:
 		text = "nothing can move now"
 	case f.Request.Action == "" && IsDegraded(f.Status):
-		text = "nothing moves now, although copies are missing; `catena status --verbose` says what the masters wait for"
+		text = "nothing moves now, although copies are missing; `catena status --verbose` says why"
 	case f.Request.Action == "" && f.Status.Below > f.Status.Confirming:
-		text += ", although chains are below the factor; `catena status --verbose` says what they wait for"
+		text += ", although there are too few copies; `catena status --verbose` says why"
 	}
 	if p.NewChains > 0 {
 		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
@@ -52,17 +53,17 @@ func (f Forecast) Summary() string {
 		text += "\n" + phrase.Printable(split, "")
 	}
 	if blocked > 0 {
-		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", phrase.CountOf(blocked, "replica"))
+		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", phrase.CountText(int64(blocked), "copy", "copies"))
 	}
 	for _, s := range f.Status.Stores {
 		if !f.empties(s) || s.Serves() || s.State == "replaced" || s.OnlyChains() == 0 {
 			continue
 		}
-		format := "\nBLOCKED: store %.8s is down, and may have the only copy of %s; this change cannot repair that, so bring it back"
+		format := "\nBLOCKED: disk %s is down, and may have the only copy of some files; this change cannot repair that, so bring it back"
 		if s.Stale {
-			format = "\nBLOCKED: store %.8s is kept while %s cannot serve; `catena status` names the stores with newer copies"
+			format = "\nBLOCKED: disk %s is kept while some files cannot be read; `catena status` names the disks with newer copies"
 		}
-		text += fmt.Sprintf(format, s.ID, phrase.CountOf(s.OnlyChains(), "chain"))
+		text += fmt.Sprintf(format, diskPlace(f.Status, s))
 	}
 	return text
 }
@@ -84,7 +85,7 @@ func (f Forecast) Notes() (text string) {
 		gained += max(s.BytesAfter-s.BytesNow, 0)
 	}
 	if len(f.Plan.Moves) > 0 && f.Plan.Bytes < gained-gained/10 {
-		text = "note: the stores already have some of the data that moves to them\n"
+		text = "note: the disks already have some of the data that moves to them\n"
 	}
 	for _, note := range f.Plan.Notes {
 		text += "note: " + phrase.Printable(note, "") + "\n"
@@ -95,27 +96,35 @@ func (f Forecast) Notes() (text string) {
 	return text
 }
 
-// AddedText describes a new store. before is the status without it.
-func AddedText(before adminapi.Status, r adminapi.AddStoreResponse) string {
-	text := fmt.Sprintf("Added %s on host %s as store %.8s.\n", r.Dir, r.Host, r.Store)
-	var old adminapi.Store
-	if i := slices.IndexFunc(before.Stores, func(s adminapi.Store) bool { return s.ID == r.Replaced.String() }); i >= 0 {
-		old = before.Stores[i]
+// storeWithID returns a store of the status. If that lacks it, the result has only the id.
+func storeWithID(st adminapi.Status, id chain.StoreID) adminapi.Store {
+	i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == id.String() })
+	if i < 0 {
+		return adminapi.Store{ID: id.String()}
 	}
+	return st.Stores[i]
+}
+
+// AddedText describes a new disk. before is the status without it.
+func AddedText(before adminapi.Status, r adminapi.AddStoreResponse) string {
+	text := fmt.Sprintf("Added disk %s on host %s.\n", r.Dir, r.Host)
+	old := storeWithID(before, r.Replaced)
+	replaces := "It replaces the old disk " + DiskName(old)
 	switch {
 	case old.OnlyChains() > 0:
-		text += fmt.Sprintf("It replaces store %.8s, which may have the only copy of some chains. These stay down.\n"+
-			"Keep the old disk: `catena status` says how to use it again.\n", r.Replaced)
+		text += replaces + ", which may have the only copy of some files. These stay unavailable.\n" +
+			"Keep the old disk: `catena status` says how to use it again.\n"
 	case old.NeededShards > 0:
-		text += fmt.Sprintf("It replaces store %.8s, which has shards of %s whose objects cannot be read until enough lost stores return.\n"+
-			"Keep the old disk: `catena status` says how to use it again.\n", r.Replaced, phrase.CountOf(old.NeededShards, "coding group"))
+		text += replaces + ", which has parts of erasure-coded files that cannot be read until enough lost disks return.\n" +
+			"Keep the old disk: `catena status` says how to use it again.\n"
 	case !r.Replaced.IsZero() && hasUnreleasedLoss(before.Forced):
-		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. That brings back none of the objects that `catena lost` lists.\n"+
-			"Keep the old disk: if it works again, `catena export` may find some of them.\n", r.Replaced)
+		text += replaces + ", and is filled from the others. That brings back none of the objects that `catena lost` lists.\n" +
+			"Keep the old disk: if it works again, `catena export` may find some of them.\n"
 	case !r.Replaced.IsZero():
-		text += fmt.Sprintf("It replaces store %.8s, and is filled from the others. Keep the old disk until the repair has ended.\n", r.Replaced)
+		text += replaces + ", and is filled from the others. Keep the old disk until the repair has ended.\n"
 	case !r.Removing.IsZero():
-		text += fmt.Sprintf("Store %.8s will be drained, removed and deleted. Leave its disk in place until then.\n", r.Removing)
+		text += fmt.Sprintf("The old disk %s will be drained and removed, and its files deleted. Leave it in place until then.\n",
+			DiskName(storeWithID(before, r.Removing)))
 	}
 	for _, note := range r.Notes {
 		text += note + "\n"

@@ -64,8 +64,8 @@ func TestALossLeadsTheStatusUntilItsRelease(t *testing.T) {
 
 func TestAddSaysWhatTheReplacedStoreHad(t *testing.T) {
 	st, added := codedStatus(3), adminapi.AddStoreResponse{Replaced: chain.StoreID{1}}
-	require.Contains(t, AddedText(st, added), "shards of 1 coding group")
-	require.NotContains(t, AddedText(st, added), "stay down")
+	require.Contains(t, AddedText(st, added), "parts of erasure-coded files")
+	require.NotContains(t, AddedText(st, added), "stay unavailable")
 	st.Stores[0].OnlyCopy, st.Stores[0].NeededShards = 0, 0
 	st.Forced = []adminapi.Forced{{Chain: 10, GivenUp: true, Kept: true}}
 	require.Contains(t, AddedText(st, added), "brings back none of the objects")

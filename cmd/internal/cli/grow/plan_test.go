@@ -85,11 +85,11 @@ func TestPlanBeginsWithTheOnlyCopiesOfALostStore(t *testing.T) {
 	v := planView{status: st, change: subject{stores: st.Stores}.change(st, adminapi.ActionCancel)}
 	require.NotContains(t, v.forecast().Summary(), "BLOCKED")
 	v.change = subject{stores: st.Stores}.change(st, adminapi.ActionRemove)
-	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is down, and may have the only copy of 12 chains")
+	require.Contains(t, v.forecast().Summary(), "BLOCKED: disk aaaa0000 is down, and may have the only copy of some files")
 	st.Stores[0].Stale = true
 	v.change = subject{stores: st.Stores}.change(st, adminapi.ActionRemove)
 	require.NotContains(t, v.forecast().Summary(), "bring it back", "a stale copy restarts no chain")
-	require.Contains(t, v.forecast().Summary(), "BLOCKED: store aaaa0000 is kept while 12 chains cannot serve")
+	require.Contains(t, v.forecast().Summary(), "BLOCKED: disk aaaa0000 is kept while some files cannot be read")
 }
 
 func TestAFinishedDrainNamesTheRemoval(t *testing.T) {

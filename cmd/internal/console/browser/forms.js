@@ -3,6 +3,9 @@
 /** @typedef {import("playwright-core").Page} Page */
 /** @typedef {Page | import("playwright-core").Locator} Scope */
 
+/** Matches the words of the protocol, which belong only in a page's details. */
+export const jargon = /chain|tablet|voter|chunk|factor|master|\b(node|store|replica)s?\b|dial tcp/i;
+
 /**
  * Clicks a button or a link, and waits until the page that it leads to has loaded.
  * @param {Scope} scope

@@ -147,3 +147,19 @@ func TestCopiesHavePagesInBothDirections(t *testing.T) {
 	}
 	require.NotContains(t, page.Body, "Previous page")
 }
+
+func TestADrainKeepsTheProtocolInItsDetails(t *testing.T) {
+	f := healthyCluster(4, 1)
+	n, s := &f.status.Nodes[0], &f.status.Stores[0]
+	n.Host, s.Host = "h1", "h1"
+	n.Intent, s.Intent, s.Replicas = "drain", "drain", 12
+	b := f.open(t, cluster.Pages{})
+	hidden := regexp.MustCompile(`(?s)<details.*?</details>|<code>.*?</code>|<.*?>`)
+	for _, page := range []string{"host?host=h1", "disk?store=" + s.ID} {
+		body := b.Get(page).Body
+		require.Contains(t, body, "It still has 12 replicas", page)
+		shown := hidden.ReplaceAllString(body, " ")
+		require.Contains(t, shown, "its drain has not ended", page)
+		require.NotRegexp(t, `(?i)\b(node|store|chain|replica|voter)s?\b`, shown, page)
+	}
+}

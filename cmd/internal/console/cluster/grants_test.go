@@ -58,7 +58,7 @@ func TestBadInputNamesItsCause(t *testing.T) {
 	require.NoError(t, err)
 	b, store := s.SignIn(t, consoletest.Root), st.Stores[0].ID
 	for want, got := range map[string]consoletest.Page{
-		"has no store":          b.Get("disk?store=1"),
+		"has no disk":           b.Get("disk?store=1"),
 		"has no host":           b.Get("host?host=elsewhere"),
 		"has no action":         b.Post("plan?action=revert"),
 		"not the id of a node":  b.Post("plan?action=drain&node=1"),

@@ -41,7 +41,7 @@ func findDisk(st adminapi.Status, id string) (disk, error) {
 	if i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == id }); i >= 0 {
 		return diskOf(st, st.Stores[i]), nil
 	}
-	return disk{}, web.Errorf(http.StatusNotFound, "The cluster has no store %.40q.", id)
+	return disk{}, web.Errorf(http.StatusNotFound, "The cluster has no disk %.40q.", id)
 }
 
 // host has no nodes if the server has no network.
@@ -111,15 +111,15 @@ func showHost(r request) error {
 		if h.Name != r.FormValue("host") {
 			continue
 		}
-		advice := map[string]string{}
+		advice, neededFor := map[string]string{}, map[string]string{}
 		for _, n := range h.Nodes {
 			if n.Drained {
-				advice[n.ID] = "is drained: " + status.SwitchOffAdvice(r.status, n)
+				advice[n.ID] = "this process is drained: " + status.SwitchOffAdvice(r.status, n)
 			} else if n.Intent != "" {
-				advice[n.ID] = status.NodeNeededFor(r.status, n)
+				neededFor[n.ID] = status.NodeNeededFor(r.status, n)
 			}
 		}
-		return r.render("host", fields{"Host": h, "Advice": advice, "Problems": r.findingsAbout(h.Name, h.Disks...)})
+		return r.render("host", fields{"Host": h, "Advice": advice, "NeededFor": neededFor, "Problems": r.findingsAbout(h.Name, h.Disks...)})
 	}
 	return web.Errorf(http.StatusNotFound, "The cluster has no host %.100q.", r.FormValue("host"))
 }
@@ -134,7 +134,8 @@ func showDisk(r request) error {
 	if d.Drained && !d.Removed {
 		data["Drain"] = "this disk " + status.DrainedText(r.status, d.Store)
 	} else if why := status.StoreNeededFor(r.status, d.Store); d.Intent != "" && why != "" {
-		data["Drain"] = "keep this disk in place: it " + why
+		data["Drain"] = "Keep this disk in place: its drain has not ended."
+		data["NeededFor"] = why
 	}
 	return r.render("disk", data)
 }

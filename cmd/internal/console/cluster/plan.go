@@ -15,12 +15,12 @@ import (
 type planAction struct{ Title, Text, Button, Done string }
 
 var planActions = map[string]planAction{
-	"": {Title: "Plan", Text: "What the masters will copy, if every copy succeeds."},
-	adminapi.ActionDrain: {"Drain", "Each replica is copied elsewhere before it is deleted here. Reads and writes continue, and you can cancel the drain.",
+	"": {Title: "Plan", Text: "What the cluster will copy, if every copy succeeds."},
+	adminapi.ActionDrain: {"Drain", "All data is copied elsewhere before it is deleted here. Reads and writes continue, and you can cancel the drain.",
 		"Start drain", "The drain has begun. Keep the hardware running until it is drained."},
 	adminapi.ActionRemove: {"Remove", "After a drain, it leaves the cluster for good, and its files are deleted. You can cancel that only until the drain ends.",
 		"Remove for good", "The removal has begun."},
-	adminapi.ActionCancel: {"Use again", "This ends the drain or removal, so that replicas return.", "Use again", "The drain is cancelled."},
+	adminapi.ActionCancel: {"Use again", "This ends the drain or removal, so that data returns.", "Use again", "The drain is cancelled."},
 	adminapi.ActionStop:   {"Stop moves", "Drains and rebalancing wait until you resume them. Repairs continue.", "Stop moves", "Moves are stopped."},
 	adminapi.ActionResume: {"Resume moves", "Drains and rebalancing continue.", "Resume moves", "Moves continue."},
 }
@@ -41,7 +41,9 @@ func proposalOf(r request) (proposal, error) {
 	}
 	p := proposal{planAction: action, Request: in, Back: "cluster"}
 	if i := slices.IndexFunc(r.status.Nodes, func(n adminapi.Node) bool { return n.ID == in.Node }); i >= 0 {
-		p.Subject, p.Back = "node "+status.NodeName(r.status.Nodes[i]), web.URL("host", "host", r.status.Nodes[i].Host)
+		n := r.status.Nodes[i]
+		p.Subject = "Catena on host " + n.Host + " (" + n.Address + ")" // A host can run several processes.
+		p.Back = web.URL("host", "host", n.Host)
 	}
 	if id := r.FormValue("store"); id != "" {
 		d, err := findDisk(r.status, id)

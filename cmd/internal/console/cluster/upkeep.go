@@ -106,7 +106,7 @@ func scrub(r request) error {
 	case err != nil:
 		return err
 	case len(out.Errors) > 0:
-		return r.render("result", fields{"Title": "Only some nodes got the request", "Lines": out.Errors})
+		return r.render("result", fields{"Title": "Only some hosts got the request", "Lines": out.Errors})
 	case in.Stop:
 		return r.Done("cluster", "The scrub is stopped.")
 	}

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { jargon } from "../forms.js";
 import { check, eventually, freeAddresses, open, server, startServer, tabTo } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
@@ -16,6 +17,16 @@ async function follow(page, ...names) {
 
 /** @param {Page} page @param {string} name */
 const press = (page, name) => page.getByRole("button", { name }).click();
+
+/**
+ * Fails if a page has the words of the protocol. A warning may have them, because the masters write those.
+ * @param {Page} page
+ */
+async function assertPlain(page) {
+  let text = await page.getByRole("main").innerText();
+  for (const warning of await page.locator("#plan .alert.warn").allInnerTexts()) text = text.replace(warning, "");
+  assert.doesNotMatch(text, jargon);
+}
 
 /** @param {import("../rig.js").Server} on @param {string} name @param {string} Action */
 async function userWith(on, name, Action) {
@@ -56,6 +67,7 @@ test("a disk fails while the page is open, and is replaced", async (t) => {
   await page.getByLabel("Directory").fill(join(on.dir, "new"));
   await press(page, "Replace disk");
   await sees(page, "Keep the old disk until the repair has ended");
+  await assertPlain(page);
   await follow(page, "Show progress");
   await sees(page, "new is being filled from the others");
   await page.getByRole("progressbar", { name: "Repair" }).waitFor();
@@ -80,6 +92,7 @@ async function drainAndMaintain(page, on, look) {
 
   await follow(page, on.dirs[2], "Drain…");
   await sees(page, "Nothing has changed yet");
+  await assertPlain(page);
   await look(page, "drain");
   assert.ok(!(await isDraining()));
   await press(page, "Start drain");
@@ -103,6 +116,7 @@ async function drainAndMaintain(page, on, look) {
   await page.getByLabel("Accept that requests fail").check();
   await press(page, "Begin maintenance");
   await sees(page, "Maintenance ends");
+  await assertPlain(page);
   await look(page, "host");
   await follow(page, "Maintenance…");
   await press(page, "End maintenance");
@@ -142,7 +156,8 @@ test("root and a user with the grant operate two hosts", async (t) => {
   await sees(user, "its files are deleted");
   await user.getByLabel("Directory").fill(join(other.dir, "new"));
   await press(user, "Replace disk");
-  await sees(user, "on host beta as store");
+  await sees(user, `The old disk ${other.dirs[0]} will be drained`);
+  await assertPlain(user);
 
   other.stop();
   await sees(page, "only 1 of 2 gateways: host beta");

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
+import { jargon } from "../forms.js";
 import { check, eventually, freeAddresses, open, startServer } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 
-const jargon = /chain|tablet|voter|chunk|factor|master|\bnode\b|\bstores?\b|dial tcp/i;
 const twoCopies = "All files can be read and written, and have two copies instead of three.";
 
 /** @param {Page} page @param {string} text */
