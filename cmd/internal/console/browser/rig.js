@@ -77,6 +77,19 @@ export async function check(page, name) {
 }
 
 /**
+ * Returns check for a test that runs as several users. The pages of the others are a part of root's, so they are checked
+ * only with SHOTS or LONG_TESTS. Their screenshots have the user in their names.
+ * @param {string} who
+ * @returns {typeof check}
+ */
+export function checkAs(who) {
+  if (who === "root") return check;
+  return async (page, name) => {
+    if (process.env.SHOTS || process.env.LONG_TESTS) await check(page, `${name}-as-${who}`);
+  };
+}
+
+/**
  * Presses Tab until an element has the focus.
  * @param {import("playwright-core").Locator} target
  */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { dialog, fill, press, region, see } from "../forms.js";
-import { check, open, server, startServer, tabTo } from "../rig.js";
+import { check, checkAs, open, server, startServer, tabTo } from "../rig.js";
 
 const markup = `<img src=x onerror="alert(1)">'`;
 const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -127,7 +127,7 @@ test("buckets: a user with all of S3 changes the owner's settings, but not the o
   const page = await open(t, "buckets", { as: await server.addUser("bucket-owner", "--policy", "AmazonS3FullAccess") });
   await fill(await dialog(page, "Create bucket"), { Name: "owned" });
   await press(page, "Create");
-  await configure(page, "owned", async () => {});
+  await configure(page, "owned", checkAs("owner"));
   await server.cli("quota", "set", "1GiB", "--bucket", "owned");
   await page.reload();
   await see(region(page, "Quota"), /of 1(\.0)? GiB/);

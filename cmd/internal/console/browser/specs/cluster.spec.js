@@ -3,7 +3,7 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { jargon } from "../forms.js";
-import { check, eventually, freeAddresses, open, server, startServer, tabTo } from "../rig.js";
+import { check, checkAs, eventually, freeAddresses, open, server, startServer, tabTo } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 
@@ -134,7 +134,7 @@ test("root and a user with the grant operate two hosts", async (t) => {
   const page = await open(t, "cluster", { on });
   await drainAndMaintain(page, on, check);
   const user = await open(t, "cluster", { on, as: await userWith(on, "operator", "catena:*") });
-  await drainAndMaintain(user, on, async () => {});
+  await drainAndMaintain(user, on, checkAs("operator"));
 
   await follow(page, "Live requests");
   await sees(page, "all 2 gateways");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dialog, fill, press, see } from "../forms.js";
-import { check, eventually, open, root, server } from "../rig.js";
+import { check, checkAs, eventually, open, root, server } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 
@@ -21,8 +21,7 @@ for (const who of ["root", "user"]) {
     Version: "2012-10-17", Statement: [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `arn:aws:s3:::${bucket}/web/*` }],
   }));
   const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
-  /** @type {typeof check} */
-  const look = async (page, name) => (as === root ? check(page, name) : undefined);
+  const look = checkAs(who);
 
   test(`${who} sorts, searches while typing, and sees what takes space`, async (t) => {
     await server.s3("POST", `${bucket}/left-behind.iso?uploads`);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { check, eventually, open, root, server, tabTo } from "../rig.js";
+import { check, checkAs, eventually, open, root, server, tabTo } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 
@@ -40,8 +40,7 @@ for (const who of ["root", "user"]) {
   }
   await server.s3("PUT", `${bucket}/media/sunset.svg`, picture, { "Content-Type": "image/svg+xml", "x-amz-tagging": "album=summer" });
   const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
-  /** The user's pages are a part of root's. @type {typeof check} */
-  const look = async (page, name) => (as === root ? check(page, name) : undefined);
+  const look = checkAs(who);
 
   test(`${who} browses, searches and adds a folder`, async (t) => {
     const page = await open(t, `objects?bucket=${bucket}`, { as });

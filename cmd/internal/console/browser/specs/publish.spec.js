@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { dialog, fill, press, region, see } from "../forms.js";
-import { check, freeAddresses, open, root, server, startServer } from "../rig.js";
+import { check, checkAs, freeAddresses, open, root, server, startServer } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 /** @typedef {import("../rig.js").Server} Server */
@@ -23,7 +23,7 @@ async function keyOf(on, who, bucket) {
 }
 
 for (const who of ["root", "owner"]) {
-  const look = who === "root" ? check : async () => {};
+  const look = checkAs(who);
 
   test(`publish: ${who} makes folders public, and private again`, async (t) => {
     const bucket = `a-kit-of-${who}`;

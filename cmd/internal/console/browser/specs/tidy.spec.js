@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fill, press, see } from "../forms.js";
-import { check, eventually, open, root, server } from "../rig.js";
+import { check, checkAs, eventually, open, root, server } from "../rig.js";
 
 for (const who of ["root", "user"]) {
   const bucket = `tidy-${who}`;
@@ -9,8 +9,7 @@ for (const who of ["root", "user"]) {
   for (const key of ["archive/2025/a.txt", "drafts/b.txt", "c.txt", "d.txt"]) await server.s3("PUT", `${bucket}/${key}`, key);
   const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
   const keys = async () => [...(await (await server.s3("GET", bucket)).text()).matchAll(/<Key>(.*?)</g)].map((m) => m[1]);
-  /** @type {typeof check} */
-  const look = async (page, name) => (as === root ? check(page, name) : undefined);
+  const look = checkAs(who);
 
   test(`${who} renames, moves, copies, and empties the bucket`, async (t) => {
     const page = await open(t, `object?bucket=${bucket}&key=c.txt`, { as });
