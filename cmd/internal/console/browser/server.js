@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -87,6 +87,19 @@ export async function startServer({ disks = 1, args = [], env = {}, address } = 
     async addUser(...words) {
       const [access, secret] = [...(await this.cli("user", "add", ...words)).matchAll(/ACCESS_KEY(?:_ID)?='?([^'\s]+)/g)].map((m) => m[1]);
       return { access, secret };
+    },
+
+    /**
+     * Adds a user who may take an action on every resource.
+     * @param {string} name
+     * @param {string} Action
+     * @returns {Promise<Key>}
+     */
+    async addUserWith(name, Action) {
+      const file = join(dir, `${name}.json`);
+      writeFileSync(file, JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", Action, Resource: "*" }] }));
+      await this.cli("policy", "add", name, file);
+      return this.addUser(name, "--policy", name);
     },
 
     /**

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { jargon } from "../forms.js";
@@ -26,14 +26,6 @@ async function assertPlain(page) {
   let text = await page.getByRole("main").innerText();
   for (const warning of await page.locator("#plan .alert.warn").allInnerTexts()) text = text.replace(warning, "");
   assert.doesNotMatch(text, jargon);
-}
-
-/** @param {import("../rig.js").Server} on @param {string} name @param {string} Action */
-async function userWith(on, name, Action) {
-  const file = join(on.dir, `${name}.json`);
-  writeFileSync(file, JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", Action, Resource: "*" }] }));
-  await on.cli("policy", "add", name, file);
-  return on.addUser(name, "--policy", name);
 }
 
 test("a disk fails while the page is open, and is replaced", async (t) => {
@@ -133,7 +125,7 @@ test("root and a user with the grant operate two hosts", async (t) => {
   t.after(other.stop);
   const page = await open(t, "cluster", { on });
   await drainAndMaintain(page, on, check);
-  const user = await open(t, "cluster", { on, as: await userWith(on, "operator", "catena:*") });
+  const user = await open(t, "cluster", { on, as: await on.addUserWith("operator", "catena:*") });
   await drainAndMaintain(user, on, checkAs("operator"));
 
   await follow(page, "Live requests");
@@ -198,7 +190,7 @@ test("scrub, copies and graphs work with the keyboard alone", async (t) => {
 
 test("the live view filters, explains denials, and ends with the key", async (t) => {
   await server.s3("PUT", "cluster-trace");
-  const key = await userWith(server, "cluster-tracer", "catena:TraceRequests");
+  const key = await server.addUserWith("cluster-tracer", "catena:TraceRequests");
   const page = await open(t, "trace?status=slow", { as: key });
   await sees(page, "a class such as 5xx");
   await page.getByLabel("Bucket").fill("cluster-trace");
@@ -222,11 +214,11 @@ test("the live view filters, explains denials, and ends with the key", async (t)
 });
 
 test("a wildcard shows nothing of the cluster, and a viewer changes nothing", async (t) => {
-  const page = await open(t, "cluster", { as: await userWith(server, "cluster-wildcard", "*") });
+  const page = await open(t, "cluster", { as: await server.addUserWith("cluster-wildcard", "*") });
   for (const address of ["cluster", "graphs", "trace", "copies", "scrub", "plan"]) assert.equal((await page.goto(address))?.status(), 403);
   assert.equal(await page.getByRole("link", { name: /Health|Graphs|Live requests/ }).count(), 0);
 
-  const viewer = await open(t, "report", { as: await userWith(server, "cluster-viewer", "catena:ViewCluster") });
+  const viewer = await open(t, "report", { as: await server.addUserWith("cluster-viewer", "catena:ViewCluster") });
   await check(viewer, "report");
   const { host, stores } = JSON.parse(await server.cli("status", "--json"));
   for (const address of ["cluster", "plan", `host?host=${host}`, `disk?store=${stores[0].id}`]) {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
 import { jargon } from "../forms.js";
-import { check, eventually, freeAddresses, open, startServer } from "../rig.js";
+import { check, checkAs, eventually, freeAddresses, open, startServer } from "../rig.js";
 
 /** @typedef {import("../rig.js").Page} Page */
 
@@ -20,7 +20,7 @@ async function assertNoNews(page) {
   assert.equal((await page.request.get("strip")).status(), 403);
 }
 
-test("a lost directory shows on every page of root, and on none of a user", async (t) => {
+test("a lost directory shows on every page of those who may see the cluster, and on none of a user", async (t) => {
   const on = await startServer({ disks: 3, args: ["--buckets", "photos"] });
   t.after(on.stop);
   await on.cli("status", "--wait", "1m");
@@ -31,6 +31,7 @@ test("a lost directory shows on every page of root, and on none of a user", asyn
   for (const text of [await page.locator(".disk").first().innerText(), await on.cli("status")]) {
     assert.ok(Math.abs(percentIn(text) - byDF) <= 1, `df has ${byDF}%: ${text}`);
   }
+  assert.match(await page.locator(".stat").first().innerText(), /^Room for about\s+[1-9][\d.]* [MGT]iB\s+of large objects, in 3 copies$/);
   await page.clock.install();
   const firstPoll = page.waitForResponse("**/strip");
   await page.goto("buckets");
@@ -52,6 +53,15 @@ test("a lost directory shows on every page of root, and on none of a user", asyn
     await page.getByRole("link", { name: "Health has a problem" }).waitFor();
   }
   await assertNoNews(user);
+  for (const { who, action, links } of [
+    { who: "operator", action: "catena:*", links: ["Replace disk…", "What to do"] },
+    { who: "viewer", action: "catena:ViewCluster", links: ["What to do"] },
+  ]) {
+    const other = await open(t, "buckets", { on, as: await on.addUserWith(who, action) });
+    await sees(other, news);
+    assert.deepEqual(await other.locator("#strip a").allInnerTexts(), links);
+    await checkAs(who)(other, "strip");
+  }
   await page.getByRole("link", { name: "Replace disk…" }).click();
   await page.getByRole("heading", { name: `Replace ${on.dirs[2]}` }).waitFor();
 

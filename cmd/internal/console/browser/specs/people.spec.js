@@ -160,11 +160,11 @@ test("people: a password works at a standby, which says what it is and offers no
   await check(page, "at-standby");
 });
 
-test("people: an outage names the way in, and the page returns afterwards", async (t) => {
+test("people: an outage names the way in to an operator, and Health returns afterwards", async (t) => {
   const [first, second] = await freeAddresses(2);
   const main = await startServer({ args: ["--host", "alpha", "--listen", first] });
   t.after(main.stop);
-  const as = await main.addUser("ann");
+  const as = await main.addUserWith("operator", "catena:*");
   const token = (await main.cli("token", "create")).trim();
   const on = await startServer({ args: ["--host", "beta", "--listen", second, "--join", `${token}@${first}`, "--access-grace", "5s"] });
   t.after(on.stop);
@@ -173,6 +173,7 @@ test("people: an outage names the way in, and the page returns afterwards", asyn
   assert.ok(main.pid);
   process.kill(main.pid, "SIGSTOP");
   await eventually("the grace ends", async () => (await page.reload())?.status() === 503);
+  assert.equal((await page.goto("cluster"))?.status(), 503);
   await see(page, /root's key.*catena status/);
   await check(page, "users-unreadable");
 
@@ -184,5 +185,5 @@ test("people: an outage names the way in, and the page returns afterwards", asyn
   await admin.getByRole("heading", { name: /Host alpha is down/ }).waitFor();
   await check(admin, "root-in-outage");
   process.kill(main.pid, "SIGCONT");
-  await page.getByRole("heading", { name: "Check access" }).waitFor();
+  await page.locator("#verdict").waitFor();
 });
