@@ -59,6 +59,11 @@ async function configure(page, bucket, look) {
   await press(page, "Publish bucket");
   assert.deepEqual([await anonymously("logo.png"), await anonymously()], [200, 403]);
 
+  await fill(await dialog(region(page, "New objects"), "Change"), { "SSE-S3": true });
+  await press(page, "Save");
+  const written = await server.s3("PUT", `${bucket}/secret.txt`, "text");
+  assert.equal(written.headers.get("x-amz-server-side-encryption"), "AES256");
+
   await press(page, "Turn on");
   await fill(await dialog(region(page, "Object lock"), "Change"), { Compliance: true, "Retention period": "30" });
   await press(page, "Continue");

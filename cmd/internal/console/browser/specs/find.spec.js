@@ -26,6 +26,14 @@ for (const who of ["root", "user"]) {
   test(`${who} sorts, searches while typing, and sees what takes space`, async (t) => {
     await server.s3("POST", `${bucket}/left-behind.iso?uploads`);
     const page = await open(t, `objects?bucket=${bucket}`, { as });
+    for (const [column, ...files] of [
+      ["Modified", "backup.tar", "April-Invoice.pdf"], ["Modified", "April-Invoice.pdf", "backup.tar"], ["Name", "April-Invoice.pdf", "backup.tar"],
+    ]) {
+      await press(page, column);
+      await seeNames(page, "logs", "web", ...files);
+    }
+    await press(page, "Name");
+    await seeNames(page, "web", "logs", "backup.tar", "April-Invoice.pdf");
     await press(page, "Size");
     await seeNames(page, "logs", "web", "backup.tar", "April-Invoice.pdf");
     await page.getByRole("button", { name: "Show size" }).first().click();
@@ -42,6 +50,8 @@ for (const who of ["root", "user"]) {
     await press(page, "Abort left-behind.iso");
     await press(page, "Abort");
     await see(page, "0 uploads");
+    await press(page, "Browse objects");
+    await seeNames(page, "logs/old/invoice.txt", "April-Invoice.pdf");
   });
 
   test(`${who} keeps the page, the search and a range of rows`, async (t) => {

@@ -5,10 +5,11 @@ import { check, checkAs, eventually, open, root, server } from "../rig.js";
 
 for (const who of ["root", "user"]) {
   const bucket = `tidy-${who}`;
-  await server.s3("PUT", bucket);
+  const other = `${bucket}-other`;
+  for (const name of [bucket, other]) await server.s3("PUT", name);
   for (const key of ["archive/2025/a.txt", "drafts/b.txt", "c.txt", "d.txt"]) await server.s3("PUT", `${bucket}/${key}`, key);
-  const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
-  const keys = async () => [...(await (await server.s3("GET", bucket)).text()).matchAll(/<Key>(.*?)</g)].map((m) => m[1]);
+  const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket, "--bucket", other);
+  const keys = async (name = bucket) => [...(await (await server.s3("GET", name)).text()).matchAll(/<Key>(.*?)</g)].map((m) => m[1]);
   const look = checkAs(who);
 
   test(`${who} renames, moves, copies, and empties the bucket`, async (t) => {
@@ -37,11 +38,30 @@ for (const who of ["root", "user"]) {
     await see(page, "Copied 1 object.");
     assert.deepEqual(await keys(), ["archive/2025/a.txt", "archive/drafts/b.txt", "archive/e.txt", "d.txt", "new/d.txt"]);
 
-    await page.goto(`empty?bucket=${bucket}`);
+    await press(page, "Settings");
+    await press(page, "Empty bucket");
     await see(page, "5 objects");
     await fill(page, { Type: bucket });
     await press(page, "Empty bucket");
     assert.deepEqual(await keys(), []);
+  });
+
+  test(`${who} continues an interrupted move to another bucket`, async (t) => {
+    // The first attempt has moved a, has copied b but not deleted it, and has not reached c.
+    for (const key of ["a", "b", "c"]) await server.s3("PUT", `${bucket}/trip/${key}`, key);
+    for (const key of ["a", "b"]) await server.s3("PUT", `${other}/trip/${key}`, "", { "x-amz-copy-source": `${bucket}/trip/${key}` });
+    await server.s3("DELETE", `${bucket}/trip/a`);
+
+    const page = await open(t, `objects?bucket=${bucket}`, { as });
+    await fill(page, { "Select trip": true });
+    await press(page, "Move");
+    await fill(page, { "To bucket": other });
+    await press(page, "Move");
+    await see(page, "this continues it");
+    await press(page, "Move");
+    await see(page, "Moved 2 objects.");
+    assert.deepEqual(await keys(other), ["trip/a", "trip/b", "trip/c"]);
+    assert.deepEqual(await keys(`${bucket}?prefix=trip/`), []);
   });
 }
 
