@@ -181,7 +181,7 @@ test("people: an outage names the way in to an operator, and Health returns afte
   await signIn(admin, root.access, "a wrong guess");
   await see(admin, "secret key is wrong");
   await signIn(admin, root.access, root.secret);
-  await press(menu(admin), "Health");
+  await menu(admin).getByRole("link", { name: /^Health/ }).click(); // The operator's polls may already have marked it.
   await admin.getByRole("heading", { name: /Host alpha is down/ }).waitFor();
   await check(admin, "root-in-outage");
   process.kill(main.pid, "SIGCONT");
