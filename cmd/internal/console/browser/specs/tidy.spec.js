@@ -79,32 +79,38 @@ test("a bucket with only deleted objects says so, and emptying it names what is 
   await check(page, "empty-locked");
 });
 
-test("a move of 5 GiB shows its progress, and is stopped and continued", { skip: !process.env.LONG_TESTS }, async (t) => {
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {string} who
+ */
+async function stopAndContinue(t, who) {
   /** @param {Response} response @param {string} element */
   const values = async (response, element) => [...(await response.text()).matchAll(new RegExp(`<${element}>(.*?)<`, "g"))].map((m) => m[1]);
-  await server.s3("PUT", "tidy-long");
-  await server.s3("PUT", "tidy-long/old/part", new Uint8Array(65 << 20));
-  const [id] = await values(await server.s3("POST", "tidy-long/old/disk.img?uploads"), "UploadId");
-  const upload = `tidy-long/old/disk.img?uploadId=${id}`;
+  const bucket = `tidy-long-${who}`;
+  await server.s3("PUT", bucket);
+  const as = who === "root" ? root : await server.addUser(bucket, "--policy", "readwrite", "--bucket", bucket);
+  await server.s3("PUT", `${bucket}/old/part`, new Uint8Array(65 << 20));
+  const [id] = await values(await server.s3("POST", `${bucket}/old/disk.img?uploads`), "UploadId");
+  const upload = `${bucket}/old/disk.img?uploadId=${id}`;
   let parts = "";
   for (let n = 1; n <= 80; n++) {
-    const [etag] = await values(await server.s3("PUT", `${upload}&partNumber=${n}`, "", { "x-amz-copy-source": "tidy-long/old/part" }), "ETag");
+    const [etag] = await values(await server.s3("PUT", `${upload}&partNumber=${n}`, "", { "x-amz-copy-source": `${bucket}/old/part` }), "ETag");
     parts += `<Part><PartNumber>${n}</PartNumber><ETag>${etag}</ETag></Part>`;
   }
   await server.s3("POST", upload, `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`);
 
-  const page = await open(t, "objects?bucket=tidy-long");
+  const page = await open(t, `objects?bucket=${bucket}`, { as });
   const rename = async () => {
     await fill(page, { "Select old": true });
     await press(page, "Rename");
     await fill(page, { Name: "new" });
     await press(page, "Rename");
   };
-  const keys = async (query = "") => values(await server.s3("GET", `tidy-long${query}`), "Key");
+  const keys = async (query = "") => values(await server.s3("GET", `${bucket}${query}`), "Key");
   await page.route("**/progress.js", (route) => route.abort(), { times: 1 }); // the page then waits after the first round
   await rename();
   await see(page, /old\/disk.img: .* of 5/);
-  await check(page, "move-progress");
+  await checkAs(who)(page, "move-progress");
   // Playwright waits for a pending navigation before it clicks, so the page itself presses Stop during the second round.
   await page.evaluate(`document.forms.progress.submit(); setTimeout(() => document.querySelector("#progress a").click(), 1000)`);
   await page.waitForEvent("load");
@@ -112,8 +118,12 @@ test("a move of 5 GiB shows its progress, and is stopped and continued", { skip:
   await eventually("no part is left", async () => (await keys("?uploads")).length === 0);
   await rename();
   await see(page, "this continues it");
-  await check(page, "move-continue");
+  await checkAs(who)(page, "move-continue");
   await press(page, "Rename");
   await page.getByText("Renamed 1 object.").waitFor({ timeout: 300_000 });
   assert.deepEqual(await keys(), ["new/disk.img", "new/part"]);
-});
+}
+
+for (const who of ["root", "user"]) {
+  test(`${who} sees the progress of a move of 5 GiB, stops it and continues it`, { skip: !process.env.LONG_TESTS }, (t) => stopAndContinue(t, who));
+}
