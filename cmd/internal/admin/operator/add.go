@@ -59,7 +59,7 @@ func (o *Operator) AddStore(ctx context.Context, in adminapi.AddStoreRequest) (a
 	}
 	out := reply.AddStoreResponse
 	if !srv.awaitStore(ctx, out.Store) {
-		out.Notes = append(out.Notes, "The masters have not recorded the store yet. They use it once they have a leader; see `catena status`.")
+		out.Notes = append(out.Notes, "The masters have not recorded the disk yet. They use it once they have a leader; see `catena status`.")
 	}
 	if !in.Replaces.IsZero() && out.Replaced.IsZero() {
 		srv.removeOld(ctx, in.Replaces, &out)
@@ -109,7 +109,7 @@ func (srv *Server) awaitStore(ctx context.Context, id chain.StoreID) bool {
 func (srv *Server) removeOld(ctx context.Context, id chain.StoreID, out *adminapi.AddStoreResponse) {
 	_, err := srv.Operator.Propose(ctx, state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{id}, Intent: chain.IntentRemove}}, false)
 	if err != nil {
-		out.Notes = append(out.Notes, fmt.Sprintf("The old store stays in use: %s. To finish, run `catena store remove %.8s`.", phrase.FirstLine(operatorError(err)), id))
+		out.Notes = append(out.Notes, fmt.Sprintf("The old disk stays in use: %s. To finish, run `catena store remove %.8s`.", phrase.FirstLine(operatorError(err)), id))
 		return
 	}
 	out.Removing = id

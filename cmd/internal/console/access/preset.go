@@ -26,7 +26,7 @@ func describePreset(r *web.Request, document string) string {
 }
 
 func typedBuckets(r *web.Request) []string {
-	return strings.Fields(strings.ReplaceAll(r.FormValue("buckets"), ",", " "))
+	return r.Words("buckets")
 }
 
 // presetOf returns the preset and the buckets in a form, if it has any.

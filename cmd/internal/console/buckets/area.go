@@ -10,6 +10,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/console/web"
+	eventrules "catena/cmd/internal/events/rules"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/website"
@@ -83,7 +84,7 @@ func Area(cfg Config) web.Area {
 		Routes: append(routes, web.Route{Pattern: "GET /connect", Nav: "connect", Handle: connect}),
 		Funcs: template.FuncMap{
 			"join": strings.Join, "ruleID": ruleID, "ruleScope": ruleScope, "ruleEffects": ruleEffects, "routeText": routeText,
-			"eventWords": bucketspec.EventWords, "targetName": targetName,
+			"eventWords": bucketspec.EventWords, "targetName": eventrules.TargetName,
 		},
 		Nav: []web.Link{
 			{Group: "Storage", Label: "Buckets", Page: "buckets", Icon: "bucket"},

@@ -58,9 +58,8 @@ func saveCORS(b bucket) error {
 	if err := cmp.Or(old.Err, err); err != nil {
 		return err
 	}
-	words := func(field string) []string { return strings.Fields(strings.ReplaceAll(b.FormValue(field), ",", " ")) }
 	rule.ID, rule.Methods = b.text("id", rule.ID), b.PostForm["method"]
-	rule.Origins, rule.Headers, rule.Expose = words("origins"), words("headers"), words("expose")
+	rule.Origins, rule.Headers, rule.Expose = b.Words("origins"), b.Words("headers"), b.Words("expose")
 	if rule.MaxAge, err = b.number("max-age", "Cache time", 0); err != nil {
 		return err
 	}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
-	"strings"
 
 	"catena/cmd/internal/console/web"
+	eventrules "catena/cmd/internal/events/rules"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/s3api/bucketsetting"
@@ -26,18 +26,6 @@ func (b bucket) writeEventRules(rules []s3xml.NotificationRule, message string) 
 		return err
 	}
 	return b.done(message)
-}
-
-// targetName returns the name of the target in an ARN, which is its sixth part at Amazon and its fifth at MinIO.
-func targetName(arn string) string {
-	parts := strings.Split(arn, ":")
-	switch {
-	case len(parts) != 6:
-		return arn
-	case parts[1] == "minio":
-		return parts[4]
-	}
-	return parts[5]
 }
 
 // choice is a target or an event in the form.
@@ -116,7 +104,7 @@ func deleteEventRule(b bucket) error {
 	}
 	if rule := old.Value.Rules[i]; !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Delete this rule?", Text: "Events that wait are still delivered. From now on, " + targetName(rule.ARN) + " will not get:",
+			Title: "Delete this rule?", Text: "Events that wait are still delivered. From now on, " + eventrules.TargetName(rule.ARN) + " will not get:",
 			Lost: []string{"The events of this rule: " + bucketspec.EventWords(rule.Events)}, Action: "Delete rule", Back: b.settingsURL(),
 		})
 	}

@@ -87,7 +87,7 @@ func showTargetForm(r request) error {
 func addTarget(r request) error {
 	in := adminapi.AddTargetRequest{SkipTest: r.FormValue("skip-test") != "", TargetSpec: adminapi.TargetSpec{
 		Name: strings.TrimSpace(r.FormValue("target")), Kind: r.FormValue("kind"), Form: r.FormValue("form"),
-		Accounts: strings.Fields(strings.ReplaceAll(r.FormValue("account"), ",", " ")), Options: map[string]string{},
+		Accounts: r.Words("account"), Options: map[string]string{},
 	}}
 	for field := range r.PostForm {
 		if name, ok := strings.CutPrefix(field, "option-"); ok {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/console/web"
 )
 
@@ -145,10 +146,8 @@ func (m *move) moveAlone(r *web.Request, key string) error {
 		if web.Code(err) != "SlowDown" || time.Now().After(deadline) {
 			return err
 		}
-		select {
-		case <-time.After(quotaPause):
-		case <-r.Context().Done():
-			return r.Context().Err()
+		if err := retry.Sleep(r.Context(), quotaPause); err != nil {
+			return err
 		}
 	}
 }

@@ -105,3 +105,8 @@ func scheme(isTLS bool) string {
 	}
 	return "http://"
 }
+
+// Words returns the list in a field, which people separate by commas or spaces.
+func (r *Request) Words(field string) []string {
+	return strings.Fields(strings.ReplaceAll(r.FormValue(field), ",", " "))
+}
