@@ -175,7 +175,9 @@ func (c *copier) handle(ctx context.Context, feed *tablet.Feed, changes []tablet
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	err := c.copyKey(ctx, feed.ID(), c.taskOf(changes))
+	t := c.taskOf(changes)
+	c.guard(&t, feed.ID(), changes)
+	err := c.copyKey(ctx, feed.ID(), t)
 	if err == nil {
 		err = c.ctx.Err() // newer rules may want more
 	}

@@ -193,6 +193,10 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 	if r.Target.IsCatena && slices.ContainsFunc(r.Rules, func(r rule.Rule) bool { return r.StorageClass != "" }) {
 		notes = append(notes, "A Catena stores the copies in the default class of its bucket.")
 	}
+	if !r.Target.IsCatena && !r.Target.Features.HasVersions {
+		notes = append(notes, "If this site is ever started from a snapshot, its older objects replace the newer copies for good. "+
+			"To prevent that, enable versioning at the target, or pass --older-state to that start.")
+	}
 	if len(r.Rules) > 0 && !r.Rules.HasDeletes() {
 		notes = append(notes, "What is deleted here for good stays at the target.")
 	}
@@ -299,8 +303,8 @@ func (s *Service) SetPaused(ctx context.Context, bucket, name string, isPaused b
 
 func heldReason(r *rule.Replication) string {
 	names := r.Bucket + " --to " + r.Target.URL()
-	return "this cluster has been recovered, so the target may have objects that were lost here. Fetch them with `catena replicate copy-back " + names +
-		"`, and then go on with `catena replicate resume " + names + " --overwrite`"
+	return "this cluster has been recovered or started from an older state, so the target may have objects that were lost here. " +
+		"Fetch them with `catena replicate copy-back " + names + "`, and then go on with `catena replicate resume " + names + " --overwrite`"
 }
 
 // Hold pauses all replications as after a recovery. It is for a caller that has found this cluster in an older state.

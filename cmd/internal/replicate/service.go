@@ -59,7 +59,8 @@ type Config struct {
 type Service struct {
 	cfg Config
 	// self tells this gateway from others in the shared progress.
-	self string
+	self    string
+	started time.Time
 	// ctx ends with Run. workers has all goroutines that use it.
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -119,7 +120,7 @@ func New(cfg Config) (*Service, error) {
 	cfg.CheckEvery = cmp.Or(cfg.CheckEvery, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Service{
-		cfg: cfg, self: rand.Text()[:8],
+		cfg: cfg, self: rand.Text()[:8], started: time.Now(),
 		links: map[linkID]*link{}, limiters: map[string]*remote.Limiter{}, jobs: map[string]*job{},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())

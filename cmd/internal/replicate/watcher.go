@@ -308,12 +308,14 @@ func (s *Service) activeSenders(p *progress) map[string]time.Time {
 	return active
 }
 
-// observe lets the copier skip its questions for the keys that were marked for an empty target.
+// observe lets the copier skip its questions for the keys that were marked for an empty target. It trusts no comparison from
+// before this process, which may have started from a snapshot.
 func (c *copier) observe(p *progress) {
+	wasEmpty := func(of *pass) bool { return of != nil && of.WasEmpty && of.Started.After(c.service.started) }
 	switch {
-	case p.Pass != nil && p.Pass.WasEmpty:
+	case wasEmpty(p.Pass):
 		c.emptyUntil.Store(math.MaxInt64)
-	case p.Pass == nil && p.Last != nil && p.Last.WasEmpty:
+	case p.Pass == nil && wasEmpty(p.Last):
 		c.emptyUntil.Store(p.Last.Finished.UnixMilli())
 	default:
 		c.emptyUntil.Store(0)

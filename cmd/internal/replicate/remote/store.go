@@ -68,6 +68,8 @@ type Task struct {
 	IsNew bool
 	// IsInherited is set if another process may have begun the task. Its request may still be on its way.
 	IsInherited bool
+	// CheckLoss is called before a Catena loses its null version to an older one or to a removal. An error ends the task. It may be nil.
+	CheckLoss func(ctx context.Context, there plan.Version) error
 }
 
 // Work is what Sync has done. It is also valid with an error.
