@@ -50,14 +50,18 @@ type finding struct {
 // isLoss reports whether the key differs, and no change row accounts for that.
 func (f finding) isLoss() bool { return f.difference != "" && f.state == keySettled }
 
+// inspector is like remote.Store.Inspect.
+type inspector func(ctx context.Context, key string, versions []plan.Version) (difference string, err error)
+
 // examine compares a key as it is now. A write makes the sides differ for a moment, so a difference must be seen twice without a row.
-func (c *copier) examine(ctx context.Context, feed tablet.FeedID, key string) (f finding, err error) {
+func (c *copier) examine(ctx context.Context, feed tablet.FeedID, key string, inspect inspector) (f finding, err error) {
 	for range 2 {
 		versions, err := c.versions(ctx, key)
 		if err != nil {
 			return f, err
 		}
-		if f.difference, err = c.store.Inspect(ctx, key, versions); err == nil && f.difference == "" {
+		f.difference, err = inspect(ctx, key, versions)
+		if err == nil && f.difference == "" {
 			return f, nil
 		}
 		state, reason, stateErr := c.service.stateOf(ctx, feed, key)
@@ -256,8 +260,8 @@ func (w *window) scan(ctx context.Context) (isLast bool, err error) {
 func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 	w.pass.Keys++
 	if w.prunes() {
-		if t := w.surplusOf(pair); len(t.Removed) > 0 {
-			w.surplus = append(w.surplus, t)
+		if ids := w.surplusOf(pair); len(ids) > 0 {
+			w.surplus = append(w.surplus, remote.Task{Key: pair.Key, Removed: ids})
 		}
 	}
 	if len(pair.Source) == 0 {
@@ -279,18 +283,18 @@ func (w *window) add(pair plan.Pair, scrutiny remote.Scrutiny) {
 
 // prunes reports whether the versions that only the target has count as deleted.
 func (w *window) prunes() bool {
-	return w.Prune && w.Target.IsCatena && w.from.Gap != ""
+	return w.Prune && w.from.Gap != ""
 }
 
-// surplusOf returns the versions to prune. The target may have the last copy of one from before a recovery, so that stays.
-func (w *window) surplusOf(pair plan.Pair) remote.Task {
-	t := remote.Task{Key: pair.Key}
-	for _, v := range plan.NewHistory(pair).Unlisted() {
-		if v.Modified.After(w.Released) {
-			t.Removed = append(t.Removed, v.ID)
-		}
+// surplusOf returns the ids that only the target has. Those of another store mean nothing.
+func (c *copier) surplusOf(pair plan.Pair) (ids []string) {
+	if !c.Target.IsCatena {
+		return nil
 	}
-	return t
+	for _, v := range plan.NewHistory(pair).Unlisted() {
+		ids = append(ids, v.ID)
+	}
+	return ids
 }
 
 func (w *window) examineAll(ctx context.Context) error {
@@ -298,7 +302,7 @@ func (w *window) examineAll(ctx context.Context) error {
 	g.SetLimit(parallelChecks)
 	for _, key := range w.suspects {
 		g.Go(func() error {
-			f, err := w.examine(ctx, w.feed, key)
+			f, err := w.examine(ctx, w.feed, key, w.store.Inspect)
 			if err != nil && !w.concernsKey(ctx, err) {
 				return err
 			}

@@ -289,7 +289,7 @@ func TestAPurgeReachesAStoreWithIDsOfItsOwn(t *testing.T) {
 	require.Empty(t, w.to().keys())
 }
 
-func TestNoGapPrunesWhatARecoveryMayHaveLost(t *testing.T) {
+func TestEachGapPrunesEvenAfterARecovery(t *testing.T) {
 	w := newWorld(t, catena)
 	r := w.replication(rule.Rule{Deletes: true})
 	r.Prune = true
@@ -312,7 +312,7 @@ func TestNoGapPrunesWhatARecoveryMayHaveLost(t *testing.T) {
 	w.awaitComplete()
 	deleteUnrecorded("deleted")
 	w.awaitComplete()
-	require.Equal(t, []string{"lost"}, w.to().keys())
+	require.Empty(t, w.to().keys())
 }
 
 func TestALateMarkerIsPurgedAgain(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/replicate/local"
@@ -54,16 +55,10 @@ func (v *verification) requestRepair(ctx context.Context) error {
 }
 
 func (v *verification) verifyKey(ctx context.Context, pair plan.Pair) error {
-	if len(pair.Source) == 0 {
-		v.note(func(s *adminapi.ReplicationJob) { s.OnlyThere++ })
-		return nil
-	}
-	var f finding
-	if v.store.Screen(pair, remote.Scrutiny{IsDeep: true}) {
-		var err error
-		if f, err = v.examine(ctx, v.feed, pair.Key); err != nil {
-			return err
-		}
+	hasSurplus := len(pair.Source) == 0 || len(v.surplusOf(pair)) > 0
+	f, err := v.examinePair(ctx, pair, hasSurplus)
+	if err != nil {
+		return err
 	}
 	switch {
 	case f.isLoss():
@@ -71,16 +66,54 @@ func (v *verification) verifyKey(ctx context.Context, pair plan.Pair) error {
 		return v.noteLoss()
 	case f.state == keyFailed:
 		v.list(&v.state.Failed, pair.Key, f.difference)
+		return nil
 	case f.state == keyPending:
 		v.note(func(s *adminapi.ReplicationJob) { s.Pending++ })
+		return nil
 	case v.request.Data:
-		return v.verifyData(ctx, pair)
+		isEqual, err := v.verifyData(ctx, pair)
+		if !isEqual {
+			return err
+		}
+	}
+	if hasSurplus && !v.Prune {
+		v.note(func(s *adminapi.ReplicationJob) { s.OnlyThere++ })
 	}
 	return nil
 }
 
+// examinePair examines a key whose listings may differ. Versions that only the target has are a difference if they are to be pruned.
+func (v *verification) examinePair(ctx context.Context, pair plan.Pair, hasSurplus bool) (finding, error) {
+	if v.store.Screen(pair, remote.Scrutiny{IsDeep: true}) {
+		return v.examine(ctx, v.feed, pair.Key, v.store.Inspect)
+	}
+	if hasSurplus && v.Prune {
+		return v.examine(ctx, v.feed, pair.Key, v.inspectSurplus)
+	}
+	return finding{}, nil
+}
+
+// inspectSurplus is an inspector for the versions that only the target has.
+func (v *verification) inspectSurplus(ctx context.Context, key string, versions []plan.Version) (string, error) {
+	pair := plan.Pair{Key: key, Source: versions}
+	for there, err := range v.store.List(ctx, key, "") {
+		if err != nil {
+			return "", err
+		}
+		if there.Key != key {
+			break
+		}
+		pair.Here = append(pair.Here, there)
+	}
+	ids := v.surplusOf(pair)
+	if len(ids) == 0 {
+		return "", nil
+	}
+	return "only the target has " + phrase.CountText(int64(len(ids)), "version", "versions") + " of it", nil
+}
+
 // verifyData compares the bytes of a key's copies, and replaces those that differ. No listing would show them to a comparison.
-func (v *verification) verifyData(ctx context.Context, pair plan.Pair) error {
+func (v *verification) verifyData(ctx context.Context, pair plan.Pair) (isEqual bool, _ error) {
 	repair, reason := remote.Task{Key: pair.Key}, ""
 	for _, version := range v.store.Copies(pair.Source) {
 		difference, err := v.compareBytes(ctx, version)
@@ -90,23 +123,23 @@ func (v *verification) verifyData(ctx context.Context, pair plan.Pair) error {
 		isUnchanged, checkErr := v.isUnchanged(ctx, version)
 		switch {
 		case checkErr != nil:
-			return checkErr
+			return false, checkErr
 		case !isUnchanged:
 			v.note(func(s *adminapi.ReplicationJob) { s.Pending++ })
-			return nil
+			return false, nil
 		case err != nil:
-			return err
+			return false, err
 		}
 		repair.Damaged, reason = append(repair.Damaged, version.ID), difference
 	}
 	if reason == "" {
-		return nil
+		return true, nil
 	}
 	if err := v.sync(ctx, repair); err != nil {
 		reason += ", and it could not be copied again: " + scrub(err, v.secret())
 	}
 	v.list(&v.state.Found, pair.Key, reason)
-	return nil
+	return false, nil
 }
 
 // isUnchanged reports whether a version still is one to copy, and its key has no change row.

@@ -207,7 +207,7 @@ func (w *watcher) noteLosses(ctx context.Context, b *cluster.FeedBacklog, p prog
 	wantsComparison, isLost := false, false
 	w.with(func() { wantsComparison, w.wantsComparison = w.wantsComparison, false })
 	if p.Gap == "" && p.Last != nil && p.Last.Sample != "" {
-		f, err := w.examine(ctx, b.ID(), p.Last.Sample)
+		f, err := w.examine(ctx, b.ID(), p.Last.Sample, w.store.Inspect)
 		isLost = err == nil && f.isLoss() // the comparison deals with a key that cannot be checked
 	}
 	if wantsComparison {

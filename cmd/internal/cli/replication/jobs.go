@@ -87,7 +87,7 @@ func summarizeVerification(in *adminapi.ReplicationJobRequest, job *adminapi.Rep
 		text += " and " + phrase.FormatSize(job.Bytes)
 	}
 	equal := job.Keys - job.Found - job.Failed - job.Pending - job.OnlyThere
-	text += fmt.Sprintf(" with %s: %d equal, %d different, %d failed, %d pending, %d only at the target.",
+	text += fmt.Sprintf(" with %s: %d equal, %d different, %d failed, %d pending, %d with versions only at the target.",
 		job.Target, equal, job.Found, job.Failed, job.Pending, job.OnlyThere)
 	switch {
 	case job.Found > 0:

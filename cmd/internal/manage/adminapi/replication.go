@@ -209,6 +209,6 @@ type ReplicationJob struct {
 	Found     int64                `json:"found"`              // the keys that differ, or that are copied back
 	Pending   int64                `json:"pending"`            // for `verify`, the keys that differ because their change still waits
 	Failed    int64                `json:"failed"`             // the keys that could not be checked or copied
-	OnlyThere int64                `json:"only_at_target"`     // for `verify`, the keys that only the target has
+	OnlyThere int64                `json:"only_at_target"`     // for `verify`, the keys with versions that only the target has. At a standby they count as `found`
 	Findings  []ReplicationFinding `json:"findings,omitempty"` // a ReplicationFinding for the first 1,000 keys of `found` and `failed`, once it has ended
 }

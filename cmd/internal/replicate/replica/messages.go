@@ -84,6 +84,8 @@ type Call struct {
 	// Digest is that of the source's whole catalog. OpApply fails with ErrBehind unless the standby has the same.
 	Digest   string   `json:"digest,omitempty"`
 	Progress Progress `json:"progress,omitzero"`
+	// Released is when the source last ended a hold after a recovery. OpOpen and OpApply have it, because removals follow them.
+	Released time.Time `json:"released_at,omitzero"`
 }
 
 // Reply has the results of all operations.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"catena/cmd/internal/migrate/protocol"
 	"catena/cmd/internal/migrate/target"
@@ -16,13 +17,14 @@ import (
 // Dial implements remote.Dial.
 func Dial(a remote.Access) remote.Peer {
 	t := &a.Replication.Target
-	return &peer{client: NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport), bucket: t.Bucket}
+	return &peer{client: NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport), bucket: t.Bucket, released: a.Replication.Released}
 }
 
 // peer is a replica. Its errors are those of classify.
 type peer struct {
-	client *Client
-	bucket string
+	client   *Client
+	bucket   string
+	released time.Time
 	// run is nil before Prepare has succeeded.
 	run atomic.Pointer[target.Run]
 }
@@ -57,7 +59,7 @@ func (p *peer) Prepare(ctx context.Context, source objects.Bucket, isDryRun bool
 	if isDryRun {
 		return nil, classify(p.client.Check(ctx, b))
 	}
-	run, err := p.client.Open(ctx, b)
+	run, err := p.client.open(ctx, Call{Bucket: b, Released: p.released})
 	if err != nil {
 		return nil, classify(err)
 	}

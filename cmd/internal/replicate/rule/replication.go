@@ -46,7 +46,7 @@ type Replication struct {
 	Revision uint64 `json:"revision"`
 	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
 	History string `json:"history,omitempty"`
-	// Released is when the last hold after a recovery ended. An older version is never pruned, because it may have been lost here.
+	// Released is when the last hold after a recovery ended. The operator has then agreed to replace what was lost here.
 	Released time.Time `json:"released_at,omitzero"`
 }
 

@@ -49,6 +49,16 @@ func (c *copies) isHeld() bool {
 	return slices.ContainsFunc(c.reports, func(r adminapi.ReplicationStatus) bool { return r.State == adminapi.ReplicationHeld })
 }
 
+// released returns when the last hold of a replication to a standby has ended, or zero.
+func (c *copies) released() (last time.Time) {
+	for _, r := range c.all {
+		if r.Site != "" && r.Released.After(last) {
+			last = r.Released
+		}
+	}
+	return last
+}
+
 // sumUp sets the figures of a status. Its times are no later than limit.
 func (c *copies) sumUp(status *adminapi.SourceStatus, limit time.Time) {
 	if len(c.reports) != len(c.records) {

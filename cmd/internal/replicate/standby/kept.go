@@ -82,7 +82,7 @@ func describeKept(bucket string, it *cluster.Row) adminapi.KeptVersion {
 
 // walkKept lists, restores or discards a page.
 func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records map[string]tablet.Record, page *adminapi.KeptPage) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	atRisk, err := s.readPeriods(ctx)
 	if err != nil {
 		return err
 	}
@@ -99,13 +99,13 @@ func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records 
 			page.Next = adminapi.KeptCursor{Bucket: name}
 			return nil
 		}
-		if err := s.walkRows(ctx, in, q, name, after, page); err != nil || page.Next.Bucket != "" {
+		if err := s.walkRows(ctx, atRisk, q, name, after, page); err != nil || page.Next.Bucket != "" {
 			return err
 		}
 		if m.State != tablet.ReplicaDeleted || q.Action == adminapi.RestoreKept {
 			continue
 		}
-		if err := s.visitDeleted(ctx, in, q, name, m, page); err != nil {
+		if err := s.visitDeleted(ctx, atRisk, q, name, m, page); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records 
 }
 
 // walkRows sets page.Next if the bucket may have more rows.
-func (s *Service) walkRows(ctx context.Context, in *inbound, q adminapi.KeptRequest, bucket string, after adminapi.KeptCursor, page *adminapi.KeptPage) error {
+func (s *Service) walkRows(ctx context.Context, atRisk periods, q adminapi.KeptRequest, bucket string, after adminapi.KeptCursor, page *adminapi.KeptPage) error {
 	var rows []cluster.Row
 	id, _ := tablet.ParseKeptID(after.ID) // it is zero at the start
 	seen := 0
@@ -121,7 +121,7 @@ func (s *Service) walkRows(ctx context.Context, in *inbound, q adminapi.KeptRequ
 		if err != nil {
 			return err
 		}
-		in.markOnlyCopy(&it.Row)
+		atRisk.markOnlyCopy(&it.Row)
 		if !q.OnlyCopies || it.Row.Trace.IsOnlyCopy {
 			rows = append(rows, it)
 		}
@@ -172,8 +172,8 @@ func (s *Service) discard(ctx context.Context, bucket string, rows []cluster.Row
 }
 
 // visitDeleted lists or discards a deleted bucket.
-func (s *Service) visitDeleted(ctx context.Context, in *inbound, q adminapi.KeptRequest, name string, m tablet.Migration, page *adminapi.KeptPage) error {
-	contents, err := s.countDeleted(ctx, in, name, m)
+func (s *Service) visitDeleted(ctx context.Context, atRisk periods, q adminapi.KeptRequest, name string, m tablet.Migration, page *adminapi.KeptPage) error {
+	contents, err := s.countDeleted(ctx, atRisk, name, m)
 	if err != nil || q.OnlyCopies && contents.OnlyCopies == 0 {
 		return err
 	}

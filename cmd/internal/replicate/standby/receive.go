@@ -291,6 +291,9 @@ func (c *call) apply(ctx context.Context) error {
 		return err
 	}
 	c.opened = opened
+	if err := c.noteRelease(ctx, c.Released); err != nil {
+		return err
+	}
 	a := &applier{Service: c.Service, in: c.in}
 	if err := a.apply(ctx, items); err != nil {
 		return err
@@ -329,6 +332,9 @@ func (c *call) progress(ctx context.Context) error {
 	}
 	trimExceptions(next.Except)
 	if err := c.addClaim(ctx, next); err != nil {
+		return err
+	}
+	if err := c.endRelease(ctx, next.copiedUpTo()); err != nil {
 		return err
 	}
 	return c.checkPairing(ctx)

@@ -120,6 +120,8 @@ const (
 	sentRecord      record[adminapi.SourceStatus] = "sent"
 	confirmedRecord record[confirmed]             = "confirmed"
 	tallyRecord     record[adminapi.KeptTally]    = "tally"
+	// releasesRecord outlasts pairings, like the only copies that follow from it.
+	releasesRecord record[[]period] = "releases"
 	// exposedRecord has the access keys of all admin credentials that this site has sent to a standby.
 	exposedRecord record[[]string] = "exposed"
 	// roomRecord is never read. Writing it shows that the store is not full.

@@ -128,6 +128,9 @@ func (c *call) open(ctx context.Context) error {
 	case v != tablet.Unversioned && rec.Versioning == tablet.Unversioned, lock.Enabled && !rec.Lock.Enabled:
 		return errBehind("The standby has not learned of the bucket's versioning or object lock yet.")
 	}
+	if err := c.noteRelease(ctx, c.Released); err != nil {
+		return err
+	}
 	c.reply.Run = rec.Migration.Run
 	return c.checkPairing(ctx) // a promotion may have missed a bucket that was being created
 }

@@ -34,7 +34,7 @@ func (s *Service) restoreOnlyCopies(ctx context.Context, q adminapi.KeptRequest,
 
 // restoreDeleted brings back each deleted bucket that has only copies, if its name is free.
 func (s *Service) restoreDeleted(ctx context.Context, records map[string]tablet.Record, page *adminapi.KeptPage) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	atRisk, err := s.readPeriods(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *Service) restoreDeleted(ctx context.Context, records map[string]tablet.
 			continue
 		}
 		var tally adminapi.KeptTally
-		err := s.countBucket(ctx, in, name, records[name].Migration, &tally)
+		err := s.countBucket(ctx, atRisk, name, records[name].Migration, &tally)
 		if err == nil && tally.OnlyCopies > 0 {
 			err = s.restoreBucket(ctx, name, page)
 		}

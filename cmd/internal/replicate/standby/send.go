@@ -196,7 +196,7 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`. " +
 			"The standby then hides the buckets and removes the users that only it has, so promote it instead if you need those")
 	default:
-		err = x.sendCatalog(ctx, out, c.records, &found) // first, so that the standby has a bucket before its versions come
+		err = x.sendCatalog(ctx, out, &c, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)
 	}
 	err = errors.Join(err, x.followBuckets(ctx, out, c.all, c.records, &found))
@@ -272,9 +272,9 @@ func (x *sender) putReplication(ctx context.Context, r rule.Replication, all []r
 }
 
 // sendCatalog sends the items that the standby lacks, and has it put them into effect.
-func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[string]tablet.Record, found *problems) error {
+func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, found *problems) error {
 	admin := x.cfg.Admin()
-	c, err := x.readCatalog(ctx, out, admin, records, found)
+	c, err := x.readCatalog(ctx, out, admin, of.records, found)
 	if err != nil {
 		return err
 	}
@@ -306,7 +306,8 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, records map[str
 	if err := x.sendItems(ctx, c); err != nil {
 		return err
 	}
-	if reply, err = x.client.Call(ctx, replica.OpApply, replica.Call{Digest: total}); err != nil {
+	reply, err = x.client.Call(ctx, replica.OpApply, replica.Call{Digest: total, Released: of.released()})
+	if err != nil {
 		return err
 	}
 	var refused problems

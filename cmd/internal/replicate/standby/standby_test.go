@@ -107,14 +107,15 @@ func TestDeletionsWithoutARecordReachTheStandby(t *testing.T) {
 	require.Equal(t, []string{"stays"}, b.keys("data"))
 }
 
-func TestARecoveryRemovesNothingAtTheStandby(t *testing.T) {
+func TestARecoveryDestroysNothingAtTheStandby(t *testing.T) {
 	a, b := newPair(t, "lost", "stays")
 	a.recoveries.Add(1)
 	a.remove("data", "lost")
 	require.NoError(t, a.cfg.Backend.ChangeSubscribers(t.Context(), "data", func([]tablet.Subscriber) ([]tablet.Subscriber, error) { return nil, nil }))
 	require.NoError(t, a.cfg.Engine.Release(t.Context(), "data", ""))
 	b.awaitCopy(a)
-	require.Equal(t, []string{"lost", "stays"}, b.keys("data"))
+	require.Equal(t, []string{"stays"}, b.keys("data"))
+	require.Equal(t, []string{"data/lost"}, b.onlyCopies())
 }
 
 func TestASourceCannotClaimToBeAFormerStandby(t *testing.T) {

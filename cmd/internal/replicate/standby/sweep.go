@@ -84,11 +84,15 @@ func (s *Service) sweepBucket(ctx context.Context, in *inbound, name string, m t
 			return err
 		}
 	}
-	left, err := s.dropExpired(ctx, in, name, tally)
+	atRisk, err := s.readPeriods(ctx)
+	if err != nil {
+		return err
+	}
+	left, err := s.dropExpired(ctx, atRisk, name, tally)
 	if err != nil || m.State != tablet.ReplicaDeleted {
 		return err
 	}
-	contents, err := s.countDeleted(ctx, in, name, m)
+	contents, err := s.countDeleted(ctx, atRisk, name, m)
 	if err != nil {
 		return err
 	}
@@ -107,6 +111,10 @@ func (s *Service) recount(ctx context.Context) error {
 	if err != nil || in == nil {
 		return err
 	}
+	atRisk, err := s.readPeriods(ctx)
+	if err != nil {
+		return err
+	}
 	records, err := s.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
 		return err
@@ -116,7 +124,7 @@ func (s *Service) recount(ctx context.Context) error {
 		if !rec.Migration.IsReplication {
 			continue
 		}
-		err := s.countBucket(ctx, in, name, rec.Migration, &tally)
+		err := s.countBucket(ctx, atRisk, name, rec.Migration, &tally)
 		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 			return fmt.Errorf("bucket %s: %w", name, err)
 		}
@@ -124,12 +132,12 @@ func (s *Service) recount(ctx context.Context) error {
 	return tallyRecord.write(ctx, s.own, &tally)
 }
 
-func (s *Service) countBucket(ctx context.Context, in *inbound, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
+func (s *Service) countBucket(ctx context.Context, atRisk periods, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
 	for it, err := range s.cfg.Backend.KeptRows(ctx, name, "", tablet.KeptID{}) {
 		if err != nil {
 			return err
 		}
-		in.markOnlyCopy(&it.Row)
+		atRisk.markOnlyCopy(&it.Row)
 		if t := it.Row.Trace; !t.IsNote {
 			count(tally, &it.Row, t.IsOnlyCopy)
 		}
@@ -137,7 +145,7 @@ func (s *Service) countBucket(ctx context.Context, in *inbound, name string, m t
 	if m.State != tablet.ReplicaDeleted {
 		return nil
 	}
-	contents, err := s.countDeleted(ctx, in, name, m)
+	contents, err := s.countDeleted(ctx, atRisk, name, m)
 	addDeleted(tally, contents)
 	return err
 }
@@ -156,14 +164,14 @@ func count(tally *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {
 }
 
 // dropExpired returns the number of kept rows whose time is not over. The head decides with its own clocks.
-func (s *Service) dropExpired(ctx context.Context, in *inbound, bucket string, tally *adminapi.KeptTally) (left int, err error) {
+func (s *Service) dropExpired(ctx context.Context, atRisk periods, bucket string, tally *adminapi.KeptTally) (left int, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for it, err := range s.cfg.Backend.KeptRows(ctx, bucket, "", tablet.KeptID{}) {
 		if err != nil {
 			return left, errors.Join(g.Wait(), err)
 		}
-		in.markOnlyCopy(&it.Row)
+		atRisk.markOnlyCopy(&it.Row)
 		if t := it.Row.Trace; t.IsOnlyCopy || t.Expires > now().UnixMilli() {
 			left++
 			if !t.IsNote {
@@ -183,12 +191,12 @@ func (s *Service) dropExpired(ctx context.Context, in *inbound, bucket string, t
 }
 
 // countDeleted counts the versions of a deleted bucket.
-func (s *Service) countDeleted(ctx context.Context, in *inbound, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
+func (s *Service) countDeleted(ctx context.Context, atRisk periods, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
 	for it, err := range s.cfg.Backend.VersionRows(ctx, name) {
 		if err != nil {
 			return tally, err
 		}
-		count(&tally, &it.Row, !it.Row.Trace.IsCopy && it.Row.Modified > m.Shared || in.isStranded(&it.Row, m.Finished))
+		count(&tally, &it.Row, !it.Row.Trace.IsCopy && it.Row.Modified > m.Shared || atRisk.isStranded(&it.Row, m.Finished))
 	}
 	return tally, nil
 }

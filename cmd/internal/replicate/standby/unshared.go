@@ -72,19 +72,6 @@ func (s *Service) hasSentAllBefore(ctx context.Context, r *rule.Replication, t t
 	return true, nil
 }
 
-// isStranded reports whether a copy that was visible until a tablet time has come from an earlier source, and may be unknown to a
-// later one. Tablets take each copy for shared. in may be nil.
-func (in *inbound) isStranded(o *tablet.Object, until int64) bool {
-	return in != nil && o.Trace.IsCopy && !o.Trace.IsNote && slices.ContainsFunc(in.Unshared, func(t time.Time) bool {
-		return o.Trace.Arrived <= t.UnixMilli() && t.UnixMilli() <= until+tablet.ClockTolerance
-	})
-}
-
-// markOnlyCopy completes the trace of a kept row. in may be nil.
-func (in *inbound) markOnlyCopy(o *tablet.Object) {
-	o.Trace.IsOnlyCopy = o.Trace.IsOnlyCopy || in.isStranded(o, o.Trace.Until)
-}
-
 // maxNamed bounds the identities that a pairing lists.
 const maxNamed = 100
 

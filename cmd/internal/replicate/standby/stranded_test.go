@@ -1,0 +1,77 @@
+package standby
+
+import (
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/require"
+
+	"catena/chain/tablet"
+	"catena/s3api/objects"
+)
+
+func TestAReleasedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
+	a, b := newPair(t, "kept", "lost", "replaced")
+	ctx, engine := t.Context(), a.cfg.Engine
+	a.fill("history")
+	require.NoError(t, a.s3.EnableVersioning(ctx, "history"))
+	a.put("history", "key")
+	a.put("history", "key")
+	a.fill("gone", "key")
+	b.awaitCopy(a)
+
+	// The source loses a key, a version and a bucket, and no row records that.
+	require.NoError(t, engine.Hold(ctx))
+	a.remove("data", "lost")
+	a.put("data", "replaced")
+	page, err := a.cfg.Backend.ListVersions(ctx, objects.ListVersions{Bucket: "history", Max: 1})
+	require.NoError(t, err)
+	require.NoError(t, a.s3.RemoveObject(ctx, "history", "key", minio.RemoveObjectOptions{VersionID: page.Versions[0].VersionID}))
+	a.remove("gone", "key")
+	for _, bucket := range []string{"data", "history", "gone"} {
+		require.NoError(t, a.cfg.Backend.ChangeSubscribers(ctx, bucket, func([]tablet.Subscriber) ([]tablet.Subscriber, error) { return nil, nil }))
+	}
+	require.NoError(t, a.s3.RemoveBucket(ctx, "gone"))
+
+	for _, bucket := range []string{"data", "history", "gone"} {
+		require.NoError(t, engine.Release(ctx, bucket, ""))
+	}
+	b.awaitCopy(a)
+	require.Equal(t, []string{"kept", "replaced"}, b.keys("data"))
+	require.Equal(t, []string{"key"}, b.keys("history"))
+	require.ElementsMatch(t, []string{"data/lost", "data/replaced", "history/key", "gone"}, b.onlyCopies())
+
+	releases, err := releasesRecord.read(ctx, b.own)
+	require.NoError(t, err)
+	require.NotZero(t, lastRelease(releases).Until, "later deletions must expire")
+}
+
+func TestAPeriodCoversOnlyWhatTheSourceMayHaveLost(t *testing.T) {
+	const hour = int64(time.Hour / time.Millisecond)
+	ended := period{From: millis(10 * hour), Arrived: millis(10 * hour), Until: millis(12 * hour)}
+	open := period{From: ended.From, Arrived: ended.Arrived}
+	tests := []struct {
+		name                    string
+		period                  period
+		arrived, hidden, locked int64
+		want                    bool
+	}{
+		{name: "hidden before", period: ended, arrived: 1, hidden: 9},
+		{name: "hidden within", period: ended, arrived: 1, hidden: 11, want: true},
+		{name: "written within", period: ended, arrived: 11, hidden: 11},
+		{name: "hidden after", period: ended, arrived: 1, hidden: 13},
+		{name: "no end yet", period: open, arrived: 1, hidden: 13, want: true},
+		{name: "locked within", period: ended, arrived: 1, hidden: 20, locked: 15, want: true},
+		{name: "unlocked before", period: ended, arrived: 1, hidden: 20, locked: 5},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			o := &tablet.Object{Trace: tablet.Trace{Arrived: test.arrived * hour}}
+			if test.locked != 0 {
+				o.Meta.Lock.Retention = tablet.Retention{Mode: tablet.Compliance, Until: test.locked * hour}
+			}
+			require.Equal(t, test.want, test.period.covers(o, test.hidden*hour))
+		})
+	}
+}
