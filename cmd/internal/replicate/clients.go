@@ -31,7 +31,8 @@ func (s *Service) CheckSource(bucket objects.Bucket) error {
 	return nil
 }
 
-// WriteRules is like SetRules for one of Targets. It also stores how the rules were written, which may be nil.
+// WriteRules replaces the rules of one of Targets. Changes are not recorded while no rule is enabled.
+// It also stores how the rules were written, which may be nil.
 func (s *Service) WriteRules(ctx context.Context, of rule.Replication, rules rule.Rules, written *rule.Written) error {
 	if err := rules.Check(); err != nil {
 		return refusal(err)

@@ -425,7 +425,7 @@ func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 		var puts atomic.Int64
 		w.add()
 		w.refuseIf(http.StatusServiceUnavailable, "SlowDown", func(r *http.Request) bool { return isPut(r) && puts.Add(1) > 100 })
-		require.NoError(t, w.SetRules(t.Context(), bucket, "", rule.Rules{{}}))
+		w.writeRules(rule.Rules{{}})
 		s := w.await(func(s status) bool { return s.Pending >= 4000 })
 		require.LessOrEqual(t, s.Pending, int64(6000), "the comparison waits for the backlog")
 		w.from.do("DELETE k00000", "")

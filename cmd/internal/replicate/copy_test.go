@@ -144,7 +144,7 @@ func TestFiltersSelectWhatIsCopied(t *testing.T) {
 		w.awaitComplete()
 		require.Equal(t, []string{"a/new", "a/old", "b/old"}, w.to().keys())
 
-		require.NoError(t, w.SetRules(t.Context(), bucket, "", rule.Rules{{}}))
+		w.writeRules(rule.Rules{{}})
 		require.Zero(t, w.status().CompleteUpTo, "the new rule covers more")
 		w.requireEqual()
 	})

@@ -405,6 +405,15 @@ func (w *world) count(prefix string) (n int) {
 
 type status = adminapi.ReplicationStatus
 
+// writeRules replaces the rules of the bucket's only replication.
+func (w *world) writeRules(rules rule.Rules) {
+	w.t.Helper()
+	all, err := w.List(w.t.Context(), bucket)
+	require.NoError(w.t, err)
+	require.Len(w.t, all, 1)
+	require.NoError(w.t, w.WriteRules(w.t.Context(), all[0], rules, nil))
+}
+
 func (w *world) status() status {
 	w.t.Helper()
 	all, err := w.Reports(w.t.Context(), bucket)

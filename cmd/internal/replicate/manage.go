@@ -263,18 +263,6 @@ func (s *Service) change(ctx context.Context, r *record, change func(*rule.Repli
 	return s.apply(ctx, &r.Replication)
 }
 
-// SetRules replaces the rules of a replication. Changes are not recorded while no rule is enabled.
-func (s *Service) SetRules(ctx context.Context, bucket, name string, rules rule.Rules) error {
-	if err := rules.Check(); err != nil {
-		return refusal(err)
-	}
-	r, err := s.find(ctx, bucket, name)
-	if err != nil {
-		return err
-	}
-	return s.change(ctx, &r, func(r *rule.Replication) error { return replaceRules(r, rules) })
-}
-
 func replaceRules(r *rule.Replication, rules rule.Rules) error {
 	if r.Site != "" {
 		return errOfSite(r)
