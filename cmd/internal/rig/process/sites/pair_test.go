@@ -86,7 +86,7 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	_, err = b.reader(a.admin()).CallIAM(t.Context(), "CreateUser", "UserName", "intruder")
 	require.ErrorContains(t, err, ": 409 ") // the error has only the status
 	b.requireNoOperator("replicate promote", a.admin(), pairing)
-	b.requireNoOperator("replicate kept discard --accept-data-loss", a.admin(), pairing)
+	b.requireNoOperator("replicate kept discard --i-accept-data-loss", a.admin(), pairing)
 	migration := &target.Client{Endpoint: b.Endpoint(), AccessKey: a.AccessKey, SecretKey: a.SecretKey, Transport: &http.Transport{DisableKeepAlives: true}}
 	require.Equal(t, "AccessDenied", target.CodeOf(migration.Check(t.Context(), "new", "x")))
 
@@ -112,7 +112,7 @@ func TestAStandbyFollowsAndIsPromoted(t *testing.T) {
 	b.run("replicate promote")
 
 	// The source's root now writes, and is still no operator.
-	b.requireNoOperator("replicate kept discard --accept-data-loss", a.admin(), pairing)
+	b.requireNoOperator("replicate kept discard --i-accept-data-loss", a.admin(), pairing)
 	require.Equal(t, "AccessDenied", target.CodeOf(migration.Check(t.Context(), "new", "x")))
 	_, err = b.reader(pairing).CallIAM(t.Context(), "CreateAccessKey")
 	require.ErrorContains(t, err, ": 403 ")
