@@ -56,18 +56,14 @@ func moment() string {
 	return time.Now().UTC().Format(time.RFC3339Nano)
 }
 
-// expire has a lifecycle rule remove all versions with a prefix, and waits for that. The site needs a short day.
-func expire(a *site, bucket, prefix string) {
+// indexPrefix begins the keys of restic's index.
+const indexPrefix = "index/"
+
+// awaitExpiredIndex waits until the lifecycle rule of ruin has removed restic's index. The site needs a short day.
+func awaitExpiredIndex(a *site) {
 	c := a.client(a.admin())
-	hasPrefix := func(v minio.ObjectInfo) bool { return strings.HasPrefix(v.Key, prefix) && !v.IsDeleteMarker }
-	require.True(a.t, slices.ContainsFunc(c.versions(bucket), hasPrefix))
-	rule := lifecycle.Rule{
-		ID: "all", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: prefix},
-		Expiration: lifecycle.Expiration{Days: 1}, NoncurrentVersionExpiration: lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 1},
-	}
-	require.NoError(a.t, c.SetBucketLifecycle(a.t.Context(), bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}}))
 	a.await("the versions and their markers expire", func(context.Context) error {
-		left := slices.DeleteFunc(c.versions(bucket), func(v minio.ObjectInfo) bool { return !strings.HasPrefix(v.Key, prefix) })
+		left := slices.DeleteFunc(c.versions("backups"), func(v minio.ObjectInfo) bool { return !strings.HasPrefix(v.Key, indexPrefix) })
 		return expect(len(left) == 0, left)
 	})
 }
@@ -78,7 +74,7 @@ func ruin(a *site) {
 	c.tag("history", "small", "bad")
 	for i, v := range c.versions("backups") {
 		switch {
-		case strings.HasPrefix(v.Key, "index/"):
+		case strings.HasPrefix(v.Key, indexPrefix):
 		case i%2 == 0:
 			c.put("backups", v.Key, "overwritten")
 		default:
@@ -86,7 +82,11 @@ func ruin(a *site) {
 		}
 	}
 	require.NoError(a.t, c.EnableVersioning(ctx, "backups"))
-	expire(a, "backups", "index/")
+	rule := lifecycle.Rule{
+		ID: "index", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: indexPrefix},
+		Expiration: lifecycle.Expiration{Days: 1}, NoncurrentVersionExpiration: lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 1},
+	}
+	require.NoError(a.t, c.SetBucketLifecycle(ctx, "backups", &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}}))
 	for _, v := range c.versions("plain") {
 		c.remove("plain", v.Key, "")
 	}
@@ -133,8 +133,10 @@ func TestAPromotionReturnsToTheMomentBeforeABreakIn(t *testing.T) {
 	restic(a, backup, "backup", filepath.Join(root, "chain"))
 	b.awaitCopy()
 	good, before := atA.describe(), moment()
+	require.True(t, slices.ContainsFunc(atA.versions("backups"), func(v minio.ObjectInfo) bool { return strings.HasPrefix(v.Key, indexPrefix) }))
 
 	ruin(a)
+	awaitExpiredIndex(a)
 	intruder := a.newKeys("user add intruder --policy readwrite --bucket *")
 	b.awaitCopy()
 	ruined, tooLate := atA.describe(), moment()
