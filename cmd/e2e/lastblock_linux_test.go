@@ -136,7 +136,8 @@ func TestTheSystemTabletIsOnFiveDisks(t *testing.T) {
 		for _, s := range st.Stores {
 			replicas += s.Replicas
 		}
-		return st.Below == 0 && st.Above == 0 && replicas == 3*(st.Chains-1)+5
+		const positions = 8 * 5 // the default code has eight groups of 3+2, and each position is a chain with one replica
+		return st.Below == 0 && st.Above == 0 && replicas == 3*(st.Chains-positions-1)+5+positions
 	})
 	console{t, srv}.run("plan wait")
 	srv.Kill()
