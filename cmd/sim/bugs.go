@@ -99,12 +99,17 @@ func (h *hunt) report(bug string) error {
 func (h *hunt) search(bug string) (seed uint64, verdict string, err error) {
 	first, n := max(h.o.seed, 1), cmp.Or(h.o.seeds, bugSeeds)
 	for seed := first; seed < first+n; seed++ {
-		if trace, err := h.run(scenarios[bug], bug, seed); err != nil {
-			if h.o.trace {
-				fmt.Fprintln(h.out, trace)
-			}
-			return seed, err.Error(), nil
+		trace, err := h.run(scenarios[bug], bug, seed)
+		if err == nil {
+			continue
 		}
+		if h.o.trace {
+			fmt.Fprintln(h.out, trace)
+		}
+		if errors.Is(err, errNoVerdict) {
+			return 0, "", fmt.Errorf("seed %d: %w", seed, err)
+		}
+		return seed, err.Error(), nil
 	}
 	return 0, "", fmt.Errorf("not caught by seeds %d to %d", first, first+n-1)
 }

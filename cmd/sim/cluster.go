@@ -28,6 +28,9 @@ type trials struct {
 // verdictLine matches what a failed trial has reported.
 var verdictLine = regexp.MustCompile(`(?m)(?:verdict: |^panic: |^fatal error: ).*`)
 
+// errNoVerdict means that a test has not run to a result, for example because its process was killed. That proves nothing.
+var errNoVerdict = errors.New("no verdict")
+
 // run is a simulation. The trace is always complete.
 func (t trials) run(seed uint64, _ int) (summary, trace string, err error) {
 	cmd := t.command("^TestTrial$", seed)
@@ -46,11 +49,15 @@ var failedAssertion = regexp.MustCompile(`(?s)\tError: (.*?)\tTest: `)
 // runScenario runs another test of the simulated cluster in place of a trial.
 func (t trials) runScenario(test string, seed uint64) (trace string, err error) {
 	out, err := t.command(test, seed).CombinedOutput()
-	trace = string(out)
-	if m := failedAssertion.FindStringSubmatch(trace); m != nil {
-		err = fmt.Errorf("%.300s", strings.Join(strings.Fields(m[1]), " "))
+	return string(out), scenarioError(string(out), err)
+}
+
+// scenarioError returns the verdict of a scenario, given its output and how its process ended.
+func scenarioError(out string, exit error) error {
+	if m := failedAssertion.FindStringSubmatch(out); m != nil {
+		return fmt.Errorf("%.300s", strings.Join(strings.Fields(m[1]), " "))
 	}
-	return trace, err
+	return exitError(out, exit)
 }
 
 func (t trials) command(test string, seed uint64) *exec.Cmd {
@@ -61,13 +68,22 @@ func (t trials) command(test string, seed uint64) *exec.Cmd {
 
 // trialError returns the verdict of a trial, given its output and how its process ended.
 func trialError(out string, exit error) error {
-	switch line := verdictLine.FindString(out); {
-	case exit != nil && line != "":
-		return errors.New(strings.TrimPrefix(line, "verdict: "))
-	case exit == nil && !strings.Contains(out, "--- PASS: TestTrial/"):
-		return errors.New("no trial has run")
+	if exit == nil && !strings.Contains(out, "--- PASS: TestTrial/") {
+		return fmt.Errorf("%w: no trial has run", errNoVerdict)
 	}
-	return exit
+	return exitError(out, exit)
+}
+
+// exitError returns the reason that a test has printed for its failure, or else errNoVerdict. It is nil if exit is.
+func exitError(out string, exit error) error {
+	if exit == nil {
+		return nil
+	}
+	line := verdictLine.FindString(out)
+	if line == "" {
+		return fmt.Errorf("%w: %w", errNoVerdict, exit)
+	}
+	return errors.New(strings.TrimPrefix(line, "verdict: "))
 }
 
 // inTempDir calls f with the module's root and a directory for a test binary.

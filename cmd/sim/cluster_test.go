@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -26,8 +27,18 @@ func TestSeededBugsAreListed(t *testing.T) {
 func TestVerdictOfATrial(t *testing.T) {
 	exit := errors.New("exit status 1")
 	require.NoError(t, trialError("    --- PASS: TestTrial/7 (3.1s)\nPASS\n", nil))
-	require.EqualError(t, trialError("testing: warning: no tests to run\nPASS\n", nil), "no trial has run")
+	require.ErrorIs(t, trialError("testing: warning: no tests to run\nPASS\n", nil), errNoVerdict)
 	require.EqualError(t, trialError("    trial_test.go:17: verdict: wrong bytes\n  more\n", exit), "wrong bytes")
 	require.EqualError(t, trialError("panic: test timed out\n\ngoroutine 1\n", exit), "panic: test timed out")
-	require.Equal(t, exit, trialError("", exit))
+	require.ErrorIs(t, trialError("", exit), exit)
+}
+
+func TestAKilledTestCatchesNoBug(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "killed")
+	require.NoError(t, os.WriteFile(binary, []byte("#!/bin/sh\nkill $$\n"), 0o700))
+	h := &hunt{binary: binary}
+	for _, bug := range []string{"SealWithoutReply", "GoneHostAdmitted"} { // of the campaign, and of a scenario
+		_, _, err := h.search(bug)
+		require.ErrorIs(t, err, errNoVerdict, bug)
+	}
 }
