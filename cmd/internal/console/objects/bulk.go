@@ -67,13 +67,13 @@ func (b *bulk) note(key string, err error) error {
 	return nil
 }
 
-// run performs one round, and responds.
-func (b *bulk) run(r *web.Request, s selection, act func(*web.Request, []entry) error) error {
+// run performs one round in a folder, and responds.
+func (b *bulk) run(r *web.Request, in folder, round func() error) error {
 	if err := b.resume(r); err != nil {
 		return err
 	}
-	err := b.walk(r, s, act)
-	return b.respond(r, s.URL("objects"), err)
+	err := round()
+	return b.respond(r, in.URL("objects"), err)
 }
 
 // resume begins a round.
@@ -167,7 +167,7 @@ var deleteEffects = map[string]string{
 func deleteSelection(r *web.Request, s selection) error {
 	b := &bulk{verb: "Deleted", noun: "object"}
 	if r.Confirmed() {
-		return b.run(r, s, b.delete)
+		return b.run(r, s.folder, func() error { return b.walk(r, s, b.delete) })
 	}
 	lost, err := s.describe(r, false)
 	if err != nil {
@@ -196,7 +196,7 @@ func undeleteSelection(r *web.Request, s selection) error {
 	}
 	b := &bulk{verb: "Undeleted", noun: "object", hasVersions: true}
 	var markers []entry // above the newest version of the current key
-	return b.run(r, s, func(r *web.Request, batch []entry) error {
+	undeleteBatch := func(r *web.Request, batch []entry) error {
 		for _, e := range batch {
 			if len(markers) > 0 && markers[0].Key != e.Key {
 				markers = nil
@@ -212,7 +212,8 @@ func undeleteSelection(r *web.Request, s selection) error {
 			}
 		}
 		return nil
-	})
+	}
+	return b.run(r, s.folder, func() error { return b.walk(r, s, undeleteBatch) })
 }
 
 // undelete removes the delete markers above a version. A user who may not do that gets a copy of the version on top of them.

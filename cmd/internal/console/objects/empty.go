@@ -67,11 +67,7 @@ func emptyBucket(r *web.Request, f folder) error {
 	if e.HasVersions {
 		b.noun = "version"
 	}
-	if err := b.resume(r); err != nil {
-		return err
-	}
-	err = e.delete(r, b)
-	return b.respond(r, e.URL("objects"), err)
+	return b.run(r, e.folder, func() error { return e.delete(r, b) })
 }
 
 // delete performs one round.
@@ -81,7 +77,13 @@ func (e emptying) delete(r *web.Request, b *bulk) error {
 			return err
 		}
 	}
-	err := b.purge(r, selection{folder: e.folder, items: []entry{e.entry()}})
+	all := selection{folder: e.folder, items: []entry{e.entry()}}
+	var err error
+	if e.HasVersions {
+		err = b.purge(r, all)
+	} else {
+		err = b.walk(r, all, b.delete)
+	}
 	if err != nil || b.Refused > 0 {
 		return err
 	}

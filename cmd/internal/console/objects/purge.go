@@ -21,9 +21,6 @@ type purge struct {
 
 // purge performs one round.
 func (b *bulk) purge(r *web.Request, s selection) error {
-	if !b.hasVersions {
-		return b.walk(r, s, b.delete)
-	}
 	p := purge{bulk: b, hasRest: map[string]bool{}}
 	err := b.walk(r, s, p.deleteBatch)
 	if err != nil && !errors.Is(err, errEnough) {
@@ -71,11 +68,7 @@ func (p *purge) finish(r *web.Request, n int) (err error) {
 func purgeSelection(r *web.Request, s selection) error {
 	b := &bulk{verb: "Deleted", noun: "version", hasVersions: true}
 	if r.Confirmed() {
-		if err := b.resume(r); err != nil {
-			return err
-		}
-		err := b.purge(r, s)
-		return b.respond(r, s.URL("objects"), err)
+		return b.run(r, s.folder, func() error { return b.purge(r, s) })
 	}
 	lost, err := s.describe(r, true)
 	if err != nil {
