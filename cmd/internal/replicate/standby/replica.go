@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"catena/chain/tablet"
@@ -19,25 +18,16 @@ import (
 
 // This file serves the calls about one replica.
 
-// The source of a single replica has one of these prefixes, so that a caller cannot name that of a pairing. The id of the caller
-// that has opened it follows, then a space, and then the source that it has named.
-const (
-	singleSource = "bucket "
-	// startingSource marks a bucket that nobody can write to, until it has proved empty.
-	startingSource = "starting "
-)
-
 func (c *call) newSource(prefix string) string {
-	return prefix + c.caller.Entity.ID + " " + c.Bucket.Source
+	return origin{opener: c.caller.Entity.ID, source: c.Bucket.Source}.format(prefix)
 }
 
 // ownSource returns the source that a single replica was opened for, and whether the caller may use it. Only the same user or role
 // may, and the root, which has all rights anyway.
 func (c *call) ownSource(m tablet.Migration, prefix string) (source string, isOwn bool) {
-	rest, hasPrefix := strings.CutPrefix(m.Source, prefix)
-	opener, source, _ := strings.Cut(rest, " ")
+	o, hasPrefix := parseOrigin(m.Source, prefix)
 	caller := c.caller.Entity
-	return source, m.IsReplication && hasPrefix && (opener == caller.ID || caller.ID == iam.AccountID(c.cfg.FirstAccount))
+	return o.source, m.IsReplication && hasPrefix && (o.opener == caller.ID || caller.ID == iam.AccountID(c.cfg.FirstAccount))
 }
 
 // isFrom reports whether a single replica is that of the caller and its source.

@@ -32,12 +32,11 @@ func (s *Service) Replicas(ctx context.Context, bucket string) (all []adminapi.S
 	}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		m := records[name].Migration
-		rest, isSingle := strings.CutPrefix(m.Source, singleSource)
+		o, isSingle := parseOrigin(m.Source, singleSource)
 		if !isSingle || !m.IsReplica() || bucket != "" && bucket != name {
 			continue
 		}
-		_, source, _ := strings.Cut(rest, " ")
-		source, _, _ = strings.Cut(source, "/")
+		source, _, _ := strings.Cut(o.source, "/")
 		all = append(all, adminapi.SingleReplica{Bucket: name, Source: source, Since: millis(m.Began)})
 	}
 	return all, nil
