@@ -107,18 +107,9 @@ func (b *bucket) write(ctx context.Context, attempt func(*target.Run) error) err
 }
 
 func (b *bucket) checkOwner(err error) {
-	if isAny(err, target.ErrSuperseded, target.ErrFinished, target.ErrAbandoned, target.ErrNotMigrating) {
+	if target.IsAny(err, target.ErrSuperseded, target.ErrFinished, target.ErrAbandoned, target.ErrNotMigrating) {
 		b.disown(err)
 	}
-}
-
-func isAny(err error, kinds ...error) bool {
-	for _, kind := range kinds {
-		if errors.Is(err, kind) {
-			return true
-		}
-	}
-	return false
 }
 
 // save stores the progress. It also finds out whether this process still owns the bucket.

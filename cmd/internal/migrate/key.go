@@ -69,10 +69,10 @@ func (k *keyPass) judge(ctx context.Context, v plan.Version, err error) error {
 		return nil
 	case errors.Is(err, target.ErrFull):
 		return fmt.Errorf("there is no space for %q: %w; add a disk or free some, and repeat the command", v.Key, err)
-	case isUnmovable, isAny(err, target.ErrUnacceptable, target.ErrLocked), !source.IsTemporary(err):
+	case isUnmovable, target.IsAny(err, target.ErrUnacceptable, target.ErrLocked), !source.IsTemporary(err):
 		k.leave(k.object(v, err.Error()))
 		return nil
-	case isAny(err, errUnlisted, target.ErrMismatch, target.ErrNotFound):
+	case target.IsAny(err, errUnlisted, target.ErrMismatch, target.ErrNotFound):
 	case isWrite:
 		return fmt.Errorf("import %q: %w", v.Key, err)
 	case !k.src.Responds(ctx):

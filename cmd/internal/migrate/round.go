@@ -62,7 +62,7 @@ func (e *Engine) admit(ctx context.Context, name string) (bool, error) {
 		}
 	}
 	err := e.call(ctx, func() error { return e.Target.Check(ctx, name, e.SourceName) })
-	if isAny(err, target.ErrOtherData, target.ErrOtherSource, target.ErrFinished, target.ErrAbandoned, target.ErrUnacceptable) {
+	if target.IsAny(err, target.ErrOtherData, target.ErrOtherSource, target.ErrFinished, target.ErrAbandoned, target.ErrUnacceptable) {
 		e.leftovers = append(e.leftovers, adminapi.Leftover{Kind: "bucket", Name: name, Reason: err.Error()})
 		return false, nil
 	}

@@ -261,7 +261,7 @@ func (c *copier) classify(ctx context.Context, key string, err error) error {
 		if err := c.prepare(ctx, recheckAfter); err != nil {
 			return pump.Away(err)
 		}
-		if !isAny(err, target.ErrRetry, target.ErrFull, target.ErrNotFound, target.ErrMismatch, remote.ErrFenced) {
+		if !target.IsAny(err, target.ErrRetry, target.ErrFull, target.ErrNotFound, target.ErrMismatch, remote.ErrFenced) {
 			return setAside() // the target works, and denies this key
 		}
 	}
@@ -278,11 +278,7 @@ func (c *copier) classify(ctx context.Context, key string, err error) error {
 
 // isLasting reports whether an error concerns one key, and repeating does not help.
 func isLasting(err error) bool {
-	return isAny(err, local.ErrUnreadable, target.ErrUnacceptable, target.ErrLocked)
-}
-
-func isAny(err error, kinds ...error) bool {
-	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+	return target.IsAny(err, local.ErrUnreadable, target.ErrUnacceptable, target.ErrLocked)
 }
 
 // scrub returns the text of an error without a secret that a target may have echoed.

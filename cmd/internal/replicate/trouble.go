@@ -62,7 +62,7 @@ func (c *copier) setTrouble(kind troubleKind, key string, err error) {
 
 // isDenied reports whether a Catena or another store has refused the keys.
 func isDenied(err error) bool {
-	if isAny(err, target.ErrRetry, target.ErrFull) { // a wrong clock and a quota also have the status 403
+	if target.IsAny(err, target.ErrRetry, target.ErrFull) { // a wrong clock and a quota also have the status 403
 		return false
 	}
 	status := source.AsError(err).Status

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -37,6 +38,11 @@ var (
 	// ErrNotReplicator means that a Catena does not allow the keys to replicate.
 	ErrNotReplicator = errors.New("the keys may not replicate")
 )
+
+// IsAny reports whether err is of one of the given kinds.
+func IsAny(err error, wanted ...error) bool {
+	return slices.ContainsFunc(wanted, func(kind error) bool { return errors.Is(err, kind) })
+}
 
 // kinds maps error codes to kinds. It is read-only.
 var kinds = map[string]error{
