@@ -2,10 +2,10 @@ package replicate
 
 import (
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/cmd/internal/base/gauge"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
@@ -14,42 +14,25 @@ import (
 // labels is read-only.
 var labels = []string{"bucket", "target"}
 
-// gauge is a value from the report of a replication.
-type gauge struct {
-	desc  *prometheus.Desc
-	value func(*adminapi.ReplicationStatus) float64
-}
-
 // metrics implements prometheus.Collector. The gauges describe the cluster, and the counters this gateway.
 type metrics struct {
 	reports                  func() []adminapi.ReplicationStatus
-	gauges                   []gauge
+	gauges                   gauge.Table[*adminapi.ReplicationStatus]
 	objects, bytes, failures *prometheus.CounterVec
 }
 
 func newMetrics(reports func() []adminapi.ReplicationStatus) *metrics {
 	type report = adminapi.ReplicationStatus
-	m := &metrics{reports: reports}
-	add := func(name, help string, value func(*report) float64) {
-		m.gauges = append(m.gauges, gauge{prometheus.NewDesc(name, help, labels, nil), value})
-	}
+	m := &metrics{reports: reports, gauges: gauge.Table[*report]{Labels: labels}}
+	add := m.gauges.Add
 	isIn := func(states ...string) func(*report) float64 {
-		return func(r *report) float64 {
-			if slices.Contains(states, r.State) {
-				return 1
-			}
-			return 0
-		}
+		return func(r *report) float64 { return gauge.Flag(slices.Contains(states, r.State)) }
 	}
 	add("catena_s3_replication_complete_timestamp_seconds",
 		"Time before which the target has confirmed every change, or 0 during the first copy and after a difference was found. Each gateway reports the cluster.",
-		func(r *report) float64 { return seconds(r.CompleteUpTo) })
-	add("catena_s3_replication_lag_seconds", "Age of the oldest change that waits for the target.", func(r *report) float64 {
-		if r.PendingSince.IsZero() {
-			return 0
-		}
-		return max(time.Since(r.PendingSince).Seconds(), 0)
-	})
+		func(r *report) float64 { return gauge.Timestamp(r.CompleteUpTo) })
+	add("catena_s3_replication_lag_seconds", "Age of the oldest change that waits for the target.",
+		func(r *report) float64 { return gauge.Age(r.PendingSince) })
 	add("catena_s3_replication_pending", "Changes that wait for the target.", func(r *report) float64 { return float64(r.Pending) })
 	add("catena_s3_replication_failed", "Changes that could not be copied. `catena replicate status BUCKET` lists them.",
 		func(r *report) float64 { return float64(r.Failed) })
@@ -60,7 +43,7 @@ func newMetrics(reports func() []adminapi.ReplicationStatus) *metrics {
 		if r.Compared == nil {
 			return 0
 		}
-		return seconds(r.Compared.Finished)
+		return gauge.Timestamp(r.Compared.Finished)
 	})
 	counter := func(name, help string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
@@ -71,22 +54,13 @@ func newMetrics(reports func() []adminapi.ReplicationStatus) *metrics {
 	return m
 }
 
-func seconds(t time.Time) float64 {
-	if t.IsZero() {
-		return 0
-	}
-	return float64(t.UnixMilli()) / 1000
-}
-
 func (m *metrics) counters() []*prometheus.CounterVec {
 	return []*prometheus.CounterVec{m.objects, m.bytes, m.failures}
 }
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	for _, g := range m.gauges {
-		out <- g.desc
-	}
+	m.gauges.Describe(out)
 	for _, c := range m.counters() {
 		c.Describe(out)
 	}
@@ -101,9 +75,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 		seen[id] = true
-		for _, g := range m.gauges {
-			out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(&r), id[:]...)
-		}
+		m.gauges.Collect(out, &r, id[:]...)
 	}
 	for _, c := range m.counters() {
 		c.Collect(out)

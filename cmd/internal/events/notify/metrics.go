@@ -1,49 +1,41 @@
 package notify
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/cmd/internal/base/gauge"
 )
 
 func newDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{"target"}, nil)
 }
 
-func flag(isSet bool) float64 {
-	if isSet {
-		return 1
-	}
-	return 0
-}
+// gauges come from the report, so each gateway has the values of the whole cluster. The table is read-only.
+var gauges = newGauges()
 
-// gauges come from the report, so each gateway has the values of the whole cluster.
-var gauges = []struct {
-	desc  *prometheus.Desc
-	value func(*TargetReport) float64
-}{
-	{newDesc("catena_s3_events_backlog", "Events that wait for a target in the whole cluster. Like the other gauges of events, it is the same on every gateway."),
-		func(t *TargetReport) float64 { return float64(t.Backlog) }},
-	{newDesc("catena_s3_events_backlog_bytes", "Bytes of the events that wait for a target, counting one copy."),
-		func(t *TargetReport) float64 { return float64(t.BacklogBytes) }},
-	{newDesc("catena_s3_events_backlog_fill_ratio", "The part of its bound that the fullest backlog of a target has reached. At 1, further events are dropped."),
-		func(t *TargetReport) float64 { return t.Fill }},
-	{newDesc("catena_s3_events_backlog_lacks_space", "1 if events wait for a target on disks with little free space, which lowers the bound."),
-		func(t *TargetReport) float64 { return flag(t.LacksSpace) }},
-	{newDesc("catena_s3_events_backlog_age_seconds", "Age of the oldest event that waits for a target, or 0."),
+func newGauges() *gauge.Table[*TargetReport] {
+	gauges := &gauge.Table[*TargetReport]{Labels: []string{"target"}}
+	gauges.Add("catena_s3_events_backlog", "Events that wait for a target in the whole cluster. Like the other gauges of events, it is the same on every gateway.",
+		func(t *TargetReport) float64 { return float64(t.Backlog) })
+	gauges.Add("catena_s3_events_backlog_bytes", "Bytes of the events that wait for a target, counting one copy.",
+		func(t *TargetReport) float64 { return float64(t.BacklogBytes) })
+	gauges.Add("catena_s3_events_backlog_fill_ratio", "The part of its bound that the fullest backlog of a target has reached. At 1, further events are dropped.",
+		func(t *TargetReport) float64 { return t.Fill })
+	gauges.Add("catena_s3_events_backlog_lacks_space", "1 if events wait for a target on disks with little free space, which lowers the bound.",
+		func(t *TargetReport) float64 { return gauge.Flag(t.LacksSpace) })
+	gauges.Add("catena_s3_events_backlog_age_seconds", "Age of the oldest event that waits for a target, or 0.",
+		func(t *TargetReport) float64 { return gauge.Age(t.Oldest) })
+	gauges.Add("catena_s3_events_dropped", "Events that were lost because a backlog was at its bound, since an operator last acknowledged that.",
+		func(t *TargetReport) float64 { return float64(t.Dropped) })
+	gauges.Add("catena_s3_events_set_aside", "Messages that a target has refused, and that wait for an operator.",
+		func(t *TargetReport) float64 { return float64(t.SetAside) })
+	gauges.Add("catena_s3_events_target_failing", "1 if events wait for a target, and the last attempt to send has failed or none can be made.",
+		func(t *TargetReport) float64 { return gauge.Flag(t.IsFailing || t.Problem != "" && t.Backlog > 0) })
+	gauges.Add("catena_s3_events_target_missing", "1 if rules name a target that does not exist, or that the environment of a gateway lacks.",
 		func(t *TargetReport) float64 {
-			return flag(!t.Oldest.IsZero()) * max(0, time.Since(t.Oldest).Seconds())
-		}},
-	{newDesc("catena_s3_events_dropped", "Events that were lost because a backlog was at its bound, since an operator last acknowledged that."),
-		func(t *TargetReport) float64 { return float64(t.Dropped) }},
-	{newDesc("catena_s3_events_set_aside", "Messages that a target has refused, and that wait for an operator."),
-		func(t *TargetReport) float64 { return float64(t.SetAside) }},
-	{newDesc("catena_s3_events_target_failing", "1 if events wait for a target, and the last attempt to send has failed or none can be made."),
-		func(t *TargetReport) float64 { return flag(t.IsFailing || t.Problem != "" && t.Backlog > 0) }},
-	{newDesc("catena_s3_events_target_missing", "1 if rules name a target that does not exist, or that the environment of a gateway lacks."),
-		func(t *TargetReport) float64 {
-			return flag(len(t.MissingAt) > 0 && (len(t.Buckets) > 0 || t.Backlog > 0))
-		}},
+			return gauge.Flag(len(t.MissingAt) > 0 && (len(t.Buckets) > 0 || t.Backlog > 0))
+		})
+	return gauges
 }
 
 var counters = []struct {
@@ -63,9 +55,7 @@ type collector struct{ s *Service }
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(out chan<- *prometheus.Desc) {
-	for _, g := range gauges {
-		out <- g.desc
-	}
+	gauges.Describe(out)
 	for _, n := range counters {
 		out <- n.desc
 	}
@@ -74,9 +64,7 @@ func (c collector) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, t := range c.s.LastReport().Targets {
-		for _, g := range gauges {
-			out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(&t), string(t.ID()))
-		}
+		gauges.Collect(out, &t, string(t.ID()))
 	}
 	for id, o := range c.s.outlets.peek() {
 		for _, n := range counters {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/cmd/internal/base/gauge"
 	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -36,37 +37,30 @@ type roles struct {
 	standby adminapi.StandbyStatus
 }
 
-type gauge struct {
-	desc  *prometheus.Desc
-	value func(roles) float64
-}
-
 // metrics implements prometheus.Collector.
 type metrics struct {
 	status func() *adminapi.Site
-	gauges []gauge
+	gauges gauge.Table[roles]
 }
 
 // Collector returns the metrics of the site. Each gateway reports the cluster.
 func (s *Service) Collector() prometheus.Collector {
 	m := &metrics{status: s.LastStatus}
-	add := func(name, help string, value func(roles) float64) {
-		m.gauges = append(m.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), value})
-	}
+	add := m.gauges.Add
 	add("catena_s3_site_failing", "1 if this site cannot bring its standby up to date.",
-		func(r roles) float64 { return flag(len(r.source.Problems) > 0) })
+		func(r roles) float64 { return gauge.Flag(len(r.source.Problems) > 0) })
 	add("catena_s3_site_needs_pairing", "1 if the standby does not know this site's key, as after the loss of its data.",
-		func(r roles) float64 { return flag(r.source.NeedsPairing) })
+		func(r roles) float64 { return gauge.Flag(r.source.NeedsPairing) })
 	add("catena_s3_site_switching", "1 if this site is read-only because of a handover, the promotion of its standby, or its own unfinished promotion.",
 		func(r roles) float64 {
-			return flag(r.source.State != "" && r.source.State != adminapi.SiteSending || r.standby.State == adminapi.SitePromoting)
+			return gauge.Flag(r.source.State != "" && r.source.State != adminapi.SiteSending || r.standby.State == adminapi.SitePromoting)
 		})
 	add("catena_s3_standby", "1 if this site is a standby that has not been promoted. Each gateway reports the cluster.",
-		func(r roles) float64 { return flag(r.standby.State == adminapi.SiteStandby) })
+		func(r roles) float64 { return gauge.Flag(r.standby.State == adminapi.SiteStandby) })
 	add("catena_s3_standby_complete_timestamp_seconds", "Time up to which this standby is complete, as its source has reported, or 0.",
-		func(r roles) float64 { return seconds(r.standby.CompleteUpTo) })
+		func(r roles) float64 { return gauge.Timestamp(r.standby.CompleteUpTo) })
 	add("catena_s3_standby_contact_timestamp_seconds", "Time of the source's last report to this standby, or 0.",
-		func(r roles) float64 { return seconds(r.standby.LastContact) })
+		func(r roles) float64 { return gauge.Timestamp(r.standby.LastContact) })
 	add("catena_s3_standby_kept_bytes", "Size of the replaced and deleted versions that this site keeps, at the last count.",
 		func(r roles) float64 { return float64(r.standby.Kept.Bytes) })
 	add("catena_s3_standby_kept_versions", "Replaced and deleted versions that this site keeps, at the last count.",
@@ -76,26 +70,8 @@ func (s *Service) Collector() prometheus.Collector {
 	return m
 }
 
-func flag(isSet bool) float64 {
-	if isSet {
-		return 1
-	}
-	return 0
-}
-
-func seconds(t time.Time) float64 {
-	if t.IsZero() {
-		return 0
-	}
-	return float64(t.UnixMilli()) / 1000
-}
-
 // Describe implements prometheus.Collector.
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	for _, g := range m.gauges {
-		out <- g.desc
-	}
-}
+func (m *metrics) Describe(out chan<- *prometheus.Desc) { m.gauges.Describe(out) }
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
@@ -110,7 +86,5 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	if site.Standby != nil {
 		r.standby = *site.Standby
 	}
-	for _, g := range m.gauges {
-		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(r))
-	}
+	m.gauges.Collect(out, r)
 }
