@@ -101,7 +101,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 }
 
 // rareMetric matches the metrics that have no series without TLS or replication, or before their first event.
-// TestTheMetricsFollowACopy in package replicate checks the names that the alerts of replication use.
+// TestTheMetricsFollowACopy in package replicate checks the names that the alerts and panels of replication use.
 var rareMetric = regexp.MustCompile(`tls_certificate|s3_aborted_responses|s3_overload|transport_(dropped|failures)|s3_replication_`)
 
 func TestPrometheusSeesALostDisk(t *testing.T) {
@@ -125,7 +125,7 @@ func TestPrometheusSeesALostDisk(t *testing.T) {
 		s.await(`catena_s3_requests_total{operation="PutObject"} and on () sum(up) == 3`, true)
 	}
 	for _, query := range dashboardQueries(t) {
-		s.await(query, true)
+		s.await(query, !strings.Contains(query, "s3_replication_")) // no bucket is replicated
 	}
 	for _, name := range regexp.MustCompile(`catena_\w+`).FindAllString(monitoringFile(t, "alerts.yml"), -1) {
 		if !rareMetric.MatchString(name) {

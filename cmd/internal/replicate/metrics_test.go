@@ -79,11 +79,13 @@ func TestTheMetricsFollowACopy(t *testing.T) {
 	w.cutLink()
 	w.awaitMetrics(registry, scrape{"failing": 1, "failed": 0})
 
-	alerts, err := os.ReadFile("../../../deploy/monitoring/alerts.yml")
-	require.NoError(t, err)
-	used := regexp.MustCompile(metricPrefix+`(\w+)`).FindAllStringSubmatch(string(alerts), -1)
-	require.NotEmpty(t, used)
-	for _, name := range used {
-		require.Contains(t, got, name[1], "an alert uses a metric that does not exist")
+	for _, file := range []string{"alerts.yml", "dashboard.json"} {
+		text, err := os.ReadFile("../../../deploy/monitoring/" + file)
+		require.NoError(t, err)
+		used := regexp.MustCompile(metricPrefix+`(\w+)`).FindAllStringSubmatch(string(text), -1)
+		require.NotEmpty(t, used)
+		for _, name := range used {
+			require.Contains(t, got, name[1], "%s uses a metric that does not exist", file)
+		}
 	}
 }
