@@ -65,11 +65,11 @@ func TestOneServer(t *testing.T) {
 	p.exec("catena", "/catena", "status", "--dir", "/data/1", "--wait", "2m")
 }
 
-// awaitRedundancy waits until a cluster has all its copies and voters.
+// awaitRedundancy waits until a cluster has all its copies and voters. The last release has no --verbose.
 func (p *project) awaitRedundancy(service, nodes string, flags ...string) {
 	p.t.Helper()
 	p.eventually(func(c *assert.CollectT) {
-		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--verbose", "--wait", "30s"}, flags...)...)
+		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--chains", "--wait", "30s"}, flags...)...)
 		require.NoError(c, err)
 		require.Regexp(c, `(?s)factor 3.*(3 of 3|5 of 5) voters ready.*nodes: `+nodes+`,.*below factor 0`, out)
 	})
