@@ -64,7 +64,7 @@ func responseError(r *Route, status int, response []byte) error {
 	case bytes.Contains(response, []byte("<Error>")): // S3 errors are XML
 		return errors.New("this is the S3 listener: give the address of the admin listener (--admin)")
 	case bytes.Contains(response, []byte("HTTP request to an HTTPS server")): // the text of net/http
-		return errors.New("the server uses TLS: name its CA with --tls-ca, or give --tls-self-signed and --dir")
+		return errors.New("the server uses TLS: " + tlsAdvice)
 	}
 	var p Problem
 	if json.Unmarshal(response, &p) != nil || p.Code == "" {

@@ -2,7 +2,9 @@ package adminapi
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -28,7 +30,22 @@ func send(req *http.Request, conf *tls.Config) (res *http.Response, err error) {
 			break
 		}
 	}
-	return res, err
+	return res, explainTLS(err, conf)
+}
+
+// tlsAdvice tells the user of a command how to reach a server with TLS.
+const tlsAdvice = "name its CA with --tls-ca, give --tls-self-signed and --dir, or give the server's file with --config"
+
+// explainTLS adds advice to an error that the settings of TLS may have caused. A server with TLS answers a plain request, but the reset
+// for the part that it has not read usually destroys that answer.
+func explainTLS(err error, conf *tls.Config) error {
+	switch {
+	case conf == nil && errors.Is(err, syscall.ECONNRESET):
+		return fmt.Errorf("%w; if the server uses TLS, %s", err, tlsAdvice)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w; name the CA of the server's certificate with --tls-ca", err)
+	}
+	return err
 }
 
 // isClosed reports whether a request failed because the server closed the connection.

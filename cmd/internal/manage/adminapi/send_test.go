@@ -1,7 +1,10 @@
 package adminapi
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -51,5 +54,17 @@ func TestClientsTryAgainIfTheirConnectionIsClosed(t *testing.T) {
 		defer srv.Close()
 		require.NoError(t, request(srv.Listener.Addr().String()))
 		require.Equal(t, want, string(body))
+	}
+}
+
+func TestAClientWithTheWrongTLSLearnsOfTheFlag(t *testing.T) {
+	srv := httptest.NewUnstartedServer(http.NotFoundHandler())
+	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
+	srv.StartTLS()
+	defer srv.Close()
+	for name, conf := range map[string]*tls.Config{"no TLS": nil, "another CA": {RootCAs: x509.NewCertPool()}} {
+		c := Client{Addr: srv.Listener.Addr().String(), TLS: conf, Access: "a", Secret: "hush-hush-77", Now: time.Now}
+		_, err := OpStatus.Call(t.Context(), c, nil)
+		require.ErrorContains(t, err, "--tls-ca", name)
 	}
 }
