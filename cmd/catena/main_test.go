@@ -40,6 +40,17 @@ func command(t *testing.T, environ []string, args ...string) (code int, stdout, 
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
+func TestAFileThatCannotBeReadIsTheOnlyError(t *testing.T) {
+	broken := filepath.Join(t.TempDir(), "broken.yaml")
+	require.NoError(t, os.WriteFile(broken, []byte("dirs: [a]\ndirs: [b]\n"), 0o600))
+	for _, file := range []string{broken, broken + ".missing"} {
+		code, _, stderr := command(t, nil, "server", "--config", file)
+		require.Equal(t, cli.ExitUsage, code)
+		require.Contains(t, stderr, file)
+		require.NotContains(t, stderr, "no data directory")
+	}
+}
+
 func TestExitCodesAndMessages(t *testing.T) {
 	for _, tt := range []struct {
 		args string

@@ -77,7 +77,10 @@ func daemonCommand(env cli.Env, roles chain.Roles, c *cobra.Command) *cobra.Comm
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l, err := s.Load(args)
 		l.Roles = roles
-		if err := errors.Join(l.CheckServer(), err); err != nil {
+		if !l.IsFileUnread { // the file may have what is missing
+			err = errors.Join(l.CheckServer(), err)
+		}
+		if err != nil {
 			return cli.Usage(err)
 		}
 		if err := checkPackageDir(l, env.Probe); err != nil && !overrides.NewCluster {

@@ -117,6 +117,8 @@ type Loaded struct {
 	Warnings []string
 	// dirsInFile is set if the config file has given the directories.
 	dirsInFile bool
+	// IsFileUnread is set if the config file could not be read or parsed, so that all its settings are missing.
+	IsFileUnread bool
 }
 
 // loader is the state of Load.
@@ -154,6 +156,7 @@ func Load(in Input) (Loaded, error) {
 	env, warnings := environment(in.Environ)
 	l := loader{Loaded: Loaded{Config: Default(), Sources: map[string]string{}, Warnings: warnings}, in: in, places: map[string]string{}}
 	entries, errs := l.readFile(cmp.Or(in.File, env[ConfigEnv]))
+	l.IsFileUnread = entries == nil && len(errs) > 0
 	for _, s := range settings() {
 		l.Sources[s.name] = "default"
 		if g, ok := l.find(s, env, entries); ok {
