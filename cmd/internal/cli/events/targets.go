@@ -24,6 +24,9 @@ func listCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if len(all.Targets) == 0 && all.Problem != "" {
+			return fmt.Errorf("the targets cannot be read now; see `catena status`: %s", all.Problem)
+		}
 		if len(all.Targets) == 0 {
 			return s.out.Print(all, "no targets; `catena events add` adds one\n")
 		}
