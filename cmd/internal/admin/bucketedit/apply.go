@@ -98,7 +98,7 @@ func (x *edit) create(ctx context.Context) (err error) {
 	}
 	switch {
 	case x.bucket.Owner != x.Owner:
-		return s3err.NewMessage(s3err.BucketAlreadyExists, "The bucket belongs to another account, which can receive its uploads. `catena bucket list` names it.")
+		return s3err.NewMessage(s3err.BucketAlreadyExists, "The bucket belongs to another account, which can receive its uploads. `catena bucket list` names it, and --account selects it.")
 	case x.Exists != nil && !*x.Exists:
 		return s3err.NewMessage(s3err.BucketAlreadyOwnedByYou, "The bucket exists, and was not changed.")
 	}
