@@ -135,11 +135,14 @@ type (
 		Bytes []byte
 		If    Condition
 	}
-	// DeleteObject deletes Command.Key. Its fields are those of DeleteKey.
+	// DeleteObject deletes Command.Key. Its first fields are those of DeleteKey.
 	DeleteObject struct {
 		If      Condition
 		Version string
 		Bypass  bool
+		// LostRev is the rev of the version if the gateway has found its data lost. Its lock then does not bind the run of a replica,
+		// which can replace it. It needs chain.FeatureChanges.
+		LostRev uint64
 	}
 	// DeleteMany deletes keys in one entry, in order. Command.Key is the first key. The answer is RefusedTablet for a key
 	// outside the tablet, and RefusedEntryFull for a key that has to wait for another entry. The first key gets neither.

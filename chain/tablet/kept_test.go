@@ -147,6 +147,21 @@ func TestComplianceBindsTheSourceButNotARewind(t *testing.T) {
 	require.Len(t, s.kept(), 1)
 }
 
+func TestComplianceDoesNotBindTheSourceForALostCopy(t *testing.T) {
+	s := newStandby(t, VersioningEnabled)
+	locked := inline(1, "x")
+	locked.Object.Meta.Lock.Retention = Retention{Mode: Compliance, Until: t0 + 999*day}
+	s.must(sourceRun, locked)
+	rev := s.query(AskObject{}).Object.Object.Rev
+	removeLost := func(rev uint64) Action { return &DeleteObject{Version: NullVersion, Bypass: true, LostRev: rev} }
+	require.Equal(t, Locked, s.send(sourceRun, removeLost(rev-1)), "the copy has been replaced since")
+	s.enter(MigrationFinished)
+	require.Equal(t, Locked, s.send(0, removeLost(rev)))
+	s.enter(ReplicaFollowing)
+	s.must(sourceRun, removeLost(rev))
+	require.Len(t, s.kept(), 1)
+}
+
 func TestAFullStandbyRefusesAllThatAddsAKeptRow(t *testing.T) {
 	for _, a := range []Action{removeNull(), &DeleteMany{}, &UpdateObject{MakeNewest: true}} {
 		require.True(t, (&Command{Action: a, IsKept: true}).Creates(), "%T", a)

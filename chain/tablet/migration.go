@@ -168,10 +168,18 @@ func (x *eval) lockOf(v version, bypass bool) Lock {
 	switch {
 	case x.bucket.Migration.State == MigrationAbandoned, x.bucket.Migration.State == ReplicaRewinding && x.isTracing():
 		return Lock{}
+	case x.removesLostCopy(v):
+		return Lock{}
 	case x.c.Run != 0 && bypass:
 		return Lock{Retention: v.Meta.Lock.Retention}
 	}
 	return v.Meta.Lock
+}
+
+// removesLostCopy reports whether the command makes room for another copy of a version whose lock has no data left to protect.
+func (x *eval) removesLostCopy(v version) bool {
+	a, isDelete := x.c.Action.(*DeleteObject)
+	return isDelete && a.LostRev != 0 && a.LostRev == v.Rev && x.bucket.Migration.State == ReplicaFollowing
 }
 
 // positionPrefix begins a VersionItem.Position. With it, a position has the syntax of a version id.

@@ -315,11 +315,18 @@ func (a *PutObject) field(f codec.Field) error {
 func (a *DeleteObject) fields(e *enc) {
 	e.condition(1, &a.If)
 	e.deleteOptions(a.Version, a.Bypass)
+	if a.LostRev != 0 {
+		e.require(flagChanges)
+		e.Uint(5, a.LostRev)
+	}
 }
 
 func (a *DeleteObject) field(f codec.Field) error {
-	if f.Num == 1 {
+	switch f.Num {
+	case 1:
 		return decCondition(&a.If, f)
+	case 5:
+		return f.Uint(&a.LostRev)
 	}
 	return decDeleteOptions(&a.Version, &a.Bypass, f)
 }

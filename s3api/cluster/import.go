@@ -94,6 +94,8 @@ type ImportedPage struct {
 type ImportedItem struct {
 	objects.Info
 	IsMarker bool
+	// IsLost is set by ListChecked if the version cannot be read since a loss.
+	IsLost bool
 }
 
 // ListImported is like ListVersions with a Head of each version, for a bucket that has or had a migration. It takes no delimiter.
@@ -110,7 +112,7 @@ func (c *Cluster) ListImported(ctx context.Context, l objects.ListVersions) (pag
 		if err := one.keys.usable(); err != nil && modeOf(envelope) != objects.SSEC { // a missing checksum would pass for a difference
 			return err
 		}
-		page.Versions = append(page.Versions, ImportedItem{one.info(it.Row), it.Row.DeleteMarker})
+		page.Versions = append(page.Versions, ImportedItem{Info: one.info(it.Row), IsMarker: it.Row.DeleteMarker})
 		return nil
 	})
 	return page, err

@@ -41,7 +41,7 @@ func (c *Cluster) isLost(ctx context.Context, e tablet.Extent, off, n int64) (bo
 // checkLost returns an error of KindDamaged if a range of the object has bytes that were given up. A read calls it before the
 // response begins, because it could only break off later.
 func (o *object) checkLost(ctx context.Context, off, n int64) error {
-	lost, err := o.hasLostBytes(ctx, off, n)
+	lost, err := o.hasLostBytes(ctx, off, n, eachChunk)
 	if err != nil || !lost {
 		return err
 	}
@@ -62,15 +62,26 @@ var (
 	errKeyLost = errors.New("the named key of the object was given up with the system tablet; see `catena lost`")
 )
 
-func (o *object) hasLostBytes(ctx context.Context, off, n int64) (lost bool, err error) {
+// lossScan is which chunks of an object are probed.
+type lossScan int
+
+const (
+	eachChunk lossScan = iota
+	// firstOfEachChain takes a bounded time for any size. It misses an object only if a stale disk has brought back some of its chunks.
+	firstOfEachChain
+)
+
+func (o *object) hasLostBytes(ctx context.Context, off, n int64, scan lossScan) (lost bool, err error) {
 	losses, row := o.req.c.cfg.Losses(), &o.row.Object
 	mayConcern := func(l chain.Loss) bool { return l.Kind.HasChunks() && row.Modified <= l.AtMs+lossMargin }
 	if !row.Layout.HasChunks() || !slices.ContainsFunc(losses, mayConcern) {
 		return false, nil
 	}
 	var readErr error
+	isDone := map[chain.ChainID]bool{}
 	err = o.eachPlace(ctx, off, func(p Place) bool {
-		if mayBeLost(losses, &p.Extent, row.Modified) {
+		if mayBeLost(losses, &p.Extent, row.Modified) && !isDone[p.Extent.Chain] {
+			isDone[p.Extent.Chain] = scan == firstOfEachChain
 			from := max(off-p.Offset, 0)
 			lost, readErr = o.req.c.isLost(ctx, p.Extent, from, off+n-p.Offset-from)
 		}
@@ -123,21 +134,58 @@ type LostPage struct {
 func (c *Cluster) ListLost(ctx context.Context, l objects.ListVersions) (page LostPage, err error) {
 	r := c.request("list lost objects", l.Bucket, "")
 	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, askRows(l), func(it *tablet.VersionItem) error {
-		v := LostVersion{Key: it.Key, VersionID: it.VersionID, Size: it.Row.Size, IsLatest: it.IsLatest}
-		lacksBytes, err := c.lacksBytes(ctx, l.Bucket, it)
-		if err == nil && !lacksBytes {
-			v.LacksKey, err = r.lacksKey(ctx, it.Row.Meta.Envelope)
-		}
-		if lacksBytes || v.LacksKey {
-			page.Versions = append(page.Versions, v)
+		v, err := r.lostVersion(ctx, it, eachChunk)
+		if v != nil {
+			page.Versions = append(page.Versions, *v)
 		}
 		return err
 	})
 	return page, err
 }
 
+// lostVersion returns nil unless a listed version cannot be read since a loss.
+func (r *request) lostVersion(ctx context.Context, it *tablet.VersionItem, scan lossScan) (*LostVersion, error) {
+	v := &LostVersion{Key: it.Key, VersionID: it.VersionID, Size: it.Row.Size, IsLatest: it.IsLatest}
+	lacksBytes, err := r.c.lacksBytes(ctx, r.bucket, it, scan)
+	if err == nil && !lacksBytes {
+		v.LacksKey, err = r.lacksKey(ctx, it.Row.Meta.Envelope)
+	}
+	if err != nil || !lacksBytes && !v.LacksKey {
+		return nil, err
+	}
+	return v, nil
+}
+
+// LastLoss returns when a chain was last given up, in milliseconds since 1970, or 0. It does not block.
+func (c *Cluster) LastLoss() (at int64) {
+	for _, l := range c.cfg.Losses() {
+		at = max(at, l.AtMs)
+	}
+	return at
+}
+
+// RemoveLost removes a version of a replica despite its lock, if it cannot be read since a loss. Otherwise it returns KindLocked.
+// ctx must have an Import.
+func (c *Cluster) RemoveLost(ctx context.Context, bucket, key, version string) error {
+	r := c.request("remove lost version", bucket, key)
+	r.version = version
+	defer r.reading.end()
+	row, _, err := r.object(ctx, tablet.AskObject{})
+	if err != nil {
+		return err
+	}
+	lost, err := r.lostVersion(ctx, &tablet.VersionItem{Key: key, VersionID: version, Row: &row.Object}, firstOfEachChain)
+	if err != nil {
+		return err
+	}
+	if lost == nil {
+		return r.statusError(tablet.Locked, objects.Condition{})
+	}
+	return r.changeImported(ctx, &tablet.DeleteObject{Version: version, Bypass: true, LostRev: row.Object.Rev})
+}
+
 // lacksBytes reports whether a listed version has bytes that were given up. It is false if the version is gone by now.
-func (c *Cluster) lacksBytes(ctx context.Context, bucket string, it *tablet.VersionItem) (bool, error) {
+func (c *Cluster) lacksBytes(ctx context.Context, bucket string, it *tablet.VersionItem, scan lossScan) (bool, error) {
 	losses := c.cfg.Losses()
 	isOnLostChain := func(e tablet.Extent) bool { return mayBeLost(losses, &e, it.Row.Modified) }
 	l := &it.Row.Layout
@@ -154,7 +202,7 @@ func (c *Cluster) lacksBytes(ctx context.Context, bucket string, it *tablet.Vers
 	case err != nil:
 		return false, err
 	}
-	return (&object{req: r, ref: ref, row: row}).hasLostBytes(ctx, 0, row.Object.Size)
+	return (&object{req: r, ref: ref, row: row}).hasLostBytes(ctx, 0, row.Object.Size, scan)
 }
 
 // lacksKey reports whether the named key of an envelope, which may be nil, was lost with the system tablet.

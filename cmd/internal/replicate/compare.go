@@ -35,9 +35,9 @@ const (
 var errOvertaken = errors.New("the comparison has been taken over")
 
 // pairs merges the listings of both sides after a key. plan.Pair.Here has the versions at the target.
-func (c *copier) pairs(ctx context.Context, after string) iter.Seq2[plan.Pair, error] {
+func (c *copier) pairs(ctx context.Context, after string, s remote.Scrutiny) iter.Seq2[plan.Pair, error] {
 	prefix := c.Rules.Prefix()
-	return plan.Merge(c.source.List(ctx, prefix, after), c.store.List(ctx, prefix, after))
+	return plan.Merge(c.source.List(ctx, prefix, after), c.store.List(ctx, prefix, after, s))
 }
 
 // finding is the result of examining a key.
@@ -129,7 +129,7 @@ func (c *copier) beginPass(ctx context.Context, feed tablet.FeedID) (progress, e
 		return progress{}, errors.Join(err, errOvertaken)
 	}
 	isEmpty := true
-	for _, err := range c.store.List(ctx, c.Rules.Prefix(), "") {
+	for _, err := range c.store.List(ctx, c.Rules.Prefix(), "", remote.Scrutiny{}) {
 		if err != nil {
 			return progress{}, err
 		}
@@ -241,7 +241,7 @@ func (w *window) scan(ctx context.Context) (isLast bool, err error) {
 		scrutiny.CheckedUpTo = last.Started
 	}
 	keys := 0
-	for pair, err := range w.pairs(ctx, w.pass.After) {
+	for pair, err := range w.pairs(ctx, w.pass.After, scrutiny) {
 		if err != nil {
 			return false, err
 		}

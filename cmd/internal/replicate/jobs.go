@@ -14,6 +14,7 @@ import (
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/migrate/plan"
+	"catena/cmd/internal/replicate/remote"
 )
 
 const (
@@ -164,7 +165,7 @@ func (j *job) eachKey(ctx context.Context, visit func(context.Context, plan.Pair
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelChecks)
-	for pair, err := range j.pairs(ctx, "") {
+	for pair, err := range j.pairs(ctx, "", remote.Scrutiny{IsDeep: true}) {
 		if err != nil {
 			g.Go(func() error { return err })
 			break

@@ -16,7 +16,7 @@ func (s *Service) ReportSiteLoss(ctx context.Context, site string) error {
 			continue
 		}
 		_, err := s.changeProgress(ctx, r.ID, func(p *progress) error {
-			p.restart(gapLost, false)
+			p.restart(gapLost, true)
 			return nil
 		})
 		if err != nil {

@@ -96,7 +96,7 @@ func (v *verification) examinePair(ctx context.Context, pair plan.Pair, hasSurpl
 // inspectSurplus is an inspector for the versions that only the target has.
 func (v *verification) inspectSurplus(ctx context.Context, key string, versions []plan.Version) (string, error) {
 	pair := plan.Pair{Key: key, Source: versions}
-	for there, err := range v.store.List(ctx, key, "") {
+	for there, err := range v.store.List(ctx, key, "", remote.Scrutiny{}) {
 		if err != nil {
 			return "", err
 		}
@@ -166,6 +166,9 @@ func (v *verification) compareBytes(ctx context.Context, version plan.Version) (
 	}
 	_, body, err := v.store.Open(ctx, version)
 	there, err := digest(body, err)
+	if errors.Is(err, remote.ErrDamaged) {
+		return "its copy is damaged", nil
+	}
 	if err != nil {
 		return "", fmt.Errorf("read its copy: %w", err)
 	}

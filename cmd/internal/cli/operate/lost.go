@@ -108,7 +108,9 @@ func listLostObjects(ctx context.Context, flags *cli.AdminFlags, out *cli.Output
 	if count == 0 {
 		return all, out.Text("all objects that the buckets list have their data and their keys\n")
 	}
-	return all, out.Text(fmt.Sprintf("%s (%s) cannot be read: upload them again, or delete them. Tools that compare only names, sizes or dates take them for intact\n",
+	return all, out.Text(fmt.Sprintf("%s (%s) cannot be read: upload them again, or delete them. Tools that compare only names, sizes or dates take them for intact\n"+
+		"If this site has a copy elsewhere, `catena replicate copy-back` fetches them first. A standby gets them again from its source, "+
+		"and a single replica after `catena replicate resync` there\n",
 		phrase.CountOf(count, "object"), phrase.FormatSize(size)))
 }
 

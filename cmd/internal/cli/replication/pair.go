@@ -49,7 +49,7 @@ func pairCommand(env cli.Env) *cobra.Command {
 	set.StringVar(&f.ca, "target-ca", "", "PEM `file` with certificates that the source is to trust for this site")
 	set.StringVar(&f.keep, "keep", "30d", "the `time` for which this site keeps what the source replaces or deletes")
 	set.StringVar(&f.bandwidth, "bandwidth", "", "the most to send in a second, a `size` like 10MiB")
-	set.BoolVar(&f.accept.TakeOver, "take-over", false, "pair although this site has data, such as the old site of a migration")
+	set.BoolVar(&f.accept.TakeOver, "take-over", false, "pair although this site has data, such as the old site of a migration, or a standby that the source has forgotten")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.from == "" || f.pairing.Endpoint == "" {
 			return cli.WrongArgs(c)

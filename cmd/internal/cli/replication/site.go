@@ -239,12 +239,13 @@ func callAgain[In, Out any](ctx context.Context, flags *cli.AdminFlags, op admin
 }
 
 const forceWarning = "warning: this site accepts writes, and the other one has not been told. After a handover it still reports that it has them all.\n" +
-	"Do not promote it: run `catena replicate pair` there when it is back. If it has been promoted, both sites accept writes, which are never merged.\n"
+	"Do not promote it: run `catena replicate pair --take-over` there when it is back. If it has been promoted, both sites accept writes, which are never merged.\n"
 
 func unpairCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "unpair", Short: "Stop sending to the standby", Args: cli.NoArgs,
-		Long: "Stop sending to the standby, and forget its key. The standby keeps what it has, and stays read-only until it is promoted.\n\n" +
+		Long: "Stop sending to the standby, and forget its key. The standby keeps what it has, and stays read-only until it is promoted.\n" +
+			"Pairing it again needs --take-over.\n\n" +
 			"--json prints the response to POST /v1/site/source." + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)

@@ -89,6 +89,7 @@ type SiteIdentity struct {
 	FirstAccount string   `json:"first_account"`           // the canonical id of its first account
 	AdminKey     string   `json:"admin_key"`               // the access key of its admin credentials
 	RootKeys     []string `json:"root_keys,omitempty"`     // the other access keys of the first account's root
+	Standby      string   `json:"standby,omitempty"`       // the id of its standby, if it has one
 	PromotedFrom string   `json:"promoted_from,omitempty"` // the cluster whose standby it was
 	// FirstAs is the account of that cluster that has become the first account here.
 	FirstAs string    `json:"first_as,omitempty"`

@@ -259,5 +259,8 @@ func (c *call) makeNewest(ctx context.Context) error {
 
 func (c *call) remove(ctx context.Context) error {
 	_, err := c.Backend.Delete(ctx, objects.Delete{Bucket: c.Bucket, Key: c.Version.Key, Version: c.Version.ID, Bypass: true})
+	if objects.KindOf(err) == objects.KindLocked && isReplication(c.req) {
+		return c.Backend.RemoveLost(ctx, c.Bucket, c.Version.Key, c.Version.ID)
+	}
 	return err
 }

@@ -44,6 +44,9 @@ func (h *History) Offer(v Version) (_ Action, reason string) {
 	if !ok {
 		return Import, "it is missing here"
 	}
+	if h.pair.Here[i].IsLost {
+		return Import, "the data of its copy is lost"
+	}
 	if what := Difference(v, h.pair.Here[i]); what != "" {
 		return Import, "its " + what + " differs"
 	}

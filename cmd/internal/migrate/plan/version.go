@@ -24,6 +24,8 @@ type Version struct {
 	Class string
 	// IsHidden is set for a version that the source's directories have, but its listing lacks.
 	IsHidden bool
+	// IsLost is set for a copy that is still listed, although its data or its key was given up.
+	IsLost bool
 	// Details is nil if they have not been read.
 	*Details
 }

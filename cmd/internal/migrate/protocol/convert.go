@@ -68,7 +68,7 @@ func ToPlan(t Version) plan.Version {
 	for _, tag := range t.Tags {
 		d.Tags[tag.Key] = tag.Value
 	}
-	return plan.Version{Key: t.Key, ID: t.ID, Marker: t.IsMarker, Modified: t.Modified, Size: t.Size, ETag: t.ETag, Details: d}
+	return plan.Version{Key: t.Key, ID: t.ID, Marker: t.IsMarker, Modified: t.Modified, Size: t.Size, ETag: t.ETag, IsLost: t.IsLost, Details: d}
 }
 
 // VersionOf returns a stored version or delete marker, without its encryption context.

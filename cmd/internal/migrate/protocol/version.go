@@ -39,6 +39,8 @@ type Version struct {
 	Encryption, KMSKey string
 	// KMSContext is the encryption context of an import. Listings omit it.
 	KMSContext string
+	// IsLost is set for a listed copy whose data or key was given up. Its text omits that.
+	IsLost bool
 }
 
 // MarshalText implements encoding.TextMarshaler. Headers need not be UTF-8, so JSON strings cannot carry them.

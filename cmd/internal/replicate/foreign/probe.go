@@ -19,6 +19,7 @@ import (
 	"catena/cmd/internal/migrate/plan"
 	"catena/cmd/internal/migrate/source"
 	"catena/cmd/internal/migrate/target"
+	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/objects"
 )
@@ -89,7 +90,7 @@ func (p *probe) prepare(ctx context.Context, from objects.Bucket) error {
 		from.Lock.Enabled = true
 		_ = p.readState(ctx, from) // the keys need no right for this
 	}
-	for _, err := range p.List(ctx, p.key, "") {
+	for _, err := range p.List(ctx, p.key, "", remote.Scrutiny{}) {
 		if err != nil {
 			return fmt.Errorf("%w (s3:ListBucket)", err)
 		}

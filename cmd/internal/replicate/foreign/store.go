@@ -136,7 +136,7 @@ func (s *Store) create(ctx context.Context, from objects.Bucket) error {
 }
 
 // List implements remote.Store.
-func (s *Store) List(ctx context.Context, prefix, after string) plan.Listing {
+func (s *Store) List(ctx context.Context, prefix, after string, _ remote.Scrutiny) plan.Listing {
 	return func(yield func(plan.Version, error) bool) {
 		for v, err := range s.bucket.ListCurrent(ctx, prefix, after) {
 			v.Modified = v.Modified.Add(-s.state.Load().offset) // dates are compared by the clock here

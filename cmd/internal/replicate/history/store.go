@@ -30,9 +30,9 @@ func (s *Store) Prepare(ctx context.Context, source objects.Bucket) error {
 }
 
 // List implements remote.Store.
-func (s *Store) List(ctx context.Context, prefix, after string) plan.Listing {
+func (s *Store) List(ctx context.Context, prefix, after string, scrutiny remote.Scrutiny) plan.Listing {
 	return protocol.Listing(after, func(at protocol.Cursor) ([]protocol.Version, protocol.Cursor, error) {
-		return s.Peer.List(ctx, prefix, at)
+		return s.Peer.List(ctx, prefix, at, scrutiny.IsDeep)
 	})
 }
 

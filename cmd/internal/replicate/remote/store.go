@@ -19,6 +19,8 @@ var (
 	ErrFenced = errors.New("the target refuses this source")
 	// ErrNotCatena means that the server does not know the protocol between two Catenas.
 	ErrNotCatena = errors.New("the target is not a Catena that accepts replicas")
+	// ErrDamaged means that a Catena lists a copy, but has no intact data for it.
+	ErrDamaged = errors.New("the copy is damaged")
 )
 
 // Access has all that is needed to reach a target.
@@ -32,8 +34,8 @@ type Access struct {
 type Store interface {
 	// Prepare checks that the bucket can be reached, and creates it if it is missing. It precedes all other calls.
 	Prepare(ctx context.Context, source objects.Bucket) error
-	// List lists the keys with a prefix after the given key.
-	List(ctx context.Context, prefix, after string) plan.Listing
+	// List lists the keys with a prefix after the given key. For a deep comparison, a Catena also finds the copies whose data it has lost.
+	List(ctx context.Context, prefix, after string, s Scrutiny) plan.Listing
 	// Screen reports whether the listed versions of a key may differ. It sends no request.
 	Screen(p plan.Pair, s Scrutiny) bool
 	// Inspect asks the target for a key, and returns how it differs from the versions here, or "".
@@ -87,8 +89,8 @@ type Peer interface {
 	// Prepare makes the bucket a replica of the source, with its versioning and object lock. Each gateway calls it often.
 	Prepare(ctx context.Context, source objects.Bucket, isDryRun bool) (notes []string, err error)
 	// List returns a page in the order of keys, newest first. next is zero after the last page.
-	List(ctx context.Context, prefix string, after protocol.Cursor) (page []protocol.Version, next protocol.Cursor, err error)
-	// Versions returns the versions of one key, newest first.
+	List(ctx context.Context, prefix string, after protocol.Cursor, findsLost bool) (page []protocol.Version, next protocol.Cursor, err error)
+	// Versions returns the versions of one key, newest first. It finds those that are lost.
 	Versions(ctx context.Context, key string) ([]protocol.Version, error)
 	Put(ctx context.Context, v protocol.Version, body io.Reader) error
 	CreateUpload(ctx context.Context, v protocol.Version) (Upload, error)

@@ -68,19 +68,26 @@ func (c *Client) open(ctx context.Context, call Call) (*target.Run, error) {
 }
 
 // List returns a page of a replica, in the order of keys and newest first. A page may be empty. next is zero after the last one.
-func (c *Client) List(ctx context.Context, bucket, prefix string, after protocol.Cursor) (page []target.Version, next protocol.Cursor, err error) {
-	reply, err := c.Call(ctx, OpList, Call{Bucket: Bucket{Name: bucket}, Prefix: prefix, After: after})
+func (c *Client) List(ctx context.Context, bucket, prefix string, after protocol.Cursor, findsLost bool) (page []target.Version, next protocol.Cursor, err error) {
+	return c.list(ctx, Call{Bucket: Bucket{Name: bucket}, Prefix: prefix, After: after, FindsLost: findsLost})
+}
+
+func (c *Client) list(ctx context.Context, call Call) ([]target.Version, protocol.Cursor, error) {
+	reply, err := c.Call(ctx, OpList, call)
+	for i := range reply.Versions {
+		reply.Versions[i].IsLost = slices.Contains(reply.Lost, i)
+	}
 	return reply.Versions, reply.Next, err
 }
 
-// ListKey returns the versions of one key, newest first.
+// ListKey returns the versions of one key, newest first. It finds those that are lost.
 func (c *Client) ListKey(ctx context.Context, bucket, key string) (all []target.Version, err error) {
-	for call := (Call{Bucket: Bucket{Name: bucket}, Key: key}); ; {
-		reply, err := c.Call(ctx, OpList, call)
+	for call := (Call{Bucket: Bucket{Name: bucket}, Key: key, FindsLost: true}); ; {
+		page, next, err := c.list(ctx, call)
 		if err != nil {
 			return nil, err
 		}
-		all, call.After = append(all, reply.Versions...), reply.Next
+		all, call.After = append(all, page...), next
 		if call.After == (protocol.Cursor{}) {
 			return all, nil
 		}

@@ -53,7 +53,7 @@ type Bucket struct {
 type Position struct {
 	// Claims counts the calls of OpProgress that it has stored.
 	Claims uint64 `json:"claims,omitempty"`
-	// History identifies its recoveries, which may lose objects but no claim.
+	// History identifies its recoveries and losses, which may lose objects but no claim.
 	History string `json:"history,omitempty"`
 }
 
@@ -76,6 +76,8 @@ type Call struct {
 	Bucket Bucket          `json:"bucket,omitzero"`
 	Prefix string          `json:"prefix,omitempty"`
 	After  protocol.Cursor `json:"after,omitzero"`
+	// FindsLost makes OpList set Reply.Lost, which is slow after a loss.
+	FindsLost bool `json:"finds_lost,omitempty"`
 	// Key limits OpList to one key. With Version, it names the version of OpGet.
 	Key     string `json:"key,omitempty"`
 	Version string `json:"version,omitempty"`
@@ -96,6 +98,8 @@ type Reply struct {
 	SignBodies bool               `json:"sign_bodies,omitempty"`
 	Versions   []protocol.Version `json:"versions,omitempty"`
 	Next       protocol.Cursor    `json:"next,omitzero"`
+	// Lost has the indexes of the Versions whose data or key was given up.
+	Lost []int `json:"lost,omitempty"`
 	// Position is what OpProbe tells the source of a standby.
 	Position Position `json:"position,omitzero"`
 	// Digests has the digest of each item in the standby's catalog.

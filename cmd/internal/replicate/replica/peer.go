@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/migrate/target"
 	"catena/cmd/internal/replicate/remote"
 	"catena/s3api/objects"
+	"catena/s3api/s3err"
 )
 
 // Dial implements remote.Dial.
@@ -36,6 +37,8 @@ func classify(err error) error {
 		return fmt.Errorf("%w: %w", remote.ErrNotCatena, err)
 	case errors.Is(err, ErrPromoted), errors.Is(err, target.ErrOtherSource), errors.Is(err, target.ErrOtherData):
 		return fmt.Errorf("%w: %w", remote.ErrFenced, err)
+	case target.CodeOf(err) == string(s3err.ObjectDamaged):
+		return fmt.Errorf("%w: %w", remote.ErrDamaged, err)
 	case errors.Is(err, target.ErrSuperseded), errors.Is(err, target.ErrNotMigrating): // the next Prepare finds the reason
 		return fmt.Errorf("%w: %w", target.ErrRetry, err)
 	}
@@ -77,8 +80,8 @@ func (p *peer) write(f func(*target.Run) error) error {
 }
 
 // List implements remote.Peer.
-func (p *peer) List(ctx context.Context, prefix string, after protocol.Cursor) ([]protocol.Version, protocol.Cursor, error) {
-	page, next, err := p.client.List(ctx, p.bucket, prefix, after)
+func (p *peer) List(ctx context.Context, prefix string, after protocol.Cursor, findsLost bool) ([]protocol.Version, protocol.Cursor, error) {
+	page, next, err := p.client.List(ctx, p.bucket, prefix, after, findsLost)
 	return page, next, classify(err)
 }
 

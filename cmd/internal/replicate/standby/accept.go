@@ -33,6 +33,10 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	if err != nil {
 		return keys, err
 	}
+	isForgotten, err := s.keepIfForgotten(ctx, &q)
+	if err != nil {
+		return keys, err
+	}
 	user := iam.NewEntity(iam.KindUser, iam.AccountID(s.cfg.FirstAccount), pairingPath, "source-"+strings.ToLower(rand.Text()[:8]), now())
 	user.Inline = map[string]string{"replicate": pairingPolicy}
 	in, err := inboundRecord.update(ctx, s.own, func(old *inbound) (*inbound, error) {
@@ -53,7 +57,7 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	if err != nil {
 		return keys, err
 	}
-	keys = adminapi.StandbyKeys{Standby: s.cfg.Site, Pairing: in.Pairing, AccessKey: key.ID, SecretKey: key.Secret, Prune: in.HadData}
+	keys = adminapi.StandbyKeys{Standby: s.cfg.Site, Pairing: in.Pairing, AccessKey: key.ID, SecretKey: key.Secret, Prune: in.HadData || isForgotten}
 	if in.Keep > time.Duration(q.KeepSeconds)*time.Second {
 		keys.Notes = append(keys.Notes, "The standby keeps versions for "+in.Keep.String()+" as before, because pairing again never shortens that time.")
 	}

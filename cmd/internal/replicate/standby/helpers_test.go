@@ -49,6 +49,9 @@ type site struct {
 	recoveries atomic.Int64
 	// feature is the feature level.
 	feature atomic.Uint32
+	memory  *clustertest.Memory
+	// losses has the chains that were given up.
+	losses atomic.Pointer[chain.Losses]
 }
 
 func newSite(t *testing.T, name string) *site {
@@ -56,7 +59,11 @@ func newSite(t *testing.T, name string) *site {
 	first := fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	allowed, secrets := func() bool { return true }, func() [][32]byte { return [][32]byte{{1}} }
 	s.feature.Store(chain.NewestFeature)
-	backend, memory := clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}}, func(c *cluster.Config) { c.Feature = s.feature.Load })
+	s.losses.Store(&chain.Losses{})
+	backend, memory := clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}}, func(c *cluster.Config) {
+		c.Feature, c.Losses = s.feature.Load, func() chain.Losses { return *s.losses.Load() }
+	})
+	s.memory = memory
 	directory, err := iam.New(iam.Config{
 		Records: backend, MasterKey: [32]byte{1}, ReloadInterval: time.Nanosecond, KeyOptionsAllowed: allowed,
 		Root: sigv4.Credential{SecretKey: s.admin.Secret, Principal: sigv4.Principal{AccessKey: s.admin.ID, ID: first, DisplayName: "root"}},
@@ -127,6 +134,14 @@ func (s *site) follow(source *site) adminapi.StandbyKeys {
 	require.NoError(s.t, err)
 	require.NoError(s.t, source.Pair(s.t.Context(), adminapi.Pairing{Endpoint: s.endpoint, Keys: keys}))
 	return keys
+}
+
+// followAgain pairs a standby with a source that has forgotten it.
+func (s *site) followAgain(source *site) {
+	s.t.Helper()
+	keys, err := s.accept(source.status().Identity, true)
+	require.NoError(s.t, err)
+	require.NoError(s.t, source.Pair(s.t.Context(), adminapi.Pairing{Endpoint: s.endpoint, Keys: keys}))
 }
 
 func (s *site) replaceAdmin() { s.admin = iam.Key{ID: s.admin.ID + "x", Secret: s.admin.Secret + "x"} }

@@ -226,7 +226,7 @@ func (s *Service) claimAt(ctx context.Context, in *inbound, t time.Time) (claim,
 	if err != nil || c == nil || c.Pairing != in.Pairing {
 		return claim{}, err
 	}
-	if c.History != s.cfg.Engine.History() { // a recovery may have lost what the claim covers
+	if c.History != s.history() { // a recovery may have lost what the claim covers
 		c.WasCompleteUpTo = cmp.Or(c.copiedUpTo(), c.WasCompleteUpTo)
 		c.CompleteUpTo, c.IsFinal, c.HasHandedOver = time.Time{}, false, false
 		if c.Except != nil {

@@ -19,6 +19,11 @@ import (
 // Claims are numbered. A source sends claim n+1 only after it has recorded that the standby has claim n, and the standby accepts no other.
 // So the standby has the recorded number or the next one, unless a site has lost state.
 
+// history identifies the recoveries of this site, and the chains that it has given up.
+func (s *Service) history() string {
+	return fmt.Sprint(s.cfg.Engine.History(), " ", s.cfg.Backend.LastLoss())
+}
+
 // confirmed is the last position of its standby that a source has seen.
 type confirmed struct {
 	Pairing string `json:"pairing"`

@@ -241,7 +241,7 @@ func (c *call) probe(ctx context.Context) error {
 	if c.in == nil {
 		return nil
 	}
-	c.reply.Position.History = c.cfg.Engine.History()
+	c.reply.Position.History = c.history()
 	last, err := claimRecord.readIntact(ctx, c.own)
 	if last != nil && last.Pairing == c.in.Pairing {
 		c.reply.Position.Claims = last.Number
@@ -319,7 +319,7 @@ func (c *call) progress(ctx context.Context) error {
 	c.receiving.Lock()
 	defer c.receiving.Unlock()
 	p := c.Progress
-	if p.After.History != c.cfg.Engine.History() {
+	if p.After.History != c.history() {
 		return errOtherPosition()
 	}
 	// A source probes with a new key before it stores it, so only a claim proves that it has the key.

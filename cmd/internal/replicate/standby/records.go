@@ -97,7 +97,7 @@ type claim struct {
 	IsFinal       bool                 `json:"final,omitempty"`
 	HasHandedOver bool                 `json:"handed_over,omitempty"`
 	Except        *adminapi.Exceptions `json:"except,omitempty"`
-	// Number counts the claims of the pairing. History identifies the standby's recoveries before this one.
+	// Number counts the claims of the pairing. History identifies the standby's recoveries and losses before this one.
 	Number  uint64 `json:"number,omitempty"`
 	History string `json:"history,omitempty"`
 	// WasCompleteUpTo is the last copiedUpTo of the pairing, if this one is zero.

@@ -202,7 +202,11 @@ func (c *call) list(ctx context.Context) error {
 			l.Max = fewVersions
 		}
 	}
-	page, err := c.cfg.Backend.ListDetailed(ctx, rec.ID, l)
+	list := c.cfg.Backend.ListDetailed
+	if c.FindsLost {
+		list = c.cfg.Backend.ListChecked
+	}
+	page, err := list(ctx, rec.ID, l)
 	if err != nil {
 		return err
 	}
@@ -212,6 +216,9 @@ func (c *call) list(ctx context.Context) error {
 			return nil
 		}
 		c.reply.Versions = append(c.reply.Versions, protocol.VersionOf(&it.Info, it.IsMarker))
+		if it.IsLost {
+			c.reply.Lost = append(c.reply.Lost, i)
+		}
 	}
 	c.reply.Next = protocol.Cursor{Key: page.NextKey, Version: page.NextVersion}
 	return nil

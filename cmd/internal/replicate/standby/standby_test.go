@@ -90,7 +90,7 @@ func TestDeletionsWithoutARecordReachTheStandby(t *testing.T) {
 	a, b := newPair(t, "dropped 1", "dropped 2", "dropped 3", "stays", "unpaired")
 	require.NoError(t, a.ChangeSource(t.Context(), adminapi.ChangeSource{Action: adminapi.Unpair}))
 	a.remove("data", "unpaired")
-	b.follow(a)
+	b.followAgain(a)
 	b.awaitCopy(a)
 	require.Equal(t, a.keys("data"), b.keys("data"))
 

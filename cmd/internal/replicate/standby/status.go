@@ -67,6 +67,9 @@ func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error
 		return site, err
 	}
 	site.Source, err = s.sourceStatus(ctx)
+	if site.Source != nil {
+		site.Identity.Standby = site.Source.Standby
+	}
 	return site, err
 }
 

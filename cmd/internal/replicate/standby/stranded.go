@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file finds the copies that their source may have lost. Tablets take each copy for shared, and would let it expire.
@@ -79,15 +80,37 @@ func (s *Service) noteRelease(ctx context.Context, released time.Time) error {
 		return nil
 	}
 	isDue := func(last period) bool { return released.After(last.Released) }
-	return s.changeReleases(ctx, isDue, func(all []period) []period {
-		next := period{From: now(), Arrived: now(), Released: released}
-		n := len(all)
-		if n > 0 && (all[n-1].Until.IsZero() || n >= maxReleases) { // extending the last period only keeps more
-			next.From = all[n-1].From
-			all = all[:n-1]
-		}
-		return append(all, next)
-	})
+	return s.changeReleases(ctx, isDue, func(all []period) []period { return beginPeriod(all, released) })
+}
+
+// keepIfForgotten deals with a source that no longer knows its standby. It may have lost that record together with objects, and has
+// nothing left to hold. So the operator must consent, and a period begins. The next complete copy ends it.
+func (s *Service) keepIfForgotten(ctx context.Context, q *adminapi.AcceptSource) (isForgotten bool, _ error) {
+	in, err := inboundRecord.read(ctx, s.own)
+	if err != nil {
+		return false, err
+	}
+	hasCopies := in != nil && in.State == adminapi.SiteStandby && in.Source == q.Source.ID && !in.Since.IsZero()
+	if !hasCopies || q.Source.Standby == s.cfg.Site {
+		return false, nil
+	}
+	if !q.TakeOver {
+		return true, refuse("the source no longer knows this standby, as after `catena replicate unpair` or a loss of data there. " +
+			"Pairing hides the objects and buckets that the source lacks, and removes the users and settings that it lacks. " +
+			"If the source has lost data, run `catena replicate promote` here instead. Otherwise pass --take-over")
+	}
+	always := func(period) bool { return true }
+	return true, s.changeReleases(ctx, always, func(all []period) []period { return beginPeriod(all, lastRelease(&all).Released) })
+}
+
+func beginPeriod(all []period, released time.Time) []period {
+	next := period{From: now(), Arrived: now(), Released: released}
+	n := len(all)
+	if n > 0 && (all[n-1].Until.IsZero() || n >= maxReleases) { // extending the last period only keeps more
+		next.From = all[n-1].From
+		all = all[:n-1]
+	}
+	return append(all, next)
 }
 
 // endRelease ends the last period once the copy is complete beyond its release. All that the source has lost is hidden by then.

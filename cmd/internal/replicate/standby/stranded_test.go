@@ -47,6 +47,31 @@ func TestAReleasedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
 	require.NotZero(t, lastRelease(releases).Until, "later deletions must expire")
 }
 
+func TestASourceThatHasForgottenItsStandbyLeavesWhatItLostAsOnlyCopies(t *testing.T) {
+	a, b := newPair(t, "kept", "lost")
+	ctx := t.Context()
+	a.fill("gone", "key")
+	b.awaitCopy(a)
+
+	// The source loses its records, a key and a bucket.
+	require.NoError(t, a.forgetStandby(ctx))
+	a.remove("data", "lost")
+	a.remove("gone", "key")
+	require.NoError(t, a.s3.RemoveBucket(ctx, "gone"))
+
+	_, err := b.accept(a.status().Identity, false)
+	require.ErrorContains(t, err, "run `catena replicate promote` here instead")
+	b.followAgain(a)
+	b.awaitCopy(a)
+	require.Equal(t, []string{"kept"}, b.keys("data"))
+	require.ElementsMatch(t, []string{"data/lost", "gone"}, b.onlyCopies())
+
+	releases, err := releasesRecord.read(ctx, b.own)
+	require.NoError(t, err)
+	require.NotZero(t, lastRelease(releases).Until, "later deletions must expire")
+	b.follow(a) // a source that knows its standby needs no consent
+}
+
 func TestAPeriodCoversOnlyWhatTheSourceMayHaveLost(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	ended := period{From: millis(10 * hour), Arrived: millis(10 * hour), Until: millis(12 * hour)}

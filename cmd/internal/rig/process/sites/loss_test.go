@@ -181,3 +181,50 @@ func checkHold(a, b *site, lose func()) {
 		require.Equal(t, "x", c.get("plain", "held"))
 	}
 }
+
+// newCodedSite returns a site whose large objects need two of its three disks. Each disk has all rows.
+func newCodedSite(t *testing.T, name string) *site {
+	s := launchSite(t, name, harness.Options{Dirs: harness.Dirs(t.TempDir(), 3), Args: []string{"--coded=2+1"}})
+	s.awaitReady()
+	_, _ = s.try("status --wait 3m") // it stores copies until its groups are complete, and then warns of the shared disk
+	return s
+}
+
+// loseCodedData goes on with the first disk and two empty ones.
+func (s *site) loseCodedData() {
+	s.Kill()
+	for _, dir := range s.Dirs[1:] {
+		require.NoError(s.t, os.RemoveAll(dir))
+	}
+	s.recoverWithLoss()
+}
+
+func TestAStandbyGetsTheDataAgainThatARecoveryHasGivenUp(t *testing.T) {
+	longtest.Skip(t)
+	a, b := newSite(t, "a"), newCodedSite(t, "b")
+	a.client(a.admin()).fill()
+	b.follow(a, "")
+	b.awaitCopy()
+	b.loseCodedData()
+	b.requireCopyOf(a)
+	require.Contains(t, b.run("lost"), "all objects that the buckets list have their data")
+	require.Contains(t, a.run("replicate verify plain --data"), " 0 different, 0 failed")
+}
+
+func TestGoingBackReplacesTheDataThatARecoveryHasGivenUp(t *testing.T) {
+	longtest.Skip(t)
+	a, b := newCodedSite(t, "a"), newSite(t, "b")
+	clients := a.admin()
+	a.client(clients).fill()
+	b.follow(a, "")
+	b.awaitCopy()
+	a.loseCodedData()
+	a.awaitOutput("cannot be read", "lost")
+	b.run("replicate promote")
+	a.replaceAdmin()
+	a.follow(b, "")
+	a.awaitCopy()
+	for _, key := range []string{"chunk", "parts"} {
+		require.Equal(t, b.client(clients).get("plain", key), a.client(clients).get("plain", key))
+	}
+}
