@@ -228,8 +228,13 @@ func startServer(t *testing.T, c config.Config) (reg *prometheus.Registry, stop 
 
 // serveOnce starts and stops a server, and returns its cluster.
 func serveOnce(t *testing.T, dirs ...string) chain.ClusterID {
+	return serveOnceWith(t, t.TempDir(), dirs...)
+}
+
+// serveOnceWith is like serveOnce, and leaves the witness in the given state directory.
+func serveOnceWith(t *testing.T, stateDir string, dirs ...string) chain.ClusterID {
 	c := config.Default()
-	c.Dirs, c.StateDir = dirs, t.TempDir()
+	c.Dirs, c.StateDir = dirs, stateDir
 	_, stop := startServer(t, c)
 	stop()
 	set, err := datadir.Open(datadir.Config{Dirs: dirs})

@@ -117,7 +117,7 @@ func TestRestoreWritesLostKeys(t *testing.T) {
 func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 	longtest.Skip(t)
 	dirs, stateDir, file := []string{t.TempDir(), t.TempDir(), t.TempDir()}, t.TempDir(), filepath.Join(t.TempDir(), "backup")
-	require.NoError(t, os.WriteFile(file, backupFor(t, serveOnce(t, dirs...)), 0o600))
+	require.NoError(t, os.WriteFile(file, backupFor(t, serveOnceWith(t, stateDir, dirs...)), 0o600))
 	start := func(o datadir.Overrides, dirs ...string) {
 		t.Helper()
 		set, err := datadir.Open(datadir.Config{Dirs: dirs, StateDir: stateDir, Overrides: o})
