@@ -153,11 +153,17 @@ func TestShardsAreDecoded(t *testing.T) {
 	for _, pair := range [][]string{dirs[:2], dirs[2:], {dirs[0], dirs[3]}} {
 		exportNew(t, pair...).require(0, h.stored)
 	}
-	r := exportNew(t, dirs[1])
-	t.Log(r.output)
-	require.Equal(t, 1, r.code)
-	require.EqualValues(t, stopped.DataAbsent, r.latest("bucket/secret").Cause)
-	require.NoFileExists(t, filepath.Join(r.folder, "bucket", "secret"))
+	withIndex := 0
+	for _, dir := range dirs {
+		r := exportNew(t, dir)
+		require.Equal(t, 1, r.code, r.output)
+		require.NoFileExists(t, filepath.Join(r.folder, "bucket", "secret"))
+		if !strings.Contains(r.output, "no directory has their index") {
+			require.EqualValues(t, stopped.DataAbsent, r.latest("bucket/secret").Cause)
+			withIndex++
+		}
+	}
+	require.GreaterOrEqual(t, withIndex, 2, "the bucket's tablet and the system tablet each lack only one directory")
 }
 
 func TestOutsideRootKey(t *testing.T) {
