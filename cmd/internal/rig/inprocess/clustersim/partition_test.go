@@ -113,9 +113,11 @@ func TestTwoMembersRecoverAfterBothHaveRestarted(t *testing.T) {
 			require.NoError(f.t, c.Kill())
 		}
 		f.separate(f.pair[0], f.pair[1], f.third)
-		for _, c := range append(f.pair, f.third) {
+		for _, c := range f.pair {
 			require.NoError(f.t, c.Boot())
 		}
+		time.Sleep(time.Second) // with a spare store, the masters would evict the member that is back last
+		require.NoError(f.t, f.third.Boot())
 		f.awaitRecovery()
 		f.healAndCheck()
 	})
