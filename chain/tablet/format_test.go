@@ -400,10 +400,23 @@ func TestUnknownFormatsStopTheReplica(t *testing.T) {
 	got, err := decObject(e.B)
 	require.NoError(t, err)
 	require.Equal(t, o.ETag, got.ETag)
-	layout := newValue()
-	layout.msg(9, func(e *enc) { e.Uint(1, uint64(LayoutUpload+1)) })
-	_, err = decObject(layout.B)
-	require.Error(t, err, "an unknown layout")
+}
+
+// A layout that has lost its kind must not pass for an empty one, whose chunks nothing would keep.
+func TestALayoutNeedsAKnownKind(t *testing.T) {
+	extents := sampleObject().Layout.Extents
+	require.NotEmpty(t, extents)
+	for field, decode := range map[codec.Number]func([]byte) error{
+		9: func(b []byte) error { _, err := decObject(b); return err },
+		6: func(b []byte) error { _, err := decPart(b); return err },
+		2: func(b []byte) error { _, err := decRelease(b); return err },
+	} {
+		for _, kind := range []LayoutKind{LayoutEmpty, LayoutUpload + 1} {
+			row := newValue()
+			row.msg(field, func(e *enc) { e.Uint(1, uint64(kind)); e.extents(4, extents) })
+			require.ErrorContains(t, decode(row.B), "unknown layout", "kind %d in field %d", kind, field)
+		}
+	}
 }
 
 func TestKeyOrder(t *testing.T) {

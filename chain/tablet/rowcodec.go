@@ -185,7 +185,8 @@ func decLayout(l *Layout, f codec.Field) error {
 		}
 		return nil
 	})
-	if err == nil && l.Kind > LayoutUpload {
+	// No release writes an empty layout, so one without a kind is damaged, and may locate chunks.
+	if err == nil && (l.Kind == LayoutEmpty || l.Kind > LayoutUpload) {
 		return f.Errorf("unknown layout")
 	}
 	return err
