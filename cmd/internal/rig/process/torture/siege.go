@@ -66,8 +66,9 @@ func Siege(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	}
 	s.logf("Each line: attacks; median/p99 of the clients in ms, in brackets those of the quiet phases so far; " +
 		"operations that failed for good; the server's peak memory; processor time; what the attackers did.")
+	lengths := turnLengths(turns, rounds, cfg.Length)
 	for n := 1; n <= rounds && err == nil && s.hasTime(ctx); n++ {
-		err = s.turn(ctx, n, turns[(n-1)%len(turns)], cfg.Length/time.Duration(rounds))
+		err = s.turn(ctx, n, turns[(n-1)%len(turns)], lengths[n-1])
 		s.res.Rounds = n
 	}
 	if ctx.Err() != nil {

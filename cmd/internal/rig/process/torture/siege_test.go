@@ -124,6 +124,12 @@ func TestSiegeTurnsHaveEveryAttack(t *testing.T) {
 	require.Empty(t, turns[2].attacks)
 }
 
+func TestTurnsThatSaturateLastLonger(t *testing.T) {
+	turns, err := siegeTurns([]string{"exhaust", "all"})
+	require.NoError(t, err)
+	require.Equal(t, []time.Duration{time.Minute, 2 * time.Minute, time.Minute}, turnLengths(turns, 3, 4*time.Minute))
+}
+
 func TestTheExhaustSetHasALimitOnP99(t *testing.T) {
 	turns, err := siegeTurns([]string{"exhaust", "all"})
 	require.NoError(t, err)

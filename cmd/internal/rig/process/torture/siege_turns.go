@@ -3,6 +3,7 @@ package torture
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"catena/cmd/internal/rig/process/siege"
 )
@@ -25,6 +26,29 @@ var exhaustAttacks = []string{"idle-admin", "silent", "idle-after-get", "slow-up
 
 // saturates reports whether the turn may keep all processors of a small machine busy.
 func (t turn) saturates() bool { return len(t.attacks) > 1 && t.name != exhaustSet }
+
+// weight returns the length of the turn, relative to others. Attackers have the lowest priority, so on a
+// saturated machine they need longer to try all their connections.
+func (t turn) weight() int {
+	if t.saturates() {
+		return 2
+	}
+	return 1
+}
+
+// turnLengths divides the length of a siege among its rounds, which repeat the turns.
+func turnLengths(turns []turn, rounds int, length time.Duration) []time.Duration {
+	total := 0
+	for i := range rounds {
+		total += turns[i%len(turns)].weight()
+	}
+	var lengths []time.Duration
+	for i := range rounds {
+		weight := turns[i%len(turns)].weight()
+		lengths = append(lengths, length*time.Duration(weight)/time.Duration(total))
+	}
+	return lengths
+}
 
 // siegeTurns parses the names of turns: attacks joined by "+", or one of the sets "exhaust", "slow", "fast"
 // and "all". The default is twoNetworks, each attack alone, and the sets. The turn "none" has no attack
