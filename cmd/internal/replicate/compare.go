@@ -320,7 +320,7 @@ func (w *window) examineAll(ctx context.Context) error {
 	}
 	for _, t := range w.surplus {
 		g.Go(func() error {
-			err := w.sync(ctx, t)
+			err := w.sync(ctx, t, cause{})
 			if isLasting(err) || errors.Is(err, local.ErrGone) { // what the target has locked stays, and a deletion has its own row
 				return nil
 			}

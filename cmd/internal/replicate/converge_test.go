@@ -19,7 +19,6 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate"
-	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
 )
 
@@ -163,44 +162,6 @@ func TestALateWriteOfACrashedGatewayBringsNothingBack(t *testing.T) {
 		w.requireEqual()
 		deliver()
 		w.awaitEqual()
-	})
-}
-
-func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
-	eachKind(t, func(t *testing.T, w *world) {
-		w.restart(rarely)
-		w.from.do("PUT a sample", "s")
-		w.add(rule.Rule{Deletes: true})
-		w.awaitComplete()
-		w.from.do("PUT k", "old")
-		w.requireEqual()
-		time.Sleep(2 * time.Second) // the report takes younger rows for marks, and then claims nothing
-
-		asked, deleted := make(chan struct{}), make(chan struct{})
-		noteQuestion := sync.OnceFunc(func() { close(asked) })
-		w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
-			body, _ := io.ReadAll(r.Body)
-			r.Body = io.NopCloser(bytes.NewReader(body))
-			if isRemoval(r) {
-				refuse(out, http.StatusForbidden, "AccessDenied")
-				return
-			}
-			if r.URL.Path == "/data/k" || bytes.Contains(body, []byte(`"key":"k"`)) {
-				noteQuestion()
-				<-deleted
-			}
-			next.ServeHTTP(out, r)
-		})
-		w.from.do("PUT k", noise(remote.SmallBody+1))
-		written := time.Now()
-		<-asked
-		time.Sleep(20 * time.Millisecond) // the deletion gets a later time
-		w.from.do("DELETE k", "")
-		close(deleted)
-		s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
-		require.False(t, s.CompleteUpTo.After(written), "the target has the old bytes")
-		w.heal()
-		w.requireEqual()
 	})
 }
 

@@ -177,7 +177,7 @@ func (c *copier) handle(ctx context.Context, feed *tablet.Feed, changes []tablet
 	defer context.AfterFunc(c.ctx, cancel)()
 	t := c.taskOf(changes)
 	c.guard(&t, feed.ID(), changes)
-	err := c.copyKey(ctx, feed.ID(), t)
+	err := c.copyKey(ctx, t, cause{feed.ID(), changes})
 	if err == nil {
 		err = c.ctx.Err() // newer rules may want more
 	}
@@ -198,26 +198,21 @@ func (c *copier) taskOf(changes []tablet.Change) remote.Task {
 	return t
 }
 
-func removedIDs(changes []tablet.Change) (ids []string) {
-	for i := range changes {
-		if changes[i].Kind&tablet.Removals != 0 {
-			ids = append(ids, changes[i].VersionID)
-		}
-	}
-	return ids
-}
-
 // copyKey returns a result for the pump.
-func (c *copier) copyKey(ctx context.Context, feed tablet.FeedID, t remote.Task) error {
+func (c *copier) copyKey(ctx context.Context, t remote.Task, why cause) error {
 	if !c.Rules.Covers(t.Key) {
 		return nil
 	}
 	if err := c.prepare(ctx, 2*c.service.cfg.CheckEvery); err != nil {
 		return pump.Away(err)
 	}
-	err := c.sync(ctx, t)
-	if errors.Is(err, local.ErrGone) {
-		err = c.syncDeleted(ctx, feed, t)
+	err := c.sync(ctx, t, why)
+	if errors.Is(err, local.ErrGone) { // a version was deleted before it was sent
+		t.IsNew = false
+		err = c.sync(ctx, t, why)
+	}
+	if errors.Is(err, errVanished) { // only a recorded deletion removes a copy
+		err = nil
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -229,22 +224,6 @@ func (c *copier) copyKey(ctx context.Context, feed tablet.FeedID, t remote.Task)
 	c.countSuccess(t.Key)
 	c.setTrouble(keyTrouble, t.Key, nil)
 	return nil
-}
-
-// syncDeleted repeats a task that a deletion has overtaken, together with that deletion. Otherwise the write would count as copied
-// while the target still has what it replaced.
-func (c *copier) syncDeleted(ctx context.Context, feed tablet.FeedID, t remote.Task) error {
-	rows, err := c.service.rowsOf(ctx, feed, t.Key, keyPending, tablet.MaxPage)
-	if err != nil {
-		return local.Error{Cause: err}
-	}
-	t.Removed = append(t.Removed, removedIDs(rows)...)
-	t.IsNew = false
-	err = c.sync(ctx, t)
-	if errors.Is(err, errVanished) { // only a recorded deletion removes a copy
-		return nil
-	}
-	return err
 }
 
 // classify decides whether a failure concerns the key for good, the key for now, or the whole target.
@@ -294,13 +273,16 @@ func (c *copier) versions(ctx context.Context, key string) ([]plan.Version, erro
 }
 
 // sync makes the target agree with the versions that a key has now.
-func (c *copier) sync(ctx context.Context, t remote.Task) error {
+func (c *copier) sync(ctx context.Context, t remote.Task, why cause) error {
 	unlock, err := c.lock(ctx, t.Key)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	if t.Versions, err = c.versions(ctx, t.Key); err != nil {
+		return err
+	}
+	if err := c.addLaterRemovals(ctx, &t, why); err != nil {
 		return err
 	}
 	if !c.isActive() { // the versions may be those after a recovery

@@ -135,7 +135,7 @@ func (v *verification) verifyData(ctx context.Context, pair plan.Pair) (isEqual 
 	if reason == "" {
 		return true, nil
 	}
-	if err := v.sync(ctx, repair); err != nil {
+	if err := v.sync(ctx, repair, cause{}); err != nil {
 		reason += ", and it could not be copied again: " + scrub(err, v.secret())
 	}
 	v.list(&v.state.Found, pair.Key, reason)

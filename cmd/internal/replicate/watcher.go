@@ -91,7 +91,7 @@ func (w *watcher) resolveDoubts(ctx context.Context) {
 	for _, t := range w.dueDoubts(now) {
 		g.Go(func() error {
 			if w.isSettled(ctx, t.Key) {
-				_ = w.sync(ctx, t) // a failure renews the doubt
+				_ = w.sync(ctx, t, cause{}) // a failure renews the doubt
 			} else {
 				w.addDoubt(t, 3*w.service.cfg.CheckEvery)
 			}
