@@ -41,12 +41,17 @@ func (l *FS) Exhaust() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// ext4 keeps what a failed call has allocated.
-	if err = unix.Fallocate(int(f.Fd()), 0, 0, 1<<40); errors.Is(err, unix.ENOSPC) {
-		err = nil
-	}
-	if err = errors.Join(err, os.Remove(f.Name())); err != nil {
+	if err = errors.Join(TakeFreeBlocks(f), os.Remove(f.Name())); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// TakeFreeBlocks adds all blocks that are available now to a file from Exhaust.
+func TakeFreeBlocks(ballast *os.File) error {
+	err := unix.Fallocate(int(ballast.Fd()), 0, 0, 1<<40)
+	if errors.Is(err, unix.ENOSPC) { // ext4 keeps what the failed call has allocated
+		return nil
+	}
+	return err
 }

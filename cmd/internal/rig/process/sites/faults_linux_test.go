@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
 // fault harms a trial for a while, fails the test if that had no effect, and ends the harm.
@@ -78,14 +80,15 @@ func (x *trial) restart(machines ...machine) {
 	}
 }
 
-func (x *trial) awaitGrowth(what string, counter *atomic.Int64) {
+// grows returns a check that passes once the counter has grown by a few.
+func grows(counter *atomic.Int64) func(context.Context) error {
 	goal := counter.Load() + 5
-	x.await(what, func(context.Context) error { return expect(counter.Load() >= goal, counter.Load()) })
+	return func(context.Context) error { return expect(counter.Load() >= goal, counter.Load()) }
 }
 
 func (x *trial) harmLink(condition int32, meanwhile func()) {
 	x.link.condition.Store(condition)
-	x.awaitGrowth("the link fails requests", &x.link.harmed)
+	x.await("the link fails requests", grows(&x.link.harmed))
 	meanwhile()
 	x.link.condition.Store(linkWorks)
 }
@@ -94,6 +97,10 @@ func (x *trial) fillTarget() {
 	ballast, err := x.target.disk.Exhaust()
 	require.NoError(x.t, err)
 	defer ballast.Close()
-	x.awaitGrowth("the target answers with 507", &x.link.full)
+	refuses := grows(&x.link.full)
+	x.await("the target answers with 507", func(ctx context.Context) error {
+		require.NoError(x.t, loopfs.TakeFreeBlocks(ballast)) // what the target frees would give it room again
+		return refuses(ctx)
+	})
 	x.pause()
 }
