@@ -20,15 +20,15 @@ func TestLargeFilesTakeLittleMemory(t *testing.T) {
 	read := func() { _, err = ReadText(path) }
 
 	require.NoError(t, os.WriteFile(path, bytes.Repeat([]byte("\n"), maxFile), 0o600))
-	require.Less(t, inputtest.AllocatedMiB(read), 64)
+	require.Less(t, inputtest.AllocatedMiB(t, read), 64)
 	require.NoError(t, err)
 
 	require.NoError(t, os.Truncate(path, 1<<30))
-	require.Zero(t, inputtest.AllocatedMiB(read))
+	require.Zero(t, inputtest.AllocatedMiB(t, read))
 	require.EqualError(t, err, path+" is larger than 8MiB")
 
 	path = "/dev/zero"
-	require.Less(t, inputtest.AllocatedMiB(read), 48)
+	require.Less(t, inputtest.AllocatedMiB(t, read), 48)
 	require.EqualError(t, err, "/dev/zero is larger than 8MiB")
 }
 
@@ -45,7 +45,7 @@ func TestInflateCountsFirst(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(want, got))
 
-	require.Zero(t, inputtest.AllocatedMiB(func() { _, err = Inflate(open, 7<<20) }))
+	require.Zero(t, inputtest.AllocatedMiB(t, func() { _, err = Inflate(open, 7<<20) }))
 	require.EqualError(t, err, "larger than 7MiB after decompression")
 
 	file.Bytes()[file.Len()-5]++ // the checksum
@@ -62,7 +62,7 @@ func TestRangesAndVariablesCannotMultiplyAText(t *testing.T) {
 		"${LONG}":                           "at most 4096 bytes",
 	} {
 		var err error
-		require.Less(t, inputtest.AllocatedMiB(func() { _, err = env.Paths(text, nil) }), 16, want)
+		require.Less(t, inputtest.AllocatedMiB(t, func() { _, err = env.Paths(text, nil) }), 16, want)
 		require.ErrorContains(t, err, want)
 	}
 }

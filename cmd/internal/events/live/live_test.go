@@ -153,6 +153,8 @@ func TestAFollowerGetsEachEventOnceAndInOrder(t *testing.T) {
 		f.leave(watched)
 		time.Sleep(lease + time.Second)
 		require.False(t, other.hub.IsWatched(), "a node keeps recording for a gateway without listeners")
+		other.hub.mu.Lock()
+		defer other.hub.mu.Unlock()
 		require.Empty(t, other.hub.sessions)
 	})
 }

@@ -40,7 +40,7 @@ func TestExcessIsRefusedInLittleMemory(t *testing.T) {
 func TestReadingStopsAfterManyMistakes(t *testing.T) {
 	var err error
 	text := "users: [&u {name: ann, policies: [" + strings.Repeat("a, ", 500) + "]}" + strings.Repeat(", *u", 200) + "]"
-	require.Less(t, inputtest.AllocatedMiB(func() { _, err = decode("f", text, nil) }), 16)
+	require.Less(t, inputtest.AllocatedMiB(t, func() { _, err = decode("f", text, nil) }), 16)
 	require.Equal(t, yamlfile.MaxErrors, strings.Count(err.Error(), "already declared"))
 }
 

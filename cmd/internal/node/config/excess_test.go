@@ -29,7 +29,7 @@ func TestManyMistakesGiveAShortError(t *testing.T) {
 		"buckets: [" + strings.Repeat("twice, ", 5000) + "]": maxProblems,
 	} {
 		var err error
-		allocated := inputtest.AllocatedMiB(func() { _, err = Load(Input{File: "f", ReadFile: files(map[string]string{"f": text})}) })
+		allocated := inputtest.AllocatedMiB(t, func() { _, err = Load(Input{File: "f", ReadFile: files(map[string]string{"f": text})}) })
 		require.Error(t, err, text[:20])
 		require.Less(t, strings.Count(err.Error(), "\n"), most, text[:20])
 		require.Less(t, allocated, 64, text[:20])

@@ -4,10 +4,15 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"testing"
+
+	"catena/chain/longtest"
 )
 
 // AllocatedMiB returns how much f allocates, including garbage. No other test may run meanwhile.
-func AllocatedMiB(f func()) int {
+// It skips the test under the race detector, which drops items of pools and so multiplies the garbage.
+func AllocatedMiB(t *testing.T, f func()) int {
+	longtest.SkipRace(t)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()

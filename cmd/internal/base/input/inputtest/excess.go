@@ -69,7 +69,7 @@ func RequireRefused(t *testing.T, all []Excess, read func(path string) error) {
 			path := filepath.Join(t.TempDir(), "file")
 			require.NoError(t, os.WriteFile(path, []byte(e.Text), 0o600))
 			var err error
-			allocated := AllocatedMiB(func() { err = read(path) })
+			allocated := AllocatedMiB(t, func() { err = read(path) })
 			require.ErrorContains(t, err, path)
 			require.ErrorContains(t, err, e.Cause)
 			require.NotContains(t, err.Error(), "\n")
