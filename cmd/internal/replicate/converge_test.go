@@ -377,6 +377,7 @@ func TestARecoveryPausesAndOffersToCopyBack(t *testing.T) {
 
 func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 	longtest.Skip(t)
+	longtest.SkipRace(t) // its keys take more than ten minutes there
 	eachKind(t, func(t *testing.T, w *world) {
 		const keys = 9000
 		w.from.enableVersions()
