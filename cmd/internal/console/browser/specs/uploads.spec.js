@@ -25,6 +25,20 @@ async function drop(page, ...files) {
   }
 }
 
+/** Makes the reading of a dropped folder outlast the upload of a small file. @param {import("../rig.js").Page} page */
+function slowDownFolders(page) {
+  return page.evaluate(() => {
+    const getEntry = DataTransferItem.prototype.webkitGetAsEntry;
+    DataTransferItem.prototype.webkitGetAsEntry = function () {
+      const entry = /** @type {FileSystemDirectoryEntry} */ (getEntry.call(this));
+      if (!entry.isDirectory) return entry;
+      const reader = entry.createReader();
+      entry.createReader = () => ({ readEntries: (done, fail) => setTimeout(() => reader.readEntries(done, fail), 1000) });
+      return entry;
+    };
+  });
+}
+
 /** Limits uploads to some bytes a second, and returns a function that lifts the limit. @param {import("../rig.js").Page} page @param {number} rate */
 async function throttle(page, rate) {
   const session = await page.context().newCDPSession(page);
@@ -51,8 +65,10 @@ for (const who of ["root", "user"]) {
     localFile("trip/day 1/<b>50%+.txt", "nested");
     const trip = dirname(localFile("trip/nothing.txt", ""));
     mkdirSync(join(trip, "empty"), { recursive: true });
+    await slowDownFolders(page);
     await drop(page, trip, localFile("note.txt", "old"));
     await page.getByText("Uploaded 4 files").waitFor();
+    await page.locator("body:not([inert])").waitFor(); // the folder is read to its end
     await page.getByRole("link", { name: "trip", exact: true }).waitFor();
     assert.equal(await stored(`${bucket}/in/trip/day%201/%3Cb%3E50%25%2B.txt`), "nested");
     assert.equal(await stored(`${bucket}/in/trip/empty/`), "");

@@ -5,8 +5,8 @@ import "./share.js";
 import { enqueue } from "./uploads.js";
 
 const picker = Object.assign(document.createElement("input"), { type: "file", multiple: true });
-picker.addEventListener("change", () => {
-  for (const file of picker.files ?? []) enqueue(file.webkitRelativePath || file.name, file);
+picker.addEventListener("change", ({ timeStamp }) => {
+  for (const file of picker.files ?? []) enqueue(file.webkitRelativePath || file.name, file, timeStamp);
   picker.value = "";
 });
 for (const button of document.querySelectorAll("[data-pick]")) {
@@ -16,20 +16,23 @@ for (const button of document.querySelectorAll("[data-pick]")) {
   });
 }
 
-/** @param {FileSystemEntry} entry */
-async function enqueueTree(entry) {
+/**
+ * @param {FileSystemEntry} entry
+ * @param {number} chosen
+ */
+async function enqueueTree(entry, chosen) {
   const path = entry.fullPath.slice(1);
   try {
-    if (entry.isFile) return enqueue(path, await new Promise((resolve, reject) => /** @type {FileSystemFileEntry} */ (entry).file(resolve, reject)));
+    if (entry.isFile) return enqueue(path, await new Promise((resolve, reject) => /** @type {FileSystemFileEntry} */ (entry).file(resolve, reject)), chosen);
     const reader = /** @type {FileSystemDirectoryEntry} */ (entry).createReader();
     for (let isEmpty = true; ; isEmpty = false) {
       /** @type {FileSystemEntry[]} */
       const batch = await new Promise((resolve, reject) => reader.readEntries(resolve, reject));
-      if (batch.length === 0) return isEmpty ? enqueue(`${path}/`, new Blob()) : undefined;
-      for (const child of batch) await enqueueTree(child);
+      if (batch.length === 0) return isEmpty ? enqueue(`${path}/`, new Blob(), chosen) : undefined;
+      for (const child of batch) await enqueueTree(child, chosen);
     }
   } catch {
-    enqueue(path, null);
+    enqueue(path, null, chosen);
   }
 }
 
@@ -49,8 +52,8 @@ addEventListener("drop", async (event) => {
   const trees = [];
   for (const item of event.dataTransfer.items) {
     const [entry, file] = [item.webkitGetAsEntry(), item.getAsFile()];
-    if (entry?.isDirectory) trees.push(enqueueTree(entry));
-    else if (file) enqueue(file.name, file);
+    if (entry?.isDirectory) trees.push(enqueueTree(entry, event.timeStamp));
+    else if (file) enqueue(file.name, file, event.timeStamp);
   }
   // Only this page can read the folders, so the user must not leave it yet.
   document.body.inert = trees.length > 0;

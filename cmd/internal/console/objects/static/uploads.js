@@ -6,7 +6,7 @@ import { maxRequests, Refusal, Transfer } from "./transfer.js";
 /**
  * @typedef {"waiting" | "running" | "done" | "failed" | "revoked" | "exists" | "unreadable" | "cancelled"} State
  * @typedef {{path: string, transfer: Transfer, versioning: string, state: State, error?: string, stop?: AbortController}} Item
- * @typedef {{bucket: string, prefix: string, versioning: string, path: string, file: Blob | null}} Upload
+ * @typedef {{bucket: string, prefix: string, versioning: string, path: string, file: Blob | null, chosen: number}} Upload
  */
 
 const maxRows = 50;
@@ -41,6 +41,7 @@ let items = [];
 let cursor = 0;
 let running = 0;
 let isPaintDue = false;
+let lastChosen = 0;
 /** @type {Map<Item, HTMLElement>} */
 const rows = new Map();
 /** @type {{time: number, sent: number}[]} */
@@ -49,20 +50,22 @@ let samples = [];
 /**
  * @param {string} path within the folder of the page
  * @param {Blob | null} file null if it cannot be read
+ * @param {number} chosen when the user chose it. Files of one choice count together, however slowly their folder is read.
  */
-export function enqueue(path, file) {
+export function enqueue(path, file, chosen) {
   /** @type {Upload} */
-  const detail = { bucket: folder.get("bucket") ?? "", prefix: folder.get("prefix") ?? "", versioning: panel.dataset.versioning ?? "", path, file };
+  const detail = { bucket: folder.get("bucket") ?? "", prefix: folder.get("prefix") ?? "", versioning: panel.dataset.versioning ?? "", path, file, chosen };
   parent.dispatchEvent(new CustomEvent("upload", { detail }));
 }
 
 addEventListener("upload", (event) => {
   // The clone belongs to this window, and so outlives the page that chose the file.
-  const { bucket, prefix, versioning, path, file } = structuredClone(/** @type {CustomEvent<Upload>} */ (event).detail);
-  if (running === 0 && !isPaintDue) { // a new batch does not count the files of finished ones
+  const { bucket, prefix, versioning, path, file, chosen } = structuredClone(/** @type {CustomEvent<Upload>} */ (event).detail);
+  if (chosen !== lastChosen && running === 0 && !isPaintDue) { // a new batch does not count the files of finished ones
     items = items.filter(isOpen);
     cursor = 0;
   }
+  lastChosen = chosen;
   items.push({ path, versioning, transfer: new Transfer(bucket, prefix + path, file ?? new Blob()), state: file ? "waiting" : "unreadable" });
   advance();
 });
