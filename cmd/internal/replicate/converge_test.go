@@ -377,7 +377,7 @@ func TestARecoveryPausesAndOffersToCopyBack(t *testing.T) {
 
 func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 	longtest.Skip(t)
-	longtest.SkipRace(t) // its keys take more than ten minutes there
+	longtest.SkipRace(t) // the detector slows this test to more than ten minutes
 	eachKind(t, func(t *testing.T, w *world) {
 		const keys = 9000
 		w.from.enableVersions()

@@ -14,6 +14,15 @@ import (
 	"catena/cmd/internal/replicate/rule"
 )
 
+// requireUnclaimedUntilHealed requires that a change does not count as copied while the target refuses the deletion that has overtaken it.
+func (w *world) requireUnclaimedUntilHealed(written time.Time) {
+	w.t.Helper()
+	s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
+	require.False(w.t, s.CompleteUpTo.After(written), "the target has the version as it was before the change")
+	w.heal()
+	w.requireEqual()
+}
+
 func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
 	eachKind(t, func(t *testing.T, w *world) {
 		w.restart(rarely)
@@ -45,10 +54,7 @@ func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
 		time.Sleep(20 * time.Millisecond) // the deletion gets a later time
 		w.from.do("DELETE k", "")
 		close(deleted)
-		s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
-		require.False(t, s.CompleteUpTo.After(written), "the target has the old bytes")
-		w.heal()
-		w.requireEqual()
+		w.requireUnclaimedUntilHealed(written)
 	})
 }
 
@@ -84,11 +90,7 @@ func TestAChangeOfAVersionThatIsThenDeletedIsNotClaimed(t *testing.T) {
 			time.Sleep(200 * time.Millisecond) // the copier gets the row of the change alone
 			w.from.do("DELETE k?versionId=null", "")
 			close(deleted)
-
-			s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
-			require.False(t, s.CompleteUpTo.After(written), "the target has the version as it was before the change")
-			w.heal()
-			w.requireEqual()
+			w.requireUnclaimedUntilHealed(written)
 		})
 	}
 }
