@@ -116,8 +116,11 @@ type CodeWish struct {
 // IsZero reports whether there is no choice to make.
 func (w CodeWish) IsZero() bool { return w == CodeWish{} }
 
-// IsZero reports whether erasure coding was never enabled.
-func (c Coding) IsZero() bool { return len(c.Codes) == 0 }
+// IsZero reports whether the cluster has no code, and is not about to choose one. JSON omits such settings from maps and snapshots.
+func (c Coding) IsZero() bool { return !c.IsEnabled() && c.Wish.IsZero() }
+
+// IsEnabled reports whether the cluster has a code.
+func (c Coding) IsEnabled() bool { return len(c.Codes) > 0 }
 
 // Has reports whether a code is enabled.
 func (c Coding) Has(code Code) bool { return slices.Contains(c.Codes, code) }

@@ -90,7 +90,7 @@ type CodingStatus struct {
 
 // codingStatus returns nil if no code is enabled.
 func (s *Server) codingStatus(st *state.State) *CodingStatus {
-	if st.Coding.IsZero() {
+	if !st.Coding.IsEnabled() {
 		return nil
 	}
 	return &CodingStatus{
@@ -102,7 +102,7 @@ func (s *Server) codingStatus(st *state.State) *CodingStatus {
 // logUnreadableGroups logs when the number of unreadable groups changes from or to zero. It waits for the end of the
 // start grace, because stores count as down until a new leader has heard from them.
 func (dr *driver) logUnreadableGroups(st *state.State) {
-	if st.Coding.IsZero() || !dr.s.obs.IsPastGrace() {
+	if !st.Coding.IsEnabled() || !dr.s.obs.IsPastGrace() {
 		return
 	}
 	groups, unreadable := st.GroupStatus(dr.s.obs.Confirm()), 0

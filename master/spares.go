@@ -140,7 +140,7 @@ func (dr *driver) sharingOf(st *state.State, at seat, servers []raft.Server) (sh
 	for _, sv := range servers {
 		switch other := dr.s.seatOf(sv); {
 		case other.store == at.store || dr.isDrained(st, other):
-		case st.Coding.IsZero():
+		case !st.Coding.IsEnabled():
 			shares = max(shares, sharing(state.SharedLevels(&own, new(dr.s.domainOf(st, other)))))
 		default:
 			shares += sharing(state.Crowding(&own, new(dr.s.domainOf(st, other))))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/chain/mapcodec"
 
 	"github.com/stretchr/testify/require"
 )
@@ -144,6 +145,18 @@ func TestCodeWish(t *testing.T) {
 		require.True(t, st.Coding.IsDefault && st.Coding.IsStandard && st.Coding.Wish.IsZero())
 		require.EqualValues(t, 3, st.Factor)
 		require.Error(t, apply(st, choice))
+	})
+	t.Run("reaches other nodes and survives a snapshot", func(t *testing.T) {
+		wish := chain.CodeWish{Nodes: 3}
+		st := gather(wish)
+		m, err := mapcodec.Decode(nil, mapcodec.Encode(nil, st.Map()))
+		require.NoError(t, err)
+		require.Equal(t, wish, m.Coding.Wish)
+		snapshot, err := st.EncodeSnapshot()
+		require.NoError(t, err)
+		restored, err := DecodeSnapshot(snapshot)
+		require.NoError(t, err)
+		require.Equal(t, wish, restored.Coding.Wish)
 	})
 	t.Run("yields to the operator", func(t *testing.T) {
 		st := gather(chain.CodeWish{Nodes: 3})

@@ -55,7 +55,7 @@ func (st *State) FactorOf(kind chain.Kind) uint8 {
 	switch {
 	case kind == chain.KindCoded:
 		return 1
-	case kind == chain.KindIndex && !st.Coding.IsZero() && !st.PlainTablets:
+	case kind == chain.KindIndex && st.Coding.IsEnabled() && !st.PlainTablets:
 		return max(st.Factor, st.Coding.Parity()+minAck(st.Factor))
 	}
 	return st.Factor
@@ -115,7 +115,7 @@ func (st *State) setCoding(c *SetCoding) error {
 		return err
 	}
 	next.MinCoded = bound
-	if st.Coding.IsZero() {
+	if !st.Coding.IsEnabled() {
 		st.PlainTablets = st.Feature >= chain.FeatureCapacity
 	}
 	st.Coding = next
@@ -129,7 +129,7 @@ func (st *State) boundAfter(c *SetCoding) (chain.Bound, error) {
 		return 0, ErrNeedsUpgrade
 	case c.MinCoded != 0:
 		return c.MinCoded, c.MinCoded.Validate()
-	case st.Coding.IsZero() && st.Feature >= chain.FeatureCapacity:
+	case !st.Coding.IsEnabled() && st.Feature >= chain.FeatureCapacity:
 		return chain.DefaultBound, nil
 	}
 	return st.Coding.MinCoded, nil
@@ -208,7 +208,7 @@ func (st *State) checkGroup(c *Chain) error {
 
 // addGroups plans the groups that one code lacks for the number of stores.
 func (p *planner) addGroups() {
-	if p.st.Coding.IsZero() || len(p.st.Chains) == 0 || p.st.Paused {
+	if !p.st.Coding.IsEnabled() || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
 	usable := p.usableStores()

@@ -141,7 +141,7 @@ func TestCodesAndFactorsThatAreRefused(t *testing.T) {
 	require.ErrorContains(t, enable(1, 1), "want 2 to 16 data shards")
 	require.ErrorContains(t, enable(5, 1), "the code 5+1 needs 6 stores, and there are 5")
 	require.ErrorContains(t, enable(2, 2), "needs a factor of at least 3, not 2")
-	require.True(t, s.st.Coding.IsZero())
+	require.False(t, s.st.Coding.IsEnabled())
 
 	s.setFactor(3)
 	for _, code := range []chain.Code{{K: 2, M: 2}, {K: 2, M: 1}, {K: 3, M: 1}, {K: 4, M: 1}, {K: 2, M: 1}} {

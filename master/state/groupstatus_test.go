@@ -37,7 +37,7 @@ func TestPreviewOfACode(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, c.Crowded, disks)
 		require.Equal(t, []int{8 * len(st.Stores) / 6, 4, 3, 5}, []int{c.NewGroups, int(c.TabletFactor), c.Grow, c.Voters})
-		require.True(t, st.Coding.IsZero())
+		require.False(t, st.Coding.IsEnabled())
 	}
 	c, err := preview(clusterOnHosts(t, chain.FeatureCoding, 1, 4, 1))
 	require.NoError(t, err)

@@ -102,7 +102,7 @@ func (st *State) coverUnknownChain(id chain.ChainID, kind chain.Kind) {
 // factor derives the cluster's factor from the chains, because maps do not record it. If the chains differ, a change was in
 // progress. factor then returns the highest, so that no copies are removed.
 func (f *Findings) factor() (factor uint8) {
-	isCoded := !f.coding().IsZero()
+	isCoded := f.coding().IsEnabled()
 	for _, c := range f.configs {
 		// The system tablet has a factor of its own, and with a code so have all kinds but data.
 		if c.Kind == chain.KindData || !isCoded && (c.Chain != systemChain || len(f.configs) == 1) {
@@ -118,9 +118,9 @@ func (f *Findings) factor() (factor uint8) {
 // hasPlainTablets derives State.PlainTablets, which maps do not record either. Unless the backup has a code, the tablets show it.
 func (f *Findings) hasPlainTablets(st *State) bool {
 	switch {
-	case st.Coding.IsZero() || st.Feature < chain.FeatureCapacity:
+	case !st.Coding.IsEnabled() || st.Feature < chain.FeatureCapacity:
 		return false
-	case !f.backup.Coding.IsZero():
+	case f.backup.Coding.IsEnabled():
 		return f.backup.PlainTablets
 	}
 	for _, c := range f.configs {

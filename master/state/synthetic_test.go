@@ -83,7 +83,7 @@ func (f *fleet) startDisk(n int) NewStore {
 
 // kind returns the kind of the chains that have the large objects.
 func (f *fleet) kind() chain.Kind {
-	if f.st.Coding.IsZero() {
+	if !f.st.Coding.IsEnabled() {
 		return chain.KindData
 	}
 	return chain.KindCoded

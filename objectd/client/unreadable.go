@@ -15,7 +15,7 @@ type unreadableGroups struct {
 // UnreadableGroups returns the groups that have fewer than K complete positions on live stores. The caller must not modify the result.
 func (c *Client) UnreadableGroups() []chain.ChainID {
 	m := c.node.Map()
-	if m == nil || m.Coding.IsZero() {
+	if m == nil || !m.Coding.IsEnabled() {
 		return nil
 	}
 	if last := c.unreadable.Load(); last != nil && last.cmap == m {

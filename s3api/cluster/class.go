@@ -82,7 +82,7 @@ func (c *Cluster) BucketCoding(ctx context.Context, bucket string) (tablet.Bucke
 func (c *Cluster) SetBucketCoding(ctx context.Context, bucket string, b tablet.BucketCoding) error {
 	r := c.request("set bucket coding", bucket, "")
 	switch coding := c.cfg.Coding(); {
-	case coding.IsZero() && b != tablet.BucketCoding{}:
+	case !coding.IsEnabled() && b != tablet.BucketCoding{}:
 		return r.errNoCode()
 	case !b.Code.IsZero() && !coding.Has(b.Code):
 		return r.fail(objects.KindNoCode, fmt.Sprintf("the cluster has %v; run `catena coding enable` for %s first", coding.Codes, b.Code), nil)
@@ -100,7 +100,7 @@ func (c *Cluster) UsageWithCoding(ctx context.Context, bucket string) (tablet.Us
 
 // TotalCodingUsage returns the counts for erasure coding over all buckets. It sends no query unless erasure coding is enabled.
 func (c *Cluster) TotalCodingUsage(ctx context.Context) (sum tablet.CodingUsage, err error) {
-	if c.cfg.Coding().IsZero() {
+	if !c.cfg.Coding().IsEnabled() {
 		return sum, nil
 	}
 	ids, err := c.AllBucketIDs(ctx)

@@ -151,7 +151,7 @@ func (r *request) mayClone(plan *clonePlan, size int64, parts []tablet.PartSize)
 func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
 	coding := r.c.cfg.Coding()
 	isReplicated := r.code.IsZero() || b.size < r.minCoded.Bytes()
-	mayTransition := isReplicated && b.size >= coding.MinCoded.Bytes() && !coding.IsZero()
+	mayTransition := isReplicated && b.size >= coding.MinCoded.Bytes() && coding.IsEnabled()
 	return mayTransition || !r.conforms(b.ciphertext, b.extents, parts)
 }
 

@@ -18,7 +18,7 @@ import (
 func (c *Cluster) SetStorageClass(ctx context.Context, bucket, key, version, class string) (changed bool, err error) {
 	r := c.request("set storage class", bucket, key)
 	r.version = version
-	if c.cfg.Coding().IsZero() {
+	if !c.cfg.Coding().IsEnabled() {
 		return false, r.errNoCode()
 	}
 	rec, err := r.activeRecord(ctx)
@@ -51,7 +51,7 @@ const parallelSetCodes = 16
 // MarkVersions calls SetStorageClass for a page of versions. It skips small ones, which are replicated in any class.
 // After an error, some versions may be marked, and the page can be repeated.
 func (c *Cluster) MarkVersions(ctx context.Context, l objects.ListVersions, class string) (ClassPage, error) {
-	if c.cfg.Coding().IsZero() {
+	if !c.cfg.Coding().IsEnabled() {
 		return ClassPage{}, c.request("mark versions", l.Bucket, "").errNoCode()
 	}
 	page, err := c.ListVersions(ctx, l)

@@ -155,7 +155,7 @@ func (c *Cluster) PutSetting(ctx context.Context, p objects.PutSetting) error {
 	if c.cfg.Feature() < p.NeedsFeature {
 		return r.fail(objects.KindNeedsUpgrade, "", nil)
 	}
-	if p.NeedsCode && c.cfg.Coding().IsZero() {
+	if p.NeedsCode && !c.cfg.Coding().IsEnabled() {
 		return r.errNoCode()
 	}
 	if err := r.awaitSetting(ctx, &p); err != nil {

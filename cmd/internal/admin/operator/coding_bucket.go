@@ -114,7 +114,7 @@ func withBucketRequest(b tablet.BucketCoding, in adminapi.BucketCodingRequest) t
 
 // bucketCodingText describes what the settings of a bucket and of the cluster mean together.
 func bucketCodingText(bucket string, b tablet.BucketCoding, cluster chain.Coding) string {
-	if cluster.IsZero() {
+	if !cluster.IsEnabled() {
 		return fmt.Sprintf("In bucket %s, all objects are replicated, because no code is enabled.", bucket)
 	}
 	return fmt.Sprintf("In bucket %s, %s.", bucket, status.ClassText(b.CodeFor(tablet.ClassCoded, cluster), !b.CodeFor("", cluster).IsZero(), cluster.MinCoded))

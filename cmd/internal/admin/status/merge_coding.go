@@ -61,7 +61,7 @@ func CodingEffects(c state.CodingChange) (out []string) {
 			c.Code, phrase.CountOf(c.NewGroups, "group"), c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K), phrase.CountOf(int(c.Code.M), "store"))
 	}
 	add("In the cluster, %s.", ClassText(c.To.Code, c.To.IsDefault, c.To.MinCoded))
-	if !c.From.IsZero() && c.To.MinCoded.Bytes() < c.From.MinCoded.Bytes() {
+	if c.From.IsEnabled() && c.To.MinCoded.Bytes() < c.From.MinCoded.Bytes() {
 		add("Existing objects below %s stay replicated until `catena coding convert`.", phrase.FormatSize(c.From.MinCoded.Bytes()))
 	}
 	if why := c.Weakening(); why != "" {

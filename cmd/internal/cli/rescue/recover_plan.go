@@ -237,7 +237,7 @@ func (f *findings) unknown() (lines []string) {
 		lines = append(lines, "this command CANNOT TELL whether these directories are the newest, because it has not found the server's witness: "+
 			"if the server's state directory still exists, name it with --state-dir; otherwise a start with it checks that, and is refused if they are stale")
 	}
-	if c := f.State.Coding; f.Source == recovery.FromReplicas && !c.IsZero() {
+	if c := f.State.Coding; f.Source == recovery.FromReplicas && c.IsEnabled() {
 		lines = append(lines, fmt.Sprintf("the settings of erasure coding were in the masters' log, so new objects get copies, and coded ones report the class STANDARD_IA; "+
 			"to code them again, run `catena coding enable %s --default --min-size 256KiB` once the disks are replaced", c.Code))
 	}

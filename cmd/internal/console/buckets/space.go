@@ -45,7 +45,7 @@ func (b bucket) space() *space {
 }
 
 // HasCode reports whether the cluster can erasure code objects.
-func (b bucket) HasCode() bool { return !b.cfg.Coding().IsZero() }
+func (b bucket) HasCode() bool { return b.cfg.Coding().IsEnabled() }
 
 type quota struct {
 	setting[adminapi.Quota]

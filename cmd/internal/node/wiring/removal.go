@@ -56,7 +56,7 @@ func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error)
 	c := s.cfg.Conversion
 	c.Backend, c.Logger, c.Registry = backend, s.cfg.Logger, s.cfg.Registerer
 	c.Tablets = func() []chain.Tablet {
-		if s.Coding().IsZero() {
+		if !s.Coding().IsEnabled() {
 			return nil
 		}
 		return s.tablets()
@@ -67,7 +67,7 @@ func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error)
 // marksVersions reports whether this process runs the jobs that mark versions for conversion. It is the one with the tail of the first tablet.
 func (s *System) marksVersions() bool {
 	m := s.replicas.Map()
-	if m == nil || m.Coding.IsZero() || m.Feature < chain.FeatureCapacity || len(m.Tablets) == 0 {
+	if m == nil || !m.Coding.IsEnabled() || m.Feature < chain.FeatureCapacity || len(m.Tablets) == 0 {
 		return false
 	}
 	first := m.Chains[m.Tablets[0].Chain]
