@@ -101,8 +101,10 @@ type Coding struct {
 	Wish CodeWish `json:"wish,omitzero"`
 	// MinCoded applies to new objects and uploads. Each keeps it in its row.
 	MinCoded Bound `json:"min_coded,omitempty"`
-	// Codes lists all codes with groups, including Code. None is ever removed, because objects may use it.
+	// Codes lists all codes with groups, including Code.
 	Codes []Code `json:"codes"`
+	// Leaving has those of Codes whose groups take no new chunks. They are retired once no row names them. It needs FeatureLayouts.
+	Leaving []Code `json:"leaving,omitempty"`
 }
 
 // CodeWish asks a new cluster to choose a code. Gateways serve nothing until it has, so no object misses the code.
@@ -125,17 +127,23 @@ func (c Coding) IsEnabled() bool { return len(c.Codes) > 0 }
 // Has reports whether a code is enabled.
 func (c Coding) Has(code Code) bool { return slices.Contains(c.Codes, code) }
 
-// Parity returns the largest M of the enabled codes, or 0.
+// IsLeaving reports whether a code is being left.
+func (c Coding) IsLeaving(code Code) bool { return slices.Contains(c.Leaving, code) }
+
+// InUse returns the enabled codes that are not being left.
+func (c Coding) InUse() []Code { return slices.DeleteFunc(slices.Clone(c.Codes), c.IsLeaving) }
+
+// Parity returns the largest M of the codes in use, or 0.
 func (c Coding) Parity() (m uint8) {
-	for _, code := range c.Codes {
+	for _, code := range c.InUse() {
 		m = max(m, code.M)
 	}
 	return m
 }
 
-// Width returns the number of stores that the widest code needs, or 0.
+// Width returns the number of stores that the widest code in use needs, or 0.
 func (c Coding) Width() (n int) {
-	for _, code := range c.Codes {
+	for _, code := range c.InUse() {
 		n = max(n, code.Width())
 	}
 	return n

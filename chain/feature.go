@@ -33,7 +33,8 @@ const (
 	FeatureWebsites     = 25 // the website setting of buckets
 	FeatureLeniency     = 26 // buckets that drop the slashes at the start of keys, which older gateways would ignore and drop
 	FeatureSwitch       = 27 // records of sites and targets that older gateways would ignore or drop
+	FeatureLayouts      = 28 // a layout is set in one command, a code can be left, and SSDs keep room for the index
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureSwitch
+	NewestFeature = FeatureLayouts
 )

@@ -101,6 +101,7 @@ type Order struct {
 	Coding   *CodingOrder       `json:"coding,omitempty"`
 	Repair   *state.SetRepair   `json:"repair,omitempty"`
 	Maintain *MaintenanceOrder  `json:"maintain,omitempty"`
+	Layouts  *state.LayoutQuery `json:"layouts,omitempty"`
 	Trust    *state.ChangeTrust `json:"trust,omitempty"`
 	Loss     *LossOrder         `json:"loss,omitempty"`
 
@@ -124,6 +125,7 @@ type Outcome struct {
 	// Forecast is the result of Preview and Apply.
 	Forecast *state.Forecast     `json:"forecast,omitempty"`
 	Coding   *state.CodingChange `json:"coding,omitempty"`
+	Layouts  *state.LayoutAdvice `json:"layouts,omitempty"`
 	// Repair is Status.Repair after the change.
 	Repair      *chain.RepairSettings `json:"repair,omitempty"`
 	Maintenance *MaintenanceOutcome   `json:"maintenance,omitempty"`

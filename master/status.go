@@ -65,6 +65,8 @@ type Status struct {
 	Balanced bool
 	// Forecast has all copies that are left to make. It is empty without a leader.
 	Forecast state.Forecast
+	// Layout is nil without a leader, and while the space of the stores is unknown.
+	Layout *state.LayoutAdvice `json:",omitempty"`
 	// Forced lists all restarts that operators have ever forced.
 	Forced []state.Forced
 	// Losses has the chains and groups whose data they have given up.

@@ -102,6 +102,18 @@ func (o Operator) SetCoding(ctx context.Context, order master.CodingOrder) (stat
 	return *out.Coding, nil
 }
 
+// Layouts compares the present layout with the best one.
+func (o Operator) Layouts(ctx context.Context, q state.LayoutQuery) (state.LayoutAdvice, error) {
+	out, err := o.execute(ctx, master.Order{Layouts: &q})
+	switch {
+	case err != nil:
+		return state.LayoutAdvice{}, err
+	case out.Layouts == nil:
+		return state.LayoutAdvice{}, errOlderLeader
+	}
+	return *out.Layouts, nil
+}
+
 // execute sends an order to the leader. It repeats the order only if that has had no effect.
 func (o Operator) execute(ctx context.Context, order master.Order) (master.Outcome, error) {
 	if o.Client == nil {

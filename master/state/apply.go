@@ -137,6 +137,12 @@ func (st *State) executeGrowth(cmd Command) error {
 		return ErrNeedsUpgrade
 	case cmd.Choice != nil:
 		return st.chooseCode(cmd.Choice)
+	case st.Feature < chain.FeatureLayouts:
+		return ErrNeedsUpgrade
+	case cmd.Layout != nil:
+		return st.setLayout(cmd.Layout)
+	case cmd.Retire != nil:
+		return st.retireCode(cmd.Retire)
 	}
 	return errors.New("empty command")
 }

@@ -212,7 +212,7 @@ func (p *planner) addGroups() {
 		return
 	}
 	usable := p.usableStores()
-	for _, code := range p.st.Coding.Codes {
+	for _, code := range p.st.Coding.InUse() {
 		lacking := min(p.st.groupsFor(code, len(usable))-len(p.st.Groups(code)), p.st.roomForChains(1)/code.Width())
 		if lacking <= 0 {
 			continue

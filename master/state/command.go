@@ -83,6 +83,10 @@ type Command struct {
 
 	// Choice needs chain.FeatureCapacity.
 	Choice *CodeChoice `json:"choose_code,omitempty"`
+
+	// These need chain.FeatureLayouts.
+	Layout *SetLayout  `json:"set_layout,omitempty"`
+	Retire *RetireCode `json:"retire_code,omitempty"`
 }
 
 // NewStore describes a store that is added to the cluster.
@@ -113,6 +117,8 @@ type Init struct {
 	// IsStandard goes with Code, and Wish takes its place. They are as in chain.Coding.
 	IsStandard bool           `json:"standard,omitempty"`
 	Wish       chain.CodeWish `json:"wish,omitzero"`
+	// SSDs needs chain.FeatureLayouts.
+	SSDs chain.SSDUse `json:"ssds,omitempty"`
 }
 
 // AddStore adds a store.
@@ -308,7 +314,7 @@ func (c *Command) validate() error {
 		c.Unneeded != nil, c.Discard != nil, c.Domain != nil, c.Started != nil, c.Node != nil, c.Chains != nil,
 		c.Intent != nil, c.Pause != nil, c.RemoveStore != nil, c.RemoveNode != nil, c.AddChains != nil, c.HandBack != nil,
 		c.BeginSplit != nil, c.FinishSplit != nil, c.Coding != nil, c.AddGroups != nil, c.Repair != nil, c.Maintain != nil, c.Trust != nil,
-		c.GiveUp != nil, c.Release != nil, c.Choice != nil,
+		c.GiveUp != nil, c.Release != nil, c.Choice != nil, c.Layout != nil, c.Retire != nil,
 	} {
 		if set {
 			n++

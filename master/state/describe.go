@@ -55,6 +55,10 @@ func (c Command) String() string {
 		return "choose copies, because the stores are too few for a code"
 	case c.Choice != nil:
 		return fmt.Sprintf("choose the code %s", c.Choice.Code)
+	case c.Layout != nil:
+		return fmt.Sprintf("store objects with %s", c.Layout.Layout)
+	case c.Retire != nil:
+		return fmt.Sprintf("retire the code %s", c.Retire.Code)
 	case c.AddGroups != nil:
 		return fmt.Sprintf("add %d coding groups of %s", len(c.AddGroups.Members), c.AddGroups.Code)
 	case c.BeginSplit != nil:

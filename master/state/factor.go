@@ -18,6 +18,8 @@ type FactorChange struct {
 	Live int
 	// EndsGrowth is set if the factor would otherwise grow by itself. Even an equal factor is then a change.
 	EndsGrowth bool `json:",omitempty"`
+	// After is as in Forecast.
+	After *LayoutForecast `json:",omitempty"`
 }
 
 // PreviewFactor returns the effect of changing the factor, and an error if the change must be

@@ -27,6 +27,8 @@ type Forecast struct {
 	Paused bool `json:"paused,omitempty"`
 	// Reverts describes what a revert would do; empty if there is nothing to revert.
 	Reverts string `json:"reverts,omitempty"`
+	// After is set by Preview. It is nil while the space of the stores is unknown, and from a leader of an older release.
+	After *LayoutForecast `json:"after,omitempty"`
 }
 
 // Move is the copy of a chain to a store.

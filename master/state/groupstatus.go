@@ -25,6 +25,8 @@ type CodingChange struct {
 	Voters, Seats int
 	// Crowded has the domains that would hold too many positions of the new groups.
 	Crowded []CrowdedDomain
+	// After is as in Forecast. It assumes that the objects are converted only if the order says so.
+	After *LayoutForecast `json:",omitempty"`
 }
 
 // Weakening describes the loss of parity in the cluster's code. It is empty if there is none.

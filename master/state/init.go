@@ -36,7 +36,7 @@ func (st *State) init(c *Init) error {
 	if factor > MaxFactor || int(factor) > len(c.Stores) && len(c.Stores) > 0 {
 		return fmt.Errorf("factor %d with %d stores, want at most %d", factor, len(c.Stores), MaxFactor)
 	}
-	next := &State{Cluster: c.Cluster, Feature: c.Feature, Factor: factor, Ops: st.Ops}
+	next := &State{Cluster: c.Cluster, Feature: c.Feature, Factor: factor, SSDs: c.SSDs, Ops: st.Ops}
 	next.FactorGrows = c.Feature >= chain.FeatureRepair && c.Factor == 0 && factor < defaultFactor
 	for _, s := range c.Stores {
 		if err := next.addStore(s, chain.StoreID{}); err != nil {

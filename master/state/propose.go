@@ -17,6 +17,8 @@ type Proposal struct {
 	Split *BeginSplit `json:"split,omitempty"`
 	// Revert applies State.Undo, and resumes moves.
 	Revert bool `json:"revert,omitempty"`
+	// Layout needs chain.FeatureLayouts.
+	Layout *SetLayout `json:"layout,omitempty"`
 	// Factor and Add can only be previewed.
 	Factor uint8           `json:"factor,omitempty"`
 	Add    []ProposedStore `json:"add,omitempty"`
@@ -82,7 +84,7 @@ func (st *State) undo() (Command, bool) {
 // Commands returns the commands that carry out the proposal, without op ids.
 func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 	switch {
-	case oneIf(p.Intent != nil)+oneIf(p.Pause != nil)+oneIf(p.Split != nil)+oneIf(p.Revert)+oneIf(p.Factor != 0)+oneIf(len(p.Add) > 0) > 1:
+	case oneIf(p.Intent != nil)+oneIf(p.Pause != nil)+oneIf(p.Split != nil)+oneIf(p.Revert)+oneIf(p.Layout != nil)+oneIf(p.Factor != 0)+oneIf(len(p.Add) > 0) > 1:
 		return nil, errors.New("a proposal has more than one change")
 	case p.Intent != nil:
 		return []Command{{Intent: p.Intent}}, nil
@@ -92,6 +94,10 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 		return nil, ErrNeedsUpgrade
 	case p.Split != nil:
 		return []Command{{BeginSplit: p.Split}}, nil
+	case p.Layout != nil && st.Feature < chain.FeatureLayouts:
+		return nil, ErrNeedsUpgrade
+	case p.Layout != nil:
+		return []Command{{Layout: p.Layout}}, nil
 	case p.Revert:
 		return revert(st, obs)
 	case p.Factor != 0:

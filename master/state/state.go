@@ -70,6 +70,12 @@ type State struct {
 	// first code was enabled with chain.FeatureCapacity.
 	PlainTablets bool `json:"plain_tablets,omitempty"`
 
+	// These need chain.FeatureLayouts.
+
+	SSDs chain.SSDUse `json:"ssds,omitempty"`
+	// RetiredUpTo is the id of the last chain when a code was last retired. No new chain gets an id up to it.
+	RetiredUpTo chain.ChainID `json:"retired_up_to,omitempty"`
+
 	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
 	storeIndexes map[chain.StoreID]int
 }
@@ -233,7 +239,7 @@ func (st *State) Map() *chain.Map {
 	m.Coding, m.Repair, m.Losses = st.Coding, st.Repair, st.Losses
 	m.Trust, m.Keys = st.Trust, st.Keys
 	m.Trust.RevokedSecrets, m.Trust.Gossip.Key = slices.Clone(st.Trust.RevokedSecrets), bytes.Clone(st.Trust.Gossip.Key)
-	m.Coding.Codes = slices.Clone(st.Coding.Codes)
+	m.Coding.Codes, m.Coding.Leaving = slices.Clone(st.Coding.Codes), slices.Clone(st.Coding.Leaving)
 	for _, s := range st.Stores {
 		m.Stores = append(m.Stores, s.Store)
 	}

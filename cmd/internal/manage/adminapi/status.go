@@ -48,11 +48,12 @@ type Status struct {
 	Ignored []IgnoredDir `json:"ignored_dirs,omitempty"`
 	// StateDirError is why the server could not write its state directory. A later start may then not notice disks that are not mounted, or older
 	// copies of directories.
-	StateDirError string     `json:"state_dir_error,omitempty"`
-	Space         TotalSpace `json:"space"`
-	Usable        *Usable    `json:"usable,omitempty"` // omitted while the factor or the space is unknown
-	Tablets       int        `json:"tablets"`          // the number of chains that serve tablets
-	DataChains    int        `json:"data_chains"`      // the number of chains that serve chunks
+	StateDirError string        `json:"state_dir_error,omitempty"`
+	Space         TotalSpace    `json:"space"`
+	Usable        *Usable       `json:"usable,omitempty"` // omitted while the factor or the space is unknown
+	Layout        *LayoutAdvice `json:"layout,omitempty"` // omitted without a leader, and while the space is unknown
+	Tablets       int           `json:"tablets"`          // the number of chains that serve tablets
+	DataChains    int           `json:"data_chains"`      // the number of chains that serve chunks
 	// Chains is the number of all chains. Each position of a coding group is a chain with a factor of 1.
 	Chains int `json:"chains"`
 	// Below counts chains with fewer good members than the factor. It includes `chains_confirming`. Remove a disk only if it is 0.

@@ -1,0 +1,92 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"catena/chain"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master/state"
+)
+
+// This file puts the masters' forecast into words. All commands that show or refuse a layout use it.
+
+// LayoutAdviceOf converts the masters' advice. st supplies the names and sizes of the disks.
+func LayoutAdviceOf(st adminapi.Status, a state.LayoutAdvice) adminapi.LayoutAdvice {
+	return adminapi.LayoutAdvice{Present: ForecastOf(st, a.Present), Best: ForecastOf(st, a.Best), IsBetter: a.IsBetter}
+}
+
+// ForecastOf converts a forecast of the masters.
+func ForecastOf(st adminapi.Status, o state.LayoutForecast) adminapi.LayoutForecast {
+	out := adminapi.LayoutForecast{
+		Code: o.Layout.Code, Copies: int(o.Layout.Factor), SSDs: o.Layout.SSDs, Total: o.Total, Free: o.Free, Survives: adminapi.Survival(o.Survives),
+	}
+	if o.Obstacle != nil {
+		out.Obstacle = obstacleOf(st, *o.Obstacle, o.Layout)
+	}
+	return out
+}
+
+func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *adminapi.Obstacle {
+	out := &adminapi.Obstacle{Kind: string(o.Kind), Has: o.Has, Needs: o.Needs}
+	disk, space := "the new disk", (*adminapi.Space)(nil)
+	if i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == o.Store.String() }); i >= 0 {
+		out.Store, disk, space = st.Stores[i].ID, "disk "+diskPlace(st, st.Stores[i]), st.Stores[i].Space
+	}
+	switch o.Kind {
+	case state.TooFewDisks:
+		out.Cause = fmt.Sprintf("With %s, the files need %d disks, and only %d can take them.", l, o.Needs, o.Has)
+		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or see what `catena layout` offers for fewer disks."
+	case state.DiskTooSmall:
+		out.Has, out.Needs = diskSizes(space, o)
+		out.Cause = phrase.Sentence(fmt.Sprintf("%s is too small: it has %s, and its share of the files needs a disk of %s",
+			disk, phrase.FormatSize(out.Has), phrase.FormatSize(out.Needs)))
+		out.Remedy = "Replace it with a larger disk, add another one, or delete files."
+	case state.NoRoom:
+		out.Cause = fmt.Sprintf("The files take %s, and with %s only about %s fit on these disks.", phrase.FormatSize(o.Needs), l, phrase.FormatSize(o.Has))
+		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or delete files."
+	case state.DiskAway:
+		out.Cause = phrase.Sentence("no other disk can take the copies of " + disk)
+		out.Remedy = "Bring it back, or replace it."
+	default:
+		out.Cause = "The disks with room cannot take the missing copies without putting too many on one host."
+		out.Remedy = "Add a disk to the host that lacks one, or add a host."
+	}
+	return out
+}
+
+// diskSizes returns the size of a disk that is too small, and the size that would do. space is nil if it is unknown.
+// The file system and the store's reserve take a part of each disk, which grows with its size.
+func diskSizes(space *adminapi.Space, o state.Obstacle) (has, needs int64) {
+	has = o.Has
+	if space != nil {
+		has = max(has, space.Total)
+	}
+	lacking := o.Needs - o.Has
+	return has, has + lacking + lacking/8
+}
+
+// LayoutText names how large objects are stored, such as "the code 4+2" or "3 copies".
+func LayoutText(o adminapi.LayoutForecast) string {
+	text := state.LayoutSpec{Code: o.Code, Factor: uint8(o.Copies)}.String()
+	if o.SSDs == chain.SSDsForIndex {
+		text += " on the hard disks"
+	}
+	return text
+}
+
+// SurvivalText describes the losses that the files survive, such as "the loss of any 2 disks, or of one host".
+func SurvivalText(s adminapi.Survival) string {
+	text := fmt.Sprintf("the loss of any %d disks", s.Disks)
+	switch s.Disks {
+	case 0:
+		return "no loss of a disk"
+	case 1:
+		text = "the loss of any one disk"
+	}
+	if s.Host {
+		text += ", or of one host"
+	}
+	return text
+}
