@@ -105,6 +105,8 @@ type Coding struct {
 	Codes []Code `json:"codes"`
 	// Leaving has those of Codes whose groups take no new chunks. They are retired once no row names them. It needs FeatureLayouts.
 	Leaving []Code `json:"leaving,omitempty"`
+	// Fence changes whenever a code is added to Leaving. While it is the same, no code in Leaving has been in use.
+	Fence uint64 `json:"fence,omitempty"`
 }
 
 // CodeWish asks a new cluster to choose a code. Gateways serve nothing until it has, so no object misses the code.
@@ -198,7 +200,7 @@ func (m *Map) IsAvailable(position ChainID) bool {
 // They must also be of one generation: a router mixes configurations from maps and from refusals.
 func (m *Map) Positions(group ChainID) (positions []Config, ok bool) {
 	first := m.Chains[group]
-	if first.Kind != KindCoded || first.Shard.Number != 0 {
+	if first.Kind != KindCoded || first.Shard.Number != 0 || m.Coding.IsLeaving(first.Shard.Code) {
 		return nil, false
 	}
 	for i := range first.Shard.Code.Width() {
@@ -209,4 +211,18 @@ func (m *Map) Positions(group ChainID) (positions []Config, ok bool) {
 		positions = append(positions, c)
 	}
 	return positions, true
+}
+
+// CheckFence returns a refusal if a store with this map must not take a new chunk or a clone that a gateway sends in an epoch. A map
+// that is older than the epoch cannot show whether that is the epoch of a fence.
+func (m *Map) CheckFence(id ChainID, epoch Epoch) error {
+	switch c, isKnown := m.Chains[id]; {
+	case isKnown && c.Kind != KindCoded:
+		return nil
+	case m.Coding.IsLeaving(c.Shard.Code):
+		return &Refusal{Kind: RefusedBelowMinAck, Chain: id, Detail: "the cluster is leaving the code " + c.Shard.Code.String()}
+	case !isKnown || c.Epoch.Less(epoch):
+		return &Refusal{Kind: RefusedNotReady, Chain: id, Detail: "the node has no map of this epoch yet"}
+	}
+	return nil
 }

@@ -33,6 +33,10 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Forecast, err = s.applyProposal(ctx, *o.Apply)
 	case o.Coding != nil:
 		out.Coding, err = s.setCoding(ctx, *o.Coding)
+	case o.Fence != nil:
+		out.Fence, err = s.checkFence(*o.Fence)
+	case o.Retire != nil:
+		out.Version, err = s.retireCode(ctx, o.Retire)
 	case o.Repair != nil:
 		out.Repair, err = s.setRepair(ctx, o.Repair)
 	case o.Maintain != nil:

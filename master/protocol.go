@@ -104,6 +104,9 @@ type Order struct {
 	Layouts  *state.LayoutQuery `json:"layouts,omitempty"`
 	Trust    *state.ChangeTrust `json:"trust,omitempty"`
 	Loss     *LossOrder         `json:"loss,omitempty"`
+	// Fence asks whether the fence of a code is in force.
+	Fence  *chain.Code       `json:"fence,omitempty"`
+	Retire *state.RetireCode `json:"retire,omitempty"`
 
 	// Without is state.SetFeature.Without, for Upgrade.
 	Without []chain.NodeID `json:"without,omitempty"`
@@ -130,7 +133,8 @@ type Outcome struct {
 	Repair      *chain.RepairSettings `json:"repair,omitempty"`
 	Maintenance *MaintenanceOutcome   `json:"maintenance,omitempty"`
 	Loss        *LossOutcome          `json:"loss,omitempty"`
-	// Version is that of a map with the change of Trust.
+	Fence       *state.RetireCode     `json:"fence,omitempty"`
+	// Version is that of a map with the change of Trust or Retire.
 	Version uint64 `json:"version,omitempty"`
 	// From and To are the feature levels before and after an upgrade.
 	From uint32 `json:"from,omitempty"`

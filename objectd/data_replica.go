@@ -215,7 +215,19 @@ func (s *replicaSet) request(ctx context.Context, c chain.ChainID, id chain.Repl
 
 // OpenChunk opens a chunk at the head of a chain and reserves space for it.
 func (n *Node) OpenChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header) error {
+	if err := n.checkFence(c, epoch); err != nil {
+		return err
+	}
 	return n.replicas.request(ctx, c, id, func(id uint64) data.Event { return data.Open{ID: id, Epoch: epoch, Header: h} })
+}
+
+// checkFence refuses new chunks at the positions of a code that is being left. Rebuilds, repairs and moves do not pass it.
+func (n *Node) checkFence(c chain.ChainID, epoch chain.Epoch) error {
+	m := n.Map()
+	if m == nil {
+		return n.noReplica(c)
+	}
+	return m.CheckFence(c, epoch)
 }
 
 // WriteChunk writes the next bytes of an open chunk. The caller may modify b only after SealChunk has
@@ -246,6 +258,9 @@ func (n *Node) AbortChunk(_ context.Context, c chain.ChainID, id chain.ReplicaID
 // CloneChunk creates a chunk that shares part of the content of an existing one. It refuses if it finds that this has no
 // intact copy, because the clone could replace an intact object, or the only one that an absent store can heal.
 func (n *Node) CloneChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaID, epoch chain.Epoch, h data.Header, old chain.ChunkID, off uint32) error {
+	if err := n.checkFence(c, epoch); err != nil {
+		return err
+	}
 	r := n.replicas.runningMember(c, id)
 	verify := r != nil && r.acceptsWrites(epoch) && r.mustVerifySources() // retries of a refused clone must not load the disk
 	if verify {

@@ -1,6 +1,8 @@
 package objectd
 
 import (
+	"slices"
+
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/wire"
@@ -65,6 +67,6 @@ func (v *nodeView) lacksPosition(id chain.ChainID) bool {
 	if c.Kind != chain.KindCoded {
 		return false
 	}
-	_, isComplete := v.Map().Positions(c.Group())
-	return !isComplete
+	m := v.Map()
+	return slices.ContainsFunc(append(c.Siblings(), id), func(position chain.ChainID) bool { return !m.IsAvailable(position) })
 }

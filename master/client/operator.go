@@ -114,6 +114,28 @@ func (o Operator) Layouts(ctx context.Context, q state.LayoutQuery) (state.Layou
 	return *out.Layouts, nil
 }
 
+// CheckFence returns a *state.RefusedError until the fence of a leaving code is in force. Each write or clone in its groups that begins
+// afterwards fails. The result is the argument for RetireCode, once the caller has proved that no row names the code.
+func (o Operator) CheckFence(ctx context.Context, code chain.Code) (state.RetireCode, error) {
+	out, err := o.execute(ctx, master.Order{Fence: &code})
+	switch {
+	case err != nil:
+		return state.RetireCode{}, err
+	case out.Fence == nil:
+		return state.RetireCode{}, errOlderLeader
+	}
+	return *out.Fence, nil
+}
+
+// RetireCode deletes the groups of a code. It is refused if the code may have been in use since CheckFence, and while a loss awaits its release.
+func (o Operator) RetireCode(ctx context.Context, c state.RetireCode) error {
+	out, err := o.execute(ctx, master.Order{Retire: &c})
+	if err == nil && out.Version == 0 {
+		return errOlderLeader
+	}
+	return err
+}
+
 // execute sends an order to the leader. It repeats the order only if that has had no effect.
 func (o Operator) execute(ctx context.Context, order master.Order) (master.Outcome, error) {
 	if o.Client == nil {

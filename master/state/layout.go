@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -55,9 +54,9 @@ func (st *State) setLayout(c *SetLayout) error {
 	}
 	next.Factor, next.FactorGrows, next.SSDs = l.Factor, false, l.SSDs
 	next.Coding.Wish = chain.CodeWish{}
-	next.Coding.Leaving = slices.DeleteFunc(slices.Clone(st.Coding.Codes), func(code chain.Code) bool {
+	next.setLeaving(slices.DeleteFunc(slices.Clone(st.Coding.Codes), func(code chain.Code) bool {
 		return code == l.Code || slices.Contains(c.Keep, code)
-	})
+	}))
 	if err := next.setDefaultCode(l.Code); err != nil {
 		return err
 	}
@@ -85,21 +84,4 @@ func (st *State) setDefaultCode(code chain.Code) error {
 	}
 	st.Coding.IsStandard = st.Coding.IsStandard || !st.Coding.IsEnabled()
 	return st.setCoding(&SetCoding{Code: code, IsDefault: true})
-}
-
-// RetireCode deletes the groups of a code that is being left. Its sender has proved that no row names them.
-type RetireCode struct {
-	Code chain.Code `json:"code"`
-}
-
-func (st *State) retireCode(c *RetireCode) error {
-	if !st.Coding.IsLeaving(c.Code) {
-		return errors.New("the cluster is not leaving the code " + c.Code.String())
-	}
-	isIt := func(code chain.Code) bool { return code == c.Code }
-	st.RetiredUpTo = max(st.RetiredUpTo, st.lastChain())
-	st.Chains = st.chainsWhere(func(o *Chain) bool { return o.Config.Shard.Code != c.Code })
-	st.Coding.Codes = slices.DeleteFunc(slices.Clone(st.Coding.Codes), isIt)
-	st.Coding.Leaving = slices.DeleteFunc(slices.Clone(st.Coding.Leaving), isIt)
-	return nil
 }
