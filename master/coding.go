@@ -24,7 +24,7 @@ type CodingOrder struct {
 	MinCoded chain.Bound `json:"min_coded,omitempty"`
 	// ForBuckets is as in state.SetCoding.
 	ForBuckets bool `json:"for_buckets,omitempty"`
-	// RaisesFactor raises a factor that is too low for the code, instead of refusing the order.
+	// RaisesFactor raises a factor that is too low for the code, instead of refusing the order. It precedes a conversion of all objects.
 	RaisesFactor bool `json:"raises_factor,omitempty"`
 	// AcceptHostRisk allows a code that does not survive the loss of every host.
 	AcceptHostRisk bool `json:"accept_crowding,omitempty"`
@@ -45,7 +45,7 @@ func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingCha
 	}
 	cmd := state.SetCoding{
 		Code: cmp.Or(o.Code, st.Coding.Code, chain.DefaultCode), ForBuckets: o.ForBuckets, IsDefault: *cmp.Or(o.IsDefault, &st.Coding.IsDefault),
-		MinCoded: o.MinCoded,
+		MinCoded: o.MinCoded, Converts: o.RaisesFactor,
 	}
 	var newFactor uint8
 	if o.RaisesFactor && st.Factor <= cmd.Code.M {

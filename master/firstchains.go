@@ -31,8 +31,8 @@ func (dr *driver) firstCommands(st *state.State) (cmds []state.Command) {
 	if !isNew || !dr.gathering.hasEnded(st) {
 		return nil
 	}
-	if st.CanChooseCode() {
-		cmds = append(cmds, state.Command{Op: newOp(), Choice: &state.CodeChoice{Code: st.SuggestedCode()}})
+	if choice := st.FirstChoice(dr.s.observed(st)); choice != nil {
+		cmds = append(cmds, state.Command{Op: newOp(), Choice: choice})
 	}
 	if len(st.Chains) == 0 && dr.gathering.stores >= int(st.Factor) {
 		cmds = append(cmds, state.Command{Op: newOp(), Chains: &state.CreateChains{Tablets: dr.s.cfg.Tablets, DataChains: dr.s.cfg.DataChains}})

@@ -37,6 +37,8 @@ func (s *Server) Execute(ctx context.Context, o Order) (out Outcome, err error) 
 		out.Fence, err = s.checkFence(*o.Fence)
 	case o.Retire != nil:
 		out.Version, err = s.retireCode(ctx, o.Retire)
+	case o.Layouts != nil:
+		out.Layouts, err = s.compareLayouts(*o.Layouts)
 	case o.Repair != nil:
 		out.Repair, err = s.setRepair(ctx, o.Repair)
 	case o.Maintain != nil:

@@ -21,6 +21,8 @@ type StoreInfo struct {
 	Free int64
 	// Used is the approximate size of the store's data on disk.
 	Used int64
+	// Device is state.Health.Device.
+	Device string `json:",omitempty"`
 	// HadDamage reports whether a read has ever found damaged data on the store.
 	HadDamage bool
 	// Failing reports whether the disk has damaged a copy that a repair had just written.
@@ -64,7 +66,7 @@ func (s *Server) StoreAlive(id chain.StoreID, info StoreInfo) {
 	}
 	isFull := info.Full || info.Free < 0 // a store reports Full a second after it was opened
 	h := state.Health{Incarnation: info.Incarnation, Full: isFull, Free: info.Free, Used: info.Used, HadDamage: info.HadDamage, Failing: info.Failing}
-	h.LogRunsOut = info.LogRunsOut
+	h.LogRunsOut, h.Device = info.LogRunsOut, info.Device
 	s.obs.Alive(id, h, info.Sizes, replicas)
 }
 

@@ -57,6 +57,7 @@ type Server struct {
 	// proposing is a semaphore, held from the checks of a proposal or an automatic drain until its commit. The log does not
 	// repeat these checks, so each must see the changes before it.
 	proposing chan struct{}
+	adviser   adviser
 
 	// permit is the reset that this leader has permitted, or nil.
 	permit atomic.Pointer[ResetPermit]

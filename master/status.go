@@ -179,6 +179,7 @@ func (s *Server) Status() Status {
 	if led {
 		plan, out.Forecast = state.Explain(st, obs), state.Predict(st, obs)
 		plan.Notes = append(plan.Notes, s.removalNotes(st)...)
+		out.Layout = s.adviser.statusAdvice(st, obs)
 	} else {
 		plan.Tablets = st.StalledSplits()
 	}

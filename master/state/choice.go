@@ -98,11 +98,27 @@ func (st *State) CanChooseCode() bool {
 	return !wish.IsZero() && len(st.Nodes)+len(st.RemovedNodes) >= wish.Nodes && !slices.ContainsFunc(st.Nodes, lacksStores)
 }
 
-// CodeChoice fulfils chain.Coding.Wish. It carries the result of ChooseCode, so that a release with other rules replays the
+// CodeChoice fulfils chain.Coding.Wish. It carries the result of FirstChoice, so that a release with other rules replays the
 // log to the same state.
 type CodeChoice struct {
 	// Code is zero if the cluster keeps copies.
 	Code chain.Code `json:"code,omitzero"`
+	// SSDs needs chain.FeatureLayouts.
+	SSDs chain.SSDUse `json:"ssds,omitempty"`
+}
+
+// FirstChoice returns the choice of a new cluster, or nil while it lacks nodes or the sizes of their stores.
+func (st *State) FirstChoice(obs Observed) *CodeChoice {
+	if !st.CanChooseCode() || !obs.knowsSpace(st) {
+		return nil
+	}
+	stores := st.stayingStores()
+	isAway := func(s *Store) bool { return !obs.up(st, s.ID) }
+	if st.Feature < chain.FeatureLayouts || slices.ContainsFunc(stores, isAway) {
+		return &CodeChoice{Code: st.SuggestedCode()}
+	}
+	l := FirstLayout(proposedFrom(stores, fileSystemsOf(st, &obs)), st.Coding.Wish.Parity)
+	return &CodeChoice{Code: l.Code, SSDs: l.SSDs}
 }
 
 func (st *State) chooseCode(c *CodeChoice) error {
@@ -110,7 +126,7 @@ func (st *State) chooseCode(c *CodeChoice) error {
 		return errors.New("the cluster has no choice of a code to make")
 	}
 	next := st.Clone()
-	next.Coding.Wish = chain.CodeWish{}
+	next.Coding.Wish, next.SSDs = chain.CodeWish{}, c.SSDs
 	if !c.Code.IsZero() {
 		next.Factor, next.FactorGrows = max(st.Factor, FactorFor(c.Code)), false
 		next.Undo = nil // the code needs the stores and the factor that a revert would take back

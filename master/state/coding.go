@@ -38,6 +38,8 @@ type SetCoding struct {
 	IsDefault bool `json:"default,omitempty"`
 	// MinCoded replaces chain.Coding.MinCoded unless it is zero. It needs chain.FeatureCapacity.
 	MinCoded chain.Bound `json:"min_coded,omitempty"`
+	// Converts tells the forecast that the objects of the earlier default will be converted. It is not in the log.
+	Converts bool `json:"-"`
 }
 
 // AddGroups adds coding groups. Their positions are pending until they have run.

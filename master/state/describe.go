@@ -52,7 +52,7 @@ func (c Command) String() string {
 	case c.Coding != nil:
 		return fmt.Sprintf("enable the code %s", c.Coding.Code)
 	case c.Choice != nil && c.Choice.Code.IsZero():
-		return "choose copies, because the stores are too few for a code"
+		return "choose copies, because no code suits the stores"
 	case c.Choice != nil:
 		return fmt.Sprintf("choose the code %s", c.Choice.Code)
 	case c.Layout != nil:

@@ -48,7 +48,11 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 	case int(to) > f.Live && to > st.Factor:
 		return f, fmt.Errorf("a factor of %d needs %d stores that live, and there are %d: first add directories, or replace lost ones with empty ones", to, to, f.Live)
 	}
-	return f, checkFactor(to, st.Coding.Parity())
+	if err := checkFactor(to, st.Coding.Parity()); err != nil {
+		return f, err
+	}
+	f.After = newTrial(st, after, obs, false).forecast()
+	return f, nil
 }
 
 // growFactor sets the default factor in a cluster that began with too few stores for it. There is no step at two hosts:

@@ -48,6 +48,7 @@ func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 		From: st.Coding, To: after.Coding, Code: c.Code, TabletFactor: after.FactorOf(chain.KindIndex),
 		Voters: after.VotersForCoding(), Seats: after.VotingSeats(),
 	}
+	out.After = newTrial(st, after, obs, c.Converts).forecast()
 	if out.TabletFactor > st.FactorOf(chain.KindIndex) {
 		out.Grow = len(st.Tablets)
 	}

@@ -52,7 +52,9 @@ func (st *State) setLayout(c *SetLayout) error {
 	if l.Factor < 1 || l.Factor > MaxFactor {
 		return fmt.Errorf("factor %d is not between 1 and %d", l.Factor, MaxFactor)
 	}
-	next.Factor, next.FactorGrows, next.SSDs = l.Factor, false, l.SSDs
+	// A copy on each of too few stores is no choice of protection, so the factor may still grow.
+	next.FactorGrows = st.FactorGrows && l.Factor < defaultFactor && int(l.Factor) == st.countStaying() && len(c.Remove) == 0
+	next.Factor, next.SSDs = l.Factor, l.SSDs
 	next.Coding.Wish = chain.CodeWish{}
 	next.setLeaving(slices.DeleteFunc(slices.Clone(st.Coding.Codes), func(code chain.Code) bool {
 		return code == l.Code || slices.Contains(c.Keep, code)

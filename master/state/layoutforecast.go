@@ -5,8 +5,8 @@ import "catena/chain"
 // LayoutForecast is what a cluster holds and survives once the planner has nothing left to do.
 type LayoutForecast struct {
 	Layout LayoutSpec `json:"layout"`
-	// Total is the size of the large objects that would fit on empty stores, and Free the size of those that fit beside the present ones.
-	// Both include the objects that get copies because no group has room for them.
+	// Free is the size of the large objects that still fit, also those that get copies because no group has room for them.
+	// Total adds the size of the present objects.
 	Total int64 `json:"total_bytes"`
 	Free  int64 `json:"free_bytes"`
 	// Survives is for the objects that are stored in Layout, and for the index.

@@ -72,6 +72,8 @@ type Health struct {
 	Free, Leaving int64
 	// Used is the size of the store's data on disk.
 	Used int64
+	// Device names its file system among those on its disk. Stores with the same one share Free.
+	Device string
 	// Measuring is set after the store removes a replica, until that space is freed and measured. Leaving is too high
 	// in the meantime.
 	Measuring bool

@@ -30,9 +30,34 @@ type Proposal struct {
 
 // ProposedStore is an empty store that does not exist yet.
 type ProposedStore struct {
-	Domain   [4]string `json:"domain"`
-	Class    string    `json:"class,omitempty"`
-	Capacity int64     `json:"capacity"`
+	Domain [4]string `json:"domain"`
+	Class  string    `json:"class,omitempty"`
+	// Capacity is Health.Free while it is empty, and Device is Health.Device.
+	Capacity int64  `json:"capacity"`
+	Device   string `json:"device,omitempty"`
+	// Replaces is the store whose place it takes, or zero.
+	Replaces chain.StoreID `json:"replaces,omitzero"`
+}
+
+// newStore returns the record of the i-th proposed store.
+func (s ProposedStore) newStore(i int) NewStore {
+	return NewStore{ID: ProposedID(i), Domain: s.Domain, Class: s.Class}
+}
+
+func (s ProposedStore) health() Health {
+	return Health{Alive: true, Incarnation: 1, Free: s.Capacity, Full: s.Capacity <= 0, Device: s.Device}
+}
+
+// commands returns the commands that add the i-th proposed store. A store that it replaces is drained if it still works.
+func (s ProposedStore) commands(st *State, i int) []Command {
+	add := Command{AddStore: &AddStore{Store: s.newStore(i)}}
+	switch old := st.Store(s.Replaces); {
+	case old == nil || old.State == chain.StoreReplaced:
+		return []Command{add}
+	case old.State == chain.StoreFailed:
+		return []Command{{Replace: &ReplaceStore{Old: old.ID, Store: s.newStore(i)}}}
+	}
+	return []Command{add, {Intent: &SetIntent{Stores: []chain.StoreID{s.Replaces}, Intent: chain.IntentRemove}}}
 }
 
 // ProposedID returns the id of the i-th ProposedStore in a Forecast.
@@ -108,7 +133,7 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 	}
 	var cmds []Command
 	for i, s := range p.Add {
-		cmds = append(cmds, Command{AddStore: &AddStore{Store: NewStore{ID: ProposedID(i), Domain: s.Domain, Class: s.Class}}})
+		cmds = append(cmds, s.commands(st, i)...)
 	}
 	return cmds, nil
 }
@@ -146,9 +171,10 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	}
 	obs.Stores = maps.Clone(obs.Stores)
 	for i, s := range p.Add {
-		obs.Stores[ProposedID(i)] = Health{Alive: true, Incarnation: 1, Free: s.Capacity}
+		obs.Stores[ProposedID(i)] = s.health()
 	}
 	f := Predict(after, obs)
+	f.After = newTrial(st, after, obs, p.Layout != nil).forecast()
 	for _, why := range []string{st.whyTooFewHosts(obs, p.Intent), st.whyLimitLifted(after)} {
 		if why != "" {
 			f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")

@@ -224,6 +224,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 	cfg := wiring.Config{
 		Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,
 		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure, Secrets: srv.clusterSecrets,
+		DeviceOf: func(id chain.StoreID) string { return srv.dirs.get(id).device.number },
 		Masters: master.Config{
 			Cluster: rec.Cluster, Recorded: rec.Voters(), HasServed: rec.HasServed(), Tablets: c.Tablets, DataChains: c.DataChains, OnVoters: srv.Identity.SetVoters,
 			Witness: srv.Identity, LogFloor: rec.LogFloor, Code: coding.Code, IsStandard: coding.IsStandard, Wish: coding.Wish,

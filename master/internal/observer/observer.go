@@ -182,7 +182,7 @@ func (o *Observer) Alive(id chain.StoreID, h state.Health, sizes map[chain.Chain
 		o.setSizes(st, sizes)
 	}
 	st.health.HadDamage, st.health.Failing, st.health.LogRunsOut = h.HadDamage, h.Failing, h.LogRunsOut
-	st.health.Incarnation = max(h.Incarnation, 1)
+	st.health.Incarnation, st.health.Device = max(h.Incarnation, 1), h.Device
 	if replicas != nil {
 		o.install(id, replicas)
 	}

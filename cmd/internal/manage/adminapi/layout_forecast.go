@@ -16,8 +16,8 @@ type LayoutForecast struct {
 	Copies int        `json:"copies"`        // the number of copies of the index, and of objects that are not coded
 	// SSDs is `index` if large objects stay off the SSDs, and `shared` if these take some, but keep room for the index. Otherwise it is omitted.
 	SSDs     chain.SSDUse `json:"ssds,omitempty"`
-	Total    int64        `json:"total_bytes"` // the size of the large objects that would fit on empty disks
-	Free     int64        `json:"free_bytes"`  // the size of those that fit beside the present objects
+	Total    int64        `json:"total_bytes"` // the size of the present objects, plus `free_bytes`
+	Free     int64        `json:"free_bytes"`  // the size of the large objects that still fit
 	Survives Survival     `json:"survives"`
 	Obstacle *Obstacle    `json:"obstacle,omitempty"` // omitted if the work can end
 }

@@ -46,6 +46,9 @@ func (s *System) Offer(n state.NewStore, replaces chain.StoreID) {
 func (s *System) StoreAlive(id chain.StoreID, info objectd.DiskInfo) {
 	out := master.StoreInfo{Incarnation: info.Incarnation, Full: info.Full, Free: info.Free, HadDamage: info.HadDamage, Sizes: info.Sizes}
 	out.Used, out.Failing, out.LogRunsOut = info.Used, info.Failing, info.LogRunsOut
+	if s.cfg.DeviceOf != nil {
+		out.Device = s.cfg.DeviceOf(id)
+	}
 	if info.Replicas != nil { // nil and empty differ, see master.StoreInfo
 		out.Replicas = make([]master.ReplicaInfo, 0, len(info.Replicas))
 	}

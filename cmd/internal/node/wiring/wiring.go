@@ -47,6 +47,9 @@ type Config struct {
 	Admit        func(ctx context.Context, tablet uint64, weight int64) (end func(), err error)
 	ConfirmReads bool
 
+	// DeviceOf returns master.StoreInfo.Device. It may be nil.
+	DeviceOf func(chain.StoreID) string
+
 	// Secrets is that of registry.Config. Only users of System.Registry need it.
 	Secrets func() [][32]byte
 

@@ -1,0 +1,165 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"catena/chain"
+)
+
+// This file finds out whether a change can end, and why not. It gets its numbers by trying the change with other sizes.
+
+// trial is a state that may have unfinished work.
+type trial struct {
+	st  *State
+	obs Observed
+	// isSource matches the chains whose objects are converted.
+	isSource func(*Chain) bool
+}
+
+// newTrial returns the trial of the state after a change. With converts, the objects of the earlier default get the new one.
+func newTrial(before, after *State, obs Observed, converts bool) trial {
+	from, to := before.LayoutSpec().Code, after.LayoutSpec().Code
+	isSource := func(c *Chain) bool {
+		code := c.Config.Shard.Code
+		return after.Coding.IsLeaving(code) || converts && c.Config.Kind.HasChunks() && code == from && from != to
+	}
+	return trial{st: after.indexed(), obs: obs, isSource: isSource}
+}
+
+// forecast returns the result of the trial, or nil if the space of a store is unknown.
+func (t trial) forecast() *LayoutForecast {
+	if len(t.st.Chains) == 0 || !t.obs.knowsSpace(t.st) {
+		return nil
+	}
+	m, stuck := t.run(nil)
+	f := &LayoutForecast{Layout: t.st.LayoutSpec(), Survives: m.survival()}
+	if len(stuck) > 0 {
+		f.Obstacle = t.obstacle(m, stuck)
+	}
+	stored := m.storedBytes(anyChain)
+	f.Free = m.fill(true)
+	f.Total = stored + f.Free
+	return f
+}
+
+func anyChain(*Chain) bool { return true }
+
+// knowsSpace reports whether each store that stays is down or has measured its space.
+func (o *Observed) knowsSpace(st *State) bool {
+	return !slices.ContainsFunc(st.Stores, func(s *Store) bool {
+		h := o.Stores[s.ID]
+		return s.Stays() && !o.down(st, s.ID) && h.Free == 0 && !h.Full
+	})
+}
+
+// run lets the planner and the conversions work, and returns the chains that cannot get to their places. alter may be nil.
+func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
+	m = newModel(t.st, t.obs)
+	if alter != nil {
+		alter(m)
+	}
+	m.rest()
+	if !m.convert(t.isSource) {
+		return m, m.st.chainsWhere(t.isSource)
+	}
+	return m, m.st.chainsWhere(m.isStuck)
+}
+
+// isStuck reports whether a chain lacks a member, or has one that must leave or does not fit.
+func (m *model) isStuck(c *Chain) bool {
+	if m.st.Coding.IsLeaving(c.Config.Shard.Code) {
+		return false
+	}
+	isMisplaced := func(r chain.ReplicaID) bool {
+		f := m.spaces[r.Store]
+		return f == nil || !m.st.Store(r.Store).Stays() || f.isOverfilled()
+	}
+	return len(c.Config.Serving) < int(m.st.FactorOf(c.Config.Kind)) || c.IsRebuilding() || slices.ContainsFunc(c.Config.Serving, isMisplaced)
+}
+
+// isOverfilled reports whether copies that had begun take more space than there is.
+func (f *fileSystem) isOverfilled() bool { return f.free < min(f.freeAtFirst, 0) }
+
+// obstacle explains why chains are stuck at the end of a run.
+func (t trial) obstacle(m *model, stuck []*Chain) *Obstacle {
+	p := newPlanner(m.st, m.obs)
+	usable := p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
+	away := p.storesWhere(func(s *storeView) bool { return s.Stays() && !s.isUp })
+	reason := p.whyNotMoved(stuck[0])
+	if small := t.tooSmall(p, stuck, len(away) == 0); small != nil {
+		small.Reason = reason
+		return small
+	}
+	if len(away) > 0 {
+		return &Obstacle{Kind: DiskAway, Store: away[0].ID, Reason: reason}
+	}
+	if needed := m.st.storesNeeded(); len(usable) < needed {
+		return &Obstacle{Kind: TooFewDisks, Has: int64(len(usable)), Needs: int64(needed), Reason: reason}
+	}
+	stored := newModel(t.st, t.obs).storedBytes(anyChain)
+	const steps = 64
+	endsWith := func(step int) bool {
+		_, left := t.run(func(m *model) { m.shrinkChains(anyChain, float64(step)/steps) })
+		return len(left) == 0
+	}
+	if !endsWith(0) {
+		return t.obstacleOfEmpty(p, stuck[0], reason)
+	}
+	fits := sort.Search(steps-1, func(i int) bool { return !endsWith(i + 1) })
+	return &Obstacle{Kind: NoRoom, Has: stored / steps * int64(fits), Needs: stored, Reason: reason}
+}
+
+// obstacleOfEmpty explains why a chain is stuck that would be stuck without any object, too.
+func (t trial) obstacleOfEmpty(p *planner, c *Chain, reason string) *Obstacle {
+	if v := p.view(c); v.working() == 0 && p.completeSiblings(c) < max(int(c.Config.Shard.Code.K), 1) {
+		return &Obstacle{Kind: DiskAway, Store: v.stores[0].ID, Reason: reason} // it was replaced or is being removed
+	}
+	return &Obstacle{Kind: NoPlace, Reason: reason}
+}
+
+// tooSmall returns the obstacle if a larger disk in the place of one store would help, and otherwise nil. Unless mayBeAny
+// is set, it considers only a store that replaces a lost one.
+func (t trial) tooSmall(p *planner, stuck []*Chain, mayBeAny bool) *Obstacle {
+	s, isReplacement := p.smallestTarget(stuck)
+	if s == nil || !isReplacement && !mayBeAny {
+		return nil
+	}
+	stuckWith := func(extra int64) int {
+		_, left := t.run(func(m *model) { m.spaces[s.ID].capacity += extra })
+		return len(left)
+	}
+	var largest, all int64
+	for _, o := range p.stores {
+		largest, all = max(largest, o.usage.capacity), all+o.usage.capacity
+	}
+	step := max(largest/64, minSpare/4)
+	fewest := stuckWith(2 * all)
+	isPlainlySmaller := s.usage.capacity < largest/10*9 && fewest == 0
+	if fewest >= len(stuck) || !isReplacement && !isPlainlySmaller {
+		return nil
+	}
+	steps := 1 + sort.Search(int(2*all/step), func(i int) bool { return stuckWith(int64(i+1)*step) <= fewest })
+	return &Obstacle{Kind: DiskTooSmall, Store: s.ID, Has: s.usage.capacity, Needs: s.usage.capacity + int64(steps)*step}
+}
+
+// smallestTarget returns the smallest store that a stuck chain could use if it had room, or nil. It prefers the replacement of a lost store.
+func (p *planner) smallestTarget(stuck []*Chain) (s *storeView, isReplacement bool) {
+	stores := p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
+	slices.SortStableFunc(stores, func(a, b *storeView) int { return cmp.Compare(a.usage.capacity, b.usage.capacity) })
+	var smallest *storeView
+	for _, s := range stores {
+		for _, c := range stuck {
+			v := p.view(c)
+			if c.HasMember(s.ID) && !s.health.Full || !v.fitsGroup(s) {
+				continue
+			}
+			if p.isReplacement(v, s) {
+				return s, true
+			}
+			smallest = cmp.Or(smallest, s)
+		}
+	}
+	return smallest, false
+}
