@@ -46,6 +46,8 @@ type Coding struct {
 	// MarkingBuckets counts the buckets in which `convert` may still mark more versions. It is known if `objects` is.
 	MarkingBuckets int      `json:"buckets_being_marked,omitempty"`
 	Waits          []string `json:"conversion_waits_for,omitempty"` // the space and the uploads that conversions wait for, for people
+	// Leaving is omitted unless the cluster is leaving a code.
+	Leaving *Leaving `json:"leaving,omitempty"`
 }
 
 // CodedObjects counts the current and noncurrent versions that are coded, or should be. Each is in at most one Tally.
