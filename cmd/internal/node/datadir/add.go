@@ -30,8 +30,13 @@ type Addition struct {
 	Fill func(dir string) error
 }
 
-// ErrMount is wrapped by the errors that Addition.IgnoreMounts overrides.
-var ErrMount = errors.New("its disk may not be mounted as intended")
+// ErrMount matches the errors that Addition.IgnoreMounts overrides.
+var ErrMount = errors.New("disk is not mounted as intended")
+
+// mountError is an ErrMount with a text of its own.
+type mountError struct{ error }
+
+func (mountError) Is(target error) bool { return target == ErrMount }
 
 // Add locks an empty DIR and records a new store in it. Later starts use the DIR even if it is not on their command line. On
 // error, the node keeps the same stores as before.
@@ -200,17 +205,16 @@ func (d DirState) checkMount(r Record) error {
 		d.findCovered(was)
 	}
 	switch {
-	case d.State == Unmounted || d.State == Covering:
+	case d.State == Covering:
+		return mountError{fmt.Errorf("directory %s: %s", d.Path, d.Detail)}
+	case d.State == Unmounted:
+		return mountError{fmt.Errorf("%s is not mounted", was.Point)}
 	case !d.MissingDisk.Cluster.IsZero():
-		d.Detail = fmt.Sprintf("no file system is mounted at %s, where this host has had one", d.MissingDisk.Mount.Point)
-	case d.lacksOwnDisk(r) && d.Mount.InMemory:
-		d.Detail = "its file system keeps its files only in memory"
+		return mountError{fmt.Errorf("%s is not mounted", d.MissingDisk.Mount.Point)}
 	case d.lacksOwnDisk(r):
-		d.Detail = "only the other directories have file systems of their own"
-	default:
-		return nil
+		return mountError{fmt.Errorf("%s is not mounted: %s, but the other directories have disks of their own", d.Path, d.whereInstead())}
 	}
-	return fmt.Errorf("directory %s: %w: %s", d.Path, ErrMount, d.Detail)
+	return nil
 }
 
 // whyNotNew returns why a DIR cannot get a new store.

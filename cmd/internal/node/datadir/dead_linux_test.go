@@ -177,3 +177,34 @@ func TestMemoryIsNoReplacement(t *testing.T) {
 	t.Cleanup(func() { _ = unix.Unmount(d[1], unix.MNT_DETACH) })
 	startsWithout(t, d, d[1], "keeps its files only in memory")
 }
+
+func TestARefusedFirstStartWritesNothing(t *testing.T) {
+	if why := loopfs.MountProblem(); why != "" {
+		t.Skip(why)
+	}
+	root := t.TempDir()
+	dirs := []string{filepath.Join(root, "mounted"), filepath.Join(root, "bare"), filepath.Join(root, "missing", "data")}
+	require.NoError(t, os.Mkdir(dirs[1], 0o700))
+	l, err := loopfs.NewAt(t.Context(), filepath.Join(t.TempDir(), "image"), dirs[0], 16<<20)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Unmount(context.Background()) }) // t.Context() is canceled by then
+	cfg := Config{Dirs: dirs, StateDir: filepath.Join(root, "state")}
+	_, err = Open(cfg)
+	require.ErrorContains(t, err, dirs[1]+" is not mounted")
+	require.ErrorContains(t, err, dirs[2]+" is not mounted")
+	for pattern, want := range map[string][]string{"*": {dirs[1], dirs[0]}, "*/*": {filepath.Join(dirs[0], "lost+found")}} {
+		got, err := filepath.Glob(filepath.Join(root, pattern))
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+
+	cfg.NewStores = dirs[1:]
+	for range 2 {
+		s, err := Open(cfg)
+		require.NoError(t, err)
+		require.NoError(t, s.Form())
+		require.Equal(t, dirs, s.Dirs())
+		s.Close()
+		cfg.NewStores = nil
+	}
+}

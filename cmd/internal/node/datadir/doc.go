@@ -35,7 +35,7 @@
 //   - No new cluster is created in directories of another one, unless Overrides allow it or they are empty and on
 //     the same file systems as before, or in memory as before. A host record that cannot be read also prevents it.
 //   - If all stores have file systems of their own, a new DIR without one is not added, unless
-//     Overrides allow it. Its disk is probably not mounted yet.
+//     Overrides allow it. Its disk is probably not mounted yet. A first start is refused if only some DIRs have one.
 //   - An empty disk that is mounted over a store or a cluster does not replace it, unless Overrides
 //     allow it. A note names another cluster below the DIRs in use.
 //   - A change of the record takes effect when it is durable on a majority of the voters in the

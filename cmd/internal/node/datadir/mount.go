@@ -59,6 +59,14 @@ func lacksDisk(other, m Mount) bool {
 	return onParent || onSystem || inMemory
 }
 
+// isBelowMountPoint reports whether a bind mount probably leads to a mount point without its disk, given the Mount of a directory
+// on a disk. A container may not know the host's own file system. But the directory is at /mnt/disk2/data in it, for example, and the
+// other one at /data in its disk. One more level is no evidence, because a folder or a subvolume of a disk adds that.
+func isBelowMountPoint(other, m Mount) bool {
+	point, endsAlike := strings.CutSuffix(m.Inner, strings.TrimSuffix(other.Inner, "/"))
+	return endsAlike && strings.Count(point, "/") >= 2 && other.FS != "" && other.FS != m.FS && !other.System && !other.InMemory
+}
+
 // isSystem reports whether a file system also has the root directory or the state directory.
 func (c Config) isSystem(id string) bool {
 	if id == "" {

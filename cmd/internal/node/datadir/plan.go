@@ -227,6 +227,9 @@ func newNode(found []DirState, o Options) (Plan, error) {
 			return Plan{}, refuse(fmt.Sprintf("no directory can be used, but %s may have a store (%s): not creating a new cluster%s", d.Path, d.absence(), d.spareAdvice()))
 		}
 	}
+	if problems := unmountedAtFirstStart(found, o); len(problems) > 0 {
+		return Plan{}, refuse(problems...)
+	}
 	size := o.SegmentSize
 	if size == 0 {
 		size = DefaultSegmentSize

@@ -2,10 +2,12 @@ package datadir
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"catena/chain"
+	"catena/cmd/internal/base/phrase"
 )
 
 // findUnmounted returns a copy of given in which the DIRs whose file system is missing have the state
@@ -127,7 +129,46 @@ func (d *DirState) compareWithOthers(r Record) {
 // lacksOwnDisk reports whether a DIR at a new path has no file system of its own, although all stores have one.
 func (d DirState) lacksOwnDisk(r Record) bool {
 	return len(r.Stores) > 0 && r.mountAt(d.Path) == (Mount{}) &&
-		!slices.ContainsFunc(r.Stores, func(s Store) bool { return !s.Replaced() && !s.isDropped() && !lacksDisk(s.Mount, d.Mount) })
+		!slices.ContainsFunc(r.Stores, func(s Store) bool { return !s.Replaced() && !s.isDropped() && !d.lacksDiskBeside(s.Mount) })
+}
+
+// lacksDiskBeside reports whether a new DIR has no file system of its own, given the Mount of another DIR that may have one.
+func (d DirState) lacksDiskBeside(other Mount) bool {
+	m := d.Mount
+	isBound := (m.Point == d.Path || inside(m.Point, d.Path)) && filepath.Join(m.Point, m.Inner) != d.Path
+	// A data disk is mounted, although it has the state directory too.
+	m.System = m.System && (m.Point == "/" || isBound && m.Inner != other.Inner)
+	return lacksDisk(other, m) || isBound && isBelowMountPoint(other, m)
+}
+
+// unmountedAtFirstStart returns a problem for each new DIR that has no file system of its own, although another one has.
+// It would count as a disk in the choice of the layout, and its disk would hide its store once it is mounted.
+func unmountedAtFirstStart(found []DirState, o Options) (problems []string) {
+	flags := ""
+	for _, d := range found {
+		i := slices.IndexFunc(found, func(other DirState) bool { return d.lacksDiskBeside(other.Mount) })
+		isAllowed := slices.Contains(o.NewStores, d.Path) || !d.Host.Cluster.IsZero() // unmountedCluster judges the DIRs that the host knows
+		if i >= 0 && !isAllowed {
+			problems = append(problems, fmt.Sprintf("%s is not mounted: %s, but %s has a disk of its own", d.Path, d.whereInstead(), found[i].Path))
+			flags += " --new-store " + phrase.ShellQuote(d.Path)
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return append(problems, "mount what is missing, and start again; if this is intended, start once with"+flags)
+}
+
+// whereInstead describes the place of a DIR that has no file system of its own.
+func (d DirState) whereInstead() string {
+	switch m := d.Mount; {
+	case m.InMemory:
+		return "it keeps its files only in memory"
+	case m.Point == d.Path:
+		return fmt.Sprintf("it is only the folder %s of the host", m.Inner)
+	default:
+		return "it is only a folder in the file system at " + m.Point
+	}
 }
 
 // isReplaced reports whether another store has replaced this one.
