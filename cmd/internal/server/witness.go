@@ -38,28 +38,29 @@ func (p place) sharesDiskWith(o place) bool {
 // anonymousVolume matches the path of a volume without a name in the file system of Docker or Podman.
 var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}/_data(/|$)`)
 
-// whyTemporary returns when a directory is lost although its disk works, with the remedy for a state directory, or "".
-func (p place) whyTemporary(inContainer bool) string {
+// whyTemporary returns when a directory is lost although its disk works, with the remedy for a state directory, or nil.
+func (p place) whyTemporary(inContainer bool) error {
+	volume := datadir.MissingVolume("catena-state:" + p.path)
 	switch {
 	case inContainer && p.path == imageStateDir && p.mount.Point == "/":
-		return "is not a volume, so it is lost with the container: mount a named volume there"
+		return fmt.Errorf("is not a volume, so it is lost with the container: %w", volume)
 	case anonymousVolume.MatchString(p.mount.Inner):
-		return "is a volume without a name, so a new container does not get it: mount a named volume there"
+		return fmt.Errorf("is a volume without a name, so a new container does not get it: %w", volume)
 	case strings.Contains(p.mount.Inner, "/kubernetes.io~empty-dir/"):
-		return "is an emptyDir, so it is lost with the pod: mount a persistent volume there"
+		return errors.New("is an emptyDir, so it is lost with the pod: mount a persistent volume there")
 	case p.mount.InMemory:
-		return "is in memory, so it is lost at a reboot: " + otherStateDir
+		return errors.New("is in memory, so it is lost at a reboot: " + otherStateDir)
 	}
-	return ""
+	return nil
 }
 
 const otherStateDir = "set one on another disk with --state-dir"
 
 // checkLasting returns an error if the state directory does not last as long as the data directories.
 func checkLasting(state place, dirs []place, inContainer bool) error {
-	lasts := func(d place) bool { return d.whyTemporary(inContainer) == "" }
-	if why := state.whyTemporary(inContainer); why != "" && slices.ContainsFunc(dirs, lasts) {
-		return fmt.Errorf("the state directory %s %s", state.path, why)
+	lasts := func(d place) bool { return d.whyTemporary(inContainer) == nil }
+	if why := state.whyTemporary(inContainer); why != nil && slices.ContainsFunc(dirs, lasts) {
+		return fmt.Errorf("the state directory %s %w", state.path, why)
 	}
 	return nil
 }
@@ -89,6 +90,8 @@ type witnessState struct {
 	placeErr error
 	// allowed reviews the witness when the feature level first allows one.
 	allowed sync.Once
+	// warned logs once that the state directory cannot be a witness.
+	warned sync.Once
 }
 
 // statePlace returns the place of the state directory, or the one that it would have if it were created.
@@ -104,7 +107,7 @@ func statePlace(dir string) (place, error) {
 	return place{path: dir, mount: mount, disk: cmp.Or(deviceOf(dir).disk, deviceOf(mount.Point).disk)}, nil
 }
 
-// reviewWitness begins, renews or retires the witness, and logs if the server has gained or lost it.
+// reviewWitness begins, renews or retires the witness, and logs if the server has gained or lost it, or cannot have one.
 func (srv *server) reviewWitness() {
 	set := srv.Identity
 	rec := set.Record()
@@ -133,6 +136,8 @@ func (srv *server) reviewWitness() {
 		srv.Log.Info("state directory is the witness: the server needs no majority of its disks", "dir", srv.Config.StateDir)
 	case had && !has && !errors.Is(why, datadir.ErrNeedsNoWitness):
 		srv.Log.Warn("state directory is no longer the witness: the server needs a majority of its disks", "err", why)
+	case !has && unsuitable != nil && errors.Is(why, unsuitable):
+		w.warned.Do(func() { srv.Log.Warn("no witness: the server can stop if half of its disks fail", "err", why) })
 	}
 }
 

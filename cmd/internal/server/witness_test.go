@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -49,6 +50,12 @@ func TestWhichStateDirectoriesAreWitnesses(t *testing.T) {
 				return
 			}
 			require.ErrorContains(t, err, c.want)
+			volume, lacksVolume := errors.AsType[datadir.MissingVolume](err)
+			require.Equal(t, c.want == "without a name" || c.want == "is not a volume", lacksVolume)
+			if lacksVolume {
+				require.EqualValues(t, "catena-state:/state", volume)
+				require.ErrorContains(t, err, "`-v catena-state:/state`")
+			}
 		})
 	}
 }

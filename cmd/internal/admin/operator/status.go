@@ -74,7 +74,8 @@ func (srv *Server) witness() *adminapi.Witness {
 	if errors.Is(problem, datadir.ErrNeedsNoWitness) {
 		return nil
 	}
-	return &adminapi.Witness{Dir: srv.Config.StateDir, Active: isActive, Problem: phrase.FirstLine(problem), Error: phrase.FirstLine(err)}
+	volume, _ := errors.AsType[datadir.MissingVolume](problem)
+	return &adminapi.Witness{Dir: srv.Config.StateDir, Active: isActive, Problem: phrase.FirstLine(problem), Error: phrase.FirstLine(err), Volume: string(volume)}
 }
 
 // voters returns the stores of whose voters the masters need a majority.

@@ -134,6 +134,8 @@ type Witness struct {
 	Active  bool   `json:"active"`            // whether the server relies on it
 	Problem string `json:"problem,omitempty"` // why it cannot be a witness, and what to do, for people
 	Error   string `json:"error,omitempty"`   // why a lost disk could not be recorded there; the masters wait until it can
+	// Volume is the volume that the server's container lacks for a witness, as `NAME:DIR`. `problem` says where to add it.
+	Volume string `json:"volume,omitempty"`
 }
 
 // IgnoredDir is a directory that the server was started with but does not use.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"catena/chain"
 )
@@ -167,6 +168,15 @@ func (s *Set) retireWitness() error {
 		return err
 	}
 	return s.writeToken(0)
+}
+
+// MissingVolume is the remedy for a state directory that does not outlast its container. It has the form NAME:DIR.
+type MissingVolume string
+
+func (v MissingVolume) Error() string {
+	name, _, _ := strings.Cut(string(v), ":")
+	return fmt.Sprintf("add `-v %[1]s` to `docker run`; in a compose file, add `- %[1]s` to the volumes of the service, and `%[2]s:` to those at the top level; "+
+		"each server needs a volume of its own", string(v), name)
 }
 
 // WitnessErrors returns why the node has no witness, and why the last attempt to strike a DIR has failed. Either may be nil.
