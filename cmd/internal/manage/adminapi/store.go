@@ -40,6 +40,8 @@ type Store struct {
 	// After 15 seconds, the store counts as failed.
 	HangingSince time.Time `json:"hanging_since,omitzero"`
 	Scrub        *Scrub    `json:"scrub,omitempty"` // omitted if the store does not work, or its node does not respond or runs release 0.1
+	// Hung is set while the store is down because its disk hung. Omitted if its node does not respond or runs release 0.4 or older.
+	Hung *Hung `json:"hung,omitempty"`
 	// Inaccessible is true while the server cannot use its directory by its path, for example because its permissions were changed. Writes that
 	// need a new file wait. After 15 seconds, the store counts as failed if the others can go on without it.
 	Inaccessible bool      `json:"inaccessible,omitempty"`
@@ -69,6 +71,12 @@ type Store struct {
 	// GivenUp is the number of chains of which the store may have the only copies of writes that a forced start gave up.
 	GivenUp int    `json:"given_up_chains,omitempty"`
 	Space   *Space `json:"space"` // null if it is unknown
+}
+
+// Hung describes whether a disk that hung returns without a restart. If both fields are omitted, it does so as soon as it responds.
+type Hung struct {
+	NotBefore time.Time `json:"not_before,omitzero"` // it has returned once within a day, so it does not return again before this time
+	Refusal   string    `json:"refusal,omitempty"`   // why it does not return by itself, for people
 }
 
 // Remedy is the one next step for a store, and what must be known before it.
