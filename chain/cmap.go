@@ -78,6 +78,8 @@ type Map struct {
 	Coding  Coding         `json:"coding,omitzero"`
 	Repair  RepairSettings `json:"repair,omitzero"`
 	Trust   Trust          `json:"trust,omitzero"`
+	// SSDs is SSDsLikeOthers unless there are both SSDs and other stores.
+	SSDs SSDUse `json:"ssds,omitempty"`
 	// Keys identifies the root's keys and the cluster secret. The masters do not interpret it. It needs FeatureSecrets.
 	Keys string `json:"keys,omitempty"`
 	// Nodes is empty until the cluster has a network.

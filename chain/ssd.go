@@ -11,3 +11,14 @@ const (
 	// SSDsForIndex keeps large objects off the SSDs.
 	SSDsForIndex SSDUse = "index"
 )
+
+// minKeptForIndex is enough for the log's next segments, and for the chunks that arrive before a replica learns of its limit.
+const minKeptForIndex = 256 << 20
+
+// KeptForIndex returns the free space that new chunks leave on a store of a class. capacity is the store's space, free or in use.
+func (u SSDUse) KeptForIndex(class string, capacity int64) int64 {
+	if u == SSDsLikeOthers || class != ClassSSD {
+		return 0
+	}
+	return max(capacity/4, minKeptForIndex)
+}

@@ -137,7 +137,7 @@ func TestAppliedChangesEqualTheWholeMap(t *testing.T) {
 
 func TestAChangeDoesNotGrowWithTheMap(t *testing.T) {
 	m := newGenerator(1).newMap(500)
-	require.Less(t, len(Encode(m, m)), 500, "a field that grows with the cluster belongs in collections")
+	require.Less(t, len(Encode(m, m)), 700, "a field that grows with the cluster belongs in collections")
 	next := *m
 	next.Nodes, next.Stores = m.Nodes[1:], slices.Clone(m.Stores)
 	next.Stores[3].State++

@@ -90,12 +90,13 @@ func (p *planner) addChains() {
 	if p.st.Feature < chain.FeatureGrowth || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
-	usable, most := p.usableStores(), maxAddedChains
+	usable, most := p.storesForChunks(), maxAddedChains
 	if p.st.Feature < chain.FeatureRepair {
 		most = oldMaxAddedChains
 	}
 	lacking := min(min(p.obs.Limits.DataChains*len(usable)/4, most)-p.st.CountChains(chain.KindData), p.st.roomForChains(int(p.st.Factor)))
-	stores := recordsOf(slices.DeleteFunc(usable, func(s *storeView) bool { return !s.room.hasSpare() }))
+	usable = slices.DeleteFunc(usable, func(s *storeView) bool { return !s.room.hasSpare() })
+	stores := recordsOf(usable)
 	if lacking <= 0 || len(stores) < int(p.st.Factor) {
 		return
 	}
@@ -108,6 +109,10 @@ func (p *planner) addChains() {
 	}
 	l := newLoad(p.st.Stores)
 	l.maxShared = maxSharedChains
+	setShares(usable)
+	for i, s := range l.viewsOf(stores) {
+		s.roles.share = usable[i].roles.share
+	}
 	for i := range p.chains {
 		if c := &p.chains[i]; c.Config.Kind == chain.KindData {
 			members := l.viewsOf(recordsOf(c.serving()))

@@ -213,7 +213,7 @@ func (p *planner) addGroups() {
 	if !p.st.Coding.IsEnabled() || len(p.st.Chains) == 0 || p.st.Paused {
 		return
 	}
-	usable := p.usableStores()
+	usable := p.storesForChunks()
 	for _, code := range p.st.Coding.InUse() {
 		lacking := min(p.st.groupsFor(code, len(usable))-len(p.st.Groups(code)), p.st.roomForChains(1)/code.Width())
 		if lacking <= 0 {
@@ -238,6 +238,7 @@ func (st *State) groupsFor(code chain.Code, stores int) int {
 
 // placeGroups chooses the stores of n new groups. Only data shards serve reads, so it rotates their order.
 func (p *planner) placeGroups(stores []*storeView, code chain.Code, n int) (out [][]chain.StoreID) {
+	setShares(stores)
 	groupsOn := make([][][]*storeView, len(p.stores))
 	count := func(members []*storeView) {
 		for _, s := range members {
@@ -260,7 +261,7 @@ func (p *planner) placeGroups(stores []*storeView, code chain.Code, n int) (out 
 }
 
 // placeGroup chooses the stores of a new group, given the groups on each. It prefers the best spread over failure domains, the fewest
-// positions, the fewest shared groups, and the emptiest host.
+// positions for its capacity, the fewest shared groups, and the emptiest host.
 // A store that shares many groups with a lost one would have to be read for all their rebuilds.
 func (p *planner) placeGroup(stores []*storeView, code chain.Code, groupsOn [][][]*storeView) (members []*storeView) {
 	limit, shared := p.limitOf(code), make([]int, len(p.stores))
@@ -272,8 +273,8 @@ func (p *planner) placeGroup(stores []*storeView, code chain.Code, groupsOn [][]
 	for range code.Width() {
 		var best cheapest[*storeView]
 		for _, s := range stores {
-			if host := s.path[hostLevel]; !slices.Contains(members, s) {
-				best.offer(s, limit.crowding(s, members), len(groupsOn[s.index]), shared[s.index], onHost[host]<<10/disks[host], shuffled(s.index, len(groupsOn[s.index])))
+			if host, n := s.path[hostLevel], len(groupsOn[s.index]); !slices.Contains(members, s) {
+				best.offer(s, limit.crowding(s, members), s.roles.perShare(n), shared[s.index], onHost[host]<<10/disks[host], shuffled(s.index, n))
 			}
 		}
 		members = append(members, best.value)

@@ -54,7 +54,7 @@ func (st *State) stayingStores() []*Store {
 func (p *planner) limitOf(code chain.Code) spreadLimit {
 	limit, known := p.spreadLimits[code]
 	if !known && !code.IsZero() {
-		limit = spreadLimitOn(p.st.stayingStores(), code)
+		limit = spreadLimitOn(p.st.stayingForChunks(), code)
 		put(&p.spreadLimits, code, limit)
 	}
 	return limit
@@ -128,7 +128,7 @@ func (c *chainView) whyCrowded(stores []*storeView) string {
 // whyLimitLifted describes the limit that a change lifts. It returns "" if there is none.
 func (st *State) whyLimitLifted(after *State) string {
 	for _, code := range st.Coding.Codes {
-		if old := spreadLimitOn(st.stayingStores(), code); spreadLimitOn(after.stayingStores(), code).levels < old.levels {
+		if old := spreadLimitOn(st.stayingForChunks(), code); spreadLimitOn(after.stayingForChunks(), code).levels < old.levels {
 			return fmt.Sprintf("with the remaining stores, one %[1]s would hold more than %[2]d positions of each group of %[3]s, "+
 				"and its loss would make coded objects unreadable", domainLevels[old.top()], code.M, code)
 		}

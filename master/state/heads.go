@@ -25,10 +25,7 @@ func (h headCount) excess() float64 { return h.heads - h.due }
 // spreadHeads makes the tails of some data chains their heads. A new epoch fails the chain's open chunks and makes its members
 // compare their lists. So a host takes part in one rotation at a time, and small differences cause none.
 func (p *planner) spreadHeads(movable []*chainView) {
-	hasJustReturned := func(s *storeView) bool {
-		return s.isUp && s.health.Flaps > 0 && int64(p.obs.Now-s.health.Since) < spreadHeadsAfter
-	}
-	if p.st.Feature < chain.FeatureRepair || slices.ContainsFunc(p.stores, hasJustReturned) {
+	if p.st.Feature < chain.FeatureRepair || p.mayBeRestarting() {
 		return
 	}
 	hostOf := func(s *storeView) int32 { return s.path[hostLevel] }
@@ -50,6 +47,13 @@ func (p *planner) spreadHeads(movable []*chainView) {
 			p.change(c.Chain, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: spreadsHeads})
 		}
 	}
+}
+
+// mayBeRestarting reports whether a store has returned within spreadHeadsAfter.
+func (p *planner) mayBeRestarting() bool {
+	return slices.ContainsFunc(p.stores, func(s *storeView) bool {
+		return s.isUp && s.health.Flaps > 0 && int64(p.obs.Now-s.health.Since) < spreadHeadsAfter
+	})
 }
 
 // mayRotate reports whether a chain is sound, and the link from its tail to its head is not known to be broken.

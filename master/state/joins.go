@@ -229,7 +229,7 @@ func (p *planner) choose(c *chainView, cands, members []*storeView) *storeView {
 		cost := append(make([]int, 0, 16),
 			oneIf(s.health.Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void),
 			int(left), // as exact as in returner, or a joiner that has yielded could be chosen again
-			oneIf(s.room.left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(s.copies.backlog/backlogUnit),
+			oneIf(s.roomFor(c).left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(s.copies.backlog/backlogUnit),
 			oneIf(!p.isReplacement(c, s)), oneIf(p.isBusyTarget(s, c.repairRank())),
 		)
 		if !best.beats(cost...) {
@@ -259,5 +259,8 @@ func oneIf(cond bool) int {
 
 // wrongClass returns 1 if a chain would prefer a store of another class, and otherwise 0.
 func wrongClass(c *chainView, s *storeView) int {
-	return oneIf(c.Config.Kind == chain.KindIndex && s.Class != chain.ClassSSD)
+	if c.Config.Kind.HasChunks() {
+		return oneIf(s.isForIndex)
+	}
+	return oneIf(s.Class != chain.ClassSSD)
 }

@@ -16,7 +16,27 @@ type roles struct {
 	replicas, heads, tails int
 	// partners has the number of chains that the store shares with each other one.
 	partners map[*storeView]int
+	// share is the store's capacity in steps of the largest one's. The log uses 0 for all stores, and so places by count.
+	share int
 }
+
+// shareSteps is the share of the largest store. It is coarse, so that disks of one size are equal, and other rules decide among them.
+const shareSteps = 24
+
+// setShares sets the shares of the stores that get new chains.
+func setShares(stores []*storeView) {
+	largest := int64(1)
+	for _, s := range stores {
+		largest = max(largest, s.usage.capacityForChunks())
+	}
+	for _, s := range stores {
+		s.roles.share = int((s.usage.capacityForChunks()*shareSteps + largest/2) / largest)
+	}
+}
+
+// perShare returns the cost of one more of something of which a store has n. If the cheapest store gets each, their numbers follow
+// their shares, rounded to the nearest.
+func (r *roles) perShare(n int) int { return (2*n + 1) << 10 / max(r.share, 1) }
 
 // load has the views of stores, and places new chains on them. The log uses it too, so its choices must never change.
 type load struct {
@@ -131,17 +151,17 @@ func (l *load) place(stores []*Store, n int) []chain.StoreID {
 
 // best returns the store that fits best beside the others. It prefers a different failure domain,
 // as high up as possible, then no partner at maxShared, the fewest new partners beyond the scatter width, the fewest heads
-// if there are no others, the fewest replicas, the fewest shared chains, and the oldest store.
+// if there are no others, the fewest replicas, the fewest shared chains, and the oldest store. Heads and replicas count per share.
 func (l *load) best(stores, others []*storeView) *storeView {
 	var best cheapest[*storeView]
 	for _, s := range stores {
-		level, heads := conflict(s, others), s.roles.heads*oneIf(len(others) == 0)
-		if slices.Contains(others, s) || best.beats(level, 0, 0, heads, s.roles.replicas) {
+		level, heads, replicas := conflict(s, others), s.roles.perShare(s.roles.heads)*oneIf(len(others) == 0), s.roles.perShare(s.roles.replicas)
+		if slices.Contains(others, s) || best.beats(level, 0, 0, heads, replicas) {
 			continue
 		}
 		shared, beyond := s.shared(others)
 		isTied := l.maxShared > 0 && shared > 0 && slices.ContainsFunc(others, func(o *storeView) bool { return o.roles.partners[s] >= l.maxShared })
-		best.offer(s, level, oneIf(isTied), beyond, heads, s.roles.replicas, shared)
+		best.offer(s, level, oneIf(isTied), beyond, heads, replicas, shared)
 	}
 	return best.value
 }

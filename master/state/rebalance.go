@@ -44,6 +44,7 @@ func (p *planner) rebalance() {
 		return
 	}
 	chains := p.movableChains()
+	p.rotateToSSDs(chains)
 	needed, optional := p.moveRules()
 	if queued := p.planRules(chains, needed...); queued {
 		return
@@ -219,6 +220,9 @@ func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy boo
 // canTake reports whether a store can be the target of a move. It marks the stores that are rejected
 // only for lack of space.
 func (p *planner) canTake(c *chainView, s *storeView) bool {
+	if s.isForIndex && c.Config.Kind.HasChunks() {
+		return false
+	}
 	if slices.Contains(c.stores, s) || !c.fitsGroup(s) || p.mustYieldToSibling(c, s) || p.isBanned(c.Chain, s.ID) {
 		return false
 	}
@@ -247,8 +251,8 @@ func (p *planner) whyDrain(_ *chainView, m *move) string {
 }
 
 // whyMakeRoom moves replicas off a store that is nearly full.
-func (p *planner) whyMakeRoom(_ *chainView, m *move) string {
-	if m.from.room.shortage() == 0 || m.from.health.Measuring || m.spreadGain < 0 {
+func (p *planner) whyMakeRoom(c *chainView, m *move) string {
+	if m.from.roomFor(c).shortage() == 0 || m.from.health.Measuring || m.spreadGain < 0 {
 		return ""
 	}
 	return "is nearly full"
@@ -259,10 +263,12 @@ func (p *planner) whyPlace(c *chainView, m *move) string {
 	switch gain := m.spreadGain; {
 	case gain > 0:
 		return "shares a failure domain with another member"
-	case gain == 0 && m.classGain(c) > 0 && p.allowsOptionalMove(c, m):
-		return "is not of class " + chain.ClassSSD
+	case gain < 0 || m.classGain(c) <= 0 || !p.allowsOptionalMove(c, m):
+		return ""
+	case c.Config.Kind.HasChunks():
+		return "is kept for the index"
 	}
-	return ""
+	return "is not of class " + chain.ClassSSD
 }
 
 // whyBalance moves replicas from fuller stores to emptier ones.
@@ -277,10 +283,11 @@ func (p *planner) whyBalance(c *chainView, m *move) string {
 }
 
 // allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
+// The positions of a leaving code are about to vanish.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
 func (p *planner) allowsOptionalMove(c *chainView, m *move) bool {
 	switch {
-	case m.to.health.HadDamage:
+	case m.to.health.HadDamage || c.weight.kind == leavingPositions:
 		return false
 	case c.isCoded(): // a group that lacks a position may need the target for its rebuild
 		return p.hasCompleteSiblings(c)

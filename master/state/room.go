@@ -19,15 +19,19 @@ type room struct {
 	free, joining, leaving, total int64
 	// decoding is the space that rebuilding positions have yet to take.
 	decoding int64
+	// kept is the part of free that chunks leave to the index.
+	kept int64
 	// diskJoining sums joining over the stores on the same disk, and allJoining over all stores.
 	diskJoining, allJoining *int64
 }
 
 func (p *planner) measureRoom() {
 	disks, all := make([]int64, len(p.load.domains)+1), new(int64)
+	ssds := p.st.ssdUse()
 	for _, s := range p.stores {
 		h := &s.health
 		s.room = room{free: h.Free, leaving: h.Leaving, total: h.Free + h.Leaving, diskJoining: &disks[s.path[diskLevel]], allJoining: all}
+		s.room.kept = ssds.KeptForIndex(s.Class, h.Free+h.Used)
 	}
 	for i := range p.chains {
 		c := &p.chains[i]
@@ -47,6 +51,15 @@ func (p *planner) measureRoom() {
 			p.reserve(c, c.Promoted[len(c.Promoted)-1].Replica) // free may be from before its copy
 		}
 	}
+}
+
+// roomFor returns the room of a store as it is for the replicas of a chain. So chunks leave an SSD long before tablets do.
+func (s *storeView) roomFor(c *chainView) room {
+	r := s.room
+	if c.Config.Kind.HasChunks() {
+		r.free -= r.kept
+	}
+	return r
 }
 
 // spaceFor returns the space that a replica needs beyond what its store has measured, or more.
@@ -75,14 +88,14 @@ const minSpare = 256 << 20
 const MinFreeAfterCopy = minSpare / 2
 
 // spare returns the space that stays free on a store for writes.
-func (r *room) spare() int64 { return max(r.total/8, minSpare) }
+func (r room) spare() int64 { return max(r.total/8, minSpare) }
 
 // left returns the space that is free on a store after its joiners and positions are filled, or less.
-func (r *room) left() int64 { return r.free - r.joining - r.decoding }
+func (r room) left() int64 { return r.free - r.joining - r.decoding }
 
 // leftIfShared is like left, but subtracts the joiners of all stores. Stores can share their space without the planner's knowledge,
 // as containers or as datasets of one pool do.
-func (r *room) leftIfShared() int64 { return r.free - *r.allJoining - r.decoding }
+func (r room) leftIfShared() int64 { return r.free - *r.allJoining - r.decoding }
 
 // maxHiddenJoining is how much of the joiners of other disks counts against the room for a move. It protects small disks, which
 // fill within minutes. Without a limit, a few large moves would stop all others.
@@ -91,7 +104,8 @@ const maxHiddenJoining = 16 << 30
 // fits reports whether a store has room for a chain that moves. If the store has given up a copy of that chain before, it may share its
 // space. All joiners count then, so that it is not filled and emptied without end.
 func (s *storeView) fits(c *chainView) bool {
-	r, left := &s.room, s.room.leftIfShared()
+	r := s.roomFor(c)
+	left := r.leftIfShared()
 	if f, _ := c.former(s.ID); !f.Void {
 		left = max(left, r.free-*r.diskJoining-r.decoding-maxHiddenJoining)
 	}
@@ -146,13 +160,13 @@ func (p *planner) isReplacement(c *chainView, s *storeView) bool {
 }
 
 // hasSpare reports whether a store can get replicas.
-func (r *room) hasSpare() bool { return r.left() > r.spare() }
+func (r room) hasSpare() bool { return r.left() > r.spare() }
 
 // isLow reports whether a store is nearly full.
-func (r *room) isLow() bool { return r.free <= r.spare()/2 }
+func (r room) isLow() bool { return r.free <= r.spare()/2 }
 
 // shortage returns 1 for a store that should lose replicas, and 0 for others: it is not nearly full, or will
 // have room when the replicas that have left their chains are removed. Joiners are not subtracted, because
 // they may have taken their space already. Otherwise a small store would look short while it is filled, and
 // shrink would remove each new copy instead of the old one.
-func (r *room) shortage() int { return oneIf(r.isLow() && r.free+r.leaving <= r.spare()) }
+func (r room) shortage() int { return oneIf(r.isLow() && r.free+r.leaving <= r.spare()) }

@@ -237,7 +237,7 @@ func (st *State) Map() *chain.Map {
 		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
 	m.Coding, m.Repair, m.Losses = st.Coding, st.Repair, st.Losses
-	m.Trust, m.Keys = st.Trust, st.Keys
+	m.Trust, m.Keys, m.SSDs = st.Trust, st.Keys, st.ssdUse()
 	m.Trust.RevokedSecrets, m.Trust.Gossip.Key = slices.Clone(st.Trust.RevokedSecrets), bytes.Clone(st.Trust.Gossip.Key)
 	m.Coding.Codes, m.Coding.Leaving = slices.Clone(st.Coding.Codes), slices.Clone(st.Coding.Leaving)
 	for _, s := range st.Stores {

@@ -12,7 +12,9 @@ import (
 //
 // Invariant: a rule's shortlist has every store to which the rule would move the replica, as of the creation of the index.
 type targets struct {
-	all, ssd []*storeView
+	all []*storeView
+	// forIndex and forChunks have the stores of the class that such chains prefer.
+	forIndex, forChunks []*storeView
 	// domains is filled on demand with the zones, racks, hosts and disks.
 	domains [4][]domain
 	// byUsage is filled on demand for each kind of weight.
@@ -42,7 +44,10 @@ func (p *planner) newTargets(stores []*storeView) *targets {
 	var idlest cheapest[*storeView]
 	for _, s := range stores {
 		if s.Class == chain.ClassSSD {
-			t.ssd = append(t.ssd, s)
+			t.forIndex = append(t.forIndex, s)
+		}
+		if !s.isForIndex {
+			t.forChunks = append(t.forChunks, s)
 		}
 		idlest.offer(s, int(p.traffic.replicas[s.ID]))
 	}
@@ -79,8 +84,8 @@ func (t *targets) forDrain(_ *chainView, m *move) []*storeView {
 }
 
 // forRoom is the shortlist of whyMakeRoom.
-func (t *targets) forRoom(_ *chainView, m *move) []*storeView {
-	if m.from.room.shortage() == 0 {
+func (t *targets) forRoom(c *chainView, m *move) []*storeView {
+	if m.from.roomFor(c).shortage() == 0 {
 		return nil
 	}
 	return t.all
@@ -88,8 +93,12 @@ func (t *targets) forRoom(_ *chainView, m *move) []*storeView {
 
 // forPlace is the shortlist of whyPlace. No store of a domain costs less than its probe.
 func (t *targets) forPlace(c *chainView, m *move) (out []*storeView) {
-	if wrongClass(c, m.from) > 0 {
-		out = slices.Clip(t.ssd)
+	switch {
+	case wrongClass(c, m.from) == 0:
+	case c.Config.Kind.HasChunks():
+		out = slices.Clip(t.forChunks)
+	default:
+		out = slices.Clip(t.forIndex)
 	}
 	cost := c.placementCost(m.from, m.others)
 	for _, d := range t.domainsAt(max(conflict(m.from, m.others)-1, 0)) {

@@ -103,7 +103,7 @@ func (p *planner) worsensTraffic(c *chainView, m *move) bool {
 func (p *planner) planRotation(chains []*chainView) {
 	for _, v := range chains {
 		c := v.Chain
-		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) {
+		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) && !p.losesSSDTail(v) {
 			p.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return
 		}

@@ -16,6 +16,8 @@ import (
 type usage struct {
 	// capacity is the store's share of its disk; 0 unless it is up.
 	capacity int64
+	// kept is room.kept.
+	kept int64
 	// bytes and replicas count members and joiners, but not the leavers of moves.
 	bytes, replicas [weightKinds]int64
 }
@@ -25,6 +27,8 @@ const (
 	smallTablets = iota
 	largeTablets
 	dataChains
+	// leavingPositions belong to codes that are being left. They are about to vanish, so they neither move for balance nor cause moves.
+	leavingPositions
 	weightKinds
 )
 
@@ -50,7 +54,7 @@ func (p *planner) measureUsage() {
 		if c.weight.size = c.estimate; p.obs.Weights != nil {
 			c.weight.size = finalSize(p.obs.Weights, c)
 		}
-		if c.Config.Kind.HasChunks() {
+		if c.Config.Kind.HasChunks() && !p.st.Coding.IsLeaving(c.Config.Shard.Code) {
 			dataBytes, dataCount = dataBytes+c.weight.size, dataCount+1
 		}
 	}
@@ -58,6 +62,8 @@ func (p *planner) measureUsage() {
 	for i := range p.chains {
 		c, w := &p.chains[i], &p.chains[i].weight
 		switch {
+		case p.st.Coding.IsLeaving(c.Config.Shard.Code):
+			w.kind = leavingPositions
 		case c.Config.Kind != chain.KindIndex:
 			w.kind, w.base = dataChains, dataBase
 		case w.size >= largeFrom:
@@ -84,7 +90,7 @@ func (p *planner) measureCapacities() {
 	}
 	for _, s := range up {
 		d := disks[s.path[diskLevel]]
-		s.usage.capacity = (d.free + d.used) / max(d.stores, 1)
+		s.usage.capacity, s.usage.kept = (d.free+d.used)/max(d.stores, 1), s.room.kept/max(d.stores, 1)
 	}
 }
 
@@ -102,9 +108,13 @@ func (u *usage) fraction(w *weight, extra float64) float64 {
 func (u *usage) capacityFor(w *weight) float64 {
 	capacity := u.capacity
 	if w.kind == dataChains {
-		capacity -= u.bytes[smallTablets] + u.bytes[largeTablets]
+		capacity = u.capacityForChunks()
 	}
 	return float64(max(capacity, minDataBase))
+}
+
+func (u *usage) capacityForChunks() int64 {
+	return u.capacity - u.kept - u.bytes[smallTablets] - u.bytes[largeTablets]
 }
 
 // level returns how full a store would be with n more replicas of a chain, scaled to an integer for use in a cost.
@@ -152,4 +162,9 @@ func (u *usage) chainsPerByte() float64 {
 }
 
 // sumOfKinds returns the total of usage.bytes or usage.replicas.
-func sumOfKinds(n [weightKinds]int64) int64 { return n[smallTablets] + n[largeTablets] + n[dataChains] }
+func sumOfKinds(n [weightKinds]int64) (sum int64) {
+	for _, v := range n {
+		sum += v
+	}
+	return sum
+}

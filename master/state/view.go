@@ -23,6 +23,8 @@ type storeView struct {
 	usage                  usage
 	roles                  roles
 	copies                 copies
+	// isForIndex is set for an SSD that gets chunks only if a repair has no other place.
+	isForIndex bool
 	// lacksRoom is set if the store would get a replica if it had room for it.
 	lacksRoom bool
 }
@@ -113,6 +115,11 @@ func (p *planner) usableStores() []*storeView {
 	return p.storesWhere(func(s *storeView) bool { return s.Stays() && s.canJoin() })
 }
 
+// storesForChunks returns the stores that may get new data chains and groups.
+func (p *planner) storesForChunks() []*storeView {
+	return slices.DeleteFunc(p.usableStores(), func(s *storeView) bool { return s.isForIndex })
+}
+
 // recordsOf returns the log's records of stores.
 func recordsOf(stores []*storeView) (out []*Store) {
 	for _, s := range stores {
@@ -124,8 +131,10 @@ func recordsOf(stores []*storeView) (out []*Store) {
 func (p *planner) viewStores() {
 	p.load = newLoad(p.st.Stores)
 	p.stores = p.load.viewsOf(p.st.Stores)
+	ssds := p.st.ssdUse()
 	for _, s := range p.stores {
 		s.health = p.obs.Stores[s.ID]
+		s.isForIndex = ssds == chain.SSDsForIndex && s.Class == chain.ClassSSD
 		s.isDown, s.isUp, s.isStable = p.obs.down(p.st, s.ID), p.obs.up(p.st, s.ID), p.obs.isStable(p.st, s.ID)
 		if s.isUp {
 			p.lastArrival = max(p.lastArrival, s.health.Since)
