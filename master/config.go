@@ -90,7 +90,8 @@ type Config struct {
 	// Tablets and DataChains are the numbers of chains in a new cluster; defaults 12 and 32. With the default Limits,
 	// a cluster of more than four stores gets DataChains for every four.
 	Tablets, DataChains int
-	// IsStandard and Wish are as in state.Init.
+	// IsStandard, Wish and SSDs are as in state.Init.
+	SSDs       chain.SSDUse
 	IsStandard bool
 	Wish       chain.CodeWish
 	// Code, if set, makes coded storage the default of a new cluster.

@@ -152,7 +152,7 @@ func (dr *driver) initCluster(v *voter) error {
 		sum := sha256.Sum256([]byte("init " + dr.s.cfg.Cluster.String()))
 		cmd := state.Command{Init: &state.Init{
 			Cluster: dr.s.cfg.Cluster, Stores: dr.s.cfg.Stores, Tablets: dr.s.cfg.Tablets, DataChains: dr.s.cfg.DataChains, Factor: dr.s.cfg.Factor,
-			Feature: chain.NewestFeature, Code: dr.s.cfg.Code, IsStandard: dr.s.cfg.IsStandard, Wish: dr.s.cfg.Wish,
+			Feature: chain.NewestFeature, Code: dr.s.cfg.Code, IsStandard: dr.s.cfg.IsStandard, Wish: dr.s.cfg.Wish, SSDs: dr.s.cfg.SSDs,
 		}}
 		copy(cmd.Op[:], sum[:])
 		if err := dr.s.applyAll(context.Background(), v, []state.Command{cmd})[0]; err != nil {

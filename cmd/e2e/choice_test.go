@@ -115,7 +115,7 @@ func TestFourDirectoriesChooseACode(t *testing.T) {
 	h, objects := newPageHost(t, 4), newStandardObjects(t)
 	objects.add(h.srv, 16)
 	awaitCoded(t, h.srv, objects.n)
-	require.Regexp(t, `Up to .* fit.*2\+2.*any 2 of the 4 directories.*after the loss of 2.*only 1 disk.*below 4 .*--coded off`, fmt.Sprint(h.opts.Log))
+	require.Regexp(t, `(?s)room for about .* the code 2\+2.*one failed disk can lose all files`, fmt.Sprint(h.opts.Log))
 	require.NoError(t, h.srv.Stop(time.Minute))
 	ratio := float64(writtenBytes(t, h.opts.Dirs)) / float64(objects.n*8*mib)
 	t.Logf("%.3f bytes on disk for each byte", ratio)

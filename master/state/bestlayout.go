@@ -26,6 +26,8 @@ type layoutWish struct {
 	survivesHost bool
 	// factor is the least number of copies.
 	factor uint8
+	// codes, if not nil, has the only codes that may be chosen, the preferred one first. The zero code stands for copies.
+	codes  []chain.Code
 	limits Limits
 }
 
@@ -34,13 +36,32 @@ func defaultLosses(stores int) int { return min(stores, defaultFactor) - 1 }
 
 // FirstLayout returns the layout of a new cluster. parity is the number of parity shards that the operator wants, or 0.
 func FirstLayout(stores []ProposedStore, parity uint8) LayoutSpec {
-	wish := layoutWish{losses: defaultLosses(len(stores)), limits: DefaultLimits()}
-	wish.limits.DataChains = trialDataChains
-	if code := ChooseCode(domainsOf(stores), parity); !code.IsZero() {
-		wish.losses, wish.factor = int(code.M), FactorFor(code)
+	domains := domainsOf(stores)
+	usual := ChooseCode(domains, parity)
+	if len(slices.Compact(domains)) == 1 { // the directories of a trial stand for equal disks
+		return FirstLayoutWith(stores, usual)
 	}
+	var codes []chain.Code
+	for code := usual; parity > 0 && code.Validate() == nil; code.K-- {
+		codes = append(codes, code)
+	}
+	return firstLayoutAmong(stores, usual, codes)
+}
+
+// FirstLayoutWith is like FirstLayout if the operator has named a code that the stores suffice for. The zero code asks for copies.
+func FirstLayoutWith(stores []ProposedStore, code chain.Code) LayoutSpec {
+	return firstLayoutAmong(stores, code, []chain.Code{code})
+}
+
+// firstLayoutAmong returns the best layout with the protection of a code. codes is layoutWish.codes.
+func firstLayoutAmong(stores []ProposedStore, like chain.Code, codes []chain.Code) LayoutSpec {
 	if len(stores) == 0 {
 		return LayoutSpec{Factor: defaultFactor}
+	}
+	wish := layoutWish{losses: defaultLosses(len(stores)), codes: codes, limits: DefaultLimits()}
+	wish.limits.DataChains = trialDataChains
+	if !like.IsZero() {
+		wish.losses, wish.factor = int(like.M), FactorFor(like)
 	}
 	return chooseLayout(stores, wish)
 }
@@ -73,7 +94,7 @@ func chooseLayout(stores []ProposedStore, wish layoutWish) LayoutSpec {
 // paysToShare reports whether SSDs add enough room for large objects to take some: a quarter.
 func paysToShare(with, without int64) bool { return with >= without+without/4 }
 
-// bestOn returns the best layout whose large objects go to some of the stores.
+// bestOn returns the best layout whose large objects go to some of the stores. It returns zero if they are too few for the wished codes.
 func bestOn(all, forChunks []ProposedStore, ssds chain.SSDUse, wish layoutWish) LayoutForecast {
 	layouts, usual := candidates(forChunks, ssds, wish)
 	limits := map[LayoutSpec]int64{}
@@ -104,6 +125,14 @@ func bestOn(all, forChunks []ProposedStore, ssds chain.SSDUse, wish layoutWish) 
 // candidates returns the layouts that have the wished protection, and the code among them that equal disks usually get.
 func candidates(stores []ProposedStore, ssds chain.SSDUse, wish layoutWish) (layouts []LayoutSpec, usual chain.Code) {
 	copies := LayoutSpec{Factor: max(uint8(wish.losses+1), wish.factor), SSDs: ssds}
+	if wish.codes != nil {
+		for _, code := range wish.codes {
+			if code.Width() <= len(stores) {
+				layouts = append(layouts, LayoutSpec{Code: code, Factor: copies.Factor, SSDs: ssds})
+			}
+		}
+		return layouts, wish.codes[0]
+	}
 	layouts = []LayoutSpec{copies}
 	if wish.losses == 0 {
 		return layouts, usual

@@ -11,6 +11,8 @@ type LayoutForecast struct {
 	Free  int64 `json:"free_bytes"`
 	// Survives is for the objects that are stored in Layout, and for the index.
 	Survives Survival `json:"survives"`
+	// Unusable has the space that stays free in the end, for each store of which that is most. An SSD that is kept for the index is left out.
+	Unusable map[chain.StoreID]int64 `json:"unusable,omitempty"`
 	// Obstacle is nil if all copies, conversions and removals can end.
 	Obstacle *Obstacle `json:"obstacle,omitempty"`
 }

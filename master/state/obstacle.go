@@ -40,8 +40,20 @@ func (t trial) forecast() *LayoutForecast {
 	}
 	stored := m.storedBytes(anyChain)
 	f.Free = m.fill(true)
-	f.Total = stored + f.Free
+	f.Total, f.Unusable = stored+f.Free, m.unusable()
 	return f
+}
+
+// unusable returns LayoutForecast.Unusable after a fill.
+func (m *model) unusable() map[chain.StoreID]int64 {
+	out := map[chain.StoreID]int64{}
+	for _, s := range m.st.stayingStores() {
+		isForIndex := s.Class == chain.ClassSSD && m.st.SSDs == chain.SSDsForIndex
+		if f := m.spaces[s.ID]; f != nil && !isForIndex && f.writable() > f.capacity/2 {
+			out[s.ID] = f.free
+		}
+	}
+	return out
 }
 
 func anyChain(*Chain) bool { return true }

@@ -4,19 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/base/rungroup"
+	"catena/cmd/internal/manage/adminapi"
+	"catena/master/state"
 )
 
-// This file delays the gateway of a new cluster until that has its code, and tells the operator what the code means.
+// This file delays the gateway of a new cluster until that has its layout, and tells the operator what that means.
 
 // firstGroupWait limits the wait for a group that takes objects, and then the one for the summary. Objects that come too early
 // are replicated and converted, so they take more than twice their final space for a while.
 const firstGroupWait = 10 * time.Second
+
+// forecastPoll is the pause between two attempts to get the summary.
+const forecastPoll = 20 * time.Millisecond
 
 var errNoGroup = errors.New("no coding group has started")
 
@@ -54,32 +61,49 @@ func (srv *server) waitForChoice(ctx context.Context) error {
 	if err := srv.awaitMap(ctx, checkChosen); err != nil {
 		return err
 	}
-	if !srv.Coding().IsDefault {
+	if srv.Coding().IsDefault {
+		bounded, cancel := context.WithTimeout(ctx, firstGroupWait)
+		defer cancel()
+		_ = srv.awaitMap(bounded, checkHasGroup) // the gateway works without one
+	}
+	if len(srv.Map().Chains) == 0 { // the stores of other nodes have yet to join
 		return nil
 	}
-	bounded, cancel := context.WithTimeout(ctx, firstGroupWait)
-	defer cancel()
-	_ = srv.awaitMap(bounded, checkHasGroup) // the gateway works without one
-	if err := srv.announceCode(ctx); err != nil && ctx.Err() == nil {
-		srv.Log.Warn("cannot describe the new cluster; run `catena status`", "err", err)
+	if err := srv.announceLayout(ctx); err != nil && ctx.Err() == nil {
+		srv.Log.Warn("cannot describe the new cluster; run `catena layout`", "err", err)
 	}
 	return ctx.Err()
 }
 
-// announceCode prints what fits in a new cluster with a code, and what may fail.
-func (srv *server) announceCode(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, firstGroupWait)
-	defer cancel()
-	st, err := srv.API.Status(ctx)
+// announceLayout prints what fits in a new cluster, and what may fail.
+func (srv *server) announceLayout(ctx context.Context) error {
+	st, err := srv.awaitForecast(ctx)
 	if err != nil {
 		return err
 	}
-	coding := srv.Coding()
-	lines := status.NewCodeSummary(st, coding)
+	facts, warnings := status.FirstSummary(st)
 	if srv.Terminal != nil {
-		fmt.Fprintf(srv.Terminal, "\n%s\n", strings.Join(lines, "\n"))
+		fmt.Fprintf(srv.Terminal, "\n%s\n", strings.Join(slices.Concat(facts, warnings), "\n"))
 		return nil
 	}
-	srv.Log.Info("new cluster uses erasure coding", "code", coding.Code.String(), "summary", strings.Join(lines, " "))
+	srv.Log.Info("new cluster has its layout", "summary", strings.Join(facts, " "))
+	for _, w := range warnings {
+		srv.Log.Warn(w)
+	}
 	return nil
+}
+
+// awaitForecast returns the first status with a forecast, which needs a report from each store.
+func (srv *server) awaitForecast(ctx context.Context) (adminapi.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstGroupWait)
+	defer cancel()
+	for {
+		st, err := srv.API.Status(ctx)
+		if err != nil || st.Layout != nil {
+			return st, err
+		}
+		if err := retry.Sleep(ctx, forecastPoll); err != nil {
+			return st, state.ErrSpaceUnknown
+		}
+	}
 }

@@ -9,10 +9,12 @@ import (
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/node/config"
+	"catena/master"
 	"catena/master/state"
+	"catena/objectd/store"
 )
 
-// This file applies the settings for erasure coding to a new cluster, and compares them with an existing one.
+// This file chooses the layout of a new cluster, and compares the settings for erasure coding with an existing one.
 
 // storeCount returns the number of stores that a node has at its first start.
 func storeCount(c config.Config) int {
@@ -22,10 +24,11 @@ func storeCount(c config.Config) int {
 	return len(c.Dirs)
 }
 
-// firstCoding returns the Code, IsStandard and Wish of a cluster that this node founds.
+// firstCoding returns the Code, IsStandard and Wish of a cluster that this node founds on equal disks. It decides the first voters,
+// which are recorded before the disks are measured. If these then get copies, the masters give up the voters that only a code needs.
 func firstCoding(c config.Config) chain.Coding {
 	switch {
-	case c.CodedOff || !c.Coded.IsZero():
+	case namesCode(c):
 		return chain.Coding{Code: c.Coded}
 	case len(c.Peers) > 0:
 		return chain.Coding{Wish: chain.CodeWish{Nodes: len(c.Peers), Parity: c.Parity}}
@@ -33,6 +36,44 @@ func firstCoding(c config.Config) chain.Coding {
 	oneHost := make([][4]string, storeCount(c))
 	code := state.ChooseCode(oneHost, c.Parity)
 	return chain.Coding{Code: code, IsStandard: !code.IsZero()}
+}
+
+// namesCode reports whether --coded names a code, or copies.
+func namesCode(c config.Config) bool { return c.CodedOff || !c.Coded.IsZero() }
+
+// fitFirstLayout adapts the layout with which the masters create the cluster to the sizes and classes of its stores.
+func (srv *server) fitFirstLayout(cfg *master.Config) error {
+	stores, err := srv.measureEmpty(cfg.Stores)
+	if err != nil {
+		return err
+	}
+	var layout state.LayoutSpec
+	if namesCode(srv.Config) {
+		layout = state.FirstLayoutWith(stores, cfg.Code)
+	} else {
+		layout = state.FirstLayout(stores, srv.Config.Parity)
+		cfg.Code, cfg.IsStandard = layout.Code, !layout.Code.IsZero()
+	}
+	cfg.SSDs = layout.SSDs
+	if layout.Factor >= state.FactorFor(layout.Code) { // a lower factor grows with the cluster only if it is left unset
+		cfg.Factor = layout.Factor
+	}
+	return nil
+}
+
+// measureEmpty describes stores that are still empty.
+func (srv *server) measureEmpty(stores []state.NewStore) (out []state.ProposedStore, err error) {
+	rec := srv.Identity.Record()
+	for _, s := range stores {
+		recorded, _ := rec.Find(s.ID)
+		usage, err := srv.fs.Usage(recorded.Path)
+		if err != nil {
+			return nil, fmt.Errorf("measure directory %s: %w", recorded.Path, err)
+		}
+		capacity := max(store.Capacity(int64(usage.Available)), 1) // 0 would mean unknown
+		out = append(out, state.ProposedStore{Domain: s.Domain, Class: s.Class, Capacity: capacity, Device: srv.dirs.get(s.ID).device.number})
+	}
+	return out, nil
 }
 
 // checkFirstCode returns an error if a node cannot found a cluster with its --coded.

@@ -258,6 +258,9 @@ func (srv *server) wiring() (wiring.Config, error) {
 	if srv.has(chain.RoleStore) {
 		err = srv.addStores(&cfg)
 	}
+	if err == nil && !rec.HasServed() && !rec.Joined && coding.Wish.IsZero() {
+		err = srv.fitFirstLayout(&cfg.Masters)
+	}
 	if err == nil && srv.has(chain.RoleMaster) {
 		cfg.Masters.Dirs, err = srv.masterDirs()
 	}

@@ -4,45 +4,52 @@ import (
 	"fmt"
 	"slices"
 
-	"catena/chain"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/master/state"
 )
 
-// This file tells the operator of a new cluster what its code means.
+// This file tells the operator of a new cluster what the forecast says about its layout.
 
-// NewCodeSummary returns sentences on how much fits, what may fail, and what the code rules out.
-func NewCodeSummary(st adminapi.Status, c chain.Coding) (lines []string) {
-	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	layout := state.Layout{Stores: StoresPerHost(st), Code: c.Code, Factor: uint8(st.Factor), HasWitness: hasWitness(st)}
-	tolerance := layout.Tolerance()
-	stores, disks := len(StoresInUse(st.Stores)), countDisks(st)
+// FirstSummary returns sentences on how much fits and what may fail, and on what to change before there is data. st.Layout must be set.
+func FirstSummary(st adminapi.Status) (facts, warnings []string) {
+	now, best := st.Layout.Present, st.Layout.Best
+	survives, stores := now.Survives, StoresInUse(st.Stores)
+	say := func(format string, args ...any) { facts = append(facts, fmt.Sprintf(format, args...)) }
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, "WARNING: "+fmt.Sprintf(format, args...))
+	}
 
-	add("%s with the erasure code %s, an object takes %.3g times its size. One below %s has %s.",
-		firstRoomText(st, c.Code), c.Code, float64(c.Code.Width())/float64(c.Code.K), phrase.FormatSize(c.MinCoded.Bytes()), copiesText(st.Factor))
-	unit := "disks"
-	if disks < stores {
-		unit = "directories"
+	if o := now.Obstacle; o != nil { // the figures would describe a state that is never reached
+		warn("%s %s", o.Cause, o.Remedy)
+		return []string{"The cluster uses " + LayoutText(now) + "."}, warnings
 	}
-	add("The data survives the loss of any %d of the %d %s. The store goes on without `catena recover` after the loss of %d.",
-		tolerance.Data, stores, unit, tolerance.Service)
-	if len(st.Nodes) > 0 {
-		lines = append(lines, hostLossText(layout))
+	say("There is room for about %s of large files, with %s.", phrase.FormatSize(now.Free), LayoutText(now))
+	switch {
+	case survives.Disks > 0:
+		say("They survive %s.", SurvivalText(survives))
+	case len(stores) == 1:
+		warn("Each file has only one copy, and is lost with its disk. For real data, add a disk with `catena store add NEW_DIR --apply`.")
+	default:
+		warn("The directories share disks, so one failed disk can lose all files. For real data, give each its own disk.")
 	}
-	if disks < stores {
-		add("WARNING: these directories are on only %s, and one failed disk can lose all data. For real data, give each its own disk.", phrase.CountOf(disks, "disk"))
+	if survives.ServingDisks < survives.Disks {
+		say("After the loss of %s, `catena recover` may be needed to go on.", phrase.CountOf(survives.ServingDisks+1, "disk"))
 	}
-	add("A code cannot be disabled, so the store can never shrink below %d %s. To keep copies instead, create it with --coded off.", c.Code.Width(), unit)
-	return lines
-}
-
-// firstRoomText begins the sentence on how much fits. It has no figure while a store is away, because that would be too low.
-func firstRoomText(st adminapi.Status, code chain.Code) string {
-	if st.Usable == nil || st.Usable.Code != code || slices.ContainsFunc(StoresInUse(st.Stores), hasUnknownRoom) {
-		return "Once all stores serve, `catena status` says how much fits;"
+	if survives.Host && !survives.ServingHost {
+		say("After the loss of a host, `catena recover` may be needed to go on.")
 	}
-	return fmt.Sprintf("Up to %s fit:", phrase.FormatSize(st.Usable.Free))
+	if !survives.Host && len(StoresPerHost(st)) > 1 {
+		warn("The loss of one host can lose files.")
+	}
+	for _, s := range stores {
+		if unusable := now.Unusable[s.ID]; unusable > 0 {
+			warn("About %s of disk %s cannot be used, because the other disks are full first. Another large disk would help.", phrase.FormatSize(unusable), diskPlace(st, s))
+		}
+	}
+	if st.Layout.IsBetter && !now.Code.IsZero() && best.Total >= now.Total+now.Total/4 {
+		warn("With %s, about %s would fit. `catena layout apply` changes to that.", LayoutText(best), phrase.FormatSize(best.Total))
+	}
+	return facts, warnings
 }
 
 // StoresPerHost counts the stores of each host, in the order in which the hosts have joined.
@@ -55,28 +62,6 @@ func StoresPerHost(st adminapi.Status) (counts []int) {
 		counts[slices.Index(hosts, s.Host)]++
 	}
 	return counts
-}
-
-// hostLossText describes the effect of the loss of a host.
-func hostLossText(l state.Layout) string {
-	// places returns how many shards or voters fit on the stores, with at most perHost on each host.
-	places := func(perHost int) (n int) {
-		for _, stores := range l.Stores {
-			n += min(stores, perHost)
-		}
-		return n
-	}
-	parity, voters := int(l.Code.M), state.VotersForParity(l.Code.M)
-	switch hosts := len(l.Stores); {
-	case places(parity) < l.Code.Width():
-		return fmt.Sprintf("WARNING: the loss of a host can lose the coded objects, because this code needs %d hosts with %s each to survive that.",
-			(l.Code.Width()+parity-1)/parity, phrase.CountOf(parity, "disk"))
-	case hosts == 2:
-		return "The data survives the loss of either host, but the other may need `catena recover` to go on."
-	case places(voters) >= voters && places(voters/2) < voters:
-		return "The data survives the loss of any one host, but the others need `catena recover` after the loss of the largest."
-	}
-	return "The data survives the loss of any one host, and the store goes on."
 }
 
 func awaitedPeersText(st adminapi.Status) string {

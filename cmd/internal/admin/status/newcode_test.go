@@ -5,61 +5,54 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"catena/chain"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/master/state"
-
-	"github.com/stretchr/testify/require"
 )
 
-func TestNewCodeSummary(t *testing.T) {
+func TestFirstSummary(t *testing.T) {
+	const gib = 1 << 30
+	type advice = adminapi.LayoutAdvice
+	better := func(total int64) adminapi.LayoutForecast {
+		return adminapi.LayoutForecast{Code: chain.Code{K: 4, M: 2}, Total: total}
+	}
 	for name, c := range map[string]struct {
-		hosts        []int
-		code         string
-		isOneDisk    bool
-		want, absent string
+		hosts         []int
+		change        func(*advice)
+		fact, warning string
 	}{
-		"four disks":      {hosts: []int{4}, code: "2+2", want: "any 2 of the 4 disks. The store goes on without `catena recover` after the loss of 1.", absent: "host"},
-		"four parities":   {hosts: []int{8}, code: "4+4", want: "any 4 of the 8 disks. The store goes on without `catena recover` after the loss of 2.", absent: "WARNING"},
-		"one shared disk": {hosts: []int{4}, code: "2+2", isOneDisk: true, want: "one failed disk can lose all data", absent: "4 disks"},
-		"two hosts":       {hosts: []int{4, 4}, code: "2+2", want: "either host, but the other may need `catena recover`", absent: "WARNING"},
-		"two large hosts": {hosts: []int{8, 8}, code: "8+2", want: "the loss of a host can lose the coded objects", absent: "any one host"},
-		"three hosts":     {hosts: []int{2, 2, 2}, code: "4+2", want: "any one host, and the store goes on", absent: "WARNING"},
-		"four hosts":      {hosts: []int{1, 1, 1, 1}, code: "2+2", want: "any one host, and the store goes on", absent: "WARNING"},
-		"uneven hosts":    {hosts: []int{8, 1, 1}, code: "2+2", want: "after the loss of the largest", absent: "WARNING"},
+		"four disks":      {hosts: []int{4}, change: func(*advice) {}, fact: `^There is room for about 16.0GiB .* the code 2\+2. .* any 2 disks.$`},
+		"copies":          {hosts: []int{4}, change: func(a *advice) { a.Present.Code = chain.Code{} }, fact: "with 3 copies"},
+		"no witness":      {hosts: []int{4}, change: func(a *advice) { a.Present.Survives.ServingDisks = 1 }, fact: "loss of 2 disks, `catena recover`"},
+		"one disk":        {hosts: []int{1}, change: func(a *advice) { a.Present.Survives = adminapi.Survival{} }, warning: "only one copy"},
+		"a trial":         {hosts: []int{4}, change: func(a *advice) { a.Present.Survives = adminapi.Survival{} }, warning: "one failed disk can lose all"},
+		"two hosts":       {hosts: []int{4, 4}, change: func(a *advice) { a.Present.Survives.Host = true }, fact: "or of one host. After the loss of a host, `catena recover`"},
+		"two large hosts": {hosts: []int{8, 8}, change: func(*advice) {}, warning: "loss of one host can lose"},
+		"a large disk":    {hosts: []int{4}, change: func(a *advice) { a.Present.Unusable = map[string]int64{"3": 9 * gib} }, warning: "9.0GiB of disk /d3 cannot be used"},
+		"a narrow code":   {hosts: []int{6}, change: func(a *advice) { a.Best, a.IsBetter = better(21*gib), true }, warning: `With the code 4\+2, about 21.0GiB would fit`},
+		"a small gain":    {hosts: []int{6}, change: func(a *advice) { a.Best, a.IsBetter = better(18*gib), true }},
+		"an obstacle":     {hosts: []int{4}, change: func(a *advice) { a.Present.Obstacle = &adminapi.Obstacle{Cause: "Why."} }, fact: `^The cluster uses the code 2\+2.$`, warning: "Why"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			code, err := chain.ParseCode(c.code)
-			require.NoError(t, err)
-			st := adminapi.Status{Factor: int(state.FactorFor(code))}
+			st := adminapi.Status{Layout: &advice{Present: adminapi.LayoutForecast{
+				Code: chain.Code{K: 2, M: 2}, Copies: 3, Total: 16 * gib, Free: 16 * gib, Survives: adminapi.Survival{Disks: 2, ServingDisks: 2},
+			}}}
 			for host, disks := range c.hosts {
-				if len(c.hosts) > 1 {
-					st.Nodes = append(st.Nodes, adminapi.Node{Host: fmt.Sprint(host)})
-				}
 				for range disks {
-					s := adminapi.Store{ID: fmt.Sprint(len(st.Stores)), Host: fmt.Sprint(host), State: "live"}
-					if c.isOneDisk {
-						s.Space = &adminapi.Space{Device: "8:1", Disk: "8:0"}
-					}
-					st.Stores = append(st.Stores, s)
+					id := fmt.Sprint(len(st.Stores))
+					st.Stores = append(st.Stores, adminapi.Store{ID: id, Path: "/d" + id, Host: fmt.Sprint(host), State: "live"})
 				}
 			}
-			text := strings.Join(NewCodeSummary(st, chain.Coding{Code: code}), " ")
-			require.Contains(t, text, c.want)
-			require.NotContains(t, text, c.absent)
-			require.Contains(t, text, fmt.Sprint("never shrink below ", code.Width()))
+			c.change(st.Layout)
+			facts, warnings := FirstSummary(st)
+			require.Regexp(t, c.fact, strings.Join(facts, " "))
+			if c.warning == "" {
+				require.Empty(t, warnings)
+				return
+			}
+			require.Len(t, warnings, 1)
+			require.Regexp(t, c.warning, warnings[0])
 		})
 	}
-}
-
-func TestTheSummaryHasNoFigureWhileAStoreIsAway(t *testing.T) {
-	summary := func(change func(*adminapi.Store)) string {
-		st := withCode(withDisks(6), 2, 2)
-		change(&st.Stores[0])
-		st.Usable = UsableOf(st)
-		return NewCodeSummary(st, chain.Coding{Code: st.Coding.Code})[0]
-	}
-	require.Contains(t, summary(func(*adminapi.Store) {}), "Up to 18.0GiB fit")
-	require.NotContains(t, summary(func(s *adminapi.Store) { s.Space = nil }), "Up to")
-	require.NotContains(t, summary(func(s *adminapi.Store) { s.State, s.Alive, s.Replicas = "absent", false, 0 }), "Up to")
 }

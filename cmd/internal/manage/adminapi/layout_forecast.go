@@ -20,6 +20,8 @@ type LayoutForecast struct {
 	Free     int64        `json:"free_bytes"`  // the size of the large objects that still fit
 	Survives Survival     `json:"survives"`
 	Obstacle *Obstacle    `json:"obstacle,omitempty"` // omitted if the work can end
+	// Unusable has the bytes that stay free because the other disks are full first, by store. It lists only stores of which that is more than half.
+	Unusable map[string]int64 `json:"unusable_bytes,omitempty"`
 }
 
 // Survival names the losses that the cluster survives, whichever disks or host they hit. Directories on one disk are lost together.
