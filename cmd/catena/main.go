@@ -52,7 +52,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Run a single role in a cluster:", serve.MasterCommand(env), serve.ObjectdCommand(env), serve.S3APICommand(env))
 	addGroup(root, "Operate a running server:", operate.StatusCommand(env), operate.TraceCommand(env), operate.TokenCommand(env), operate.FactorCommand(env), operate.CodingCommand(env), operate.UpgradeCommand(env), operate.QuarantineCommand(env), operate.ForceCommand(env), operate.LostCommand(env))
 	addGroup(root, "Find and repair damage:", check.ScrubCommand(env), check.FsckCommand(env), operate.RepairCommand(env), offline.ExportCommand(env))
-	addGroup(root, "Grow and shrink a cluster:", grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
+	addGroup(root, "Grow and shrink a cluster:", grow.LayoutCommand(env), grow.StoreCommand(env), grow.NodeCommand(env), grow.PlanCommand(env))
 	addGroup(root, "Recover from a loss:", rescue.RecoverCommand(env), rescue.BackupCommand(env), rescue.RestoreCommand(env))
 	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env), replication.Command(env), mcclient.Command(env))
 	addGroup(root, "Follow changes:", events.Command(env), events.WatchCommand(env))

@@ -175,7 +175,7 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	}
 	f := Predict(after, obs)
 	f.After = newTrial(st, after, obs, p.Layout != nil).forecast()
-	for _, why := range []string{st.whyTooFewHosts(obs, p.Intent), st.whyLimitLifted(after)} {
+	for _, why := range []string{p.whyTooFewHosts(st, after, obs), st.whyLimitLifted(after)} {
 		if why != "" {
 			f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")
 		}

@@ -20,7 +20,7 @@ func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
 	if err != nil {
 		return nil // the log refuses it, with a better reason
 	}
-	if why := st.whyTooFewHosts(obs, p.Intent); why != "" {
+	if why := p.whyTooFewHosts(st, after, obs); why != "" {
 		why += "; a finished removal cannot be undone; first bring back or add a host, or finish a drain, or use --accept-host-risk"
 		if len(st.Coding.Codes) > 0 {
 			why += ", which also accepts that the loss of one host makes coded objects unreadable"
@@ -33,14 +33,26 @@ func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
 	return nil
 }
 
+// removal returns what the proposal removes, or nil.
+func (p *Proposal) removal() *SetIntent {
+	switch {
+	case p.Layout != nil:
+		return &SetIntent{Stores: p.Layout.Remove, Intent: chain.IntentRemove}
+	case p.Intent != nil && p.Intent.Intent == chain.IntentRemove:
+		return p.Intent
+	}
+	return nil
+}
+
 // checkDataLoss refuses an unconfirmed removal that may delete the only copies of writes that a forced start gave up.
 // The removal of a store that a loss keeps needs no consent, because it waits for the release.
 func (p *Proposal) checkDataLoss(st *State) error {
-	if p.Intent == nil || p.Intent.Intent != chain.IntentRemove || p.AcceptDataLoss {
+	removal := p.removal()
+	if removal == nil || p.AcceptDataLoss {
 		return nil
 	}
 	for _, s := range st.Stores {
-		if n := st.unkeptOn(s.ID); n > 0 && p.Intent.names(st, s) {
+		if n := st.unkeptOn(s.ID); n > 0 && removal.names(st, s) {
 			return &RefusedError{Reason: fmt.Sprintf("store %s may have the only copies of writes that `catena force` gave up in %d chains, and a removal "+
 				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID), n)}
 		}
@@ -48,10 +60,11 @@ func (p *Proposal) checkDataLoss(st *State) error {
 	return nil
 }
 
-// whyTooFewHosts describes the risk if c removes a working host, and leaves fewer than HostsFor. Otherwise it returns "".
+// whyTooFewHosts describes the risk if the proposal removes a working host, and leaves fewer than HostsFor in the state after it. Otherwise it returns "".
 // A standalone server is exempt.
-func (st *State) whyTooFewHosts(obs Observed, c *SetIntent) string {
-	if c == nil || c.Intent != chain.IntentRemove || len(st.Nodes) == 0 {
+func (p *Proposal) whyTooFewHosts(st, after *State, obs Observed) string {
+	c := p.removal()
+	if c == nil || len(st.Nodes) == 0 {
 		return ""
 	}
 	stays := func(s *Store) bool { return s.Stays() && !c.names(st, s) }
@@ -59,14 +72,14 @@ func (st *State) whyTooFewHosts(obs Observed, c *SetIntent) string {
 	// A new leader may not have heard from the store yet.
 	isBeingRemoved := func(s *Store) bool { return c.names(st, s) && !obs.down(st, s.ID) && st.isInUse(s) }
 	before := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) || isBeingRemoved(s) })
-	if left >= HostsFor(st.Factor, st.Coding.Parity()) || left == before {
+	if left >= HostsFor(after.Factor, after.Coding.Parity()) || left == before {
 		return ""
 	}
 	hosts := "hosts"
 	if left == 1 {
 		hosts = "host"
 	}
-	return fmt.Sprintf("only %d working %s would remain for %d copies, so chains could stop if one fails", left, hosts, st.Factor)
+	return fmt.Sprintf("only %d working %s would remain for %d copies, so chains could stop if one fails", left, hosts, after.Factor)
 }
 
 // isInUse reports whether a store stays, or has an unfinished drain. A store that is being removed does not count, so that

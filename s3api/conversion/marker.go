@@ -51,10 +51,12 @@ type MarkJob struct {
 	rev uint64
 }
 
-// StartMarking creates a job for a bucket, unless it has one for this code.
+func (j MarkJob) hasMarkedAll() bool { return j.Waits && j.Uploads == 0 }
+
+// StartMarking creates a job for a bucket, unless it has one for this code that will mark more versions.
 func StartMarking(ctx context.Context, s MarkStore, bucket string, code chain.Code) error {
 	old, err := LoadMarkJob(ctx, s, bucket)
-	if err != nil || old.Code == code {
+	if err != nil || old.Code == code && !old.hasMarkedAll() {
 		return err
 	}
 	value, err := json.Marshal(MarkJob{Code: code, Begins: time.Now().Add(settleTime)})
@@ -83,7 +85,7 @@ func MarkingBuckets(ctx context.Context, s MarkStore) ([]string, error) {
 	return slices.Sorted(maps.Keys(revs)), err
 }
 
-// Marker runs the jobs of StartMarking. All fields are required.
+// Marker runs the jobs of StartMarking. All fields but IsConverted are required.
 type Marker struct {
 	Store MarkStore
 	// Coding returns the cluster's settings.
@@ -91,6 +93,8 @@ type Marker struct {
 	// IsInCharge reports whether this Marker should run the jobs now. If two do, that is harmless but wastes work.
 	IsInCharge func() bool
 	Logger     *slog.Logger
+	// IsConverted reports whether no marked version of a bucket waits. If it is set, a job stays until then, and so shows that the work goes on.
+	IsConverted func(ctx context.Context, bucket string) bool
 }
 
 // Run works until ctx ends. It logs errors and retries the work later.
@@ -138,6 +142,9 @@ func (m *Marker) serve(ctx context.Context, bucket string) (hasAdvanced bool, er
 		m.Logger.InfoContext(ctx, "conversion job ended, because the bucket's default has changed", "bucket", bucket, "code", j.Code)
 		return true, m.save(ctx, bucket, j, true)
 	}
+	if m.hasEnded(ctx, bucket, j) {
+		return true, m.save(ctx, bucket, j, true)
+	}
 	if len(j.AfterKey) == 0 {
 		uploads, err := m.countUploads(ctx, bucket, j.Begins)
 		if err != nil || j.Waits && uploads >= j.Uploads {
@@ -148,7 +155,12 @@ func (m *Marker) serve(ctx context.Context, bucket string) (hasAdvanced bool, er
 	if err := m.mark(ctx, bucket, &j); err != nil {
 		return false, err
 	}
-	return true, m.save(ctx, bucket, j, j.Waits && j.Uploads == 0)
+	return true, m.save(ctx, bucket, j, m.hasEnded(ctx, bucket, j))
+}
+
+// hasEnded reports whether a job has marked all versions, and need not wait for their conversion.
+func (m *Marker) hasEnded(ctx context.Context, bucket string, j MarkJob) bool {
+	return j.hasMarkedAll() && (m.IsConverted == nil || m.IsConverted(ctx, bucket))
 }
 
 // mark advances the pass of a job for a turn.

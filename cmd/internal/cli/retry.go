@@ -50,6 +50,9 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 		if err := cmp.Or(err, status.CheckAwaited(st, ignoreDamage)); err != nil {
 			return err
 		}
+		if left := status.MoveLeft(st); left != "" {
+			return status.UnhealthyError(left)
+		}
 		if healthyAt = st.MapVersion; healthyAt != previous {
 			return status.UnhealthyError("the chains are still changing")
 		}

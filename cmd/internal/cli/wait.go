@@ -176,6 +176,13 @@ func (w *Waiter) checkBlocked() error {
 	if time.Since(w.advancedAt) < limit {
 		return nil
 	}
+	if st.Layout != nil && st.Layout.Present.Obstacle != nil {
+		o := st.Layout.Present.Obstacle
+		return fmt.Errorf("the work is blocked: %s. %s %s", w.Outcome.Pending, o.Cause, o.Remedy)
+	}
+	if c := st.Coding; c != nil && (c.Leaving != nil || c.MarkingBuckets > 0) { // a conversion waits hours for old chunks and uploads
+		return nil
+	}
 	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.Outcome.Pending, phrase.CountOf(int(limit.Minutes()), "minute"))
 	for _, note := range waitReasons(st) {
 		text += "\n  " + note
@@ -185,7 +192,7 @@ func (w *Waiter) checkBlocked() error {
 
 // waitReasons returns the masters' notes, and what the first chain with a problem waits for.
 func waitReasons(st adminapi.Status) []string {
-	reasons := slices.Clone(st.PlanNotes)
+	reasons := slices.Concat(status.MoveWaits(st), st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
 		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
 	}

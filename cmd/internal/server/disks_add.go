@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/admin/operator"
@@ -13,6 +15,8 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/network"
+	"catena/master/state"
+	"catena/objectd/store"
 )
 
 // AddStore adds a store to this node. It replaces the store named in the request only if that store is down.
@@ -36,6 +40,55 @@ func (srv *server) AddStore(ctx context.Context, in adminapi.AddStoreRequest) op
 			"`catena status` says what depends on it.", phrase.ShortList(others)))
 	}
 	return operator.AddReply{AddStoreResponse: out}
+}
+
+// measureWait is how long MeasureDir waits for a disk, which may hang.
+const measureWait = 3 * time.Second
+
+// MeasureDir implements operator.Local. It describes only a directory that would replace a store.
+func (srv *server) MeasureDir(ctx context.Context, in adminapi.AddStoreRequest) operator.NewDisk {
+	dir := filepath.Clean(in.Dir)
+	at, _ := srv.Identity.Record().StoreAt(dir)
+	old := cmp.Or(in.Replaces, at.ID)
+	if in.Validate() != nil || !srv.has(chain.RoleStore) || old.IsZero() || !at.ID.IsZero() && !srv.isDown(at.ID) {
+		return operator.NewDisk{}
+	}
+	measured := make(chan operator.NewDisk, 1)
+	go func() { measured <- srv.describeNewDir(dir, in.Class, old) }()
+	select {
+	case disk := <-measured:
+		return disk
+	case <-ctx.Done():
+	case <-time.After(measureWait):
+	}
+	return operator.NewDisk{}
+}
+
+// describeNewDir returns the zero value for a directory that AddStore refuses with a better reason.
+func (srv *server) describeNewDir(dir, class string, old chain.StoreID) operator.NewDisk {
+	existing := dir
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		existing = filepath.Dir(dir)
+	} else if !srv.Identity.IsEmpty(dir) {
+		return operator.NewDisk{}
+	}
+	usage, err := srv.fs.Usage(existing)
+	if err != nil || usage.Total == 0 {
+		return operator.NewDisk{}
+	}
+	dev, neighbour := deviceOf(existing), datadir.Use{Path: dir}
+	for _, o := range storeDirs(srv.Identity.Plan()) {
+		if dev.disk != "" && srv.dirs.get(o.Store).device.disk == dev.disk && srv.Identity.IsLive(o.Store) {
+			neighbour = o
+		}
+	}
+	if class == "" && dev.isSSD {
+		class = chain.ClassSSD
+	}
+	return operator.NewDisk{Size: int64(usage.Total), ProposedStore: state.ProposedStore{
+		Domain: srv.domainOf(neighbour), Class: srv.classOf(&datadir.Store{Path: dir, Class: class}),
+		Capacity: store.Capacity(int64(usage.Available)), Device: dev.number, Replaces: old,
+	}}
 }
 
 // dirsOnDiskOf returns the other directories in use on the disk of a store, without that of the store leaving.

@@ -56,11 +56,11 @@ func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingReq
 	var effects []string
 	if !next.Code.IsZero() && !cluster.Has(next.Code) {
 		order := master.CodingOrder{Code: next.Code, ForBuckets: true, AcceptHostRisk: in.AcceptHostRisk, DryRun: in.DryRun}
-		change, err := srv.Operator.SetCoding(ctx, order)
+		change, enabled, err := o.setCoding(ctx, order)
 		if err != nil {
-			return adminapi.BucketCoding{}, operatorError(err)
+			return adminapi.BucketCoding{}, err
 		}
-		cluster, effects = change.To, status.CodingEffects(change)
+		cluster, effects = change.To, enabled.Effects
 	}
 	out := adminapi.BucketCoding{
 		Bucket: in.Bucket, Code: next.Code, Default: adminapi.BucketDefaults[next.Default],

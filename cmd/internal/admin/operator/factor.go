@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"catena/cmd/internal/admin/listener"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"
@@ -24,7 +25,7 @@ func (o *Operator) Factor(ctx context.Context, in adminapi.FactorRequest) (admin
 // Replication is the part of a cluster that ChangeFactor uses.
 type Replication interface {
 	Status(context.Context) (adminapi.Status, error)
-	// PreviewFactor returns what a new factor would change. It leaves Effects empty.
+	// PreviewFactor returns what a new factor would change, or why that could not end. It leaves Effects empty.
 	PreviewFactor(ctx context.Context, to int) (adminapi.FactorChange, error)
 	SetFactor(ctx context.Context, to int) error
 }
@@ -42,9 +43,14 @@ func ChangeFactor(ctx context.Context, cluster Replication, in adminapi.FactorRe
 	if c.EndsGrowth && c.To < 3 {
 		c.Effects = append(c.Effects, "With this choice, the factor no longer rises to 3 by itself when the cluster has three hosts.")
 	}
+	c.Effects = append(c.Effects, status.Afterwards(c.After)...)
 	var refused error
-	if !in.AcceptDataLoss {
-		refused = checkLowerFactor(ctx, cluster, c)
+	if !in.AcceptDataLoss && c.To < c.From {
+		st, err := cluster.Status(ctx)
+		if err != nil {
+			return c, err
+		}
+		refused = checkLowerFactor(st, c.From, c.To)
 	}
 	if r := (*adminapi.Refusal)(nil); in.DryRun && errors.As(refused, &r) {
 		c.Effects = append(c.Effects, "the change needs a confirmation: "+r.Reason)
@@ -65,24 +71,20 @@ func ChangeFactor(ctx context.Context, cluster Replication, in adminapi.FactorRe
 
 // checkLowerFactor refuses a lower factor that may lose data. If a disk has returned damaged data, the copies that
 // would be removed may be the only intact ones.
-func checkLowerFactor(ctx context.Context, cluster Replication, c adminapi.FactorChange) error {
-	if c.To >= c.From {
+func checkLowerFactor(st adminapi.Status, from, to int) error {
+	if to >= from {
 		return nil
 	}
 	var risks []string
-	if c.To == 1 {
-		risks = append(risks, "with a factor of 1, a lost disk loses its data permanently")
-	}
-	st, err := cluster.Status(ctx)
-	if err != nil {
-		return err
+	if to == 1 {
+		risks = append(risks, "with one copy, a lost disk loses its files permanently")
 	}
 	hadDamage := func(s adminapi.Store) bool {
 		return s.Space != nil && (s.Space.DamagedReads > 0 || s.Space.Damaged > 0)
 	}
 	advice := ": confirm with --i-accept-data-loss"
 	if i := slices.IndexFunc(st.Stores, hadDamage); i >= 0 {
-		risks = append(risks, fmt.Sprintf("store %s has returned damaged data, and the copies to remove may be the only intact ones", st.Stores[i].ID))
+		risks = append(risks, fmt.Sprintf("disk %s has returned damaged data, and the copies to remove may be the only intact ones", status.DiskArgument(st, st.Stores[i])))
 		advice = ": replace its disk first, as `catena status` says, or confirm with --i-accept-data-loss"
 	}
 	if len(risks) == 0 {
@@ -134,7 +136,9 @@ func (o *Operator) PreviewFactor(ctx context.Context, to int) (adminapi.FactorCh
 	if err != nil {
 		return adminapi.FactorChange{}, operatorError(err)
 	}
-	return adminapi.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink, Live: c.Live, EndsGrowth: c.EndsGrowth}, nil
+	out := adminapi.FactorChange{From: int(c.From), To: int(c.To), MinAck: int(c.MinAck), Grow: c.Grow, Shrink: c.Shrink, Live: c.Live, EndsGrowth: c.EndsGrowth}
+	out.After, err = o.judge(ctx, c.After)
+	return out, err
 }
 
 // SetFactor implements Replication.

@@ -59,6 +59,8 @@ type Local interface {
 	// View returns what only this node knows about its stores and masters.
 	View(context.Context) *status.NodeView
 	AddStore(context.Context, adminapi.AddStoreRequest) AddReply
+	// MeasureDir writes nothing to the directory.
+	MeasureDir(context.Context, adminapi.AddStoreRequest) NewDisk
 	// MarkFeature records the feature level of a map in the directories.
 	MarkFeature(*chain.Map)
 }

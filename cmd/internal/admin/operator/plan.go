@@ -2,8 +2,10 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"catena/chain"
 	"catena/cmd/internal/admin/listener"
@@ -27,12 +29,18 @@ func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.
 	if err != nil {
 		return adminapi.Plan{}, err
 	}
-	f, err := srv.Operator.Propose(ctx, p, in.DryRun || in.Action == "")
+	f, after, err := o.previewPlan(ctx, in, p)
 	if err != nil {
-		return adminapi.Plan{}, operatorError(err)
+		return adminapi.Plan{}, err
 	}
-	logPlanChange(ctx, in)
+	if !in.DryRun && in.Action != "" {
+		if f, err = srv.Operator.Propose(ctx, p, false); err != nil {
+			return adminapi.Plan{}, operatorError(err)
+		}
+		listener.CallOf(ctx).Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node)
+	}
 	out := planOf(&f)
+	out.After = after
 	if len(f.Moves) == 0 {
 		return out, nil
 	}
@@ -44,11 +52,45 @@ func (o *Operator) Plan(ctx context.Context, in adminapi.PlanRequest) (adminapi.
 	return out, nil
 }
 
-// logPlanChange logs a request that has succeeded, unless it has only asked.
-func logPlanChange(ctx context.Context, in adminapi.PlanRequest) {
-	if in.Action != "" && !in.DryRun {
-		listener.CallOf(ctx).Warn("plan changed", "action", in.Action, "stores", in.Stores, "node", in.Node)
+// previewPlan returns the plan and the forecast after a request, or why it is refused.
+func (o *Operator) previewPlan(ctx context.Context, in adminapi.PlanRequest, p state.Proposal) (state.Forecast, *adminapi.LayoutForecast, error) {
+	srv := o.server.Load()
+	f, err := srv.Operator.Propose(ctx, p, true)
+	if err != nil {
+		return f, nil, o.withWayOut(ctx, in, operatorError(err))
 	}
+	mayHarm := in.Action == adminapi.ActionRevert || in.Action == adminapi.ActionFactor
+	if in.Action == adminapi.ActionDrain || in.Action == adminapi.ActionRemove {
+		mayHarm = slices.ContainsFunc(f.Stores, func(s state.StoreForecast) bool { // a lost disk is no loss any more
+			return s.Capacity > 0 && (slices.Contains(p.Intent.Stores, s.ID) || !p.Intent.Node.IsZero() && srv.Map().NodeOf(s.ID) == p.Intent.Node)
+		})
+	}
+	if !mayHarm {
+		return f, o.describe(ctx, f.After), nil
+	}
+	after, err := o.judge(ctx, f.After)
+	return f, after, o.withWayOut(ctx, in, err)
+}
+
+// withWayOut extends the refusal of a drain or removal with the command that changes the layout to suit the other disks.
+func (o *Operator) withWayOut(ctx context.Context, in adminapi.PlanRequest, err error) error {
+	refusal, ok := errors.AsType[*adminapi.Refusal](err)
+	if !ok || in.Action != adminapi.ActionDrain && in.Action != adminapi.ActionRemove {
+		return err
+	}
+	st, _ := o.Status(ctx) // without it, the refusal stays as it is
+	ask := adminapi.LayoutRequest{AcceptDataLoss: true, AcceptHostRisk: true}
+	for _, s := range status.StoresInUse(st.Stores) {
+		if slices.Contains(in.Stores, s.ID) || in.Node != "" && s.Node == in.Node {
+			ask.Without = append(ask.Without, s.ID)
+		}
+	}
+	other, err := o.Layout(ctx, ask)
+	if err != nil || len(ask.Without) == 0 || other.Best.Obstacle != nil && other.Best.Obstacle.Kind != string(state.TooFewDisks) {
+		return refusal
+	}
+	return &adminapi.Refusal{Reason: fmt.Sprintf("%s\nTo store the files in a way that suits the other disks instead, run:\n  catena layout apply%s",
+		refusal.Reason, withoutFlags(st, ask.Without))}
 }
 
 // ProposalOf converts a valid request.

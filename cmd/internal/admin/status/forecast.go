@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"catena/chain"
 	"catena/cmd/internal/base/phrase"
@@ -24,7 +25,7 @@ func (f Forecast) empties(s adminapi.Store) bool {
 
 // Summary returns a line with the number of moves, their size and their estimated duration.
 func (f Forecast) Summary() string {
-	p, text, blocked := &f.Plan, "nothing to move", f.blockedReplicas()
+	p, text := &f.Plan, "nothing to move"
 	switch {
 	case len(p.Moves) > 0:
 		text = phrase.CountOf(len(p.Moves), "move")
@@ -39,7 +40,7 @@ func (f Forecast) Summary() string {
 		}
 	case slices.ContainsFunc(p.Stores, func(s adminapi.PlannedStore) bool { return s.ReplicasAfter < s.ReplicasNow }):
 		text = "nothing to copy; surplus copies are removed"
-	case blocked > 0:
+	case p.After != nil && p.After.Obstacle != nil:
 		text = "nothing can move now"
 	case f.Request.Action == "" && IsDegraded(f.Status):
 		text = "nothing moves now, although copies are missing; `catena status --verbose` says why"
@@ -49,11 +50,11 @@ func (f Forecast) Summary() string {
 	if p.NewChains > 0 {
 		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
 	}
+	for _, line := range Afterwards(p.After) {
+		text += "\n" + line
+	}
 	for _, split := range p.Splits {
 		text += "\n" + phrase.Printable(split, "")
-	}
-	if blocked > 0 {
-		text += fmt.Sprintf("\nBLOCKED: %s cannot move now; keep the hardware running", phrase.CountText(int64(blocked), "copy", "copies"))
 	}
 	for _, s := range f.Status.Stores {
 		if !f.empties(s) || s.Serves() || s.State == "replaced" || s.OnlyChains() == 0 {
@@ -66,16 +67,6 @@ func (f Forecast) Summary() string {
 		text += fmt.Sprintf(format, diskPlace(f.Status, s))
 	}
 	return text
-}
-
-// blockedReplicas returns the number of replicas that stay on the stores that the change drains or removes.
-func (f Forecast) blockedReplicas() (n int) {
-	for _, s := range f.Plan.Stores {
-		if slices.ContainsFunc(f.Status.Stores, func(o adminapi.Store) bool { return o.ID == s.ID && o.Serves() && f.empties(o) }) {
-			n += s.ReplicasAfter
-		}
-	}
-	return n
 }
 
 // Notes returns a line for each remark on the plan.
@@ -129,5 +120,16 @@ func AddedText(before adminapi.Status, r adminapi.AddStoreResponse) string {
 	for _, note := range r.Notes {
 		text += note + "\n"
 	}
+	if r.Layout != nil {
+		text += strings.Join(Afterwards(&r.Layout.Present), "") + "\n"
+	}
 	return text
+}
+
+// BetterText recommends the best layout. It returns "" if that is not worth the move.
+func BetterText(a *adminapi.LayoutAdvice) string {
+	if a == nil || !a.IsBetter {
+		return ""
+	}
+	return "Better: " + ForecastText(a.Best) + "\nTo move there while serving, run `catena layout apply`.\n"
 }

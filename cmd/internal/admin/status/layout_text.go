@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -89,4 +90,62 @@ func SurvivalText(s adminapi.Survival) string {
 		text += ", or of one host"
 	}
 	return text
+}
+
+// ForecastText describes a layout, what fits, and what may be lost.
+func ForecastText(o adminapi.LayoutForecast) string {
+	text := fmt.Sprintf("%s, with room for about %s of large files, of %s in all. The files survive %s.",
+		LayoutText(o), phrase.FormatSize(o.Free), phrase.FormatSize(o.Total), SurvivalText(o.Survives))
+	if s := o.Survives; s.ServingDisks < s.Disks {
+		text += fmt.Sprintf(" After the loss of %s, the server may need `catena recover`.", phrase.CountOf(s.ServingDisks+1, "disk"))
+	}
+	return text
+}
+
+// Afterwards returns a line with the forecast after a change, or none if that is unknown.
+func Afterwards(o *adminapi.LayoutForecast) []string {
+	switch {
+	case o == nil:
+		return nil
+	case o.Obstacle != nil:
+		return []string{"The work cannot end yet. " + o.Obstacle.Cause + " " + o.Obstacle.Remedy}
+	}
+	return []string{"Afterwards: " + ForecastText(*o)}
+}
+
+// DiskArgument returns a name of a disk that commands accept.
+func DiskArgument(st adminapi.Status, s adminapi.Store) string {
+	if s.Path == "" || s.State == "replaced" {
+		return fmt.Sprintf("%.8s", s.ID)
+	}
+	return phrase.ShellQuote(Location(st, s))
+}
+
+// MoveLeft describes what is left of a change of the layout, apart from missing copies. It returns "" once that has ended.
+func MoveLeft(st adminapi.Status) string {
+	c := cmp.Or(st.Coding, &adminapi.Coding{})
+	switch {
+	case c.Leaving != nil && c.Leaving.Versions.Objects > 0:
+		return phrase.FormatSize(c.Leaving.Versions.Bytes) + " of files are left to convert"
+	case c.MarkingBuckets > 0 && c.Objects != nil && c.Objects.ToCode.Objects > 0:
+		return phrase.FormatSize(c.Objects.ToCode.Bytes) + " of files are left to convert"
+	case c.MarkingBuckets > 0:
+		return "the files of " + phrase.CountOf(c.MarkingBuckets, "bucket") + " are being converted"
+	case c.Leaving != nil:
+		return fmt.Sprintf("the code %s is being left", c.Leaving.Codes[0])
+	}
+	for _, s := range st.Stores {
+		if s.Deleting || s.Intent == adminapi.ActionRemove && !s.Removed && s.Serves() && !st.Paused {
+			return "disk " + DiskArgument(st, s) + " is being removed"
+		}
+	}
+	return ""
+}
+
+// MoveWaits returns what the rest of a change of the layout waits for.
+func MoveWaits(st adminapi.Status) []string {
+	if st.Coding == nil || MoveLeft(st) == "" {
+		return nil
+	}
+	return st.Coding.Waits
 }

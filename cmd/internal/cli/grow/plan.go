@@ -320,6 +320,8 @@ func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 	}
 	switch {
 	case out.Pending != "":
+	case status.MoveLeft(st) != "":
+		out.Pending = status.MoveLeft(st)
 	case status.MovesLeft(st) > 0 || st.Above > 0: // a chain counts as below the factor for a moment while it changes
 		out.Pending = "replicas are being copied"
 	case st.Below > 0:

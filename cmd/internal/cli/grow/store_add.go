@@ -27,7 +27,8 @@ type addOptions struct {
 	flags *cli.AdminFlags
 	out   *cli.Output
 	in    adminapi.AddStoreRequest
-	wait  bool
+	// apply is set to go on with `catena layout apply`.
+	wait, apply bool
 }
 
 func newAddOptions(c *cobra.Command, env cli.Env) *addOptions {
@@ -43,10 +44,11 @@ func storeAddCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add DIR", Short: "Add an empty directory to a running node",
 		Long: "Create a store in DIR, without a restart. The masters then move replicas to it. If DIR is the place of a store that has\n" +
-			"failed or is absent, the new store replaces that one." + newDirHelp + cli.NodeNameHelp + cli.AdminHelp,
+			"failed or is absent, the new store replaces that one. The command ends with what fits now, and with a better layout if there is one." + newDirHelp + cli.NodeNameHelp + cli.AdminHelp,
 		Args: cli.WantArgs(1, 1),
 	}
 	o := newAddOptions(c, env)
+	c.Flags().BoolVar(&o.apply, "apply", false, "then move to the best layout for the disks, like \"catena layout apply\"")
 	c.Flags().StringVar(&node, "node", "", "the `NODE` that has DIR; by default the one whose admin listener is asked")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return o.run(c.Context(), args[0], func(st adminapi.Status) (host string, err error) {
@@ -104,7 +106,7 @@ func storeReplaceCommand(env cli.Env) *cobra.Command {
 		Long: "Create a store in DIR that takes the place of STORE, without a restart. If STORE has failed or is absent, the new one is\n" +
 			"filled from the others at once. If it works, the masters first copy its replicas, so no chain has fewer copies meanwhile.\n" +
 			"Then they remove it, and its node deletes its files. The command refuses a failed or absent store that may have the\n" +
-			"only copy of a chain." + newDirHelp + cli.StoreNameHelp + cli.AdminHelp,
+			"only copy of a chain, and a DIR that is too small." + newDirHelp + cli.StoreNameHelp + cli.AdminHelp,
 		Args: cli.WantArgs(2, 2),
 	}
 	o := newAddOptions(c, env)
@@ -144,15 +146,45 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 	if err != nil {
 		return err
 	}
-	text := status.AddedText(before, added)
-	if !o.wait {
-		return o.out.Print(added, text+"`catena plan wait` shows the progress.\n")
+	result, text := addResult{AddStoreResponse: added}, status.AddedText(before, added)
+	var applyErr error
+	switch {
+	case o.apply:
+		result.Applied, applyErr = o.applyLayout(ctx)
+	case added.Layout == nil:
+		text += "`catena layout` shows how much fits, and the best way to use the disks.\n"
+	default:
+		text += status.BetterText(added.Layout)
 	}
-	if err := o.out.Print(added, text); err != nil {
+	if result.Applied != nil {
+		text += bestText(*result.Applied, "", true)
+	}
+	if !o.wait {
+		text += "`catena plan wait` shows the progress.\n"
+	}
+	if err := cmp.Or(o.out.Print(result, text), applyErr); err != nil || !o.wait {
 		return err
 	}
 	_, err = o.flags.Await(ctx, o.out, additionFinished(before, added, !o.in.Replaces.IsZero()))
 	return err
+}
+
+// addResult is the JSON output. Applied is the result of --apply.
+type addResult struct {
+	adminapi.AddStoreResponse
+	Applied *adminapi.Layout `json:"applied,omitempty"`
+}
+
+func (o *addOptions) applyLayout(ctx context.Context) (*adminapi.Layout, error) {
+	var res adminapi.Layout
+	err := o.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
+		res, err = adminapi.OpLayout.Call(ctx, cl, adminapi.LayoutRequest{Apply: true})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the disk was added, but `catena layout apply` has failed: %w", err)
+	}
+	return &res, nil
 }
 
 // additionFinished returns a goal that is reached once the masters use a new store and have nothing left to move. If the

@@ -37,7 +37,7 @@ func replace(r request) error {
 		return err
 	}
 	// The result can have warnings, which must not fade like a notice.
-	return r.render("result", fields{"Title": "The new disk is in use", "Lines": lines(status.AddedText(r.status, added))})
+	return r.render("result", fields{"Title": "The new disk is in use", "Lines": lines(status.AddedText(r.status, added) + status.BetterText(added.Layout))})
 }
 
 func showMaintain(r request) error {

@@ -31,6 +31,8 @@ type FactorChange struct {
 	Shrink  int      `json:"chains_to_shrink"` // the number of chains that lose members
 	Live    int      `json:"live_stores"`      // the number of stores that work now
 	Effects []string `json:"effects"`          // sentences that describe the effects, for people
+	// After is the forecast with the new factor; omitted while the space of a store is unknown.
+	After *LayoutForecast `json:"after,omitempty"`
 	// EndsGrowth is true if the factor would otherwise rise by itself. The request ends that, even if the factor is already `to`.
 	EndsGrowth bool `json:"ends_growth,omitempty"`
 	Changed    bool `json:"changed"` // false for a dry run, and if the factor is already `to`

@@ -63,6 +63,9 @@ type Plan struct {
 	Notes     []string       `json:"notes"`             // what cannot finish and why, or what gets worse, for people
 	Paused    bool           `json:"paused"`            // whether an operator has stopped the moves. `moves` then has what `resume` would do
 	Reverts   string         `json:"reverts,omitempty"` // what `revert` would do, for people
+	// After is the forecast once the work has ended; omitted while the space of a store is unknown. A change that cannot end is refused, also
+	// in a dry run, unless it makes nothing worse.
+	After *LayoutForecast `json:"after,omitempty"`
 }
 
 // Move is the copy of a replica to a store.

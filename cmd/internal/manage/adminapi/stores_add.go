@@ -20,7 +20,7 @@ func IsClass(name string) bool { return name == "" || name == chain.ClassSSD || 
 
 // AddStoreRequest is the body of POST /v1/stores/add. A node creates a store in an empty or missing directory, and uses it at later starts
 // too. A store that has failed or is absent is replaced at once, if the request names it or its directory. A store that works is drained and
-// then removed, which needs feature level 9. A 409 says why the directory cannot be used.
+// then removed, which needs feature level 9. A 409 says why the directory cannot be used, for example because a replacement is too small.
 type AddStoreRequest struct {
 	Dir          string        `json:"dir"`                     // absolute path on the node's host
 	Node         chain.NodeID  `json:"node,omitzero"`           // id of the node; by default that of `replaces`, or else the one that gets the request
@@ -37,6 +37,8 @@ type AddStoreResponse struct {
 	Replaced chain.StoreID `json:"replaced,omitzero"` // the failed or absent store that it has replaced
 	Removing chain.StoreID `json:"removing,omitzero"` // the working store that is now drained, and then removed
 	Notes    []string      `json:"notes,omitempty"`   // sentences about what is left to do
+	// Layout compares the layouts on the disks with the new one; omitted if the masters do not know its space within seconds.
+	Layout *LayoutAdvice `json:"layout,omitempty"`
 }
 
 // Validate returns an error if the request is malformed.

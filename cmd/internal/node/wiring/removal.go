@@ -53,6 +53,13 @@ func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error)
 		return nil, err
 	}
 	s.marker = &conversion.Marker{Store: backend, Coding: s.Coding, IsInCharge: s.marksVersions, Logger: cmp.Or(s.cfg.Logger, slog.New(slog.DiscardHandler))}
+	s.marker.IsConverted = func(ctx context.Context, bucket string) bool {
+		if m := s.Map(); m != nil && m.Feature < chain.FeatureLayouts { // an older release would keep the job
+			return true
+		}
+		u, err := backend.UsageWithCoding(ctx, bucket)
+		return err == nil && u.Coding.ToCode.Objects == 0
+	}
 	c := s.cfg.Conversion
 	c.Backend, c.Logger, c.Registry = backend, s.cfg.Logger, s.cfg.Registerer
 	c.Tablets = func() []chain.Tablet {
