@@ -90,7 +90,7 @@ func (c Code) ShardSize(chunkSize int) uint32 {
 
 // Coding holds the cluster's settings for erasure coding. It has no code until one is enabled.
 type Coding struct {
-	// Code applies to buckets without a code of their own.
+	// Code applies to buckets without a code of their own. It is zero if no code is in use.
 	Code Code `json:"code"`
 	// IsDefault is set if objects are coded unless their request or their bucket names another class.
 	IsDefault bool `json:"default,omitempty"`
@@ -105,8 +105,10 @@ type Coding struct {
 	Codes []Code `json:"codes"`
 	// Leaving has those of Codes whose groups take no new chunks. They are retired once no row names them. It needs FeatureLayouts.
 	Leaving []Code `json:"leaving,omitempty"`
-	// Fence changes whenever a code is added to Leaving. While it is the same, no code in Leaving has been in use.
+	// Fence changes whenever rows may have begun to name a code in Leaving: it was in use, or a tablet has gone back to older rows.
 	Fence uint64 `json:"fence,omitempty"`
+	// Retired has the chains of the codes that were left. It needs FeatureLayouts.
+	Retired Retired `json:"retired,omitempty"`
 }
 
 // CodeWish asks a new cluster to choose a code. Gateways serve nothing until it has, so no object misses the code.
@@ -120,10 +122,10 @@ type CodeWish struct {
 // IsZero reports whether there is no choice to make.
 func (w CodeWish) IsZero() bool { return w == CodeWish{} }
 
-// IsZero reports whether the cluster has no code, and is not about to choose one. JSON omits such settings from maps and snapshots.
-func (c Coding) IsZero() bool { return !c.IsEnabled() && c.Wish.IsZero() }
+// IsZero reports whether the cluster has never had a code, and is not about to choose one. JSON omits such settings from maps and snapshots.
+func (c Coding) IsZero() bool { return !c.IsEnabled() && c.Wish.IsZero() && len(c.Retired) == 0 }
 
-// IsEnabled reports whether the cluster has a code.
+// IsEnabled reports whether the cluster has a code, even one that it is leaving.
 func (c Coding) IsEnabled() bool { return len(c.Codes) > 0 }
 
 // Has reports whether a code is enabled.

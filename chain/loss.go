@@ -83,3 +83,8 @@ func (ls Losses) KeepsStore(id StoreID) bool {
 func (ls Losses) KeepsChunksOf(owner []byte) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return !l.Released && l.MayHaveRows() && l.Tablet.Contains(owner) })
 }
+
+// KeepsAnyChunks reports whether KeepsChunksOf is true for some key.
+func (ls Losses) KeepsAnyChunks() bool {
+	return slices.ContainsFunc(ls, func(l Loss) bool { return !l.Released && l.MayHaveRows() })
+}

@@ -11,11 +11,11 @@ import (
 
 // checkFence is like state.State.CheckFence. An old state is harmless, because the log then refuses the command.
 func (s *Server) checkFence(code chain.Code) (*state.RetireCode, error) {
-	st := s.newest()
-	if st == nil {
-		return nil, ErrNoLeader
+	st, obs, err := s.plannerInput()
+	if err != nil {
+		return nil, err
 	}
-	cmd, err := st.CheckFence(code, s.obs.Confirm())
+	cmd, err := st.CheckFence(code, obs)
 	if err != nil {
 		return nil, &state.RefusedError{Reason: err.Error()}
 	}

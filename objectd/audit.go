@@ -81,6 +81,16 @@ func (s *auditSet) requestAll() {
 	s.auditors.Range(func(_, a any) bool { a.(*auditor).request(); return true })
 }
 
+// endRetired ends the auditors of retired chains. The caller holds mapMu.
+func (s *auditSet) endRetired(m *chain.Map) {
+	for id, a := range s.auditors.Range {
+		if m.IsRetired(id.(chain.ChainID)) {
+			s.auditors.Delete(id)
+			a.(*auditor).request()
+		}
+	}
+}
+
 func (a *auditor) request() {
 	select {
 	case a.wake <- struct{}{}:
@@ -96,7 +106,7 @@ func (a *auditor) result(e chain.Epoch) (lacksChunks, isKnown bool) {
 	return lacksChunks, lacksChunks || audited != nil && *audited == e
 }
 
-// run audits the chain until the node stops.
+// run audits the chain until the node stops, or the chain is retired.
 func (a *auditor) run() {
 	var retry <-chan time.Time
 	for failures := 0; ; {
@@ -105,6 +115,9 @@ func (a *auditor) run() {
 			failures = 0
 		case <-retry:
 		case <-a.stop:
+			return
+		}
+		if a.auditorOf(a.chain) != a {
 			return
 		}
 		retry = nil

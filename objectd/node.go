@@ -157,6 +157,9 @@ func (n *Node) SetMap(m *chain.Map) {
 			n.audits.startAudit(id)
 		}
 	}
+	if old != nil && !slices.Equal(old.Coding.Retired, m.Coding.Retired) {
+		n.audits.endRetired(m)
+	}
 }
 
 // SetCurrentMap is like SetMap for a map that a leader has confirmed as current since the node started. It ends
@@ -189,10 +192,9 @@ func (n *Node) applyMap(m *chain.Map) {
 	for _, r := range n.replicas.all() {
 		c, ok := m.Chains[r.base().addr.chain]
 		switch {
-		case !ok:
 		case isRemovable(m, r.base().addr):
 			r.base().box.Post(remove{})
-		default:
+		case ok:
 			r.configure(c)
 		}
 	}

@@ -122,6 +122,9 @@ func (c *sweepCheck) mayDrop(q *store.QuarantinedChunk) bool {
 // isComplete reports whether a chain is complete, apart from missing chunks. Restoring those may need the space of the
 // quarantine. A position is complete only together with its group.
 func (s *auditSet) isComplete(id chain.ChainID) bool {
+	if m := s.Map(); m.IsRetired(id) {
+		return m.MayDeleteRetired(id)
+	}
 	if s.lacksPosition(id) {
 		return false
 	}

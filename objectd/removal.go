@@ -12,7 +12,7 @@ import (
 // isRemovable reports whether a replica never becomes a member again, and is not kept after a loss.
 func isRemovable(m *chain.Map, a address) bool {
 	c := m.Chains[a.chain]
-	return (isSuperseded(&c, a.replica) || isDiscarded(m, a)) && !m.Losses.KeepsReplica(&c, a.replica)
+	return m.MayDeleteRetired(a.chain) || (isSuperseded(&c, a.replica) || isDiscarded(m, a)) && !m.Losses.KeepsReplica(&c, a.replica)
 }
 
 // isSuperseded reports whether a newer incarnation of the replica serves on the same
@@ -55,8 +55,12 @@ func (n *Node) removeLost(m *chain.Map) {
 		if d == nil || d.failure() != nil || !isRemovable(m, a) || !n.isCurrent || n.replicas.awaitsRefill(&c, d.id) {
 			return false
 		}
+		kind := storedKind(&c)
+		if m.IsRetired(a.chain) {
+			kind = chain.KindData
+		}
 		d.running.Go(func() {
-			n.removeReplica(d, store.Key{Chain: a.chain, Incarnation: a.replica.Incarnation}, storedKind(&c))
+			n.removeReplica(d, store.Key{Chain: a.chain, Incarnation: a.replica.Incarnation}, kind)
 		})
 		return true
 	})
@@ -133,8 +137,7 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 	}
 	s := n.audits.newSurvey()
 	for after, more := (chain.ChunkID{}), true; more; {
-		c := n.Map().Chains[key.Chain]
-		lacked, known := n.lacked(&c)
+		lacked, known := n.lacked(key.Chain)
 		if !known {
 			return comparePause, nil
 		}
@@ -168,11 +171,14 @@ func (n *Node) removeChunks(d *disk, key store.Key) (wait time.Duration, err err
 // lacked returns the chunks that a member of a data chain knows it lacks. A replica that is
 // not needed otherwise may have the last copies. known is false while the members still compare their chunks
 // in this epoch, and if one does not answer.
-func (n *Node) lacked(c *chain.Config) (chunks map[chain.ChunkID]bool, known bool) {
-	review, err := n.members.reviewOf(c)
+func (n *Node) lacked(id chain.ChainID) (chunks map[chain.ChunkID]bool, known bool) {
+	if n.Map().MayDeleteRetired(id) {
+		return nil, true
+	}
+	review, err := n.members.reviewOf(new(n.chainConfig(id)))
 	chunks = map[chain.ChunkID]bool{}
-	for _, id := range review.Lost {
-		chunks[id] = true
+	for _, lost := range review.Lost {
+		chunks[lost] = true
 	}
 	return chunks, err == nil && review.Done
 }

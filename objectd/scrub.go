@@ -110,7 +110,7 @@ func (n *Node) isNeeded(d *disk, k store.Key) bool {
 		return true
 	}
 	c, ok := m.Chains[k.Chain]
-	return !ok || c.Member(chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}) || len(c.Serving) < int(c.Factor)
+	return !ok && !m.IsRetired(k.Chain) || c.Member(chain.ReplicaID{Store: d.id, Incarnation: k.Incarnation}) || len(c.Serving) < int(c.Factor)
 }
 
 // repairPayload repairs a payload in place. The masters learn of the damage only if that fails, because they would replace the

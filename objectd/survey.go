@@ -83,6 +83,9 @@ func (s *survey) askTablet(ask func(data.Header) (bool, error), h data.Header) (
 
 // needsOfMembers returns the need of each chunk, assuming that a row refers to it. It asks each member once.
 func (s *survey) needsOfMembers(on chain.ChainID, ids ...chain.ChunkID) []need {
+	if s.Map().MayDeleteRetired(on) {
+		return slices.Repeat([]need{needNone}, len(ids))
+	}
 	needs := slices.Repeat([]need{needUnknown}, len(ids))
 	if s.silent[on] {
 		return needs

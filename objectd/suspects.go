@@ -148,6 +148,9 @@ func (r *dataReplica) addLostSuspects() {
 // checkSuspect checks s and returns its new state. count scales the backoff. Members read their disks only until a check is conclusive.
 func (n *Node) checkSuspect(k suspectKey, s suspect, count int) suspect {
 	began := time.Now()
+	if n.Map().IsRetired(k.chain) {
+		return suspect{state: suspectCleared, due: began.Add(clearedTTL)}
+	}
 	q := wire.CopyCheck{Chunk: k.chunk, Row: []byte(k.row), Verify: s.state == suspectUnchecked}
 	if best, known := n.members.bestCopy(k.chain, q); known {
 		if !n.isUnrecoverable(k, &s, best) {

@@ -46,7 +46,7 @@ func (st *State) lastChain() chain.ChainID {
 
 // nextChain returns the id for a new chain. A split reserves the id of its child.
 func (st *State) nextChain() chain.ChainID {
-	id := max(st.lastChain()+1, st.RetiredUpTo+1, chain.ChainID(st.firstID()))
+	id := max(st.lastChain()+1, st.Coding.Retired.Last()+1, chain.ChainID(st.firstID()))
 	for _, c := range st.Chains {
 		if c.Child != nil {
 			id = max(id, c.Child.Chain+1)

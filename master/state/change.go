@@ -28,6 +28,7 @@ func (st *State) change(c *ChangeChain) error {
 	if c.Kind == ChangeForce {
 		st.Forced = append(st.Forced, Forced{Chain: c.Chain, Epoch: next.Config.Epoch, Replica: c.Replicas[0], Reason: c.Reason})
 		st.suspendRemovals(next)
+		st.renewFence() // older rows may name a code that is being left
 	}
 	if c.Kind == ChangeRebuild {
 		st.fenceSiblings(next)

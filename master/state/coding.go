@@ -13,7 +13,7 @@ import (
 // positionsPerStore is how many positions of each code a store has on average. They are the units of balance and of repair.
 const positionsPerStore = 8
 
-// maxCodes returns the limit on the enabled codes. None is ever removed, so it allows a server to grow disk by disk from 2+2 to 16+2.
+// maxCodes returns the limit on the enabled codes. It allows a server to grow disk by disk from 2+2 to 16+2 without leaving any.
 func (st *State) maxCodes() int {
 	if st.Feature < chain.FeatureCapacity {
 		return 4
@@ -29,7 +29,7 @@ func (st *State) maxGroups(code chain.Code) int {
 	return maxAddedChains / code.Width()
 }
 
-// SetCoding enables a code. It needs the level of chain.Code.NeededFeature.
+// SetCoding enables a code, or takes one that is being left into use again. It needs the level of chain.Code.NeededFeature.
 type SetCoding struct {
 	Code chain.Code `json:"code"`
 	// ForBuckets enables the code without changing the cluster's defaults, unless it is the first code.
@@ -100,12 +100,15 @@ func (st *State) setCoding(c *SetCoding) error {
 	}
 	next := st.Coding
 	next.Wish = chain.CodeWish{} // an operator's code replaces the choice
-	if !next.Has(c.Code) {
+	if !slices.Contains(next.InUse(), c.Code) {
 		if err := CheckCode(c.Code, st.countStaying(), st.Factor); err != nil {
 			return err
 		}
+		next.Leaving = withoutCode(next.Leaving, c.Code)
+	}
+	if !next.Has(c.Code) {
 		if len(next.Codes) >= st.maxCodes() {
-			return fmt.Errorf("the cluster has %d codes already: %v", len(next.Codes), next.Codes)
+			return fmt.Errorf("the cluster has %d codes already: %v; `catena layout apply` leaves those that no bucket has chosen", len(next.Codes), next.Codes)
 		}
 		next.Codes = append(slices.Clone(next.Codes), c.Code)
 	}
@@ -124,14 +127,14 @@ func (st *State) setCoding(c *SetCoding) error {
 	return nil
 }
 
-// boundAfter returns the cluster's bound after a command. A cluster that has a code keeps its bound until its operator names another.
+// boundAfter returns the cluster's bound after a command. A cluster that has had a code keeps its bound until its operator names another.
 func (st *State) boundAfter(c *SetCoding) (chain.Bound, error) {
 	switch {
 	case c.MinCoded != 0 && st.Feature < chain.FeatureCapacity:
 		return 0, ErrNeedsUpgrade
 	case c.MinCoded != 0:
 		return c.MinCoded, c.MinCoded.Validate()
-	case !st.Coding.IsEnabled() && st.Feature >= chain.FeatureCapacity:
+	case !st.Coding.IsEnabled() && len(st.Coding.Retired) == 0 && st.Feature >= chain.FeatureCapacity:
 		return chain.DefaultBound, nil
 	}
 	return st.Coding.MinCoded, nil
@@ -139,7 +142,7 @@ func (st *State) boundAfter(c *SetCoding) (chain.Bound, error) {
 
 func (st *State) addGroups(c *AddGroups) error {
 	switch {
-	case len(st.Chains) == 0 || !st.Coding.Has(c.Code):
+	case len(st.Chains) == 0 || !slices.Contains(st.Coding.InUse(), c.Code):
 		return fmt.Errorf("the code %s is not enabled", c.Code)
 	case c.After != st.lastChain():
 		return fmt.Errorf("the last chain is %d, not %d", st.lastChain(), c.After)

@@ -54,7 +54,11 @@ func (st *State) stayingStores() []*Store {
 func (p *planner) limitOf(code chain.Code) spreadLimit {
 	limit, known := p.spreadLimits[code]
 	if !known && !code.IsZero() {
-		limit = spreadLimitOn(p.st.stayingForChunks(), code)
+		stores := p.st.stayingForChunks()
+		if p.st.Coding.IsLeaving(code) { // its positions wait on a drained store, rather than crowd a domain
+			stores = slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return s.State == chain.StoreReplaced })
+		}
+		limit = spreadLimitOn(stores, code)
 		put(&p.spreadLimits, code, limit)
 	}
 	return limit
@@ -127,7 +131,7 @@ func (c *chainView) whyCrowded(stores []*storeView) string {
 
 // whyLimitLifted describes the limit that a change lifts. It returns "" if there is none.
 func (st *State) whyLimitLifted(after *State) string {
-	for _, code := range st.Coding.Codes {
+	for _, code := range slices.DeleteFunc(st.Coding.InUse(), after.Coding.IsLeaving) {
 		if old := spreadLimitOn(st.stayingForChunks(), code); spreadLimitOn(after.stayingForChunks(), code).levels < old.levels {
 			return fmt.Sprintf("with the remaining stores, one %[1]s would hold more than %[2]d positions of each group of %[3]s, "+
 				"and its loss would make coded objects unreadable", domainLevels[old.top()], code.M, code)

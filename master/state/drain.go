@@ -118,7 +118,7 @@ func (st *State) checkRemaining(before *State) error {
 		return fmt.Errorf("%d stores would remain, but each object needs %d; first add a store or cancel a drain, or lower the factor", n, st.Factor)
 	}
 	if n := st.countStaying(); n < st.storesNeeded() && st.hasNewLeaver(before) {
-		return fmt.Errorf("%d stores would remain, but erasure coding needs %d; add a store first", n, st.storesNeeded())
+		return fmt.Errorf("%d stores would remain, but erasure coding needs %d; add a store first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {
 		return errors.New("no directory for a master would remain; add a node with the role master first")

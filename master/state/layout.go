@@ -49,18 +49,31 @@ type SetLayout struct {
 
 func (st *State) setLayout(c *SetLayout) error {
 	l, next := c.Layout, st.Clone()
-	if l.Factor < 1 || l.Factor > MaxFactor {
+	switch {
+	case l.Factor < 1 || l.Factor > MaxFactor:
 		return fmt.Errorf("factor %d is not between 1 and %d", l.Factor, MaxFactor)
+	case l.SSDs != chain.SSDsLikeOthers && l.SSDs != chain.SSDsShared && l.SSDs != chain.SSDsForIndex:
+		return fmt.Errorf("unknown use of SSDs %q", l.SSDs)
 	}
 	// A copy on each of too few stores is no choice of protection, so the factor may still grow.
 	next.FactorGrows = st.FactorGrows && l.Factor < defaultFactor && int(l.Factor) == st.countStaying() && len(c.Remove) == 0
 	next.Factor, next.SSDs = l.Factor, l.SSDs
 	next.Coding.Wish = chain.CodeWish{}
-	next.setLeaving(slices.DeleteFunc(slices.Clone(st.Coding.Codes), func(code chain.Code) bool {
-		return code == l.Code || slices.Contains(c.Keep, code)
-	}))
+	for _, code := range st.Coding.InUse() {
+		if code != l.Code && !slices.Contains(c.Keep, code) {
+			next.leave(code)
+		}
+	}
 	if err := next.setDefaultCode(l.Code); err != nil {
 		return err
+	}
+	for _, code := range st.Coding.Leaving {
+		if !slices.Contains(c.Keep, code) {
+			continue
+		}
+		if err := next.setCoding(&SetCoding{Code: code, ForBuckets: true}); err != nil {
+			return err
+		}
 	}
 	if err := checkFactor(next.Factor, next.Coding.Parity()); err != nil {
 		return err

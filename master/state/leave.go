@@ -9,20 +9,23 @@ import (
 
 // This file fences and retires the groups of a code. chain/CODING.md has the rules, under "Leaving a code".
 
-// setLeaving replaces the codes that are being left. The positions of one that was in use start a new epoch, so that they
-// refuse gateways with an older map.
-func (st *State) setLeaving(codes []chain.Code) {
-	fenced := slices.DeleteFunc(slices.Clone(codes), st.Coding.IsLeaving)
-	st.Coding.Leaving = append([]chain.Code(nil), codes...)
-	if len(fenced) > 0 {
-		st.Coding.Fence = max(st.Coding.Fence+1, st.Version) // restored masters have higher versions than all before
-	}
+// leave begins to leave a code that is in use. Its positions start a new epoch, so that they refuse gateways with an older map.
+func (st *State) leave(code chain.Code) {
+	st.Coding.Leaving = append(slices.Clone(st.Coding.Leaving), code)
+	st.renewFence()
 	for i, c := range st.Chains {
-		if slices.Contains(fenced, c.Config.Shard.Code) {
+		if c.Config.Shard.Code == code {
 			next := c.clone()
 			next.Config.Prev, next.Config.Epoch = c.Config.Epoch, c.Config.Epoch.Next()
 			st.Chains[i] = next
 		}
+	}
+}
+
+// renewFence makes the log refuse all commands that CheckFence has returned so far. Restored masters have higher versions than all before.
+func (st *State) renewFence() {
+	if len(st.Coding.Leaving) > 0 {
+		st.Coding.Fence = max(st.Coding.Fence+1, st.Version)
 	}
 }
 
@@ -34,12 +37,12 @@ type RetireCode struct {
 }
 
 // CheckFence returns the command that retires a code, if its fence is in force: each write or clone that begins from now on fails.
-func (st *State) CheckFence(code chain.Code, by Confirm) (RetireCode, error) {
+func (st *State) CheckFence(code chain.Code, obs Observed) (RetireCode, error) {
 	if !st.Coding.IsLeaving(code) {
 		return RetireCode{}, errNotLeaving(code)
 	}
 	for _, first := range st.Groups(code) {
-		if !st.isFenced(first, by) {
+		if !st.isFenced(first, &obs) {
 			return RetireCode{}, fmt.Errorf("no position of coding group %d has confirmed that it refuses new chunks", first.Config.Chain)
 		}
 	}
@@ -47,10 +50,11 @@ func (st *State) CheckFence(code chain.Code, by Confirm) (RetireCode, error) {
 }
 
 // isFenced reports whether no write can succeed in a group of a leaving code. A write needs all positions, so one that refuses suffices.
-// A pending one does not, because a gateway may still use the member before it.
-func (st *State) isFenced(first *Chain, by Confirm) bool {
+// A pending one does not, because a gateway may still use the member before it. One that cannot compare its shards does.
+func (st *State) isFenced(first *Chain, obs *Observed) bool {
 	return st.isUnused(first) || slices.ContainsFunc(append(st.Siblings(first), first), func(c *Chain) bool {
-		return st.isGivenUp(c) || !c.Pending && by.confirms(c)
+		_, hasNewestEpoch := obs.Sizes[c.Config.Chain]
+		return st.isGivenUp(c) || !c.Pending && hasNewestEpoch
 	})
 }
 
@@ -58,17 +62,60 @@ func errNotLeaving(code chain.Code) error {
 	return fmt.Errorf("the cluster is not leaving the code %s", code)
 }
 
+// LossKeepsCode reports whether a code cannot be retired before ReleaseLosses. Lost disks may have its shards, or rows that name them.
+func (st *State) LossKeepsCode(code chain.Code) bool {
+	return st.Losses.KeepsAnyChunks() || slices.ContainsFunc(st.Losses, func(l chain.Loss) bool {
+		c := st.Chain(l.Chain)
+		return !l.Released && c != nil && c.Config.Shard.Code == code
+	})
+}
+
 func (st *State) retireCode(c *RetireCode) error {
 	switch {
 	case !st.Coding.IsLeaving(c.Code):
 		return errNotLeaving(c.Code)
 	case c.Fence != st.Coding.Fence:
-		return fmt.Errorf("the code %s may have been in use since its objects were counted", c.Code)
+		return fmt.Errorf("objects may have been given the code %s since they were counted", c.Code)
+	case st.LossKeepsCode(c.Code):
+		return fmt.Errorf("the code %s stays until `catena lost release`, because the objects that were given up may need its shards", c.Code)
 	}
-	isIt := func(code chain.Code) bool { return code == c.Code }
-	st.RetiredUpTo = max(st.RetiredUpTo, st.lastChain())
-	st.Chains = st.chainsWhere(func(o *Chain) bool { return o.Config.Shard.Code != c.Code })
-	st.Coding.Codes = slices.DeleteFunc(slices.Clone(st.Coding.Codes), isIt)
-	st.Coding.Leaving = slices.DeleteFunc(slices.Clone(st.Coding.Leaving), isIt)
+	var groups []chain.ChainRange
+	for _, first := range st.Groups(c.Code) {
+		id := first.Config.Chain
+		groups = append(groups, chain.ChainRange{First: id, Last: id + chain.ChainID(c.Code.Width()) - 1})
+	}
+	st.Coding.Codes, st.Coding.Leaving = withoutCode(st.Coding.Codes, c.Code), withoutCode(st.Coding.Leaving, c.Code)
+	st.Coding.Retired = st.Coding.Retired.With(groups...)
+	st.dropRetired()
+	if st.Coding.IsZero() { // the code never had a group, and a snapshot omits such settings
+		st.Coding = chain.Coding{}
+	}
 	return nil
+}
+
+// withoutCode returns a copy of a list without a code. It is nil if no code is left.
+func withoutCode(codes []chain.Code, code chain.Code) []chain.Code {
+	return append([]chain.Code(nil), slices.DeleteFunc(slices.Clone(codes), func(o chain.Code) bool { return o == code })...)
+}
+
+// dropRetired deletes the retired chains. Their losses stay on record, but no longer wait for positions.
+func (st *State) dropRetired() {
+	retired := st.Coding.Retired
+	st.Chains = st.chainsWhere(func(c *Chain) bool { return !retired.Has(c.Config.Chain) })
+	st.Losses = slices.Clone(st.Losses)
+	for i, l := range st.Losses {
+		if retired.Has(l.Chain) {
+			st.Losses[i].Positions = nil
+		}
+	}
+}
+
+// ApplyRetirements updates a backup that is older than a retirement. known has the settings that a single process has last seen.
+// Such a process stores no map, and its stores have deleted the groups, which would otherwise count as lost.
+func (st *State) ApplyRetirements(known chain.Coding) {
+	if slices.Equal(st.Coding.Retired.With(known.Retired...), st.Coding.Retired) {
+		return
+	}
+	st.Coding, st.Feature = known, max(st.Feature, chain.FeatureLayouts)
+	st.dropRetired()
 }

@@ -242,6 +242,8 @@ func (p *planner) waitReasonCoded(c *Chain) string {
 		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
 	case p.isInMaintenance(c, r):
 		return waitsForMaintenance
+	case p.rebuildTarget(v) == nil && p.st.Coding.IsLeaving(c.Config.Shard.Code):
+		return "no other store can take its shards; it goes away with its code, once all objects are converted"
 	case p.rebuildTarget(v) == nil:
 		return cmp.Or(v.whyCrowded(p.rebuildCandidates(v)),
 			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")

@@ -58,7 +58,9 @@ func (f *Findings) Recover(recovery uint32, self chain.Node, o Orders) (*State, 
 	}
 	r := &recoverer{Findings: f, st: st, orders: o, held: f.heldByChain()}
 	for _, id := range o.DataChains {
-		st.coverUnknownChain(id, chain.KindData)
+		if !st.Coding.Retired.Has(id) {
+			st.coverUnknownChain(id, chain.KindData)
+		}
 	}
 	r.recordStores()
 	r.shutOutNodes()

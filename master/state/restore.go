@@ -35,6 +35,7 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 	}
 	st.FactorGrows = f.backup.FactorGrows && st.Factor == f.backup.Factor
 	st.Coding = f.coding()
+	st.renewFence()
 	for _, code := range st.Coding.Codes {
 		st.Feature = max(st.Feature, code.NeededFeature())
 	}

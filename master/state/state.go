@@ -70,11 +70,8 @@ type State struct {
 	// first code was enabled with chain.FeatureCapacity.
 	PlainTablets bool `json:"plain_tablets,omitempty"`
 
-	// These need chain.FeatureLayouts.
-
+	// SSDs needs chain.FeatureLayouts.
 	SSDs chain.SSDUse `json:"ssds,omitempty"`
-	// RetiredUpTo is the id of the last chain when a code was last retired. No new chain gets an id up to it.
-	RetiredUpTo chain.ChainID `json:"retired_up_to,omitempty"`
 
 	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
 	storeIndexes map[chain.StoreID]int
@@ -369,6 +366,9 @@ func (st *State) Check() error {
 	for _, c := range st.Chains {
 		if c.Config.Chain <= last {
 			bad("chain %d after %d", c.Config.Chain, last)
+		}
+		if st.Coding.Retired.Has(c.Config.Chain) {
+			bad("chain %d was retired", c.Config.Chain)
 		}
 		last = c.Config.Chain
 		errs = append(errs, c.check(seen), st.checkGroup(c))

@@ -107,6 +107,9 @@ func Collect(backup *State, surveys []Survey) *Findings {
 
 func (f *Findings) add(s *Survey) {
 	for _, c := range s.Configs {
+		if f.newest.IsRetired(c.Chain) { // its store has yet to delete it
+			continue
+		}
 		// A replica wins a tie. It has only committed configurations, but the last entries of a voter's log may not be committed.
 		if !c.Epoch.Less(f.configs[c.Chain].Epoch) {
 			f.configs[c.Chain] = c

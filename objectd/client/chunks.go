@@ -257,12 +257,15 @@ func delayCancel(parent context.Context, delay time.Duration) (context.Context, 
 }
 
 // Remove removes chunks from a chain and returns when that is durable on every replica. Ids
-// that do not exist are ignored.
+// that do not exist are ignored, and so is a retired chain, whose stores delete all its chunks.
 func (c *Client) Remove(ctx context.Context, on chain.ChainID, ids []chain.ChunkID) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	retry := c.retries(true)
 	for {
+		if c.node.Map().IsRetired(on) {
+			return nil
+		}
 		cfg, err := c.configOf(on)
 		if err == nil && cfg.Kind == chain.KindCoded && !c.node.Map().IsLive(cfg.Head().Store) { // no failover will follow
 			return &chain.Refusal{Kind: chain.RefusedDown, Chain: on, Detail: "the store of this position is absent"}

@@ -116,6 +116,9 @@ func (d *shardRead) run(ctx context.Context) ([]byte, error) {
 	if d.m = d.c.node.Map(); d.m == nil {
 		return nil, errNoMap()
 	}
+	if d.m.IsRetired(d.e.Chain) {
+		return nil, &chain.Refusal{Kind: chain.RefusedGone, Chain: d.e.Chain, Detail: "the code " + d.e.Code.String() + " was retired"}
+	}
 	width := d.e.Code.Width()
 	d.order, d.shards, d.results = d.readOrder(), make([][]byte, width), make(chan shardResult, 2*width)
 	defer d.release()

@@ -42,6 +42,9 @@ func (c *Checker) eachPage(ctx context.Context, chains []chain.ChainID, visit fu
 func (c *Checker) listChunks(ctx context.Context, chains []chain.ChainID, after chain.ChunkID) (page []Copy, more bool) {
 	for _, id := range chains {
 		c.retry(ctx, chainName(id), func(m *chain.Map) error {
+			if m.IsRetired(id) {
+				return nil
+			}
 			replies, err := c.askAll(ctx, new(m.Chains[id]), Request{Op: OpList, After: after})
 			if err != nil {
 				return err

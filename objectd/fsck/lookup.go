@@ -30,11 +30,17 @@ func (s copySet) storesWith(matches func(Copy) bool) (stores []chain.StoreID) {
 	return stores
 }
 
-// copiesOf looks up chunks on all members of a data chain or a position.
+// copiesOf looks up chunks on all members of a data chain or a position. A retired one lacks them all.
 func (c *Checker) copiesOf(ctx context.Context, chainID chain.ChainID, chunks []Chunk, verify bool) map[chain.ChunkID]copySet {
 	sets := map[chain.ChunkID]copySet{}
 	for page := range slices.Chunk(chunks, c.cfg.PageSize) {
 		c.retry(ctx, chainName(chainID), func(m *chain.Map) error {
+			if m.IsRetired(chainID) {
+				for _, chunk := range page {
+					sets[chunk.ID] = copySet{{}}
+				}
+				return nil
+			}
 			cfg := m.Chains[chainID]
 			replies, err := c.askAll(ctx, &cfg, Request{Op: OpCopies, Chunks: page, Verify: verify, Shards: cfg.Kind == chain.KindCoded})
 			if err != nil {

@@ -117,6 +117,9 @@ func (c *Checker) reportLive(s *stripe) {
 // reportReleased is reportLive for a chunk that awaits its removal. Its release row may wait an hour for an absent position.
 func (c *Checker) reportReleased(s *stripe) {
 	c.addShards(DamagedShard, s, placedCopy.isDamaged, "the chunk is damaged"+awaitsRemoval)
+	if c.cfg.Cluster.Map().IsRetired(s.extent.Chain) { // its shards do not wait for the release grace
+		return
+	}
 	_, unchecked := s.countLost()
 	if missing := s.numbersWith(placedCopy.isMissing); len(missing) > 0 && unchecked == 0 {
 		c.released = append(c.released, reference{Chunk: s.Chunk, chain: s.extent.Chain + chain.ChainID(missing[0])})

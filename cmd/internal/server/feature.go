@@ -7,7 +7,7 @@ import (
 	"catena/cmd/internal/base/rungroup"
 )
 
-// addFeatureMark adds the part that records the feature level and the parity of each map in all identity files. The stores do
+// addFeatureMark adds the part that records the feature level and the codes of each map in all identity files. The stores do
 // not rely on it: see objectd.Config.MarkFeature.
 func (srv *server) addFeatureMark() {
 	var cancel func()
@@ -24,6 +24,9 @@ func (srv *server) MarkFeature(m *chain.Map) {
 	}
 	if m.Feature >= chain.FeatureRecovery {
 		srv.witness.allowed.Do(srv.reviewWitness)
+	}
+	if err := srv.Identity.MarkCoding(m.Coding); err != nil {
+		srv.Log.Warn("cannot record a retired code in most directories; retrying every minute", "err", err)
 	}
 	if err := srv.Identity.MarkParity(m.Coding.Parity()); err != nil {
 		srv.Log.Warn("cannot record the parity of the code in most directories; retrying every minute", "err", err)

@@ -408,7 +408,7 @@ func (o *Observer) PruneAsFollower(st *state.State) {
 	defer o.mu.Unlock()
 	isGone := func(k reportKey, e chain.Epoch) bool {
 		c := st.Chain(k.chain)
-		return c != nil && e.Less(c.Config.Epoch) && !(c.Knows(k.of) && c.Knows(k.from))
+		return st.Coding.Retired.Has(k.chain) || c != nil && e.Less(c.Config.Epoch) && !(c.Knows(k.of) && c.Knows(k.from))
 	}
 	maps.DeleteFunc(o.reports, func(k reportKey, r chain.Report) bool { return isGone(k, r.Epoch) })
 	maps.DeleteFunc(o.complaints, func(k reportKey, c state.Complaint) bool { return isGone(k, c.Epoch) })

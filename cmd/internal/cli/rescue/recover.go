@@ -154,7 +154,7 @@ func (r *recoverRequest) recoveryConfig(dirs *datadir.Remains) recovery.Config {
 	rec := dirs.Record
 	cfg := recovery.Config{
 		Cluster: rec.Cluster, Feature: rec.FeatureLevel(), Tablets: r.settings.Tablets, DataChains: r.settings.DataChains,
-		Voters: rec.Voters(), Recovery: backup.ReadRecovery(dirfile.OS{}, dirs.Dirs()),
+		Coding: rec.RetiredCoding(), Voters: rec.Voters(), Recovery: backup.ReadRecovery(dirfile.OS{}, dirs.Dirs()),
 	}
 	for _, u := range dirs.Use {
 		cfg.Disks = append(cfg.Disks, recovery.Disk{Store: u.Store, FS: server.NewFS(), Dir: u.Path, IsCopy: slices.Contains(dirs.Copies, u.Store)})

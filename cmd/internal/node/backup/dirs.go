@@ -56,6 +56,9 @@ func Load(set *datadir.Set, log *slog.Logger) wiring.Recovery {
 			}
 		}
 	}
+	if r.Backup != nil {
+		r.Backup.ApplyRetirements(set.Record().RetiredCoding())
+	}
 	for _, dir := range damaged {
 		if r.Number > 0 {
 			_ = saveRecovery(set.FS(), []string{dir}, r.Number) // the scrub reports a file that stays damaged

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"reflect"
 
 	"catena/chain"
 )
@@ -40,6 +41,29 @@ func (s *Set) markFeature(level uint32) error {
 		return nil
 	}
 	return s.writeExcluding(next, s.hasFailed)
+}
+
+// MarkCoding records the settings of a map for Record.RetiredCoding. The error is like that of MarkFeature.
+func (s *Set) MarkCoding(c chain.Coding) error {
+	if len(c.Retired) == 0 {
+		c = chain.Coding{}
+	}
+	if r := s.Record(); r.Shared || reflect.DeepEqual(r.Coding, c) {
+		return nil
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	next := s.Record()
+	next.Coding = c
+	return s.writeExcluding(next, s.hasFailed)
+}
+
+// RetiredCoding returns the settings that keep an older backup from bringing back a retired code. A shared node has its map for that.
+func (r Record) RetiredCoding() chain.Coding {
+	if r.Shared {
+		return chain.Coding{}
+	}
+	return r.Coding
 }
 
 // errExcluded is returned for a DIR that is no longer written.

@@ -72,6 +72,8 @@ type Record struct {
 	Feature uint32 `json:"feature,omitempty"`
 	// Parity is the number of lost disks that the cluster's strongest code survives. Only a shared node records it.
 	Parity uint8 `json:"parity,omitempty"`
+	// Coding has the cluster's settings once a code was retired. Only a node that is not shared records them. They are immutable.
+	Coding chain.Coding `json:"coding,omitzero"`
 	// FirstAccount is the canonical id of the first account, for Overrides.NewMasterKey. Older releases drop it.
 	FirstAccount string `json:"first_account,omitempty"`
 	// Witness is the random token under which the state directory lists the DIRs that are up to date. If it is 0, the node

@@ -20,6 +20,8 @@ type Config struct {
 	Cluster chain.ClusterID
 	// Feature is the highest feature level that its directories have recorded.
 	Feature uint32
+	// Coding is datadir.Record.RetiredCoding.
+	Coding chain.Coding
 	// Tablets and DataChains are the numbers that its settings give a new cluster.
 	Tablets, DataChains int
 	Disks               []Disk
@@ -159,6 +161,7 @@ func (r *Report) chooseBase(cfg Config, logs master.Logs, own state.Survey) erro
 		return fmt.Errorf("the master's log belongs to cluster %s, but the directories to cluster %s", base.Cluster, cfg.Cluster)
 	}
 	base.Feature = max(base.Feature, cfg.Feature)
+	base.ApplyRetirements(cfg.Coding)
 	r.Plan.Base = base
 	return nil
 }
