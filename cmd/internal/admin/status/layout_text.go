@@ -23,6 +23,10 @@ func ForecastOf(st adminapi.Status, o state.LayoutForecast) adminapi.LayoutForec
 	out := adminapi.LayoutForecast{
 		Code: o.Layout.Code, Copies: int(o.Layout.Factor), SSDs: o.Layout.SSDs, Total: o.Total, Free: o.Free, Survives: adminapi.Survival(o.Survives),
 	}
+	out.Unusable = map[string]int64{}
+	for id, size := range o.Unusable {
+		out.Unusable[id.String()] = size
+	}
 	if o.Obstacle != nil {
 		out.Obstacle = obstacleOf(st, *o.Obstacle, o.Layout)
 	}
