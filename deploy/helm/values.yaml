@@ -1,7 +1,8 @@
 # docs/kubernetes.md explains how to install and operate this chart.
 
 # standalone runs one pod. cluster runs cluster.replicas pods. With four volumes or more in all, a new installation
-# chooses an erasure code: see docs/erasure-coding.md. Otherwise, each volume has a copy of each object.
+# chooses its layout by their sizes, usually an erasure code: see docs/erasure-coding.md.
+# Otherwise, each volume has a copy of each object.
 mode: standalone
 
 # Build the image from deploy/container/Dockerfile, and push it to your registry. Repository and tag are required.

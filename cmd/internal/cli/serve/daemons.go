@@ -32,8 +32,9 @@ func ServerCommand(env cli.Env) *cobra.Command {
 			"The first start creates those that do not exist. Later starts leave out missing ones, and fill empty ones from the others.\n" +
 			"With three or more directories at the first start, losing any one of them loses nothing. A cluster that started with\n" +
 			"fewer gets three copies once it has three hosts, or with `catena factor`.\n\n" +
-			"With four or more, a new server or cluster chooses an erasure code. Large objects then take at most twice their size, and\n" +
-			"survive the loss of any two directories. --coded K+M names a code, and --coded off keeps copies.\n\n" +
+			"With four or more, a new server or cluster chooses what holds most on its disks and survives the loss of any two, usually\n" +
+			"an erasure code. --coded K+M names a code, and --coded off keeps copies. `catena layout` changes that later.\n" +
+			"The first start stops if only some directories are mounted; --new-store DIR uses one as it is.\n\n" +
 			"To use several hosts, run the same command on each, with --peers h1,h2,h3 and --join-secret-file FILE. Or start the first\n" +
 			"one with --listen, run `catena token create` there, and start the others with --join TOKEN@HOST.",
 	})
