@@ -276,7 +276,8 @@ func TestWhatAFactorWillDo(t *testing.T) {
 	}
 	f, err := PreviewFactor(s.st, s.observed(nil), 2)
 	require.NoError(t, err)
-	require.Equal(t, FactorChange{From: 3, To: 2, MinAck: 2, Shrink: 4, Live: 3}, f)
+	require.Equal(t, 1, f.After.Survives.Disks)
+	require.Equal(t, FactorChange{From: 3, To: 2, MinAck: 2, Shrink: 4, Live: 3, After: f.After}, f)
 	f, err = PreviewFactor(s.st, s.observed(nil), 1)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.MinAck)

@@ -43,15 +43,17 @@ func newModel(st *State, obs Observed) *model {
 	m := &model{spaces: fileSystemsOf(st, &obs)}
 	m.simulation = newSimulation(st, obs)
 	o := &m.obs
-	m.faults, o.LackChunks, o.Held, o.Weights, o.Tablets, o.Evictions, o.Standbys = nil, nil, nil, nil, nil, nil, nil
+	m.faults, o.LackChunks, o.Weights, o.Tablets, o.Evictions, o.Standbys = nil, nil, nil, nil, nil, nil
 	o.Limits.ReplaceAfter, o.Limits.Patience, o.Limits.SplitBytes, o.Limits.SplitRate = 0, 0, 0, 0
 	o.Limits.JoinsPerSource, o.Limits.JoinsPerTarget = maxPlaced, maxPlaced // fewer rounds give the same result
 	o.Estimates = make(map[chain.ChainID]int64, len(st.Chains))
 	for _, c := range st.Chains {
 		o.Estimates[c.Config.Chain] = sizeOf(c, obs.Estimates)
 	}
+	o.Held = make(map[chain.StoreID]map[chain.ChainID]int64, len(o.Stores))
 	for id, h := range o.Stores {
 		h.Leaving, h.MaintenanceLeft = 0, 0
+		o.Held[id] = map[chain.ChainID]int64{} // a former member that returns needs all its space again
 		o.Stores[id] = h
 	}
 	return m
@@ -113,6 +115,7 @@ func takenBy(c *Chain, r chain.ReplicaID, obs *Observed) int64 {
 func (m *model) rest() {
 	for range maxSimulationRounds {
 		m.startChains()
+		m.st.discardUnneeded()
 		m.measure()
 		m.out.Moves = nil
 		if !m.step() {
@@ -134,6 +137,21 @@ func (m *model) startChains() {
 		}
 	}
 	_ = m.st.markStarted(&MarkStarted{Chains: added}) // the chains exist
+}
+
+// discardUnneeded discards the former members of complete chains, as the masters do after a while.
+func (st *State) discardUnneeded() {
+	isKept := func(f Former) bool { return !f.Discarded }
+	for i, c := range st.Chains {
+		if !slices.ContainsFunc(c.Former, isKept) || !st.complete(c) {
+			continue
+		}
+		next := c.clone()
+		for j := range next.Former {
+			next.Former[j].Void, next.Former[j].Discarded = true, true
+		}
+		st.Chains[i] = next
+	}
 }
 
 // measure sets the space that the stores would report.
@@ -278,10 +296,10 @@ func (m *model) storedBytes(match func(*Chain) bool) (sum int64) {
 	return sum
 }
 
-// shrinkChains multiplies the sizes of the chains that match by a fraction.
-func (m *model) shrinkChains(match func(*Chain) bool, fraction float64) {
+// scaleChains multiplies the sizes of the chains that match by a factor.
+func (m *model) scaleChains(match func(*Chain) bool, factor float64) {
 	for _, c := range m.st.chainsWhere(match) {
-		m.obs.Estimates[c.Config.Chain] = int64(math.Ceil(float64(m.obs.Estimates[c.Config.Chain]) * fraction))
+		m.obs.Estimates[c.Config.Chain] = int64(math.Ceil(float64(m.obs.Estimates[c.Config.Chain]) * factor))
 	}
 	m.measure()
 }
@@ -292,7 +310,7 @@ func (m *model) convert(isSource func(*Chain) bool) bool {
 	code := m.st.LayoutSpec().Code
 	for left := int64(conversionSteps); left > 0 && m.storedBytes(isSource) > 0; left-- {
 		portion := m.storedBytes(isSource) / left
-		m.shrinkChains(isSource, 1-1/float64(left))
+		m.scaleChains(isSource, 1-1/float64(left))
 		for portion > 0 {
 			written := m.write(code, portion)
 			if written == 0 {

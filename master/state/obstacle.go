@@ -16,7 +16,13 @@ type trial struct {
 	obs Observed
 	// isSource matches the chains whose objects are converted.
 	isSource func(*Chain) bool
+	// drains is set if the change begins a drain.
+	drains bool
 }
+
+// margin is the growth of the data that a new drain, and the size that a disk needs, allow for. Real copies end in another order than those of a trial,
+// and may leave no place for the last chain.
+const margin = 1.0 / 16
 
 // newTrial returns the trial of the state after a change. With converts, the objects of the earlier default get the new one.
 func newTrial(before, after *State, obs Observed, converts bool) trial {
@@ -25,7 +31,11 @@ func newTrial(before, after *State, obs Observed, converts bool) trial {
 		code := c.Config.Shard.Code
 		return after.Coding.IsLeaving(code) || converts && c.Config.Kind.HasChunks() && code == from && from != to
 	}
-	return trial{st: after.indexed(), obs: obs, isSource: isSource}
+	drains := slices.ContainsFunc(before.Stores, func(s *Store) bool {
+		next := after.Store(s.ID)
+		return s.Intent == "" && next.Intent != "" && obs.up(after, s.ID)
+	})
+	return trial{st: after.indexed(), obs: obs, isSource: isSource, drains: drains}
 }
 
 // forecast returns the result of the trial, or nil if the space of a store is unknown.
@@ -37,6 +47,10 @@ func (t trial) forecast() *LayoutForecast {
 	f := &LayoutForecast{Layout: t.st.LayoutSpec(), Survives: m.survival()}
 	if len(stuck) > 0 {
 		f.Obstacle = t.obstacle(m, stuck)
+	}
+	if t.drains {
+		t.drains = false
+		m, _ = t.run(nil) // the margin is no object
 	}
 	stored := m.storedBytes(anyChain)
 	f.Free = m.fill(true)
@@ -71,6 +85,12 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 	m = newModel(t.st, t.obs)
 	if alter != nil {
 		alter(m)
+	}
+	if t.drains {
+		m.scaleChains(anyChain, 1+margin)
+		for _, f := range m.spaces {
+			f.freeAtFirst = min(f.freeAtFirst, f.free)
+		}
 	}
 	m.rest()
 	if !m.convert(t.isSource) {
@@ -113,7 +133,7 @@ func (t trial) obstacle(m *model, stuck []*Chain) *Obstacle {
 	stored := newModel(t.st, t.obs).storedBytes(anyChain)
 	const steps = 64
 	endsWith := func(step int) bool {
-		_, left := t.run(func(m *model) { m.shrinkChains(anyChain, float64(step)/steps) })
+		_, left := t.run(func(m *model) { m.scaleChains(anyChain, float64(step)/steps) })
 		return len(left) == 0
 	}
 	if !endsWith(0) {
@@ -153,7 +173,8 @@ func (t trial) tooSmall(p *planner, stuck []*Chain, mayBeAny bool) *Obstacle {
 		return nil
 	}
 	steps := 1 + sort.Search(int(2*all/step), func(i int) bool { return stuckWith(int64(i+1)*step) <= fewest })
-	return &Obstacle{Kind: DiskTooSmall, Store: s.ID, Has: s.usage.capacity, Needs: s.usage.capacity + int64(steps)*step}
+	needs := s.usage.capacity + int64(steps)*step
+	return &Obstacle{Kind: DiskTooSmall, Store: s.ID, Has: s.usage.capacity, Needs: needs + int64(float64(needs)*margin)}
 }
 
 // smallestTarget returns the smallest store that a stuck chain could use if it had room, or nil. It prefers the replacement of a lost store.
