@@ -134,6 +134,12 @@ func (c Coding) Has(code Code) bool { return slices.Contains(c.Codes, code) }
 // IsLeaving reports whether a code is being left.
 func (c Coding) IsLeaving(code Code) bool { return slices.Contains(c.Leaving, code) }
 
+// HasLeft reports whether the cluster is leaving a code, or has retired it. Until it first leaves one, a code that it lacks counts as
+// newer than the map.
+func (c Coding) HasLeft(code Code) bool {
+	return c.IsLeaving(code) || c.Fence != 0 && !code.IsZero() && !c.Has(code)
+}
+
 // InUse returns the enabled codes that are not being left.
 func (c Coding) InUse() []Code { return slices.DeleteFunc(slices.Clone(c.Codes), c.IsLeaving) }
 

@@ -21,7 +21,7 @@ const (
 	// RefusedObservedTime means that the command's ObservedTime is later than T, or earlier than
 	// T - MaxObservedAge. The answer's Time is T.
 	RefusedObservedTime Status = 11
-	// RefusedStamp means that the stamp is older than T - StampAge. The caller must clone the
+	// RefusedStamp means that the stamp is older than T - StampAge, or than a CodeFence of the chunks. The caller must clone the
 	// chunks to new ids with a newer stamp. It must never send the old ids with a newer stamp.
 	RefusedStamp Status = 12
 	// RefusedBucket means that this tablet's row of the bucket is missing, closed or of a different

@@ -54,6 +54,8 @@ func (c *Command) checkAction() string {
 		return a.check(c)
 	case *EditChanges:
 		return a.check(c)
+	case *CodeFence:
+		return first(checkLen(c.Key, MaxKey), checkCode(a.Code))
 	case *Empty, *CountUsage:
 		return checkLen(c.Key, MaxKey)
 	case *SetRecord:

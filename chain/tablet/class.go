@@ -136,10 +136,13 @@ type BucketCoding struct {
 func (b BucketCoding) CodeFor(class string, cluster chain.Coding) chain.Code {
 	codesByDefault := b.Default == DefaultCoded || b.Default == DefaultOfCluster && cluster.IsDefault
 	asksForDefault := class == "" || class == ClassReplicated && cluster.IsStandard
-	if class == ClassCoded || asksForDefault && codesByDefault {
-		return cmp.Or(b.Code, cluster.Code)
+	switch {
+	case class != ClassCoded && (!asksForDefault || !codesByDefault):
+		return chain.Code{}
+	case cluster.HasLeft(b.Code):
+		return cluster.Code
 	}
-	return chain.Code{}
+	return cmp.Or(b.Code, cluster.Code)
 }
 
 func (b BucketCoding) check() string {

@@ -89,6 +89,8 @@ func (a *SetCode) fields(e *enc) {
 	e.Uint(2, a.IfRev)
 	e.code(3, a.Code)
 	e.bound(4, a.MinCoded)
+	e.Uint(5, a.Kept.Rev)
+	e.Uint(6, a.Kept.Updates)
 }
 
 func (a *SetCode) field(f codec.Field) error {
@@ -101,6 +103,10 @@ func (a *SetCode) field(f codec.Field) error {
 		return decCode(&a.Code, f)
 	case 4:
 		return decBound(&a.MinCoded, f)
+	case 5:
+		return f.Uint(&a.Kept.Rev)
+	case 6:
+		return f.Uint(&a.Kept.Updates)
 	}
 	return nil
 }
@@ -118,6 +124,8 @@ func (a *Convert) fields(e *enc) {
 	e.Bytes(9, a.Bytes)
 	e.Bool(10, a.IsRepair)
 	e.Sint(11, a.Offset)
+	e.Uint(12, a.Kept.Rev)
+	e.Uint(13, a.Kept.Updates)
 }
 
 func (a *Convert) field(f codec.Field) error {
@@ -145,6 +153,10 @@ func (a *Convert) field(f codec.Field) error {
 		return f.Bool(&a.IsRepair)
 	case 11:
 		return f.Size(&a.Offset)
+	case 12:
+		return f.Uint(&a.Kept.Rev)
+	case 13:
+		return f.Uint(&a.Kept.Updates)
 	}
 	return nil
 }
@@ -154,6 +166,7 @@ func askUnconvertedSchema(v *codec.Visitor, a *AskUnconverted) {
 	v.Bool(2, &a.OnlyToReplicate)
 	codec.Int(v, 3, &a.Max)
 	codec.Int(v, 4, &a.MaxSteps)
+	v.Bool(5, &a.Kept)
 }
 
 func unconvertedResultSchema(v *codec.Visitor, r *UnconvertedResult) {
@@ -165,4 +178,6 @@ func namedVersionSchema(v *codec.Visitor, n *NamedVersion) {
 	v.String(1, &n.Key)
 	v.String(2, &n.VersionID)
 	codec.Uint(v, 3, &n.Rev)
+	codec.Uint(v, 4, &n.Kept.Rev)
+	codec.Uint(v, 5, &n.Kept.Updates)
 }

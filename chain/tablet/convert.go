@@ -21,6 +21,8 @@ type (
 		Code chain.Code
 		// MinCoded is the cluster's bound. A version that may have coded bytes keeps its own if that is lower.
 		MinCoded chain.Bound
+		// Kept is as in NamedVersion.
+		Kept KeptID `json:",omitzero"`
 	}
 	// Convert replaces the layout of the first blob in Object.Unconverted, and releases the old one. The status is CompareFailed
 	// unless the version still has Rev and LayoutGen.
@@ -42,6 +44,8 @@ type (
 		// then waits for conversion. It needs chain.FeatureSwitch.
 		IsRepair bool
 		Offset   int64
+		// Kept is as in NamedVersion.
+		Kept KeptID `json:",omitzero"`
 	}
 )
 
@@ -73,14 +77,41 @@ func (x *gatherer) readForUpdate(c *Command, id string) {
 	}
 }
 
+// readStored is like readForUpdate, but also reads a kept version. It returns the version, or nil.
+func (x *gatherer) readStored(c *Command, id string, kept KeptID) *Object {
+	if kept != (KeptID{}) {
+		return findKept(x, c.Bucket, c.Key, kept)
+	}
+	x.readForUpdate(c, id)
+	return findVersion(x, c.Bucket, c.Key, id).Object
+}
+
+// findKept returns a kept version that has its bytes, or nil.
+func findKept(rows rowSource, bucket chain.BucketID, key string, id KeptID) *Object {
+	if o := load(rows, keptKey(bucket, key, id), decObject); o != nil && !o.Trace.IsNote && !o.DeleteMarker {
+		return o
+	}
+	return nil
+}
+
+// storedVersion is like versionToUpdate, but also finds a kept version.
+func (x *eval) storedVersion(id string, kept KeptID) (version, *Answer) {
+	if kept == (KeptID{}) {
+		return x.versionToUpdate(id)
+	}
+	if o := findKept(x, x.c.Bucket, x.c.Key, kept); o != nil {
+		return version{Object: o}, nil
+	}
+	return version{}, &Answer{Status: NotFound}
+}
+
 // readForConvert also reads the rows that describe the blob.
 func (x *gatherer) readForConvert(c *Command, a *Convert) {
-	x.readForUpdate(c, a.Version)
-	v := findVersion(x, c.Bucket, c.Key, a.Version)
-	if v.Object == nil {
+	o := x.readStored(c, a.Version, a.Kept)
+	if o == nil {
 		return
 	}
-	l := &v.Layout
+	l := &o.Layout
 	if l.Kind == LayoutUpload {
 		x.get(manifestKey(c.Bucket, c.Key, l.Upload))
 		if p := load(x, partKey(c.Bucket, c.Key, l.Upload, a.Part), decPart); p != nil {
@@ -94,7 +125,7 @@ func (x *gatherer) readForConvert(c *Command, a *Convert) {
 
 // setCode raises LayoutGen, so that a conversion to the former code fails.
 func (x *eval) setCode(a *SetCode) Answer {
-	v, absent := x.versionToUpdate(a.Version)
+	v, absent := x.storedVersion(a.Version, a.Kept)
 	switch {
 	case absent != nil:
 		return *absent
@@ -109,7 +140,7 @@ func (x *eval) setCode(a *SetCode) Answer {
 	if next.Size >= next.Meta.MinCoded.Bytes() {
 		next.Unconverted = next.Size
 	}
-	x.changeStorage(v, &next)
+	x.changeStorage(v, a.Kept, &next)
 	return Answer{Status: StatusOK}
 }
 
@@ -134,7 +165,7 @@ func codesSameBlobs(o *Object, bound chain.Bound) bool {
 }
 
 func (x *eval) convert(a *Convert) Answer {
-	v, absent := x.versionToUpdate(a.Version)
+	v, absent := x.storedVersion(a.Version, a.Kept)
 	switch {
 	case absent != nil:
 		return *absent
@@ -165,7 +196,7 @@ func (x *eval) convert(a *Convert) Answer {
 		return Answer{Status: RefusedInvalid, Detail: detail}
 	}
 	*left -= a.Size
-	x.changeStorage(v, &next)
+	x.changeStorage(v, a.Kept, &next)
 	if a.Envelope != nil && *left == 0 { // the copies at replicas must be encrypted too
 		x.record(ChangeMarked, x.c.Key, &next)
 	}
@@ -239,6 +270,8 @@ type AskUnconverted struct {
 	OnlyToReplicate bool
 	// Max and MaxSteps are as in AskList.
 	Max, MaxSteps int
+	// Kept adds the kept versions. No usage row counts them, so their rows are always scanned.
+	Kept bool `json:",omitempty"`
 }
 
 func (AskUnconverted) isAsk() {}
@@ -258,6 +291,17 @@ type UnconvertedResult struct {
 type NamedVersion struct {
 	Key, VersionID string
 	Rev            uint64
+	// Kept is zero unless the version is in a kept row. Only conversions name one, and that needs chain.FeatureLayouts.
+	Kept KeptID `json:",omitzero"`
+}
+
+// namedVersion identifies the version in a row of a kind.
+func namedVersion(kind rowKind, key string, o *Object) NamedVersion {
+	v := NamedVersion{Key: key, VersionID: o.VersionID, Rev: o.Rev}
+	if kind == kindKept {
+		v.Kept = o.KeptID()
+	}
+	return v
 }
 
 // unconverted answers AskUnconverted. It scans all current rows and then all version rows, so it can miss a version that moves
@@ -267,25 +311,31 @@ func (x *queryRun) unconverted(a AskUnconverted) {
 		return
 	}
 	out := &UnconvertedResult{}
-	if x.res.Unconverted = out; !a.wants(x.res.Usage.Coding) {
-		return
+	x.res.Unconverted = out
+	var kinds []rowKind
+	if a.wants(x.res.Usage.Coding) {
+		kinds = append(kinds, kindCurrent, kindVersion)
+	}
+	if a.Kept {
+		kinds = append(kinds, kindKept)
 	}
 	left, steps := newRoom(a.Max), x.budget(a.MaxSteps)
 	var dec listDecoder
 	visit := func(row, value []byte) bool {
-		_, id, err := dec.decodeVersion(value)
+		_, _, err := dec.decodeVersion(value)
 		if x.fail(err); a.wants(codingUsageOf(&dec.last, 1)) {
-			k, err := parseRowKey(row)
-			x.fail(err)
+			k, badKey := parseRowKey(row)
+			o, badValue := decObject(value)
+			x.fail(badKey, badValue)
 			left.take(k.key)
-			out.Versions = append(out.Versions, NamedVersion{Key: k.key, VersionID: id, Rev: dec.last.Rev})
+			out.Versions = append(out.Versions, namedVersion(k.kind, k.key, o))
 		}
 		if steps.spend() || left.items <= 0 || left.bytes <= 0 {
 			out.Next = append(bytes.Clone(row), 0)
 		}
 		return out.Next == nil && x.err == nil
 	}
-	for _, kind := range []rowKind{kindCurrent, kindVersion} {
+	for _, kind := range kinds {
 		lo, hi, _ := x.keySpan(kind, "", "")
 		if lo = laterKey(lo, a.From); out.Next == nil && bytes.Compare(lo, hi) < 0 {
 			x.fail(x.r.Scan(lo, hi, visit))

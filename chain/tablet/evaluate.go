@@ -50,6 +50,9 @@ func (m *Machine) Evaluate(cmd index.Command, read index.ReadSet, at index.Posit
 	if c.Stamp != 0 && c.Stamp < m.time-StampAge {
 		return m.refuse(Answer{Status: RefusedStamp, ResponseHeader: ResponseHeader{Time: m.time}}, m.lastPending())
 	}
+	if slices.ContainsFunc(m.keys.Fences, func(f CodeFence) bool { return f.refuses(c) }) {
+		return m.refuse(Answer{Status: RefusedStamp, Detail: "the cluster has left the code of its chunks", ResponseHeader: ResponseHeader{Time: m.time}}, m.lastPending())
+	}
 	return m.evaluateNew(c, set, at)
 }
 
@@ -180,6 +183,8 @@ func (x *eval) action() Answer {
 		return x.setCode(a)
 	case *Convert:
 		return x.convert(a)
+	case *CodeFence:
+		return x.fenceCode(a)
 	case *CountUsage:
 		return x.countUsage()
 	case *SetIdentities:
@@ -216,7 +221,7 @@ func (x *eval) action() Answer {
 // older row, the command is refused too, and the caller must update the row first.
 func (x *eval) checkBucket() (Answer, bool) {
 	switch x.c.Action.(type) {
-	case *SetBucket, *SetRecord, *RestoreRecord, *SetSetting, *SetIdentities, *ReleaseDone, *EditChanges, *Empty:
+	case *SetBucket, *SetRecord, *RestoreRecord, *SetSetting, *SetIdentities, *ReleaseDone, *EditChanges, *CodeFence, *Empty:
 		return Answer{}, true
 	}
 	row := x.bucketRow()

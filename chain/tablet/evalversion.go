@@ -274,10 +274,14 @@ func (x *eval) versionToUpdate(id string) (v version, _ *Answer) {
 	return v, nil
 }
 
-// changeStorage replaces v with next, which differs only in how it is stored.
-func (x *eval) changeStorage(v version, next *Object) {
-	row := x.rowOf(x.c.Key, v)
+// changeStorage replaces v with next, which differs only in how it is stored. kept is as in NamedVersion.
+func (x *eval) changeStorage(v version, kept KeptID, next *Object) {
 	next.LayoutGen++
+	if kept != (KeptID{}) {
+		x.put(keptKey(x.c.Bucket, x.c.Key, kept), encObject(next))
+		return
+	}
+	row := x.rowOf(x.c.Key, v)
 	x.account(row, v, -1)
 	x.account(row, version{next, v.isCurrent}, 1)
 	x.put(row, encObject(next))

@@ -125,7 +125,7 @@ func (x *gatherer) readFor(c *Command) {
 	case *DropKept:
 		x.get(keptKey(c.Bucket, c.Key, a.ID))
 	case *SetCode:
-		x.readForUpdate(c, a.Version)
+		x.readStored(c, a.Version, a.Kept)
 	case *Convert:
 		x.readForConvert(c, a)
 	case *CountUsage:

@@ -44,7 +44,7 @@ func (x *eval) restoreRecord(a *RestoreRecord) Answer {
 		return Answer{Status: CompareFailed}
 	case a.Record == nil:
 		since := index.Applied{Seq: x.at.Seq, Rev: x.rev, Time: x.time}
-		x.put(rangeKey(), encRange(&Range{Tablet: x.m.keys.Tablet, Since: since}))
+		x.put(rangeKey(), encRange(&Range{Tablet: x.m.keys.Tablet, Since: since, Fences: x.m.keys.Fences}))
 	case x.get(key) == nil:
 		x.put(key, encRecord(a.Record))
 	}

@@ -50,7 +50,7 @@ type View struct {
 	Space Space
 }
 
-// Ask is the subject of a query: one of the types below, AskBuckets, AskExpired, AskUnconverted, AskUnfinished, or one in askchanges.go.
+// Ask is the subject of a query: one of the types below, AskBuckets, AskCodeUsers, AskExpired, AskUnconverted, AskUnfinished, or one in askchanges.go.
 type Ask interface{ isAsk() }
 
 type (
@@ -68,6 +68,8 @@ type (
 		// Version is the id of the version, and Upload the upload that created it. If neither is set, it is the newest one.
 		Version string
 		Upload  chain.ID128
+		// Kept is as in NamedVersion.
+		Kept KeptID `json:",omitzero"`
 	}
 	// AskParts requests the next parts of a completed upload, in Result.Parts, with their inline bytes and
 	// extents. The first one has the byte at Offset of the object. Its own offset is Result.Start. There are
@@ -233,6 +235,7 @@ type Result struct {
 	Changes      *ChangesResult
 	Activity     *ActivityResult
 	Backlogs     *BacklogsResult
+	CodeUsers    *CodeUsersResult `json:",omitempty"`
 }
 
 // Marker is a delete marker.

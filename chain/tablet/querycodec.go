@@ -38,12 +38,15 @@ func QuerySchema(v *codec.Visitor, q *Query) {
 	codec.Case(v, 41, &q.Ask, askActivitySchema)
 	codec.Case(v, 42, &q.Ask, askBacklogsSchema)
 	codec.Case(v, 43, &q.Ask, askKeptSchema)
+	codec.Case(v, 44, &q.Ask, askCodeUsersSchema)
 }
 
 func askObjectSchema(v *codec.Visitor, a *AskObject) {
 	v.Bool(1, &a.Bytes)
 	v.String(2, &a.Version)
 	v.ID(3, &a.Upload)
+	codec.Uint(v, 4, &a.Kept.Rev)
+	codec.Uint(v, 5, &a.Kept.Updates)
 }
 
 func askPartsSchema(v *codec.Visitor, a *AskParts) {

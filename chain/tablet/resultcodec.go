@@ -34,6 +34,7 @@ func ResultSchema(v *codec.Visitor, r *Result) {
 	codec.Optional(v, 28, &r.Activity, activityResultSchema)
 	codec.Optional(v, 29, &r.Backlogs, backlogsResultSchema)
 	codec.List(v, 30, &r.Kept, keptItemSchema)
+	codec.Optional(v, 31, &r.CodeUsers, codeUsersResultSchema)
 }
 
 func responseHeaderSchema(v *codec.Visitor, r *ResponseHeader) {

@@ -103,6 +103,8 @@ func (x *queryRun) ask() {
 		x.usage()
 	case AskUnconverted:
 		x.unconverted(a)
+	case AskCodeUsers:
+		x.codeUsers(a)
 	case AskIdentities:
 		x.identities(a)
 	case AskSetting:
@@ -215,6 +217,8 @@ func (x *queryRun) version(a AskObject) *Object {
 		return o
 	}
 	switch {
+	case a.Kept != KeptID{}:
+		return findKept(x, x.q.Bucket, x.q.Key, a.Kept)
 	case a.Version != "":
 		return findVersion(x, x.q.Bucket, x.q.Key, a.Version).Object
 	case !a.Upload.IsZero():

@@ -23,6 +23,8 @@ type Range struct {
 	Since index.Applied
 	// AwaitsRecords is set in a system tablet that was given up, until the records of the buckets are back: see loss.go.
 	AwaitsRecords bool
+	// Fences has one for each code that the cluster has left: see leave.go. Each later range of the same keys keeps them.
+	Fences []CodeFence
 }
 
 // accepts reports whether a tablet serves a request. The request may name an older generation, because the tablet has kept the key.
@@ -93,6 +95,7 @@ func (m *Machine) Range() *Range { return m.keys }
 
 func (m *Machine) setRange(c *SetRange, at index.Position) index.Evaluation {
 	to := c.to
+	to.Fences = m.keys.Fences
 	to.Since = index.Applied{Seq: at.Seq, Rev: m.rev + 1, Time: m.time}
 	if c.firstRev != 0 { // gateways learn no time of zero, and would keep that of the lost log
 		to.Since.Rev, to.Since.Time = max(to.Since.Rev, c.firstRev), max(m.time, at.WallMs)
@@ -109,7 +112,7 @@ func (m *Machine) confirmBucket(dependsOn uint64) index.Evaluation {
 	return index.Evaluation{Answer: Answer{Status: StatusOK, ResponseHeader: h}, DependsOn: dependsOn}
 }
 
-// ReadRange returns the range in the rows, or nil if the tablet was never part of a split.
+// ReadRange returns the range in the rows, or nil if no entry has set one.
 func ReadRange(r Reader) (*Range, error) {
 	v, ok, err := r.Get(rangeKey())
 	if err != nil || !ok {
@@ -121,7 +124,7 @@ func ReadRange(r Reader) (*Range, error) {
 // InheritedRows returns the rows that the child of a pending split gets as copies: its range, bucket rows and op rows. The parent
 // must have applied Since. Usage rows are not inherited, because both tablets count again.
 func (r *Range) InheritedRows(parent Reader) ([]index.Row, error) {
-	rows := []index.Row{{Key: rangeKey(), Value: encRange(&Range{Tablet: *r.Child, Since: r.Since})}}
+	rows := []index.Row{{Key: rangeKey(), Value: encRange(&Range{Tablet: *r.Child, Since: r.Since, Fences: r.Fences})}}
 	for _, s := range []Span{
 		{bucketKey(chain.BucketID(r.Child.Start)), []byte{byte(kindBucket) + 1}},
 		{[]byte{byte(kindOp)}, opKey(r.Since.Time+1, chain.OpID{})},
@@ -189,6 +192,9 @@ func encRange(r *Range) []byte {
 	e.Uint(4, r.Since.Rev)
 	e.Sint(5, r.Since.Time)
 	e.Bool(6, r.AwaitsRecords)
+	for i := range r.Fences {
+		e.msg(7, r.Fences[i].fields)
+	}
 	return e.value()
 }
 
@@ -209,6 +215,9 @@ func decRange(b []byte) (*Range, error) {
 			return f.Sint(&r.Since.Time)
 		case 6:
 			return f.Bool(&r.AwaitsRecords)
+		case 7:
+			r.Fences = append(r.Fences, CodeFence{})
+			return f.Fields(r.Fences[len(r.Fences)-1].field)
 		}
 		return nil
 	})

@@ -31,6 +31,7 @@ const (
 	fieldEditChanges
 	fieldReinstate
 	fieldDropKept
+	fieldCodeFence
 )
 
 // maxCommand limits the size of a command. It has room for 10,000 named parts, or for a manifest
@@ -177,6 +178,8 @@ func newAction(n codec.Number) wireAction {
 		return &Reinstate{}
 	case fieldDropKept:
 		return &DropKept{}
+	case fieldCodeFence:
+		return &CodeFence{}
 	}
 	return nil
 }
@@ -227,6 +230,8 @@ func (e *enc) action(a Action) {
 		e.msg(fieldReinstate, a.fields)
 	case *DropKept:
 		e.msg(fieldDropKept, a.fields)
+	case *CodeFence:
+		e.msg(fieldCodeFence, a.fields)
 	}
 }
 

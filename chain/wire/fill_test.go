@@ -36,13 +36,13 @@ var (
 		tablet.AskReleases{}, tablet.AskRelease{}, tablet.AskUnreferenced{},
 		tablet.AskVersions{}, tablet.AskUsage{}, tablet.AskSetting{}, tablet.AskExpired{}, tablet.AskIdentities{},
 		tablet.AskHold{}, tablet.AskMarkDamaged{}, tablet.AskUnconverted{}, tablet.AskUnfinished{}, tablet.AskBuckets{},
-		tablet.AskChanges{}, tablet.AskChangeList{}, tablet.AskActivity{}, tablet.AskBacklogs{}, tablet.AskKept{},
+		tablet.AskChanges{}, tablet.AskChangeList{}, tablet.AskActivity{}, tablet.AskBacklogs{}, tablet.AskKept{}, tablet.AskCodeUsers{},
 	}
 	actions = []any{
 		&tablet.PutObject{}, &tablet.DeleteObject{}, &tablet.DeleteMany{}, &tablet.CreateUpload{}, &tablet.PutPart{},
 		&tablet.Complete{}, &tablet.Abort{}, &tablet.ReleaseDone{}, &tablet.Empty{}, &tablet.SetRecord{}, &tablet.SetBucket{},
 		&tablet.UpdateObject{}, &tablet.SetSetting{}, &tablet.CountUsage{}, &tablet.SetIdentities{}, &tablet.SetCode{}, &tablet.Convert{},
-		&tablet.AbortIdle{}, &tablet.RestoreRecord{}, &tablet.EditChanges{}, &tablet.Reinstate{}, &tablet.DropKept{},
+		&tablet.AbortIdle{}, &tablet.RestoreRecord{}, &tablet.EditChanges{}, &tablet.Reinstate{}, &tablet.DropKept{}, &tablet.CodeFence{},
 	}
 )
 

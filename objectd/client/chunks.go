@@ -42,7 +42,7 @@ func (c *Client) Create(ctx context.Context, h data.Header, avoid []chain.ChainI
 	defer cancel()
 	retry := c.retries(true)
 	tried := slices.Clone(avoid)
-	var full []chain.ChainID
+	full := avoided(ctx)
 	for {
 		cfg, err := c.pick(tried, full)
 		if err == nil {

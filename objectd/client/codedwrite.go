@@ -24,18 +24,18 @@ const avoidGroupFor = 5 * time.Second
 
 // CanCode reports whether some group of a code can take a chunk now.
 func (c *Client) CanCode(code chain.Code) bool {
-	_, ok := c.pickGroup(code)
+	_, ok := c.pickGroup(code, nil)
 	return ok
 }
 
-// pickGroup returns the positions of a random group that can take a chunk.
-func (c *Client) pickGroup(code chain.Code) ([]chain.Config, bool) {
+// pickGroup returns the positions of a random group that can take a chunk, and is not in avoid.
+func (c *Client) pickGroup(code chain.Code, avoid []chain.ChainID) ([]chain.Config, bool) {
 	m := c.node.Map()
 	if m == nil {
 		return nil, false
 	}
 	for group := range c.targets(m, code) {
-		if positions, ok := c.positions(m, group); ok {
+		if positions, ok := c.positions(m, group); ok && !slices.Contains(avoid, group) {
 			return positions, true
 		}
 	}
@@ -59,7 +59,7 @@ func errNoGroup(group chain.ChainID) error {
 func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header, p []byte, admit func(context.Context) func()) (tablet.Extent, error) {
 	endTurn := c.admitCoded(ctx, c.codedFlow, len(p))
 	defer endTurn()
-	positions, ok := c.pickGroup(code)
+	positions, ok := c.pickGroup(code, avoided(ctx))
 	if !ok {
 		return tablet.Extent{}, errNoGroup(0)
 	}

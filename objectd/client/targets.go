@@ -1,8 +1,10 @@
 package client
 
 import (
+	"context"
 	"iter"
 	"math/rand/v2"
+	"slices"
 
 	"catena/chain"
 )
@@ -13,6 +15,21 @@ type writeTargets struct {
 	ids  map[chain.Code][]chain.ChainID
 	// local has the data chains whose heads are in this process.
 	local []chain.ChainID
+}
+
+type avoidKey struct{}
+
+// Avoiding returns a context whose chunks go to none of the groups and data chains that ids returns at the time of the write.
+func Avoiding(ctx context.Context, ids func() []chain.ChainID) context.Context {
+	return context.WithValue(ctx, avoidKey{}, ids)
+}
+
+// avoided returns a copy of the ids of Avoiding.
+func avoided(ctx context.Context) []chain.ChainID {
+	if ids, ok := ctx.Value(avoidKey{}).(func() []chain.ChainID); ok {
+		return slices.Clone(ids())
+	}
+	return nil
 }
 
 // targets returns the groups of a code, or the data chains, in random order. A large cluster has thousands, and the first usually

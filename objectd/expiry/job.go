@@ -149,6 +149,9 @@ func (j *job) remove(ctx context.Context, rec *tablet.Record, page *tablet.Expir
 func (j *job) transition(ctx context.Context, rec *tablet.Record, versions []tablet.NamedVersion, observed int64) error {
 	coding := j.w.cfg.Coding()
 	code := rec.Coding.CodeFor(tablet.ClassCoded, coding)
+	if code.IsZero() && coding.Fence != 0 { // the cluster has left its last code, and the other rules must go on
+		return nil
+	}
 	for _, v := range versions {
 		if code.IsZero() {
 			return errors.New("a transition is due, but this node knows no enabled code")

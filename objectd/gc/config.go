@@ -67,6 +67,9 @@ type Config struct {
 	// NearlyFullChains returns the chains with a member on a nearly full disk. No read holds a release with chunks on these.
 	// It may call other nodes. The default returns none.
 	NearlyFullChains func() map[chain.ChainID]bool
+	// Leaving returns the codes that the cluster is leaving. Their retirement waits for their release rows, so these wait for no absent position.
+	// With InUse, all rows are meanwhile handled as soon as no request can use them. It must not block. The default returns none.
+	Leaving func() []chain.Code
 	// Every is the interval between passes over the release rows. The default is 1 min.
 	Every time.Duration
 	// OrphansEvery is the interval between orphan scans. The default is 6 h.
@@ -88,6 +91,9 @@ func (c Config) withDefaults() Config {
 	c.Parallel = cmp.Or(c.Parallel, 96)
 	if c.NearlyFullChains == nil {
 		c.NearlyFullChains = func() map[chain.ChainID]bool { return nil }
+	}
+	if c.Leaving == nil {
+		c.Leaving = func() []chain.Code { return nil }
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -18,5 +18,7 @@
 //
 // A tablet that was given up confirms no orphans until an operator releases its loss, because its old rows may still be found.
 //
-// Both shortcuts for a nearly full disk need Config.InUse, which a node with a network lacks.
+// While the cluster leaves a code, the worker waits only for the reads in progress, as on a nearly full disk.
+//
+// These shortcuts need Config.InUse, which a node with a network lacks.
 package gc

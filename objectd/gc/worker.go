@@ -59,7 +59,7 @@ func (w *Worker) Run(ctx context.Context) {
 		case <-passes.C:
 			w.runPass(ctx, w.Pass)
 		case <-fullChecks.C:
-			if w.wantsPass.Swap(false) || w.nearlyFull() {
+			if w.wantsPass.Swap(false) || w.nearlyFull() || w.hurries() {
 				w.runPass(ctx, w.Pass)
 			}
 			w.scanEarlier(ctx)
@@ -90,6 +90,9 @@ func (w *Worker) grace() time.Duration {
 }
 
 func (w *Worker) nearlyFull() bool { return w.cfg.NearlyFull != nil && w.cfg.NearlyFull() }
+
+// hurries reports whether release rows wait only for their readers, because a conversion needs their space and a retirement their end.
+func (w *Worker) hurries() bool { return w.cfg.InUse != nil && len(w.cfg.Leaving()) > 0 }
 
 // runPass runs a pass and logs its error.
 func (w *Worker) runPass(ctx context.Context, pass func(context.Context) (Stats, error)) {
@@ -153,7 +156,7 @@ const (
 func (p *pass) handleTablet(ctx context.Context, t chain.Tablet) error {
 	var errs []error
 	ask := tablet.AskReleases{Before: p.before, Max: pageSize, HoldMs: p.w.cfg.HoldFor().Milliseconds()}
-	if p.early {
+	if p.early || p.w.hurries() {
 		ask.Before = math.MaxInt64
 	}
 	err := p.w.forEachReleasePage(ctx, t, ask, func(items []tablet.ReleaseItem, time int64) bool {
@@ -361,7 +364,7 @@ func (p *pass) noteRemoval(j *job, failed map[chain.ChainID]error) {
 			switch err := failed[stored.Chain]; {
 			case err == nil:
 				p.w.room.noteFreeing(p.w.cfg.Now(), int64(stored.Length))
-			case isOverdue && spare > 0 && chain.IsRefusal(err, chain.RefusedDown):
+			case (isOverdue || slices.Contains(p.w.cfg.Leaving(), e.Code)) && spare > 0 && chain.IsRefusal(err, chain.RefusedDown):
 				spare--
 			default:
 				j.err = err

@@ -84,8 +84,8 @@ func (c *Cluster) SetBucketCoding(ctx context.Context, bucket string, b tablet.B
 	switch coding := c.cfg.Coding(); {
 	case !coding.IsEnabled() && b != tablet.BucketCoding{}:
 		return r.errNoCode()
-	case !b.Code.IsZero() && !coding.Has(b.Code):
-		return r.fail(objects.KindNoCode, fmt.Sprintf("the cluster has %v; run `catena coding enable` for %s first", coding.Codes, b.Code), nil)
+	case !b.Code.IsZero() && !slices.Contains(coding.InUse(), b.Code):
+		return r.fail(objects.KindNoCode, fmt.Sprintf("the cluster has %v; run `catena coding enable` for %s first", coding.InUse(), b.Code), nil)
 	}
 	return r.changeRecord(ctx, func(rec *tablet.Record) error {
 		rec.Coding = b

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -83,6 +84,8 @@ type request struct {
 	bucket, key string
 	// version is the id of the version that the request names, if any.
 	version string
+	// kept is set if that is in a kept row, which only a conversion reads.
+	kept tablet.KeptID
 	// account is the owner of the delete markers that it adds.
 	account string
 	// versioned reports whether the bucket had versions in the generation of the last command or query.
@@ -212,7 +215,7 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 		case tablet.RefusedObservedTime:
 			continue // not executed; the answer contained the newer time
 		case tablet.RefusedStamp:
-			return a, r.fail(objects.KindUnavailable, "the request took longer than a day", nil)
+			return a, r.fail(objects.KindUnavailable, cmp.Or(a.Detail, "the request took longer than a day"), nil)
 		case tablet.RefusedInvalid:
 			return a, r.fail(objects.KindInternal, "", fmt.Errorf("tablet refused malformed command: %s", a.Detail))
 		}

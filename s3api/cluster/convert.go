@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -35,9 +36,11 @@ const unconvertedPage = 100
 
 // Unconverted returns a page of a bucket's versions that wait for conversion. It queries the tablet that owns firstKey.
 // from is Next of the previous page, or nil. While no group takes chunks, it returns only versions that are to be replicated.
+// While a code is being left, it also returns kept versions.
 func (c *Cluster) Unconverted(ctx context.Context, bucket, firstKey string, from []byte) (tablet.UnconvertedResult, error) {
-	ask := tablet.AskUnconverted{From: from, OnlyToReplicate: true, Max: unconvertedPage}
-	for _, code := range c.cfg.Coding().Codes {
+	coding := c.cfg.Coding()
+	ask := tablet.AskUnconverted{From: from, OnlyToReplicate: true, Max: unconvertedPage, Kept: len(coding.Leaving) > 0}
+	for _, code := range coding.Codes {
 		ask.OnlyToReplicate = ask.OnlyToReplicate && !c.cfg.Coder.CanCode(code)
 	}
 	res, err := (&listing{r: c.request("list unconverted", bucket, ""), key: firstKey}).queryCounted(ctx, ask)
@@ -50,7 +53,10 @@ func (c *Cluster) Unconverted(ctx context.Context, bucket, firstKey string, from
 // Convert stores the next blob of a version in the code that the version should have. It reports whether that was the last one.
 // It calls pace with the number of bytes that it has just read, and ends if pace fails.
 func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVersion, pace func(n int) error) (done bool, err error) {
-	return c.changeStorage(ctx, bucket, v.Key, v.VersionID, func(src *source) (bool, error) {
+	return c.changeStorage(ctx, bucket, v, func(src *source) (bool, error) {
+		if c.cfg.Coding().HasLeft(src.row.Object.Meta.Code) { // a gateway with an old map may write one even after the retirement
+			return false, cmp.Or(c.LeaveCode(ctx, bucket, v), ErrSuperseded)
+		}
 		return c.request("convert", bucket, v.Key).convert(ctx, src, pace)
 	})
 }
@@ -58,7 +64,7 @@ func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVers
 // Encrypt is like Convert, but encrypts the next blob of a version with SSE-S3 or SSE-KMS. The version keeps its ETag and checksums
 // as they are stored. If its encryption has begun, it also keeps that key.
 func (c *Cluster) Encrypt(ctx context.Context, bucket, key, version string, e objects.Encryption, pace func(n int) error) (done bool, err error) {
-	return c.changeStorage(ctx, bucket, key, version, func(src *source) (bool, error) {
+	return c.changeStorage(ctx, bucket, tablet.NamedVersion{Key: key, VersionID: version}, func(src *source) (bool, error) {
 		return c.request("encrypt", bucket, key).encrypt(ctx, src, e, pace)
 	})
 }
@@ -81,8 +87,10 @@ func (r *request) newServerKeys(ctx context.Context, ref bucketRef, e objects.En
 }
 
 // changeStorage reads a version and calls step.
-func (c *Cluster) changeStorage(ctx context.Context, bucket, key, version string, step func(*source) (bool, error)) (done bool, err error) {
-	src, err := c.source(ctx, bucket, key, version, objects.SourceCondition{}, nil)
+func (c *Cluster) changeStorage(ctx context.Context, bucket string, v tablet.NamedVersion, step func(*source) (bool, error)) (done bool, err error) {
+	r := c.request("copy source", bucket, v.Key)
+	r.version, r.kept = v.VersionID, v.Kept
+	src, err := r.source(ctx, objects.SourceCondition{}, nil)
 	if err == nil {
 		defer src.end()
 		done, err = step(src)
@@ -170,14 +178,20 @@ func (r *request) replaceBlob(ctx context.Context, src *source, left int64, pace
 func (r *request) commitConversion(ctx context.Context, src *source, act *tablet.Convert, b *blob) error {
 	o := &src.row.Object
 	act.Version, act.Rev, act.LayoutGen, act.Envelope, act.Bytes = o.VersionID, o.Rev, o.LayoutGen, r.keys.row(), b.bytes
+	act.Kept = src.r.kept
 	switch a, err := r.commit(ctx, src.ref, b, act); {
 	case err != nil:
 		return err
-	case a.Status == tablet.NotFound, a.Status == tablet.IsDeleteMarker, a.Status == tablet.CompareFailed:
+	case hasChanged(a.Status):
 		return r.fail(objects.KindConflict, "", ErrSuperseded)
 	default:
 		return r.statusError(a.Status, objects.Condition{})
 	}
+}
+
+// hasChanged reports whether a command has failed because its version is gone or different.
+func hasChanged(s tablet.Status) bool {
+	return s == tablet.NotFound || s == tablet.IsDeleteMarker || s == tablet.CompareFailed
 }
 
 // rewrite stores the bytes of a blob in the code of its version, and verifies them. It moves ciphertext without a key.

@@ -45,6 +45,11 @@ func (s *source) versionID() string {
 func (c *Cluster) source(ctx context.Context, bucket, key, version string, cond objects.SourceCondition, wait objects.Turn) (*source, error) {
 	r := c.request("copy source", bucket, key)
 	r.version = version
+	return r.source(ctx, cond, wait)
+}
+
+// source is Cluster.source for the version that the request names.
+func (r *request) source(ctx context.Context, cond objects.SourceCondition, wait objects.Turn) (*source, error) {
 	row, ref, err := r.object(ctx, tablet.AskObject{Bytes: true})
 	if err != nil {
 		r.reading.end()

@@ -42,7 +42,7 @@ func (r *request) infoOfRead(res *tablet.ObjectResult, ref *bucketRef) objects.I
 
 // object returns the row of the request's version, whose content r.reading then protects.
 func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.ObjectResult, bucketRef, error) {
-	ask.Version = r.version
+	ask.Version, ask.Kept = r.version, r.kept
 	r.reading.lookUp()
 	res, ref, err := r.query(ctx, tablet.Query{Key: r.key, Ask: ask})
 	switch {

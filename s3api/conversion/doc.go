@@ -5,6 +5,8 @@
 //
 // A Marker makes all versions of a bucket wait for its code. Its job is a setting of the bucket. A Room keeps conversions from filling a disk.
 //
+// A Leaver marks the versions of the codes that the cluster is leaving, and retires those once no row names them.
+//
 // An Encrypter uses the same steps to encrypt the versions of a bucket. Its job is a setting of the bucket, with a cursor.
 // It then has the stores erase the plaintext (erasure.go).
 package conversion

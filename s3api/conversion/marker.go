@@ -131,7 +131,8 @@ func (m *Marker) round(ctx context.Context) (hasMarked bool) {
 // serve runs a turn of a bucket's job if that is due, and reports whether it was.
 func (m *Marker) serve(ctx context.Context, bucket string) (hasAdvanced bool, err error) {
 	j, err := LoadMarkJob(ctx, m.Store, bucket)
-	if err != nil || time.Now().Before(j.Begins) || !m.Coding().Has(j.Code) {
+	mayLackMap := !m.Coding().Has(j.Code) && time.Since(j.Begins) < time.Hour // later, the code counts as retired
+	if err != nil || time.Now().Before(j.Begins) || mayLackMap {
 		return false, err
 	}
 	settings, err := m.Store.BucketCoding(ctx, bucket)

@@ -1,8 +1,6 @@
 package conversion
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,64 +25,107 @@ type Shortage struct {
 	Free, Needed int64
 }
 
-// Room decides whether the stores have space for a conversion. Only one goroutine may call Admit.
+func (s *Shortage) lack() int64 { return s.Needed - s.Free }
+
+// Room decides whether the stores have space for a conversion, and on which chains. Only one goroutine may call Admit.
 type Room struct {
 	// Map returns the newest map, and Disks the state of the disks that respond.
 	Map   func() *chain.Map
 	Disks func() []wire.DiskState
 
-	// targets has the disks that take chunks of code. Their free space excludes what was admitted since measuredAt.
-	targets    []wire.DiskState
+	// targets has the disks of each group of code that takes chunks, or of each such data chain. taken is what was admitted since
+	// measuredAt. It counts for each disk, because any may get it.
+	targets    map[chain.ChainID][]wire.DiskState
 	code       chain.Code
 	measuredAt time.Time
+	taken      int64
 
 	mu        sync.Mutex
+	crowded   []chain.ChainID
 	shortage  Shortage
 	refusedAt time.Time
 }
 
-// Admit implements cluster.Config.AdmitRewrite. A blob begins only if its share, rounded up to a multiple of the headroom, leaves the headroom
-// free. Stores take their space in whole segments, so it could otherwise be admitted and given up without end.
+// Admit implements cluster.Config.AdmitRewrite. A blob begins only if, on some target, its share, rounded up to a multiple of the headroom, leaves
+// the headroom free. Stores take their space in whole segments, so it could otherwise be admitted and given up without end.
 func (r *Room) Admit(code chain.Code, size int64, isFirst bool) error {
 	if code != r.code || time.Since(r.measuredAt) >= measureEvery {
 		r.measure(code)
 	}
 	share := size / max(int64(code.K), 1)
-	for i := range r.targets {
-		d := &r.targets[i]
-		needed := (2 + max(share-1, 0)/d.Headroom) * d.Headroom
-		if isFirst && d.Free < needed || d.Free < d.Headroom {
-			r.record(Shortage{Store: d.Store, Free: d.Free, Needed: needed}, time.Now())
-			return cluster.ErrNoRoom
-		}
-		if !isFirst {
-			d.Free = max(d.Free-share, 0)
-		}
+	crowded, least := r.findCrowded(func(headroom int64) int64 { return (2 + max(share-1, 0)/headroom) * headroom })
+	if least != nil && !isFirst { // a blob that has begun goes on down to the headroom
+		crowded, least = r.findCrowded(func(headroom int64) int64 { return headroom })
 	}
-	r.record(Shortage{}, time.Time{})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if least != nil {
+		r.shortage, r.refusedAt = *least, time.Now()
+		return cluster.ErrNoRoom
+	}
+	r.crowded, r.refusedAt = crowded, time.Time{}
+	if !isFirst {
+		r.taken += share
+	}
 	return nil
 }
 
-// measure finds the disks that take chunks of a code. It leaves out those of older releases, which report no headroom.
-func (r *Room) measure(code chain.Code) {
-	isTarget := map[chain.StoreID]bool{}
-	for _, c := range r.Map().Chains {
-		if !c.Kind.HasChunks() || c.Shard.Code != code {
+// findCrowded returns the targets with a disk that has less than is needed. If there are no others, it also returns the worst
+// disk of the target that lacks least.
+func (r *Room) findCrowded(needed func(headroom int64) int64) (crowded []chain.ChainID, least *Shortage) {
+	for id, disks := range r.targets {
+		var worst Shortage
+		for _, d := range disks {
+			if s := (Shortage{Store: d.Store, Free: max(d.Free-r.taken, 0), Needed: needed(d.Headroom)}); s.lack() > worst.lack() {
+				worst = s
+			}
+		}
+		if worst.lack() == 0 {
 			continue
 		}
-		for _, member := range c.Serving {
-			isTarget[member.Store] = true
+		crowded = append(crowded, id)
+		if least == nil || worst.lack() < least.lack() {
+			least = new(worst)
 		}
 	}
-	r.targets = slices.DeleteFunc(r.Disks(), func(d wire.DiskState) bool { return !isTarget[d.Store] || d.Headroom == 0 })
-	slices.SortFunc(r.targets, func(a, b wire.DiskState) int { return cmp.Compare(a.Free-a.Headroom, b.Free-b.Headroom) })
-	r.code, r.measuredAt = code, time.Now()
+	if len(crowded) < len(r.targets) {
+		return crowded, nil
+	}
+	return crowded, least
 }
 
-func (r *Room) record(s Shortage, at time.Time) {
+// measure finds the targets of a code. It leaves out the disks of older releases, which report no headroom.
+func (r *Room) measure(code chain.Code) {
+	m, disks := r.Map(), map[chain.StoreID]wire.DiskState{}
+	for _, d := range r.Disks() {
+		disks[d.Store] = d
+	}
+	r.targets = map[chain.ChainID][]wire.DiskState{}
+	for id, c := range m.Chains {
+		chains, takesChunks := []chain.Config{c}, c.Kind == chain.KindData && c.Writable() && !m.Pending[id]
+		if !code.IsZero() {
+			chains, takesChunks = m.Positions(id)
+		}
+		if !takesChunks || c.Shard.Code != code {
+			continue
+		}
+		r.targets[id] = nil
+		for _, c := range chains {
+			for _, member := range c.Serving {
+				if d := disks[member.Store]; d.Headroom > 0 {
+					r.targets[id] = append(r.targets[id], d)
+				}
+			}
+		}
+	}
+	r.code, r.measuredAt, r.taken = code, time.Now(), 0
+}
+
+// Crowded returns the groups or data chains that must not get the chunks which were admitted last. It is safe for concurrent use.
+func (r *Room) Crowded() []chain.ChainID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.shortage, r.refusedAt = s, at
+	return r.crowded
 }
 
 // Shortage returns what conversions wait for, or nil. It is safe for concurrent use.

@@ -1,10 +1,12 @@
 package conversion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -13,7 +15,7 @@ import (
 	"catena/s3api/objects"
 )
 
-// Worker converts versions, one at a time. Except for Counts, its methods are not safe for concurrent use.
+// Worker converts versions, one at a time. Except for Counts and Failures, its methods are not safe for concurrent use.
 type Worker struct {
 	cfg Config
 	// cursors has the position of each unfinished scan.
@@ -22,7 +24,8 @@ type Worker struct {
 	queues map[string][]tablet.NamedVersion
 	// lastServed maps each owner to its most recently served bucket.
 	lastServed map[string]string
-	// backoffs has the versions whose last conversion failed.
+	// backoffs has the versions whose last conversion failed. failures is the published form of those that failed again.
+	failures atomic.Pointer[[]Failure]
 	backoffs map[versionID]backoff
 	pacer    pacer
 	counters counters
@@ -41,6 +44,16 @@ type versionID struct {
 type backoff struct {
 	pause time.Duration
 	until time.Time
+	err   error
+	// seenAt is when a scan has last found the version.
+	seenAt time.Time
+}
+
+// Failure is a version whose conversion keeps failing. It travels as JSON, so fields must keep their names.
+type Failure struct {
+	Bucket, Key, Version string
+	IsKept               bool `json:",omitempty"`
+	Error                string
 }
 
 const (
@@ -54,6 +67,8 @@ const (
 	maxBackoff = time.Hour
 	// stepBytes is charged to the rate limit for each step, because a step for a conforming part reads no bytes.
 	stepBytes = 64 << 10
+	// maxFailures limits the result of Failures.
+	maxFailures = 20
 )
 
 // New returns a Worker. Use Run to start it.
@@ -78,6 +93,27 @@ func (w *Worker) Run(ctx context.Context) {
 	}
 }
 
+// Failures returns the first versions that have failed more than once, and that a recent scan has still found.
+func (w *Worker) Failures() []Failure { return *cmp.Or(w.failures.Load(), new([]Failure)) }
+
+// publishFailures ends a round. A version that it has not met may be gone, unless the scan of its bucket is unfinished.
+func (w *Worker) publishFailures(roundBegan time.Time) {
+	isUnfinished := map[string]bool{}
+	for s := range w.cursors {
+		isUnfinished[s.bucket] = true
+	}
+	var all []Failure
+	for v, b := range w.backoffs {
+		if b.pause > w.cfg.Every && (isUnfinished[v.bucket] || w.queues[v.bucket] != nil || !b.seenAt.Before(roundBegan)) {
+			all = append(all, Failure{Bucket: v.bucket, Key: v.Key, Version: v.VersionID, IsKept: v.Kept != tablet.KeptID{}, Error: b.err.Error()})
+		}
+	}
+	slices.SortFunc(all, func(a, b Failure) int {
+		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
+	})
+	w.failures.Store(new(all[:min(len(all), maxFailures)]))
+}
+
 func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -91,6 +127,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // round runs one turn for each owner, so that neither a large backlog nor many buckets starve the others. It returns the time that it
 // has spent on scans.
 func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
+	defer w.publishFailures(time.Now())
 	cursors, queues, tablets := w.cursors, w.queues, w.cfg.Tablets()
 	if w.cursors, w.queues = map[scanID][]byte{}, map[string][]tablet.NamedVersion{}; len(tablets) == 0 {
 		return 0
@@ -185,6 +222,8 @@ func (w *Worker) serve(ctx context.Context, bucket string, deadline time.Time) {
 func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 	last := w.backoffs[v]
 	if time.Now().Before(last.until) {
+		last.seenAt = time.Now()
+		w.backoffs[v] = last
 		return false
 	}
 	delete(w.backoffs, v)
@@ -199,7 +238,7 @@ func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 		_ = sleep(ctx, w.cfg.Every) // the caller checks ctx. A smaller version may fit, and a later scan finds this one again
 	case !errors.Is(err, cluster.ErrNoGroup):
 		pause := min(max(2*last.pause, w.cfg.Every), maxBackoff)
-		w.backoffs[v] = backoff{pause, time.Now().Add(pause)}
+		w.backoffs[v] = backoff{pause: pause, until: time.Now().Add(pause), err: err, seenAt: time.Now()}
 		w.fail(ctx, err)
 	}
 	return false

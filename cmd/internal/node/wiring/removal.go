@@ -13,6 +13,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/client"
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
@@ -25,7 +26,7 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 	if s.cfg.Network == nil { // inUse does not know the requests of other gateways
 		c.InUse, c.NearlyFull = inUse, s.Node.NearlyFull
 	}
-	c.NearlyFullChains = s.Node.NearlyFullChains
+	c.NearlyFullChains, c.Leaving = s.Node.NearlyFullChains, s.leavingCodes
 	c.Logger, c.Registry = s.cfg.Logger, s.cfg.Registerer
 	return gc.New(c)
 }
@@ -60,6 +61,7 @@ func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error)
 		u, err := backend.UsageWithCoding(ctx, bucket)
 		return err == nil && u.Coding.ToCode.Objects == 0
 	}
+	s.Leaver = s.newLeaver(backend)
 	c := s.cfg.Conversion
 	c.Backend, c.Logger, c.Registry = backend, s.cfg.Logger, s.cfg.Registerer
 	c.Tablets = func() []chain.Tablet {
@@ -114,7 +116,8 @@ func (s *System) StartRemoval() {
 	if s.Removal != nil {
 		workers.Go(func() { s.Removal.Run(ctx) })
 		workers.Go(func() { s.Expiry.Run(ctx) })
-		workers.Go(func() { s.Conversion.Run(ctx) })
+		workers.Go(func() { s.Conversion.Run(client.Avoiding(ctx, s.ConversionRoom.Crowded)) })
+		workers.Go(func() { s.Leaver.Run(ctx) })
 		workers.Go(func() { s.marker.Run(ctx) })
 		workers.Go(func() { s.freeReleased(ctx) })
 	}

@@ -87,8 +87,9 @@ type System struct {
 	Expiry *expiry.Worker
 	// Conversion converts versions to and from erasure coding. It starts and stops with Removal too.
 	Conversion *conversion.Worker
-	// ConversionRoom and marker exist with Conversion.
+	// ConversionRoom, Leaver and marker exist with Conversion.
 	ConversionRoom *conversion.Room
+	Leaver         *conversion.Leaver
 	marker         *conversion.Marker
 	// Eraser removes the plaintext of encrypted objects from all stores. It exists with Backend.
 	Eraser conversion.Eraser

@@ -223,13 +223,14 @@ func (p *Process) probeDataChains(ctx context.Context) error {
 	return nil
 }
 
-// probeGroups skips the groups that lack a store. The cluster takes writes without them.
+// probeGroups skips the groups that lack a store, or are fenced. The cluster takes writes without them.
 func (p *Process) probeGroups(ctx context.Context) error {
 	m := p.Node.Map()
 	isAbsent := func(id chain.ChainID) bool { cfg := m.Chains[id]; return !m.IsLive(cfg.Head().Store) }
 	hasGroup := map[chain.Code]bool{}
 	for id, cfg := range m.Chains {
-		if hasGroup[cfg.Shard.Code] = true; cfg.Kind != chain.KindCoded || isAbsent(id) || slices.ContainsFunc(cfg.Siblings(), isAbsent) {
+		hasGroup[cfg.Shard.Code] = true
+		if cfg.Kind != chain.KindCoded || m.Coding.IsLeaving(cfg.Shard.Code) || isAbsent(id) || slices.ContainsFunc(cfg.Siblings(), isAbsent) {
 			continue
 		}
 		if m.Pending[id] || !p.Client.CanCode(cfg.Shard.Code) {
@@ -239,7 +240,7 @@ func (p *Process) probeGroups(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, code := range m.Coding.Codes {
+	for _, code := range m.Coding.InUse() {
 		if !hasGroup[code] && len(p.used) >= code.Width() {
 			return fmt.Errorf("code %s has no group yet", code)
 		}

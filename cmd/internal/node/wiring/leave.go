@@ -1,0 +1,32 @@
+package wiring
+
+import (
+	"context"
+
+	"catena/chain"
+	"catena/master/state"
+	"catena/s3api/conversion"
+)
+
+// leavingCodes returns the codes that are being left in the newest map. It does not block.
+func (s *System) leavingCodes() []chain.Code { return s.Coding().Leaving }
+
+// newLeaver returns a Leaver that is in charge together with the marker.
+func (s *System) newLeaver(store conversion.LeaveStore) *conversion.Leaver {
+	return &conversion.Leaver{
+		Store: store, Logger: s.marker.Logger,
+		Map: func() *chain.Map {
+			if !s.marksVersions() {
+				return nil
+			}
+			return s.replicas.Map()
+		},
+		CheckFence: func(ctx context.Context, code chain.Code) (uint64, error) {
+			c, err := s.Operator.CheckFence(ctx, code)
+			return c.Fence, err
+		},
+		Retire: func(ctx context.Context, code chain.Code, fence uint64) error {
+			return s.Operator.RetireCode(ctx, state.RetireCode{Code: code, Fence: fence})
+		},
+	}
+}
