@@ -22,3 +22,8 @@ func (u SSDUse) KeptForIndex(class string, capacity int64) int64 {
 	}
 	return max(capacity/4, minKeptForIndex)
 }
+
+// KeptFromShards returns the free space that new shards leave on any store. A group may need even the smallest disk, and fill it
+// faster than its tablets can leave. They would then refuse all new objects, although the data chains have room for copies.
+// The result exceeds a segment, because stores take those as a whole.
+func KeptFromShards(capacity int64) int64 { return max(min(capacity/4, 12*MaxChunk), 0) }

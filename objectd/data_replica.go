@@ -85,7 +85,10 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 }
 
 func (r *dataReplica) base() *actor { return &r.actor }
-func (r *dataReplica) free(b int64) { r.box.Post(data.Free{Bytes: b}) }
+
+func (r *dataReplica) free(b int64) {
+	r.box.Post(data.Free{Bytes: b - r.disk.keptFrom(r.config().Kind)})
+}
 
 func (r *dataReplica) tick() {
 	if !r.ticking.Swap(true) {

@@ -37,6 +37,8 @@ type disk struct {
 	// reportDue is set when there is news for the master that should not wait for the
 	// next second, such as a newly persisted epoch.
 	reportDue atomic.Bool
+	// keptForIndex is the result of chain.SSDUse.KeptForIndex.
+	keptForIndex atomic.Int64
 	// err is why the disk failed. It is set once; then failedCh is closed.
 	err      atomic.Pointer[error]
 	failedCh chan struct{}

@@ -47,6 +47,28 @@ func (f *fullness) update(free int64, spare bool, now chain.Instant) (changed bo
 	return false
 }
 
+// capacity returns the space of a disk, free or in use.
+func (d *disk) capacity() int64 { return d.st.LastFree() + d.st.SegmentsInUse() }
+
+// noteSSDUse updates the space that a disk keeps for the index.
+func (n *Node) noteSSDUse(d *disk) {
+	var kept int64
+	if m := n.cmap.Load(); m != nil && m.SSDs != chain.SSDsLikeOthers {
+		if i := slices.IndexFunc(m.Stores, func(s chain.Store) bool { return s.ID == d.id }); i >= 0 {
+			kept = m.SSDs.KeptForIndex(m.Stores[i].Class, d.capacity())
+		}
+	}
+	d.keptForIndex.Store(kept)
+}
+
+// keptFrom returns the free space that the new chunks of a kind of chain leave on a disk. Repairs may take it.
+func (d *disk) keptFrom(kind chain.Kind) int64 {
+	if kind == chain.KindCoded {
+		return max(d.keptForIndex.Load(), chain.KeptFromShards(d.capacity()))
+	}
+	return d.keptForIndex.Load()
+}
+
 // StoresOf returns the working stores of this node that have members of a chain. The one with the least free space
 // comes first. StoresOf never waits for a disk. It returns none if another node has a member, because it cannot tell
 // which store is the fullest.

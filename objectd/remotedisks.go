@@ -19,7 +19,7 @@ func (n *Node) CheckDisks() (states []wire.DiskState) {
 		if !d.hasFailed() {
 			states = append(states, wire.DiskState{
 				Store: id, Hangs: d.stalledFor.Load() >= hangChecks, NearlyFull: d.st.NearlyFull(), WaitNanos: d.speed.published.Load(),
-				Free: max(d.st.LastFree(), 0), Headroom: d.st.Headroom(),
+				Free: max(d.st.LastFree()-d.keptForIndex.Load(), 0), Headroom: d.st.Headroom(),
 			})
 		}
 	}

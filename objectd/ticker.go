@@ -42,6 +42,7 @@ func (n *Node) round(d *disk, everySecond bool) {
 	var free int64
 	if sendFree {
 		free = d.st.FreeNow()
+		n.noteSSDUse(d)
 		if everySecond || free <= 0 { // there may be room again within a second
 			n.watchSpace(d, free)
 		}

@@ -208,7 +208,7 @@ func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy boo
 			if best.beats(cost...) {
 				continue
 			}
-			if m.reason = rule.why(c, m); m.reason != "" && p.canTake(c, m.to) {
+			if m.reason = rule.why(c, m); m.reason != "" && p.canTake(c, m.from, m.to) {
 				_, beyond := p.overlap(c, m.to, m.others)
 				best.offer(*m, append(cost, beyond, -i, m.to.index)...)
 			}
@@ -219,14 +219,14 @@ func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy boo
 
 // canTake reports whether a store can be the target of a move. It marks the stores that are rejected
 // only for lack of space.
-func (p *planner) canTake(c *chainView, s *storeView) bool {
+func (p *planner) canTake(c *chainView, from, s *storeView) bool {
 	if s.isForIndex && c.Config.Kind.HasChunks() {
 		return false
 	}
 	if slices.Contains(c.stores, s) || !c.fitsGroup(s) || p.mustYieldToSibling(c, s) || p.isBanned(c.Chain, s.ID) {
 		return false
 	}
-	fits := s.fits(c)
+	fits := s.fits(c) || from.isAboutToStop(c) && s.leftWith(c) > s.room.lastSpare()
 	s.lacksRoom = s.lacksRoom || !fits
 	return fits
 }
@@ -252,7 +252,7 @@ func (p *planner) whyDrain(_ *chainView, m *move) string {
 
 // whyMakeRoom moves replicas off a store that is nearly full.
 func (p *planner) whyMakeRoom(c *chainView, m *move) string {
-	if m.from.roomFor(c).shortage() == 0 || m.from.health.Measuring || m.spreadGain < 0 {
+	if !m.from.shouldShed(c) || m.from.health.Measuring || m.spreadGain < 0 {
 		return ""
 	}
 	return "is nearly full"

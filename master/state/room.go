@@ -101,15 +101,32 @@ func (r room) leftIfShared() int64 { return r.free - *r.allJoining - r.decoding 
 // fill within minutes. Without a limit, a few large moves would stop all others.
 const maxHiddenJoining = 16 << 30
 
-// fits reports whether a store has room for a chain that moves. If the store has given up a copy of that chain before, it may share its
-// space. All joiners count then, so that it is not filled and emptied without end.
-func (s *storeView) fits(c *chainView) bool {
+// fits reports whether a store has room for a chain that moves.
+func (s *storeView) fits(c *chainView) bool { return s.leftWith(c) > s.room.spare() }
+
+// leftWith returns the space that a move of a chain would leave on a store. If the store has given up a copy of that chain before, it may
+// share its space. All joiners count then, so that it is not filled and emptied without end.
+func (s *storeView) leftWith(c *chainView) int64 {
 	r := s.roomFor(c)
 	left := r.leftIfShared()
 	if f, _ := c.former(s.ID); !f.Void {
 		left = max(left, r.free-*r.diskJoining-r.decoding-maxHiddenJoining)
 	}
-	return left-c.size > r.spare()
+	return left - c.size
+}
+
+// lastSpare replaces spare for the tablets of a store that is about to be full.
+func (r room) lastSpare() int64 { return max(r.total/32, minSpare) }
+
+// isAboutToStop reports whether a store will soon make a tablet refuse all new objects. The tablet then waits neither for the moves of
+// larger chains, nor for a target with all its spare space. The target keeps its lastSpare, so the tablet does not move back.
+func (s *storeView) isAboutToStop(c *chainView) bool {
+	return c.Config.Kind == chain.KindIndex && s.room.free <= s.room.lastSpare()/2
+}
+
+// shouldShed reports whether a store should give up its replica of a chain for lack of space.
+func (s *storeView) shouldShed(c *chainView) bool {
+	return s.roomFor(c).shortage() > 0 || s.isAboutToStop(c)
 }
 
 // smallCopyRatio is how many times its own size a copy must leave free to count as small.

@@ -416,6 +416,11 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 		}
 		if rapid.Bool().Draw(t, "upgraded") {
 			s.st.Feature = chain.FeatureRepair
+			s.st.SSDs = rapid.SampledFrom([]chain.SSDUse{chain.SSDsLikeOthers, chain.SSDsShared, chain.SSDsForIndex}).Draw(t, "SSDs")
+		}
+		for _, x := range s.st.Stores {
+			x.Class = rapid.SampledFrom([]string{"", "", chain.ClassSSD}).Draw(t, "class")
+			put(&s.capacity, x.ID, rapid.Int64Range(1, 4).Draw(t, "TiB")<<40)
 		}
 		for _, c := range s.st.Chains {
 			put(&s.sizes, c.Config.Chain, gib)

@@ -85,7 +85,7 @@ func (t *targets) forDrain(_ *chainView, m *move) []*storeView {
 
 // forRoom is the shortlist of whyMakeRoom.
 func (t *targets) forRoom(c *chainView, m *move) []*storeView {
-	if m.from.roomFor(c).shortage() == 0 {
+	if !m.from.shouldShed(c) {
 		return nil
 	}
 	return t.all

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -130,12 +131,23 @@ func (s *shelf) limit() int64 {
 	return sum / width * data
 }
 
+// indexIsFull reports whether a tablet refuses new objects.
+func (s *shelf) indexIsFull() bool {
+	refusing := s.st.Refusing(func(id chain.StoreID) bool { return s.obs.Stores[id].Full })
+	return slices.ContainsFunc(refusing, func(c *Chain) bool { return c.Config.Kind == chain.KindIndex })
+}
+
 // fill writes objects up to a part of the limit, or until they are refused, and returns the part that it has reached. Nothing
 // moves meanwhile, unless the client is slow.
 func (s *shelf) fill(part float64, isSlow bool) float64 {
 	const portions = 400
 	limit := s.limit()
 	for i := 1; float64(s.stored) < part*float64(limit); i++ {
+		if isSlow && s.indexIsFull() {
+			if s.rest(); s.indexIsFull() {
+				break
+			}
+		}
 		if !s.write(s.st.Coding.Code, limit/portions) && !s.write(chain.Code{}, limit/portions) {
 			break
 		}
@@ -169,4 +181,102 @@ func TestUnequalDisksAreFilled(t *testing.T) {
 			require.Greater(t, s.fill(1, false), 0.93, "a fast client after more disks")
 		})
 	}
+}
+
+// Each step also checks that the moves end.
+func TestAnyDisksAreFilledBeforeTheIndexStops(t *testing.T) {
+	for seed := range uint64(25) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		draw := func() int { return []int{1, 2, 4, 4, 8, 8, 12, 16}[rng.IntN(8)] }
+		sizes := make([]int, 4+rng.IntN(4))
+		for i := range sizes {
+			sizes[i] = draw()
+		}
+		code := []chain.Code{{}, code22, code32, chain.DefaultCode}[rng.IntN(min(4, len(sizes)-2))]
+		ssds := []chain.SSDUse{chain.SSDsLikeOthers, chain.SSDsShared, chain.SSDsForIndex}[seed%3]
+		s := newShelf(t, code, ssds, append(sizes, -draw())...)
+		s.fill(0.5, true)
+		s.add(draw())
+		require.Greater(t, s.fill(1, true), 0.95, "seed %d: %v %v %q", seed, sizes, code, ssds)
+		if ssds != chain.SSDsLikeOthers {
+			s.requireSSDServes(len(sizes) + 1)
+		}
+	}
+}
+
+// requireSSDServes checks that a store is the tail of all tablets, and that chunks have left its room to them.
+func (s *shelf) requireSSDServes(store int) {
+	id := sid(store)
+	for _, c := range s.st.Chains {
+		if c.Config.Kind == chain.KindIndex {
+			require.Equal(s.t, id, c.Config.Tail().Store, "tablet %d", c.Config.Chain)
+		} else if s.st.SSDs == chain.SSDsForIndex {
+			require.False(s.t, c.HasMember(id), "chain %d", c.Config.Chain)
+		}
+	}
+	require.Greater(s.t, s.obs.Stores[id].Free, s.capacity[id]/5)
+}
+
+func (s *shelf) chunkChainsOn(store int) int {
+	return len(s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(store)) }))
+}
+
+func TestChunksFollowTheUseOfSSDs(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsShared, -4, 8, 8, 8, 8)
+	s.fill(0.3, true)
+	s.requireSSDServes(1)
+	require.Positive(t, s.chunkChainsOn(1))
+
+	require.NoError(t, s.st.execute(Command{Layout: &SetLayout{Layout: LayoutSpec{Code: code22, Factor: 3, SSDs: chain.SSDsForIndex}}}))
+	s.rest()
+	s.requireSSDServes(1)
+
+	s.obs.Stores[sid(5)] = Health{Broken: true}
+	s.rest()
+	onSSD := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(1)) })
+	require.Len(t, onSSD, len(s.st.Groups(code22)), "only the positions have no other place")
+	require.False(t, slices.ContainsFunc(onSSD, func(c *Chain) bool { return !c.isCoded() }))
+
+	s.add(8)
+	s.requireSSDServes(1)
+}
+
+func TestSSDsWithoutOtherDisksHoldEverything(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsForIndex, -1, -1, -1, -1)
+	require.Equal(t, chain.SSDsLikeOthers, s.st.Map().SSDs)
+	require.Len(t, s.st.Groups(code22), positionsPerStore)
+}
+
+func TestBusyTabletsKeepTheirTailsOnTheSSD(t *testing.T) {
+	for ssds, wantRotations := range map[chain.SSDUse]bool{chain.SSDsLikeOthers: true, chain.SSDsShared: false} {
+		s := newShelf(t, chain.Code{}, chain.SSDsShared, -1, 8, 8, 8)
+		s.st.SSDs = ssds
+		for _, tablet := range s.st.Tablets {
+			put(&s.obs.Tablets, tablet.Chain, TabletLoad{TabletStats: chain.TabletStats{Reads: 1000}, Current: true})
+		}
+		s.rest()
+		hasLeft := slices.ContainsFunc(s.st.Tablets, func(o chain.Tablet) bool { return s.st.Chain(o.Chain).Config.Tail().Store != sid(1) })
+		require.Equal(t, wantRotations, hasLeft, "%q", ssds)
+	}
+}
+
+func TestALeavingCodeCausesNoMovesForBalance(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsLikeOthers, 8, 8, 8, 8)
+	s.fill(0.5, true)
+	require.NoError(t, s.st.execute(Command{Layout: &SetLayout{Layout: LayoutSpec{Factor: 3}}}))
+	s.add(8, 8)
+	require.False(t, slices.ContainsFunc(s.out.Moves, func(m Move) bool { return m.Kind == chain.KindCoded }))
+	require.InDelta(t, s.chunkChainsOn(1)-positionsPerStore, s.chunkChainsOn(6), 2, "the data chains are spread as if the groups were gone")
+}
+
+func TestTabletsDoNotWaitForLargeMovesOffAFullDisk(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsLikeOthers, 8, 8, 8, 8, 8)
+	s.fill(0.5, true)
+	s.capacity[sid(1)] = s.obs.Stores[sid(1)].Used // other files have taken the rest
+	s.measure()
+	moving := map[chain.Kind]bool{}
+	for _, cmd := range Next(s.st, s.obs) {
+		moving[s.st.Chain(cmd.Change.Chain).Config.Kind] = true
+	}
+	require.True(t, moving[chain.KindIndex])
 }
