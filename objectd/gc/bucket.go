@@ -31,6 +31,9 @@ func (w *Worker) HasRelease(ctx context.Context, bucket chain.BucketID, upTo int
 
 // ReleasedBy returns when the release rows up to a tablet time are handled, unless reads hold them or their chains are down.
 func (w *Worker) ReleasedBy(upTo int64) time.Time {
+	if w.hurries() {
+		return time.UnixMilli(upTo).Add(fullCheckEvery)
+	}
 	return time.UnixMilli(upTo).Add(w.cfg.Grace + w.cfg.Every)
 }
 

@@ -42,6 +42,15 @@ type Remainder struct {
 	Error string `json:",omitempty"`
 }
 
+// Report is what a node knows about the codes that are being left. It travels as JSON too.
+type Report struct {
+	// Remainder is nil unless the node's Leaver is in charge. ReleasedBy is when its release rows are due, or zero.
+	Remainder  *Remainder `json:",omitempty"`
+	ReleasedBy time.Time  `json:",omitzero"`
+	Failures   []Failure  `json:",omitempty"`
+	Shortage   *Shortage  `json:",omitempty"`
+}
+
 func (r *Remainder) isEmpty() bool {
 	return r.Versions.Objects == 0 && len(r.Uploads) == 0 && r.Released.IsZero()
 }

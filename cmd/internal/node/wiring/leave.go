@@ -30,3 +30,15 @@ func (s *System) newLeaver(store conversion.LeaveStore) *conversion.Leaver {
 		},
 	}
 }
+
+// LeavingReport returns what this process knows about the codes that are being left. It is nil without such codes, or without stores.
+func (s *System) LeavingReport() *conversion.Report {
+	if s.Leaver == nil || len(s.leavingCodes()) == 0 {
+		return nil
+	}
+	r := &conversion.Report{Remainder: s.Leaver.Remainder(), Failures: s.Conversion.Failures(), Shortage: s.ConversionRoom.Shortage()}
+	if r.Remainder != nil && !r.Remainder.Released.IsZero() {
+		r.ReleasedBy = s.Removal.ReleasedBy(r.Remainder.Released.UnixMilli())
+	}
+	return r
+}
