@@ -40,12 +40,11 @@ var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}/_data(/|$)`)
 
 // whyTemporary returns when a directory is lost although its disk works, with the remedy for a state directory, or nil.
 func (p place) whyTemporary(inContainer bool) error {
-	volume := datadir.MissingVolume("catena-state:" + p.path)
 	switch {
 	case inContainer && p.path == imageStateDir && p.mount.Point == "/":
-		return fmt.Errorf("is not a volume, so it is lost with the container: %w", volume)
+		return datadir.VolumeError{Dir: p.path, Cause: "is not a volume, so it is lost with the container"}
 	case anonymousVolume.MatchString(p.mount.Inner):
-		return fmt.Errorf("is a volume without a name, so a new container does not get it: %w", volume)
+		return datadir.VolumeError{Dir: p.path, Cause: "is a volume without a name, so a new container does not get it"}
 	case strings.Contains(p.mount.Inner, "/kubernetes.io~empty-dir/"):
 		return errors.New("is an emptyDir, so it is lost with the pod: mount a persistent volume there")
 	case p.mount.InMemory:

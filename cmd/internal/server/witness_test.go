@@ -50,11 +50,11 @@ func TestWhichStateDirectoriesAreWitnesses(t *testing.T) {
 				return
 			}
 			require.ErrorContains(t, err, c.want)
-			volume, lacksVolume := errors.AsType[datadir.MissingVolume](err)
+			volume, lacksVolume := errors.AsType[datadir.VolumeError](err)
 			require.Equal(t, c.want == "without a name" || c.want == "is not a volume", lacksVolume)
 			if lacksVolume {
-				require.EqualValues(t, "catena-state:/state", volume)
-				require.ErrorContains(t, err, "`-v catena-state:/state`")
+				require.Equal(t, "catena-state:/state", volume.Volume())
+				require.ErrorContains(t, err, "`- catena-state:/state` to the volumes of the service, and `catena-state:` to")
 			}
 		})
 	}

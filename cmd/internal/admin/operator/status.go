@@ -74,8 +74,11 @@ func (srv *Server) witness() *adminapi.Witness {
 	if errors.Is(problem, datadir.ErrNeedsNoWitness) {
 		return nil
 	}
-	volume, _ := errors.AsType[datadir.MissingVolume](problem)
-	return &adminapi.Witness{Dir: srv.Config.StateDir, Active: isActive, Problem: phrase.FirstLine(problem), Error: phrase.FirstLine(err), Volume: string(volume)}
+	w := &adminapi.Witness{Dir: srv.Config.StateDir, Active: isActive, Problem: phrase.FirstLine(problem), Error: phrase.FirstLine(err)}
+	if lacking, ok := errors.AsType[datadir.VolumeError](problem); ok {
+		w.Volume = lacking.Volume()
+	}
+	return w
 }
 
 // voters returns the stores of whose voters the masters need a majority.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"catena/chain"
 )
@@ -170,13 +169,17 @@ func (s *Set) retireWitness() error {
 	return s.writeToken(0)
 }
 
-// MissingVolume is the remedy for a state directory that does not outlast its container. It has the form NAME:DIR.
-type MissingVolume string
+// VolumeError is why a state directory does not outlast its container. Its text has the remedy, in words that can be pasted.
+type VolumeError struct{ Dir, Cause string }
 
-func (v MissingVolume) Error() string {
-	name, _, _ := strings.Cut(string(v), ":")
-	return fmt.Sprintf("add `-v %[1]s` to `docker run`; in a compose file, add `- %[1]s` to the volumes of the service, and `%[2]s:` to those at the top level; "+
-		"each server needs a volume of its own", string(v), name)
+const stateVolume = "catena-state"
+
+// Volume returns the volume to add, as NAME:DIR.
+func (e VolumeError) Volume() string { return stateVolume + ":" + e.Dir }
+
+func (e VolumeError) Error() string {
+	return fmt.Sprintf("%s: add `-v %[2]s` to `docker run`; in a compose file, add `- %[2]s` to the volumes of the service, and `%s:` to those at the top level; "+
+		"each server needs a volume of its own", e.Cause, e.Volume(), stateVolume)
 }
 
 // WitnessErrors returns why the node has no witness, and why the last attempt to strike a DIR has failed. Either may be nil.
