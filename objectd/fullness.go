@@ -113,7 +113,7 @@ func logFull(log *slog.Logger, sp store.Stats) {
 		return
 	}
 	// others includes other stores on the same disk.
-	others := max(sp.Total-sp.Used-sp.Kept-max(sp.Free, 0), 0)
+	others := max(sp.Total-sp.Withheld-sp.Used-sp.Kept-max(sp.Free, 0), 0)
 	log.Warn("store full: its chains refuse new objects with 507; other_bytes include other stores on its disk; "+
 		"if `catena status` reports other files, move them off the disk; "+
 		"else delete objects and their versions, abort multipart uploads, or see `catena status` for other ways; "+

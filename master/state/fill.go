@@ -24,12 +24,22 @@ type fileSystem struct {
 	// capacity is the space for replicas, and free what is left of it. freeAtFirst is free before the simulation.
 	capacity, free, freeAtFirst int64
 	stores                      int64
+	// keptForIndex is the free space that chunks leave on an SSD.
+	keptForIndex int64
 	// device is Health.Device.
 	device string
 }
 
-// writable returns the space that new chunks can take.
+// writable returns the space that is left until the stores are full.
 func (f *fileSystem) writable() int64 { return f.free - f.stores*storeSlack }
+
+// roomFor returns the space that the shards of a code can take, or copies if it is zero.
+func (f *fileSystem) roomFor(code chain.Code) int64 {
+	if code.IsZero() {
+		return f.writable() - f.keptForIndex
+	}
+	return f.writable() - max(f.keptForIndex, chain.KeptFromShards(f.capacity))
+}
 
 // model is a simulation in which time has passed: no store is awaited any more, and replicas that have left their chains are gone.
 // It derives the free space from the sizes of the chains.
@@ -163,10 +173,12 @@ func (m *model) measure() {
 		}
 	}
 	for _, f := range m.spaces {
-		f.free = f.capacity
+		f.free, f.keptForIndex = f.capacity, 0
 	}
+	ssds := m.st.ssdUse()
 	for id, f := range m.spaces {
 		f.free -= used[id]
+		f.keptForIndex = max(f.keptForIndex, ssds.KeptForIndex(m.st.Store(id).Class, f.capacity))
 	}
 	for id, f := range m.spaces {
 		h := m.obs.Stores[id]
@@ -183,7 +195,8 @@ type chunkTarget struct {
 }
 
 func (t chunkTarget) isFull() bool {
-	return slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.writable() <= 0 })
+	code := t.chains[0].Config.Shard.Code
+	return slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.roomFor(code) <= 0 })
 }
 
 // chunkTargets returns the groups of a code that take chunks, or the data chains if it is zero.
@@ -225,7 +238,7 @@ func (m *model) write(code chain.Code, size int64) (written int64) {
 		// Each member grows by the same amount, until the first file system is full.
 		growth := divideUp(size-written, dataShards*int64(len(targets)))
 		for f, n := range members {
-			growth = min(growth, divideUp(f.writable(), n))
+			growth = min(growth, divideUp(f.roomFor(code), n))
 		}
 		for f, n := range members {
 			f.free -= n * growth

@@ -63,7 +63,7 @@ func (m *model) unusable() map[chain.StoreID]int64 {
 	out := map[chain.StoreID]int64{}
 	for _, s := range m.st.stayingStores() {
 		isForIndex := s.Class == chain.ClassSSD && m.st.SSDs == chain.SSDsForIndex
-		if f := m.spaces[s.ID]; f != nil && !isForIndex && f.writable() > f.capacity/2 {
+		if f := m.spaces[s.ID]; f != nil && !isForIndex && f.roomFor(chain.Code{}) > f.capacity/2 {
 			out[s.ID] = f.free
 		}
 	}

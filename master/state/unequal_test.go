@@ -280,3 +280,11 @@ func TestTabletsDoNotWaitForLargeMovesOffAFullDisk(t *testing.T) {
 	}
 	require.True(t, moving[chain.KindIndex])
 }
+
+func TestTheForecastLeavesASharedSSDItsRoom(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsShared, -8, 8, 8, 8)
+	predicted := newModel(s.st, s.obs)
+	predicted.rest()
+	s.fill(2, true)
+	require.InEpsilon(t, s.stored, predicted.fill(true), 0.02)
+}

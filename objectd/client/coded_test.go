@@ -224,3 +224,14 @@ func TestOnlyACompleteGroupOfOneGenerationTakesChunks(t *testing.T) {
 		})
 	}
 }
+
+func TestAFullGroupIsAvoidedForAWhile(t *testing.T) {
+	withCodedChunk(t, func(t *testing.T, g *groupNode, c *Client, _ tablet.Extent, content []byte) {
+		g.fault = func(int) error { return &chain.Refusal{Kind: chain.RefusedFull} }
+		_, err := c.WriteCoded(t.Context(), chain.DefaultCode, data.Header{ID: chain.ChunkID{Ordinal: 2}}, content, admitAll)
+		require.True(t, chain.IsRefusal(err, chain.RefusedFull))
+		require.False(t, c.CanCode(chain.DefaultCode))
+		time.Sleep(avoidGroupFor)
+		require.True(t, c.CanCode(chain.DefaultCode))
+	})
+}

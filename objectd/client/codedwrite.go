@@ -82,6 +82,9 @@ func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header,
 	err = eachPosition(ctx, positions, func(ctx context.Context, cfg chain.Config) error {
 		return c.writeShard(ctx, cfg, h, shards[cfg.Shard.Number], admit, noteArrival)
 	})
+	if chain.IsRefusal(err, chain.RefusedFull) { // otherwise the caller's few attempts could all miss the groups with room
+		c.outages.failed(service{e.Chain, true}, time.Now())
+	}
 	if err != nil {
 		c.Discard(ctx, []tablet.Extent{e})
 		return tablet.Extent{}, err
