@@ -186,9 +186,9 @@ func TestFactorCommand(t *testing.T) {
 		{"factor 2 3", cli.ExitUsage, "", "want one number", 3},
 		{"factor 4", cli.ExitFailed, "", "refused: too few stores", 3},
 		{"factor 3", cli.ExitOK, "The factor is already 3", "", 3},
-		{"factor 2 --dry-run", cli.ExitOK, "2 chains lose members, one at a time", "", 3},
-		{"factor 1", cli.ExitFailed, "a lost disk loses its data", "--i-accept-data-loss", 3},
-		{"factor 2 --wait 10s", cli.ExitOK, "all 2 chains have 2 members", "", 2},
+		{"factor 2 --dry-run", cli.ExitOK, "The extra copies are removed", "", 3},
+		{"factor 1", cli.ExitFailed, "a lost disk loses its files", "--i-accept-data-loss", 3},
+		{"factor 2 --wait 10s", cli.ExitOK, "all files that are not coded have 2 copies", "", 2},
 		{"factor 1 --i-accept-data-loss", cli.ExitOK, "changed", "", 1},
 	} {
 		code, out, errOut := command(t, env, strings.Fields(tt.args)...)
@@ -223,7 +223,7 @@ func TestFactorCommandReportsAnUnfinishedChange(t *testing.T) {
 	env := operatorEnv(listen(t, &stallingCluster{fakeCluster: newFakeCluster()}, fixture.OperatorKeys(), ""))
 	code, _, errOut := command(t, env, "factor", "2", "--wait", "700ms")
 	require.Equal(t, cli.ExitFailed, code)
-	require.Contains(t, errOut, "1 chains still have too few members")
+	require.Contains(t, errOut, "some files still have too few or too many copies")
 }
 
 // With a lower factor, the damaged disk stayed, and intact copies were removed.
@@ -234,7 +234,7 @@ func TestLowerFactorIsRefusedWhileADiskIsDamaged(t *testing.T) {
 	for _, factor := range []string{"1", "2"} {
 		code, _, errOut := command(t, env, "factor", factor)
 		require.Equal(t, cli.ExitFailed, code)
-		require.Contains(t, errOut, "store "+c.st.Stores[0].ID+" has returned damaged data")
+		require.Contains(t, errOut, "disk "+c.st.Stores[0].Path+" has returned damaged data")
 		require.Equal(t, 3, c.st.Factor)
 	}
 	code, _, errOut := command(t, env, "factor", "2", "--i-accept-data-loss")

@@ -128,13 +128,13 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 
 func TestPlanText(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
-	require.Equal(t, `dry run of draining store aaaa2000 (h1:/d2)
+	require.Equal(t, `dry run of draining disk h1:/d2
 2 moves (1 running), 10.0GiB to copy: about 3 minutes, a guess until the first copies are measured
 
-  store     directory  capacity  replicas  data                use
-  aaaa1000  h1:/d1     100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%
-  aaaa2000  h1:/d2     100.0GiB  10 -> 0   10.0GiB -> 0B       10% -> 0%
-  d1bb0000  h2:/d1     100.0GiB  30        30.0GiB             30%
+  id        disk    capacity  copies    data                use
+  aaaa1000  h1:/d1  100.0GiB  20 -> 30  20.0GiB -> 30.0GiB  20% -> 30%
+  aaaa2000  h1:/d2  100.0GiB  10 -> 0   10.0GiB -> 0B       10% -> 0%
+  d1bb0000  h2:/d1  100.0GiB  30        30.0GiB             30%
 
   chain  kind   from      to        size    state    reason
   7      data   aaaa2000  aaaa1000  9.0GiB  running  drain
@@ -160,9 +160,9 @@ func TestListsAndStatusShowIntents(t *testing.T) {
 aaaa1000  z-h1  h1:/d1     100.0GiB  20.0GiB  20%  20        yes    live
 aaaa2000  z-h1  h1:/d2     100.0GiB  0B       0%   0         no     drained
 d1bb0000  z-h2  h2:/d1     100.0GiB  30.0GiB  30%  30        no     removing, absent
-store aaaa2000 is drained: it is safe to unplug its disk
+disk h1:/d2 is drained: it is safe to unplug its disk
   to take it out of the cluster: catena store remove aaaa2000
-  until you remove it, it may get copies again if another store fails: check `+"`catena store list`"+` just before you unplug it
+  until you remove it, it may get copies again if another disk fails: check `+"`catena store list`"+` just before you unplug it
 `+status.PausedNote, succeed("store list"))
 	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
 	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
@@ -179,7 +179,7 @@ func TestRemoveWaitsAndSaysThatTheDiskMayGo(t *testing.T) {
 	c.after = func(st *adminapi.Status) {
 		st.Stores[2] = adminapi.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
 	}
-	require.Contains(t, succeed("store remove /d2 --wait"), "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n")
+	require.Contains(t, succeed("store remove /d2 --wait"), "disk h1:/d2 is removed: it is safe to unplug its disk\n")
 	require.True(t, json.Valid([]byte(succeed("store remove aaaa2 --wait --json"))))
 }
 
@@ -213,7 +213,7 @@ func TestConfirmationOfARemovalReachesTheMasters(t *testing.T) {
 func TestWaitSurvivesTheRemovalOfItsNode(t *testing.T) {
 	c, env, succeed := listenPlanned(t)
 	c.after = func(*adminapi.Status) { c.isRemoved = true }
-	require.Contains(t, succeed("node remove h1 --wait --accept-host-risk"), "node 11110000 (h1) is removed: it is safe to switch off its host\n")
+	require.Contains(t, succeed("node remove h1 --wait --accept-host-risk"), "host h1 (11110000) is removed: it is safe to switch off its host\n")
 
 	c.isRemoved = false
 	code, out, errOut := command(t, env, "node", "remove", "h2", "--wait", "--accept-host-risk")
@@ -231,8 +231,11 @@ func TestUpgradeWithoutANode(t *testing.T) {
 // Regression: the preview said "nothing to move" for a host with the last copies.
 func TestABlockedDrainSaysSo(t *testing.T) {
 	c, _, succeed := listenPlanned(t)
-	require.Contains(t, succeed("plan drain --node h2"), "BLOCKED: 30 copies", "beside other moves")
-	c.plan = adminapi.Plan{Stores: c.plan.Stores[1:2]}
-	require.Contains(t, succeed("plan remove --node h2"), "BLOCKED: 30 copies cannot move now")
-	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move")
+	after := &adminapi.LayoutForecast{Obstacle: &adminapi.Obstacle{Cause: "No disk has room.", Remedy: "Add one."}}
+	c.plan.After = after
+	require.Contains(t, succeed("plan drain --node h2"), "The work cannot end yet. No disk has room. Add one.", "beside other moves")
+	c.plan = adminapi.Plan{Stores: c.plan.Stores[1:2], After: after}
+	require.Contains(t, succeed("plan remove --node h2"), "nothing can move now\nThe work cannot end yet.")
+	after.Obstacle = nil
+	require.Contains(t, succeed("node drain --cancel h2"), "nothing to move\nAfterwards: ")
 }

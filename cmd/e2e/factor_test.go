@@ -89,7 +89,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 	during(2)
 	out, err := operate(t, srv, "factor", "4")
 	require.Error(t, err)
-	require.Contains(t, out, "refused: a factor of 4 needs 4 stores that live, and there are 3")
+	require.Contains(t, out, "refused: a factor of 4 needs 4 disks that work, and there are 3")
 
 	require.NoError(t, srv.Stop(40*time.Second))
 	srv, err = harness.Start(t.Context(), opts)

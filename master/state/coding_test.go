@@ -129,7 +129,7 @@ func TestADrainMovesPositionsIfEnoughStoresRemain(t *testing.T) {
 	s.settleDown()
 	require.False(t, s.st.IsNeeded(sid(1)))
 	s.requireSpread(6)
-	require.ErrorContains(t, s.propose(intent(chain.IntentDrain, 2)), "5 stores would remain, but erasure coding needs 6")
+	require.ErrorContains(t, s.propose(intent(chain.IntentDrain, 2)), "5 disks would remain, but the erasure code needs 6")
 }
 
 func TestCodesAndFactorsThatAreRefused(t *testing.T) {

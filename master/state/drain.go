@@ -115,10 +115,10 @@ func (st *State) checkIntent(c *SetIntent) error {
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
 	if n := st.countStaying(); n < int(st.Factor) && st.hasNewLeaver(before) {
-		return fmt.Errorf("%d stores would remain, but each object needs %d; first add a store or cancel a drain, or lower the factor", n, st.Factor)
+		return fmt.Errorf("%d disks would remain, but each file has %d copies; first add a disk or cancel a drain", n, st.Factor)
 	}
 	if n := st.countStaying(); n < st.storesNeeded() && st.hasNewLeaver(before) {
-		return fmt.Errorf("%d stores would remain, but erasure coding needs %d; add a store first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
+		return fmt.Errorf("%d disks would remain, but the erasure code needs %d; add a disk first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {
 		return errors.New("no directory for a master would remain; add a node with the role master first")

@@ -155,7 +155,7 @@ func TestADrainedStoreTakesACopyOnlyIfNoOtherCan(t *testing.T) {
 func TestIntentsThatAreRefused(t *testing.T) {
 	s := balanced(t, 4)
 	for why, p := range map[string]Proposal{
-		"2 stores would remain, but each object needs 3": intent(chain.IntentDrain, 1, 2),
+		"2 disks would remain, but each file has 3 copies": intent(chain.IntentDrain, 1, 2),
 		"store 09000000 is not in the cluster":           intent(chain.IntentDrain, 9),
 		"node 09000000 is not in the cluster":            {Intent: &SetIntent{Node: chain.NodeID{9}}},
 		"either stores or a node":                        intent(chain.IntentDrain),

@@ -270,7 +270,7 @@ func TestReplicasThatWereGivenUpNeverJoinWithTheirRows(t *testing.T) {
 
 func TestWhatAFactorWillDo(t *testing.T) {
 	s := scene(t, 3, 3)
-	for to, want := range map[uint8]string{0: "not between 1 and 9", 4: "needs 4 stores that live, and there are 3", 10: "not between 1 and 9"} {
+	for to, want := range map[uint8]string{0: "not between 1 and 9", 4: "needs 4 disks that work, and there are 3", 10: "not between 1 and 9"} {
 		_, err := PreviewFactor(s.st, s.observed(nil), to)
 		require.ErrorContains(t, err, want)
 	}

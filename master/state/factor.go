@@ -46,7 +46,7 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 	case to < 1 || to > MaxFactor:
 		return f, fmt.Errorf("factor %d is not between 1 and %d", to, MaxFactor)
 	case int(to) > f.Live && to > st.Factor:
-		return f, fmt.Errorf("a factor of %d needs %d stores that live, and there are %d: first add directories, or replace lost ones with empty ones", to, to, f.Live)
+		return f, fmt.Errorf("a factor of %d needs %d disks that work, and there are %d: first add directories, or replace lost ones with empty ones", to, to, f.Live)
 	}
 	if err := checkFactor(to, st.Coding.Parity()); err != nil {
 		return f, err

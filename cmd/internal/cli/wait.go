@@ -194,7 +194,7 @@ func (w *Waiter) checkBlocked() error {
 func waitReasons(st adminapi.Status) []string {
 	reasons := slices.Concat(status.MoveWaits(st), st.PlanNotes)
 	if len(st.DamagedObjects) > 0 {
-		reasons = slices.Insert(reasons, 0, "chains with damaged data keep all their stores until it is repaired, or --release-grace after its deletion: see `catena status`")
+		reasons = slices.Insert(reasons, 0, "damaged data stays on its disks until it is repaired, or --release-grace after its deletion: see `catena status`")
 	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
@@ -213,7 +213,7 @@ func awaitedStore(st adminapi.Status) *adminapi.Store {
 func (w *Waiter) show() {
 	st, text := w.last, w.Outcome.Pending
 	if s := awaitedStore(st); s != nil {
-		text += fmt.Sprintf("; the masters wait for store %.8s until %s", s.ID, s.WaitedUntil.Format(time.RFC3339))
+		text += fmt.Sprintf("; the masters wait for disk %s until %s", status.DiskArgument(st, *s), s.WaitedUntil.Format(time.RFC3339))
 	}
 	left := WorkLeft(st)
 	if time.Since(w.copiedAt) >= explainAfter || redundancy.Basis(status.CopiesIn(st).Basis) == redundancy.Stalled {

@@ -113,13 +113,13 @@ func (srv *server) storeToReplace(ctx context.Context, dir string, named chain.S
 	old, ok := rec.Find(cmp.Or(named, at.ID))
 	switch m := srv.Map(); {
 	case !named.IsZero() && (!ok || !old.InUse()):
-		return id, fmt.Errorf("store %.8s is not in use: it belongs to another node, or was replaced or removed", named)
+		return id, fmt.Errorf("disk %.8s is not in use: it belongs to another host, or was replaced or removed", named)
 	case !ok:
 		return id, nil
 	case isRemoved(m, old.ID):
-		return id, fmt.Errorf("store %.8s was removed, and is being deleted: try `catena store add` in a moment", old.ID)
+		return id, fmt.Errorf("disk %s was removed, and its files are being deleted: try `catena store add` in a moment", old.Path)
 	case !srv.isDown(old.ID) && !named.IsZero() && m != nil && m.Feature < chain.FeatureGrowth:
-		return id, fmt.Errorf("store %.8s works, and the cluster cannot drain stores yet: run `catena upgrade` first", old.ID)
+		return id, fmt.Errorf("disk %s works, and the cluster cannot drain disks yet: run `catena upgrade` first", old.Path)
 	case !srv.isDown(old.ID):
 		return id, nil
 	}

@@ -100,27 +100,24 @@ func factorEffects(c adminapi.FactorChange) []string {
 	}
 	var out []string
 	if c.Grow > 0 {
-		out = append(out, fmt.Sprintf("%d chains get new members, one at a time. A new member copies the data from the last one and "+
-			"then serves. Reads and writes continue. Each copy takes disk space.", c.Grow))
+		out = append(out, "The files get their new copies in the background, while reads and writes continue.")
 	}
 	if c.Shrink > 0 {
-		out = append(out, fmt.Sprintf("%d chains lose members, one at a time, until they have %d. Reads and writes continue. "+
-			"The extra copies are removed after --quarantine-grace (by default a day), or at once if the store is full.", c.Shrink, c.To))
+		out = append(out, "The extra copies are removed after --quarantine-grace (by default a day), or at once if their disk is full. Reads and writes continue.")
 	}
 	if c.Live < c.To {
-		out = append(out, fmt.Sprintf("Only %s now, so no chain gets %d copies until stores return or are added.",
-			phrase.CountText(int64(c.Live), "store works", "stores work"), c.To))
+		out = append(out, fmt.Sprintf("Only %s now, so no file gets %d copies until disks return or are added.",
+			phrase.CountText(int64(c.Live), "disk works", "disks work"), c.To))
 	}
 	switch c.To {
 	case 1:
-		out = append(out, "Every object then has a single copy: a lost disk loses its data permanently.")
+		out = append(out, "Every file then has a single copy: a lost disk loses its files permanently.")
 	case 2:
-		out = append(out, "With enough stores, every object has two copies. If a disk is lost, a single server with a witness goes on, and acknowledges writes with the one copy that is left. "+
-			"Elsewhere, some objects can be neither read nor written until another disk has copies of them, "+
+		out = append(out, "If a disk is lost, a single server with a witness goes on, and acknowledges writes with the one copy that is left. "+
+			"Elsewhere, some files can be neither read nor written until another disk has copies of them, "+
 			"and with fewer than three disks, the loss of one can stop the cluster, because it needs most of its masters.")
 	default:
-		out = append(out, fmt.Sprintf("With enough stores, every object has %d copies. A write is acknowledged when all serving members have "+
-			"synced it; a chain with fewer than %d accepts no writes.", c.To, c.MinAck))
+		out = append(out, fmt.Sprintf("A write is acknowledged when all working disks with a copy have synced it. It needs at least %d of them.", c.MinAck))
 	}
 	return out
 }

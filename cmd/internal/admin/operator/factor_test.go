@@ -42,9 +42,8 @@ func TestChangeFactor(t *testing.T) {
 	require.False(t, out.Changed)
 	require.Equal(t, 3, c.factor, "refusals and dry runs change nothing")
 	effects := strings.Join(out.Effects, " ")
-	require.Contains(t, effects, "45 chains lose members, one at a time, until they have 2")
 	require.Contains(t, effects, "with fewer than three disks, the loss of one can stop the cluster")
-	require.Contains(t, effects, "after --quarantine-grace (by default a day), or at once if the store is full")
+	require.Contains(t, effects, "after --quarantine-grace (by default a day), or at once if their disk is full")
 
 	out, log, err := send(t, adminapi.OpFactor, adminapi.FactorRequest{From: 3, To: 2}, c.change)
 	require.NoError(t, err)
@@ -67,7 +66,7 @@ func TestDryRunShowsTheRefusal(t *testing.T) {
 // Regression: with one disk left, a factor of 2 promised a second copy.
 func TestAFactorAboveTheLiveStoresPromisesNoCopies(t *testing.T) {
 	c := adminapi.FactorChange{From: 3, To: 2, MinAck: 2, Live: 1}
-	require.Contains(t, factorEffects(c)[0], "Only 1 store works now, so no chain gets 2 copies")
+	require.Contains(t, factorEffects(c)[0], "Only 1 disk works now, so no file gets 2 copies")
 	c.Live = 2
 	require.NotContains(t, factorEffects(c)[0], "Only")
 }

@@ -157,7 +157,7 @@ func (m *layoutMove) commandFor(survive int) string {
 func withoutFlags(st adminapi.Status, ids []string) (flags string) {
 	for _, s := range st.Stores {
 		if slices.Contains(ids, s.ID) {
-			flags += " --without " + status.DiskArgument(st, s)
+			flags += " --without " + phrase.ShellQuote(status.DiskArgument(st, s))
 		}
 	}
 	return flags

@@ -47,9 +47,6 @@ func (f Forecast) Summary() string {
 	case f.Request.Action == "" && f.Status.Below > f.Status.Confirming:
 		text += ", although there are too few copies; `catena status --verbose` says why"
 	}
-	if p.NewChains > 0 {
-		text += "; " + phrase.CountOf(p.NewChains, "new data chain")
-	}
 	for _, line := range Afterwards(p.After) {
 		text += "\n" + line
 	}

@@ -53,7 +53,7 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or delete files."
 	case state.DiskAway:
 		out.Cause = phrase.Sentence("no other disk can take the copies of " + disk)
-		out.Remedy = "Bring it back, or replace it."
+		out.Remedy = "Bring it back, replace it, or see what `catena layout --without` offers."
 	default:
 		out.Cause = "The disks with room cannot take the missing copies without putting too many on one host."
 		out.Remedy = "Add a disk to the host that lacks one, or add a host."
@@ -122,7 +122,7 @@ func DiskArgument(st adminapi.Status, s adminapi.Store) string {
 	if s.Path == "" || s.State == "replaced" {
 		return fmt.Sprintf("%.8s", s.ID)
 	}
-	return phrase.ShellQuote(Location(st, s))
+	return Location(st, s)
 }
 
 // MoveLeft describes what is left of a change of the layout, apart from missing copies. It returns "" once that has ended.

@@ -57,8 +57,7 @@ func CodingEffects(c state.CodingChange) (out []string) {
 	if c.From.Has(c.Code) {
 		add("The code %s is already enabled.", c.Code)
 	} else {
-		add("The code %s gets %s of %d stores each. A coded object takes %.3g times its size, and survives the loss of %s. A code cannot be disabled again.",
-			c.Code, phrase.CountOf(c.NewGroups, "group"), c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K), phrase.CountOf(int(c.Code.M), "store"))
+		add("With the code %s, a file is spread over %d disks, and takes %.3g times its size.", c.Code, c.Code.Width(), float64(c.Code.Width())/float64(c.Code.K))
 	}
 	add("In the cluster, %s.", ClassText(c.To.Code, c.To.IsDefault, c.To.MinCoded))
 	if c.From.IsEnabled() && c.To.MinCoded.Bytes() < c.From.MinCoded.Bytes() {
@@ -68,7 +67,7 @@ func CodingEffects(c state.CodingChange) (out []string) {
 		add("Warning: %s.", why)
 	}
 	if c.Grow > 0 {
-		add("%s grow to %d copies, so that writes continue after the loss of %s.", phrase.CountOf(c.Grow, "tablet"), c.TabletFactor, phrase.CountOf(int(c.To.Parity()), "store"))
+		add("The index gets %d copies, so that writes continue after the loss of %s.", c.TabletFactor, phrase.CountOf(int(c.To.Parity()), "disk"))
 	}
 	out = append(out, voterEffects(c)...)
 	for _, d := range c.Crowded {

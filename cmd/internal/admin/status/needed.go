@@ -14,7 +14,7 @@ import (
 func DrainedText(st adminapi.Status, s adminapi.Store) string {
 	text := fmt.Sprintf("is drained: %s\n  %s\n", UnplugAdvice(st, s), removeAdvice(s.ID))
 	if s.Serves() {
-		text += "  until you remove it, it may get copies again if another store fails: check `catena store list` just before you unplug it\n"
+		text += "  until you remove it, it may get copies again if another disk fails: check `catena store list` just before you unplug it\n"
 	}
 	return text
 }
@@ -46,7 +46,7 @@ func UnplugAdvice(st adminapi.Status, s adminapi.Store) string {
 		return unneeded + "keep its disk, which also has " + phrase.ShortList(sharing)
 	case !hasKnownDisk(s):
 		return unneeded + "the server cannot tell which disk it is on: before you unplug or erase a disk, " +
-			"check that it has no other store, also of another cluster"
+			"check that it has no other data directory, also of another cluster"
 	case len(unknown) > 0:
 		return unneeded + "the server cannot tell whether its disk also has " + phrase.ShortList(unknown) + ": check that before you unplug it"
 	}
@@ -62,11 +62,11 @@ func SwitchOffAdvice(st adminapi.Status, n adminapi.Node) string {
 	hasStores := slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Node == n.ID && s.Serves() })
 	switch {
 	case n.Alive && hasStores && (IsDegraded(st) || st.Unwritable > 0):
-		text = fmt.Sprintf("keep it running while chains lack copies or accept no writes; `catena node drain --cancel %.8s` lets them use it", n.ID)
+		text = fmt.Sprintf("keep it running while files lack copies or cannot be written; `catena node drain --cancel %.8s` uses it again", n.ID)
 	case other >= 0:
 		text = fmt.Sprintf("it is no longer needed, but keep its host, which also runs node %.8s", st.Nodes[other].ID)
 	case HostRisk(st) != "":
-		text = fmt.Sprintf("it holds no replicas, but %s; see `catena status`", HostRisk(st))
+		text = fmt.Sprintf("it holds no files, but %s; see `catena status`", HostRisk(st))
 	}
 	if n.Alive && slices.Contains(n.Roles, "s3api") {
 		text += "; it still serves S3, so first send its clients elsewhere"
@@ -80,27 +80,29 @@ func StoreNeededFor(st adminapi.Status, s adminapi.Store) string {
 	case st.Leader == "" || !KnowsChains(st):
 		return "waits for a leader of the masters"
 	case s.Replicas > 0:
-		return "still has " + phrase.CountOf(s.Replicas, "replica")
+		return stillHas(s.ReplicaBytes)
 	case s.NeededShards > 0:
-		return "is still needed to read " + phrase.CountOf(s.NeededShards, "coding group")
+		return "is still needed to read some coded files"
 	case s.OnlyCopy > 0:
-		return "still has the only copy of " + phrase.CountOf(s.OnlyCopy, "chain")
+		return "still has the only copy of some files"
 	case HasVoter(st, s):
 		return "still has a voter"
 	case s.Leftover > 0 && st.Below > 0: // what is left on it may be the only copy of a chunk
 		return "is kept while " + MissingCopies(st)
 	case s.Leftover > 0 && s.Serves():
-		return "still has to delete " + phrase.CountOf(s.Leftover, "moved replica")
+		return "still has to delete the files that have moved"
 	case st.VotersReady < st.VotersWanted:
 		return "waits until all voters are ready"
 	}
 	return ""
 }
 
+func stillHas(bytes int64) string { return "still has data to move (" + phrase.FormatSize(bytes) + ")" }
+
 // NodeNeededFor is like StoreNeededFor, but for a node.
 func NodeNeededFor(st adminapi.Status, n adminapi.Node) string {
-	if replicas, _ := NodeLoad(st, n); replicas > 0 {
-		return "still has " + phrase.CountOf(replicas, "replica")
+	if replicas, bytes := NodeLoad(st, n); replicas > 0 {
+		return stillHas(bytes)
 	}
 	if n.Voter {
 		return "still has a voter"
@@ -120,13 +122,10 @@ func HasVoter(st adminapi.Status, s adminapi.Store) bool {
 	})
 }
 
-// MissingCopies returns a message with the number of chains below the factor.
+// MissingCopies describes a cluster with chains below the factor.
 func MissingCopies(st adminapi.Status) string {
-	if c := st.Coding; c != nil && c.Degraded > 0 {
-		return fmt.Sprintf("%d of %d coding groups lack a position", c.Degraded, c.Groups)
+	if st.Below == st.Confirming && (st.Coding == nil || st.Coding.Degraded == 0) {
+		return "new copies are being confirmed"
 	}
-	if st.Below == st.Confirming {
-		return fmt.Sprintf("%d of %d chains are confirming a change", st.Confirming, st.Chains)
-	}
-	return fmt.Sprintf("%d of %d chains lack a copy", st.Below-st.Confirming, st.Chains)
+	return "some files lack a copy or a shard"
 }

@@ -38,15 +38,15 @@ func TestDiskSharedByTwoHostsMustStay(t *testing.T) {
 
 func TestStoreIsNeededUntilNothingDependsOnIt(t *testing.T) {
 	for want, change := range map[string]func(*adminapi.Status, *adminapi.Store){
-		"":                                    func(*adminapi.Status, *adminapi.Store) {},
-		"waits for a leader of the masters":   func(st *adminapi.Status, _ *adminapi.Store) { st.Leader = "" },
-		"still has 1 replica":                 func(_ *adminapi.Status, s *adminapi.Store) { s.Replicas = 1 },
-		"still has the only copy of 2 chains": func(_ *adminapi.Status, s *adminapi.Store) { s.OnlyCopy = 2 },
-		"still has a voter":                   func(st *adminapi.Status, s *adminapi.Store) { st.Masters[0].Store = s.ID },
-		"still has to delete 1 moved replica": func(_ *adminapi.Status, s *adminapi.Store) { s.Leftover = 1 },
-		"waits until all voters are ready":    func(st *adminapi.Status, _ *adminapi.Store) { st.VotersWanted = 3 },
+		"":                                      func(*adminapi.Status, *adminapi.Store) {},
+		"waits for a leader of the masters":     func(st *adminapi.Status, _ *adminapi.Store) { st.Leader = "" },
+		"still has data to move (30.0GiB)":      func(_ *adminapi.Status, s *adminapi.Store) { s.Replicas = 1 },
+		"still has the only copy of some files": func(_ *adminapi.Status, s *adminapi.Store) { s.OnlyCopy = 2 },
+		"still has a voter":                     func(st *adminapi.Status, s *adminapi.Store) { st.Masters[0].Store = s.ID },
+		"still has to delete the files that have moved": func(_ *adminapi.Status, s *adminapi.Store) { s.Leftover = 1 },
+		"waits until all voters are ready":              func(st *adminapi.Status, _ *adminapi.Store) { st.VotersWanted = 3 },
 
-		"is kept while 4 of 30 chains lack a copy": func(st *adminapi.Status, s *adminapi.Store) { s.State, s.Leftover, st.Below = "absent", 4, 4 },
+		"is kept while some files lack a copy or a shard": func(st *adminapi.Status, s *adminapi.Store) { s.State, s.Leftover, st.Below = "absent", 4, 4 },
 	} {
 		st := fixture.TwoHosts()
 		st.Stores[1].Replicas = 0

@@ -19,8 +19,8 @@ import (
 
 const (
 	drainHelp = "The masters copy each replica to another store before they delete it here, and move a voter away. Reads and writes\n" +
-		"continue. If the disk or host is lost, they stop waiting for it and repair its chains at once. They refuse if fewer\n" +
-		"stores than the factor would remain.\n\n" +
+		"continue. If the disk or host is lost, they stop waiting for it and repair its chains at once. The command refuses if the\n" +
+		"other disks are too few or too small; `catena layout apply --without` then changes the layout to suit them.\n\n" +
 		"The command returns at once, and the cluster does the work. --wait follows it, and says when the hardware may go."
 	removeHelp = "\n\nA removal is a drain, after which the masters take the stores out of the cluster for good, and their node deletes\n" +
 		"their files. Until then, `catena plan revert` or `drain --cancel` undoes it. If fewer working hosts than the factor\n" +
@@ -125,13 +125,13 @@ func (s subject) change(st adminapi.Status, action string) planChange {
 	noun, args := "store", ""
 	for _, store := range s.stores {
 		c.request.Stores = append(c.request.Stores, store.ID)
-		names, args = append(names, cli.StoreName(st, store)), fmt.Sprintf("%s %.8s", args, store.ID)
+		names, args = append(names, status.DiskArgument(st, store)), fmt.Sprintf("%s %.8s", args, store.ID)
 	}
+	name := "disk " + strings.Join(names, ", ")
 	if s.node != nil {
 		c.request.Node = s.node.ID
-		noun, names, args = "node", []string{status.NodeName(*s.node)}, fmt.Sprintf(" %.8s", s.node.ID)
+		noun, name, args = "node", hostName(*s.node), fmt.Sprintf(" %.8s", s.node.ID)
 	}
-	name := noun + " " + strings.Join(names, ", ")
 	switch action {
 	case adminapi.ActionCancel:
 		c.title, c.command = "using "+name+" again", "catena "+noun+" drain --cancel"+args
@@ -145,6 +145,13 @@ func (s subject) change(st adminapi.Status, action string) planChange {
 	}
 	return c
 }
+
+func diskName(st adminapi.Status, s adminapi.Store) string {
+	return "disk " + status.DiskArgument(st, s)
+}
+
+// hostName includes the id of the node, because a host can run several.
+func hostName(n adminapi.Node) string { return fmt.Sprintf("host %s (%.8s)", n.Host, n.ID) }
 
 // errCancelled ends the wait for a drain or removal that was cancelled or reverted.
 var errCancelled = errors.New("somebody has cancelled or reverted the change; the hardware is still in use")
@@ -164,7 +171,7 @@ func (s subject) storesOutcome(before, st adminapi.Status, remove bool) (out cli
 	var undeleted []error
 	for _, old := range s.stores {
 		i := slices.IndexFunc(st.Stores, func(o adminapi.Store) bool { return o.ID == old.ID })
-		name := "store " + cli.StoreName(before, old) // the node forgets the directory of a removed store
+		name := diskName(before, old) // the node forgets the directory of a removed store
 		switch {
 		case i < 0:
 			out.Pending = name + " is unknown to the masters"
@@ -182,7 +189,7 @@ func (s subject) storesOutcome(before, st adminapi.Status, remove bool) (out cli
 		case st.Stores[i].Drained && !remove:
 			out.Result += name + " " + status.DrainedText(st, old)
 		case out.Pending == "":
-			out.Pending = fmt.Sprintf("store %.8s %s", old.ID, cmp.Or(status.StoreNeededFor(st, st.Stores[i]), "is about to be removed"))
+			out.Pending = name + " " + cmp.Or(status.StoreNeededFor(st, st.Stores[i]), "is about to be removed")
 		}
 	}
 	if out.Pending != "" {
@@ -196,9 +203,9 @@ func (s subject) storesOutcome(before, st adminapi.Status, remove bool) (out cli
 func deletionPending(st adminapi.Status, s adminapi.Store) string {
 	switch {
 	case s.Deleting:
-		return fmt.Sprintf("store %.8s is removed, but its node is still deleting its files", s.ID)
+		return diskName(st, s) + " is removed, but its files are still being deleted"
 	case s.DeleteUnconfirmed && slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && n.Alive }):
-		return fmt.Sprintf("store %.8s is removed, but its node has not confirmed that its files are deleted", s.ID)
+		return diskName(st, s) + " is removed, but its host has not confirmed that its files are deleted"
 	}
 	return ""
 }
@@ -210,7 +217,7 @@ func deletionProblem(s adminapi.Store) string {
 	case s.DeleteError != "":
 		return "is removed, but its files were not deleted: " + s.DeleteError + advice
 	case s.DeleteUnconfirmed:
-		return "is removed, but its files may not be deleted, because its node does not respond" + advice
+		return "is removed, but its files may not be deleted, because its host does not respond" + advice
 	}
 	return ""
 }
@@ -223,16 +230,16 @@ func nodeOutcome(old adminapi.Node, st adminapi.Status, remove bool) (out cli.Ou
 	case st.Nodes[i].Intent == "":
 		return out, errCancelled
 	case st.Nodes[i].Drained && !remove:
-		out.Result = fmt.Sprintf("node %s is drained: %s\n  to take it out of the cluster: catena node remove %.8s\n", status.NodeName(old), status.SwitchOffAdvice(st, old), old.ID)
+		out.Result = fmt.Sprintf("%s is drained: %s\n  to take it out of the cluster: catena node remove %.8s\n", hostName(old), status.SwitchOffAdvice(st, old), old.ID)
 	default:
-		out.Pending = fmt.Sprintf("node %.8s %s", old.ID, cmp.Or(status.NodeNeededFor(st, st.Nodes[i]), "is about to be removed"))
+		out.Pending = hostName(old) + " " + cmp.Or(status.NodeNeededFor(st, st.Nodes[i]), "is about to be removed")
 	}
 	return out, nil
 }
 
 func removedNodeText(st adminapi.Status, n adminapi.Node) string {
 	n.Alive = false // it stops by itself
-	text := fmt.Sprintf("node %s is removed: %s\n", status.NodeName(n), status.SwitchOffAdvice(st, n))
+	text := fmt.Sprintf("%s is removed: %s\n", hostName(n), status.SwitchOffAdvice(st, n))
 	if slices.ContainsFunc(st.Nodes, func(o adminapi.Node) bool { return o.ID != n.ID && o.Alive && o.Address == n.Address }) {
 		return text // its service now runs the new node
 	}

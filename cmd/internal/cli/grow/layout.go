@@ -156,7 +156,7 @@ func bestText(l adminapi.Layout, applyCommand string, waits bool) string {
 	case l.Best.Obstacle != nil && l.Present.Obstacle == nil:
 		fmt.Fprintf(&b, "A move to %s could not end. %s %s\n", status.LayoutText(l.Best), l.Best.Obstacle.Cause, l.Best.Obstacle.Remedy)
 	case l.Present.Obstacle == nil:
-		b.WriteString("Nothing would be gained: no other layout with this protection holds a tenth and 1GiB more on these disks.\n")
+		b.WriteString("Nothing would be gained: with this protection, no other layout holds much more on these disks.\n")
 	}
 	return b.String()
 }

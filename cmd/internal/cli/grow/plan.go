@@ -41,7 +41,7 @@ func PlanCommand(env cli.Env) *cobra.Command {
 // planChange is a request to the planner, with the text that describes it.
 type planChange struct {
 	request adminapi.PlanRequest
-	// title describes the change, such as "draining store 1a2b3c4d". It is empty for the current plan.
+	// title describes the change, such as "draining disk /mnt/d1". It is empty for the current plan.
 	title string
 	// command is the command line that applies the change. It is suggested after a dry run.
 	command string
@@ -186,7 +186,7 @@ func addition(st adminapi.Status, place adminapi.ProposedStore, sizes []input.Si
 	} else {
 		where = "a new host"
 		if place.Host != "" {
-			where += " (no store is on a host named " + place.Host + ")"
+			where += " (no disk is on a host named " + place.Host + ")"
 		}
 		place.Host = cmp.Or(place.Host, "new")
 		c.command = "catena token create, then catena server --join on the new host"
@@ -195,7 +195,7 @@ func addition(st adminapi.Status, place adminapi.ProposedStore, sizes []input.Si
 		place.Capacity = int64(size)
 		c.request.Add = append(c.request.Add, place)
 	}
-	c.title = fmt.Sprintf("adding %s on %s", phrase.CountOf(len(sizes), "store"), where)
+	c.title = fmt.Sprintf("adding %s on %s", phrase.CountOf(len(sizes), "disk"), where)
 	return c
 }
 
@@ -270,8 +270,8 @@ func planRevertCommand(env cli.Env) *cobra.Command {
 func planWaitCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "wait", Short: "Show the progress until all planned work is done", Args: cli.NoArgs,
-		Long: "Wait until no move or split is left, every chain has all its copies, all voters are ready, and all drains and removals are\n" +
-			"complete. That includes the deletion of removed stores. The exit code is 1 if the work is stopped or blocked.\n" +
+		Long: "Wait until no move or split is left, every chain has all its copies, all voters are ready, and all drains, removals and\n" +
+			"changes of the layout are complete. That includes the deletion of removed stores. The exit code is 1 if the work is stopped or blocked.\n" +
 			"Ctrl-C ends only the waiting. --json prints the status at the end." + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
@@ -301,21 +301,21 @@ func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 		case deletionPending(st, s) != "":
 			out.Pending = deletionPending(st, s)
 		case deletionProblem(s) != "": // not an error, because an old removal must not fail every later wait
-			out.Result += fmt.Sprintf("store %s %s\n", cli.StoreName(st, s), deletionProblem(s))
+			out.Result += diskName(st, s) + " " + deletionProblem(s) + "\n"
 		case s.Intent == "" || s.State == "replaced":
 		case s.Intent == adminapi.ActionDrain && s.Drained:
-			out.Result += fmt.Sprintf("store %s %s", cli.StoreName(st, s), status.DrainedText(st, s))
+			out.Result += diskName(st, s) + " " + status.DrainedText(st, s)
 		default:
-			out.Pending = fmt.Sprintf("store %.8s %s", s.ID, cmp.Or(status.StoreNeededFor(st, s), "is about to be removed"))
+			out.Pending = diskName(st, s) + " " + cmp.Or(status.StoreNeededFor(st, s), "is about to be removed")
 		}
 	}
 	for _, n := range st.Nodes {
 		switch {
 		case n.Intent == "":
 		case n.Intent == adminapi.ActionDrain && n.Drained:
-			out.Result += fmt.Sprintf("node %s is drained: %s\n", status.NodeName(n), status.SwitchOffAdvice(st, n))
+			out.Result += fmt.Sprintf("%s is drained: %s\n", hostName(n), status.SwitchOffAdvice(st, n))
 		default:
-			out.Pending = fmt.Sprintf("node %.8s %s", n.ID, cmp.Or(status.NodeNeededFor(st, n), "is about to be removed"))
+			out.Pending = hostName(n) + " " + cmp.Or(status.NodeNeededFor(st, n), "is about to be removed")
 		}
 	}
 	switch {
@@ -323,15 +323,15 @@ func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 	case status.MoveLeft(st) != "":
 		out.Pending = status.MoveLeft(st)
 	case status.MovesLeft(st) > 0 || st.Above > 0: // a chain counts as below the factor for a moment while it changes
-		out.Pending = "replicas are being copied"
+		out.Pending = "files are being copied"
 	case st.Below > 0:
 		out.Pending = status.MissingCopies(st)
 	case slices.ContainsFunc(st.Notable, status.AwaitsSplit):
-		out.Pending = fmt.Sprintf("tablets are splitting (the cluster has %d)", st.Tablets)
+		out.Pending = fmt.Sprintf("the index is being split (it has %d parts)", st.Tablets)
 	case st.VotersReady != st.VotersWanted:
 		out.Pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}
-	out.Result = fmt.Sprintf("nothing is left to move, and %s\n", status.AllCompleteText(st)) + out.Result
+	out.Result = "nothing is left to move, and no copy is missing\n" + out.Result
 	if risk := status.HostRisk(st); risk != "" && !strings.Contains(out.Result, risk) {
 		out.Result += fmt.Sprintf("warning: %s; see `catena status`\n", risk)
 	}

@@ -56,7 +56,7 @@ func (v *planView) changesStores() bool {
 
 // storeTable lists what each store holds before and after. Proposed stores come last.
 func (v *planView) storeTable() string {
-	rows := [][]string{{"store", "directory", "capacity", "replicas", "data", "use", "state"}}
+	rows := [][]string{{"id", "disk", "capacity", "copies", "data", "use", "state"}}
 	add := func(id, place, state string, s adminapi.PlannedStore) {
 		rows = append(rows, []string{
 			id, place, capacityText(s.Capacity), fromTo(fmt.Sprint(s.ReplicasNow), fmt.Sprint(s.ReplicasAfter)),

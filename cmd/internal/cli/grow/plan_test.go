@@ -34,17 +34,17 @@ func TestReplaceWaitsUntilTheOldStoreIsRemoved(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, out.Pending)
 	}
-	requirePending("store eeee0000 is not in use yet")
+	requirePending("the new disk is not in use yet")
 	st.Stores = append(st.Stores, st.Stores[0])
 	st.Stores[4].ID, st.Stores[2].Intent = fixture.FullID("eeee"), adminapi.ActionRemove
-	requirePending("store aaaa2000 still has 10 replicas")
+	requirePending("disk h1:/d2 still has data to move (10.0GiB)")
 	st.Stores[2] = adminapi.Store{ID: st.Stores[2].ID, State: "replaced", Removed: true}
 	out, err := reached(st)
 	require.NoError(t, err)
-	require.Equal(t, cli.Outcome{Result: "store aaaa2000 (h1:/d2) is removed: it is safe to unplug its disk\n"}, out)
+	require.Equal(t, cli.Outcome{Result: "disk h1:/d2 is removed: it is safe to unplug its disk\n"}, out)
 
 	_, err = additionFinished(before, adminapi.AddStoreResponse{Store: id("eeee")}, true)(st)
-	require.ErrorContains(t, err, "the old store stays in use")
+	require.ErrorContains(t, err, "the old disk stays in use")
 }
 
 func TestARemovedNodeLeavesItsServiceToItsSuccessor(t *testing.T) {
@@ -105,7 +105,7 @@ func TestAPlanHasNoEstimateWhileObjectsAreDamaged(t *testing.T) {
 
 func TestCancelReportsThatNothingWasDrained(t *testing.T) {
 	st := adminapi.Status{Stores: []adminapi.Store{{ID: "aaaaaaaa", Intent: adminapi.ActionDrain}, {ID: "bbbbbbbb"}}}
-	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, adminapi.ActionCancel).title, "using store aaaaaaaa")
+	require.Contains(t, subject{stores: st.Stores[:1]}.change(st, adminapi.ActionCancel).title, "using disk aaaaaaaa")
 	require.Contains(t, subject{stores: st.Stores[1:]}.change(st, adminapi.ActionCancel).title, "cancelling nothing")
 }
 

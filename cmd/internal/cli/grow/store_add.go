@@ -192,10 +192,10 @@ func (o *addOptions) applyLayout(ctx context.Context) (*adminapi.Layout, error) 
 func additionFinished(before adminapi.Status, added adminapi.AddStoreResponse, replaces bool) cli.Goal {
 	return func(st adminapi.Status) (cli.Outcome, error) {
 		if replaces && added.Replaced.IsZero() && added.Removing.IsZero() {
-			return cli.Outcome{}, errors.New("the old store stays in use, so do not unplug its disk")
+			return cli.Outcome{}, errors.New("the old disk stays in use, so do not unplug it")
 		}
 		if !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == added.Store.String() && s.Serves() && s.Capacity > 0 }) {
-			return cli.Outcome{Pending: fmt.Sprintf("store %.8s is not in use yet", added.Store)}, nil
+			return cli.Outcome{Pending: "the new disk is not in use yet"}, nil
 		}
 		out, err := planFinished(st)
 		if err != nil || out.Pending != "" || added.Removing.IsZero() {

@@ -87,7 +87,7 @@ func storeList(st adminapi.Status, stores []adminapi.Store) string {
 	text := phrase.FormatTable("", rows)
 	for _, s := range stores {
 		if s.Drained {
-			text += fmt.Sprintf("store %.8s %s", s.ID, status.DrainedText(st, s))
+			text += diskName(st, s) + " " + status.DrainedText(st, s)
 		}
 	}
 	return text + listFooter(st)
@@ -107,7 +107,7 @@ func nodeList(st adminapi.Status) string {
 		}
 		rows = append(rows, slices.Concat([]string{n.ID[:8], n.Host, n.Address, strings.Join(n.Roles, ",")}, figures, []string{phrase.YesNo(n.Voter), status.NodeState(n)}))
 		if n.Drained {
-			notes += fmt.Sprintf("node %.8s is drained: %s\n", n.ID, status.SwitchOffAdvice(st, n))
+			notes += fmt.Sprintf("%s is drained: %s\n", hostName(n), status.SwitchOffAdvice(st, n))
 		}
 	}
 	return phrase.FormatTable("", rows) + notes + listFooter(st)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
@@ -62,9 +63,9 @@ func copyFor(total time.Duration) waitScript {
 func TestWaitShowsProgress(t *testing.T) {
 	r := waitForDrain(t, false, copyFor(6*time.Minute))
 	require.NoError(t, r.err)
-	require.Contains(t, r.result, "store aaaa2000 (h1:/d2) is drained: it is safe to unplug its disk\n")
+	require.Contains(t, r.result, "disk h1:/d2 is drained: it is safe to unplug its disk\n")
 	require.Equal(t, int(r.took/(10*time.Second)), strings.Count(r.shown, "\n"))
-	require.Contains(t, r.shown, "\n 49%  5.0GiB left, about 3 minutes; store aaaa2000 still has 10 replicas\n")
+	require.Contains(t, r.shown, "\n 49%  5.0GiB left, about 3 minutes; disk h1:/d2 still has data to move (10.0GiB)\n")
 	require.NotContains(t, r.shown, "\x1b")
 
 	r = waitForDrain(t, true, copyFor(time.Minute))
@@ -80,7 +81,7 @@ func TestWaitSaysWhatItWaitsFor(t *testing.T) {
 		st.Trouble = []adminapi.Chain{{ID: 7, Next: "its store counts as full"}}
 		return copyFor(time.Hour)(st, 0)
 	})
-	require.Contains(t, r.shown, "\nwaiting: store aaaa2000 still has 10 replicas; "+reason+"\n")
+	require.Contains(t, r.shown, "\nwaiting: disk h1:/d2 still has data to move (10.0GiB); "+reason+"\n")
 	require.Equal(t, 1, strings.Count(r.shown, "%"), "only the first line has a percentage")
 	require.ErrorContains(t, r.err, reason)
 }
@@ -105,7 +106,7 @@ func TestWaitEndsWithAnError(t *testing.T) {
 		after  time.Duration
 		script waitScript
 	}{
-		{"blocked: store aaaa2000 still has 10 replicas, and nothing has changed for 1 minute\n  no room", time.Minute,
+		{"blocked: disk h1:/d2 still has data to move (10.0GiB), and nothing has changed for 1 minute\n  no room", time.Minute,
 			func(st *adminapi.Status, _ time.Duration) error { st.PlanNotes = []string{"no room"}; return nil }},
 		{"blocked", 5 * time.Minute, func(st *adminapi.Status, _ time.Duration) error { return copyFor(time.Hour)(st, 0) }},
 		{"plan resume", 0, func(st *adminapi.Status, _ time.Duration) error {
@@ -130,12 +131,16 @@ func TestWaitEndsWithAnError(t *testing.T) {
 
 func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
 	for want, change := range map[string]func(*adminapi.Status){
-		"":                                      func(*adminapi.Status) {},
-		"replicas are being copied":             func(st *adminapi.Status) { st.Copies, st.Below = &adminapi.Copies{Moves: 1}, 1 },
-		"2 of 30 chains lack a copy":            func(st *adminapi.Status) { st.Below = 2 },
-		"1 of 3 voters are ready":               func(st *adminapi.Status) { st.VotersWanted = 3 },
-		"store aaaa2000 is about to be removed": func(st *adminapi.Status) { s := &st.Stores[2]; s.Intent, s.Drained, s.Replicas = "remove", true, 0 },
-		"node 22220000 still has 30 replicas":   func(st *adminapi.Status) { st.Nodes[1].Intent = "drain" },
+		"":                                  func(*adminapi.Status) {},
+		"files are being copied":            func(st *adminapi.Status) { st.Copies, st.Below = &adminapi.Copies{Moves: 1}, 1 },
+		"some files lack a copy or a shard": func(st *adminapi.Status) { st.Below = 2 },
+		"the files of 2 buckets are being converted": func(st *adminapi.Status) { st.Coding = &adminapi.Coding{MarkingBuckets: 2} },
+		"the code 4+2 is being left": func(st *adminapi.Status) {
+			st.Coding = &adminapi.Coding{Leaving: &adminapi.Leaving{Codes: []chain.Code{chain.DefaultCode}}}
+		},
+		"1 of 3 voters are ready":                             func(st *adminapi.Status) { st.VotersWanted = 3 },
+		"disk h1:/d2 is about to be removed":                  func(st *adminapi.Status) { s := &st.Stores[2]; s.Intent, s.Drained, s.Replicas = "remove", true, 0 },
+		"host h2 (22220000) still has data to move (30.0GiB)": func(st *adminapi.Status) { st.Nodes[1].Intent = "drain" },
 	} {
 		st := fixture.TwoHosts()
 		change(&st)
@@ -147,7 +152,7 @@ func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
 
 // `plan wait` and `store remove --wait` returned while the node was still deleting the store.
 func TestWaitLastsUntilARemovedStoreIsDeleted(t *testing.T) {
-	for awaits, want := range map[bool]string{true: "store 03000000 is removed, but its node is still deleting its files", false: ""} {
+	for awaits, want := range map[bool]string{true: "disk 03000000 is removed, but its files are still being deleted", false: ""} {
 		st := adminapi.Status{Stores: []adminapi.Store{{ID: fixture.FullID("03"), State: "replaced", Removed: true, Deleting: awaits}}}
 		for _, g := range []cli.Goal{planFinished, subject{stores: st.Stores}.goal(st, true)} {
 			out, err := g(st)

@@ -38,7 +38,7 @@ func showCoding(ctx context.Context, out *cli.Output, cl adminapi.Client) error 
 	case st.Coding == nil && st.Leader == "":
 		return adminapi.ErrUnavailable
 	case st.Coding == nil:
-		return out.Print(nil, "erasure coding is off: all objects are replicated; see `catena coding enable --help`\n")
+		return out.Print(nil, "erasure coding is off: all files have copies; `catena layout` says whether a code would hold more\n")
 	}
 	var b strings.Builder
 	status.PrintCoding(&b, st)
@@ -54,7 +54,7 @@ func codingEnableCommand(env cli.Env) *cobra.Command {
 			"--default, raises a factor that is too low, and converts the existing objects of all buckets that follow the cluster's code.\n" +
 			"The servers do that in the background, also after a restart. It is safe to repeat.\n\n" +
 			"M is 1 to 4, and at most K. A code needs K+M stores, and a factor above M. The masters get 2M+1 voters, but at most five.\n" +
-			"A code cannot be disabled again, but --default=false makes replication the default." + cli.AdminHelp,
+			"--default=false makes replication the default. `catena layout apply` chooses a code for the disks, and leaves the others." + cli.AdminHelp,
 		Args: cli.WantArgs(0, 1),
 	}
 	var in adminapi.CodingRequest
@@ -158,10 +158,10 @@ func setCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, in admi
 	}
 	text := strings.Join(res.Effects, "\n") + "\n"
 	if res.Changed {
-		text += "coding changed; `catena status --verbose` shows when all groups, copies and voters are in place\n"
+		text += "coding changed; `catena plan wait` waits until the disks are ready for it\n"
 	}
 	if res.Converts {
-		text += "the conversion has begun; `catena coding` shows what is left, and what it waits for\n"
+		text += "the conversion has begun; `catena layout` shows what is left, and what it waits for\n"
 	}
 	return out.Print(res, text)
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 )
@@ -23,6 +23,7 @@ func FactorCommand(env cli.Env) *cobra.Command {
 			"most 9. The factor is kept in the masters' log; a new cluster starts with min(3, number of directories).\n" +
 			"A lower factor rises to 3 by itself once three hosts have room, unless you have set N, even to the same number.\n" +
 			"Coded objects keep their shards. With a code of M parity shards, N must be above M.\n" +
+			"The command refuses a higher factor whose copies would not fit. `catena layout` chooses the factor and the code together.\n" +
 			"If the first code was enabled below feature level 23, tablets keep at least M+2 copies." + cli.AdminHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -83,7 +84,7 @@ func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) er
 		return err
 	}
 	if st.Coding != nil && preview.From != preview.To {
-		preview.Effects = append(preview.Effects, "This applies only to replicated objects. Coded ones keep their shards, and tablets keep the copies that the codes need.")
+		preview.Effects = append(preview.Effects, "Coded files keep their shards, and the index keeps the copies that the codes need.")
 	}
 	effects := fmt.Sprintf("factor %d to %d\n%s\n", preview.From, preview.To, strings.Join(preview.Effects, "\n"))
 	if f.dryRun || preview.From == preview.To && !preview.EndsGrowth {
@@ -100,7 +101,7 @@ func (f *factorFlags) change(ctx context.Context, cl adminapi.Client, to int) er
 	if !done.Changed {
 		return f.out.Print(done, fmt.Sprintf("the factor stays %d\n", to))
 	}
-	return f.out.Print(done, "factor changed; `catena status --verbose` shows when the chains have it\n")
+	return f.out.Print(done, "factor changed; `catena plan wait` waits until all files have it\n")
 }
 
 // hasFactor returns a goal that is reached once every chain has as many members as the factor.
@@ -110,10 +111,8 @@ func hasFactor(to int) cli.Goal {
 		case st.Factor != to:
 			return cli.Outcome{}, fmt.Errorf("the factor was changed again meanwhile, to %d", st.Factor)
 		case st.Below+st.Above > 0:
-			return cli.Outcome{Pending: fmt.Sprintf("%d chains still have too few members and %d too many", st.Below, st.Above)}, nil
-		case st.Coding != nil:
-			return cli.Outcome{Result: fmt.Sprintf("all %d data chains have %d members, and all tablets have %d\n", st.DataChains, to, status.TabletFactor(st))}, nil
+			return cli.Outcome{Pending: "some files still have too few or too many copies"}, nil
 		}
-		return cli.Outcome{Result: fmt.Sprintf("all %d chains have %d members\n", st.Chains, to)}, nil
+		return cli.Outcome{Result: fmt.Sprintf("all files that are not coded have %s\n", phrase.CountText(int64(to), "copy", "copies"))}, nil
 	}
 }

@@ -157,7 +157,7 @@ func TestADrainKeepsTheProtocolInItsDetails(t *testing.T) {
 	hidden := regexp.MustCompile(`(?s)<details.*?</details>|<code>.*?</code>|<.*?>`)
 	for _, page := range []string{"host?host=h1", "disk?store=" + s.ID} {
 		body := b.Get(page).Body
-		require.Contains(t, body, "It still has 12 replicas", page)
+		require.Contains(t, body, "It still has data to move", page)
 		shown := hidden.ReplaceAllString(body, " ")
 		require.Contains(t, shown, "its drain has not ended", page)
 		require.NotRegexp(t, `(?i)\b(node|store|chain|replica|voter)s?\b`, shown, page)
