@@ -454,3 +454,36 @@ func TestAnUnreadableVersionHoldsUpTheRetirementUntilItIsDeleted(t *testing.T) {
 		x.verify()
 	})
 }
+
+func TestAClusterLeavesACodeWhileItsHostsRestart(t *testing.T) {
+	longtest.Skip(t)
+	withCodedHosts(t, oldCode, func(c *codedTest, f *fleetTest) {
+		x := newMix(c)
+		x.generate()
+		x.applyLayout(threeCopies)
+		for _, m := range f.Machines {
+			time.Sleep(time.Duration(x.rng.Int64N(int64(5 * time.Second))))
+			require.NoError(t, m.Kill())
+			require.NoError(t, m.Boot())
+			f.settle()
+		}
+		x.awaitRetired()
+		x.verifyAll(chain.Code{})
+	})
+}
+
+// The small disk is in most groups of the new code, and has less room than a conversion may take.
+func TestAConversionAvoidsTheGroupsOfAFullDisk(t *testing.T) {
+	withCodeOn(t, oldCode, 4, nil, func(x *codedTest) {
+		for i := range 8 {
+			x.put(fmt.Sprint("more", i))
+		}
+		x.applyLayout(state.LayoutSpec{Code: narrowerCode.Code, Factor: 3})
+		_, err := x.p().Operator.Propose(x.ctx, state.Proposal{Pause: &state.Pause{Paused: true}}, false)
+		require.NoError(t, err)
+		small := x.c.Disks()[0]
+		small.Fill(0)
+		x.awaitRetired()
+		x.verify()
+	})
+}
