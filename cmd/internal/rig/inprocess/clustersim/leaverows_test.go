@@ -16,6 +16,7 @@ import (
 	"catena/chain"
 	"catena/chain/longtest"
 	"catena/chain/tablet"
+	"catena/master"
 	"catena/master/state"
 	"catena/s3api/cluster"
 	"catena/s3api/conversion"
@@ -457,33 +458,71 @@ func TestAnUnreadableVersionHoldsUpTheRetirementUntilItIsDeleted(t *testing.T) {
 
 func TestAClusterLeavesACodeWhileItsHostsRestart(t *testing.T) {
 	longtest.Skip(t)
-	withCodedHosts(t, oldCode, func(c *codedTest, f *fleetTest) {
-		x := newMix(c)
+	inFleet(t, Config{ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Tablets: 2, DataChains: 6}, func(f *fleetTest) {
+		for range 3 {
+			f.add(chain.AllRoles, 2)
+		}
+		x := newMix(&codedTest{T: f.t, ctx: testContext(f.t), p: f.Machines[0].Process, contents: map[string][]byte{}})
+		require.NoError(x, x.p().Operator.SetFactor(x.ctx, 3))
+		x.applyLayout(state.LayoutSpec{Code: oldCode, Factor: 3})
+		f.settle()
+		x.prepare()
 		x.generate()
+		commit := x.stallPut("late", Content(99, 3<<20))
 		x.applyLayout(threeCopies)
-		for _, m := range f.Machines {
-			time.Sleep(time.Duration(x.rng.Int64N(int64(5 * time.Second))))
-			require.NoError(t, m.Kill())
-			require.NoError(t, m.Boot())
+		for _, m := range f.Machines[1:] {
+			time.Sleep(time.Duration(x.rng.Int64N(int64(3 * time.Second))))
+			require.NoError(x, m.Kill())
+			require.NoError(x, m.Boot())
 			f.settle()
 		}
 		x.awaitRetired()
+		require.Equal(x, objects.KindUnavailable, objects.KindOf(commit()))
 		x.verifyAll(chain.Code{})
 	})
 }
 
-// The small disk is in most groups of the new code, and has less room than a conversion may take.
-func TestAConversionAvoidsTheGroupsOfAFullDisk(t *testing.T) {
+func TestAConversionAvoidsTheGroupsOfADiskWithoutRoom(t *testing.T) {
 	withCodeOn(t, oldCode, 4, nil, func(x *codedTest) {
-		for i := range 8 {
-			x.put(fmt.Sprint("more", i))
-		}
-		x.applyLayout(state.LayoutSpec{Code: narrowerCode.Code, Factor: 3})
-		_, err := x.p().Operator.Propose(x.ctx, state.Proposal{Pause: &state.Pause{Paused: true}}, false)
+		_, err := x.p().Operator.SetCoding(x.ctx, master.CodingOrder{Code: narrowerCode.Code, IsDefault: new(true), AcceptWeaker: true})
 		require.NoError(t, err)
-		small := x.c.Disks()[0]
-		small.Fill(0)
+		x.awaitTrue("the map has the code", func() bool { return x.p().Client.CanCode(narrowerCode.Code) })
+		x.awaitGroups()
+		_, err = x.p().Operator.Propose(x.ctx, state.Proposal{Pause: new(true)}, false)
+		require.NoError(t, err)
+		leaveFree(x.c, -4<<20) // the old shards free less than that
+		for _, d := range x.c.Disks()[1:] {
+			d.Fill(-1)
+		}
+		x.applyLayout(narrowerCode)
 		x.awaitRetired()
+		for key := range x.contents {
+			at, err := x.p().Backend.Locate(x.ctx, codedBucket, key, "", 0, 100)
+			require.NoError(t, err)
+			for _, place := range at.Places {
+				require.Equal(t, narrowerCode.Code, place.Extent.Code)
+				for _, shard := range place.Extent.Stored() {
+					require.NotEqual(t, x.c.Disks()[0].ID, x.p().Map().Chains[shard.Chain].Serving[0].Store)
+				}
+			}
+		}
 		x.verify()
+	})
+}
+
+func TestAVersionThatGetsARetiredCodeFollowsItsBucket(t *testing.T) {
+	withCodeOn(t, oldCode, 4, nil, func(x *codedTest) {
+		x.applyLayout(narrowerCode)
+		x.awaitRetired()
+		rec, err := x.p().recordOf(x.ctx, codedBucket)
+		require.NoError(t, err)
+		stale := tablet.Command{Op: chain.OpID{88}, Bucket: rec.ID, BucketGen: rec.Generation, Key: "first0", Action: &tablet.SetCode{Code: oldCode}}
+		x.awaitTrue("a gateway with an old map has written", func() bool {
+			a, err := x.p().Client.Do(x.ctx, stale.Owner(), stale)
+			stale.ObservedTime = a.Time
+			return err == nil && a.Status == tablet.StatusOK
+		})
+		x.awaitTrue("all versions are coded", func() bool { return x.checkAllCoded() == nil })
+		x.requireSomeIn("first0", narrowerCode.Code)
 	})
 }
