@@ -9,9 +9,6 @@ import (
 	"sync/atomic"
 )
 
-// errRevoked is returned by a Revocable and its files after Revoke.
-var errRevoked = errors.New("vfs: the directory was given up")
-
 // Revocable is a file system whose files and locks can all be closed at once. A failed store cannot close its own files, because
 // Pebble's Close may never return. Open files would keep its disk from being unmounted.
 //
@@ -20,7 +17,8 @@ var errRevoked = errors.New("vfs: the directory was given up")
 type Revocable struct {
 	// FS refuses calls by name after Revoke.
 	FS
-	revoked atomic.Bool
+	// gate counts the calls by name, and each file and lock until it is closed.
+	gate Gate
 
 	mu   sync.Mutex
 	open map[*handle]bool
@@ -29,22 +27,21 @@ type Revocable struct {
 // NewRevocable returns a Revocable that wraps a file system.
 func NewRevocable(f FS) *Revocable {
 	r := &Revocable{open: map[*handle]bool{}}
-	r.FS = Held{FS: f, Intact: r.check}
+	r.FS = Patient{FS: f, Retry: r.gate.Do}
 	return r
 }
 
-func (r *Revocable) check() error {
-	if r.revoked.Load() {
-		return errRevoked
-	}
-	return nil
-}
+// check returns an error after Revoke.
+func (r *Revocable) check() error { return r.gate.Do(func() error { return nil }) }
 
-// Revoke closes all files and locks. Later calls that open or change files fail. A file with a call in flight is
+// Ended reports whether Revoke was called, all calls have returned, and all files are closed. ioErr is the first I/O error of any call.
+func (r *Revocable) Ended() (ended bool, ioErr error) { return r.gate.Ended() }
+
+// Revoke closes all files and locks. Later calls fail. A file with a call in flight is
 // closed when the call returns.
 func (r *Revocable) Revoke() {
 	r.mu.Lock()
-	r.revoked.Store(true)
+	r.gate.Close()
 	open := slices.Collect(maps.Keys(r.open))
 	r.mu.Unlock()
 	for _, h := range open {
@@ -66,10 +63,13 @@ func (r *Revocable) track(close func() error) (*handle, error) {
 	h := &handle{owner: r, close: close}
 	h.users.Store(1)
 	r.mu.Lock()
-	r.open[h] = true
+	err := r.gate.enter()
+	if err == nil {
+		r.open[h] = true
+	}
 	r.mu.Unlock()
-	if err := r.check(); err != nil {
-		return nil, errors.Join(err, h.Close())
+	if err != nil {
+		return nil, errors.Join(err, close())
 	}
 	return h, nil
 }
@@ -86,14 +86,15 @@ func (h *handle) use(call func() error) error {
 		}
 	}
 	defer h.leave() //nolint:errcheck // Close has already returned, so the error has no receiver
-	return call()
+	return h.owner.gate.note(call())
 }
 
 func (h *handle) leave() error {
 	if h.users.Add(-1) > 0 {
 		return nil
 	}
-	return h.close()
+	defer h.owner.gate.leave()
+	return h.owner.gate.note(h.close())
 }
 
 // Close implements io.Closer.
@@ -108,9 +109,10 @@ func (h *handle) Close() error {
 }
 
 func (r *Revocable) openFile(open func(string) (File, error), name string) (File, error) {
-	if err := r.check(); err != nil {
+	if err := r.gate.enter(); err != nil { // until the file is tracked, or closed again
 		return nil, err
 	}
+	defer r.gate.leave()
 	f, err := open(name)
 	if err != nil {
 		return nil, err
@@ -133,6 +135,10 @@ func (r *Revocable) OpenRW(name string) (File, error) { return r.openFile(r.FS.O
 
 // Lock implements FS.
 func (r *Revocable) Lock(name string) (Lock, error) {
+	if err := r.gate.enter(); err != nil {
+		return nil, err
+	}
+	defer r.gate.leave()
 	l, err := r.FS.Lock(name)
 	if err != nil {
 		return nil, err
@@ -142,6 +148,15 @@ func (r *Revocable) Lock(name string) (Lock, error) {
 		return nil, err
 	}
 	return revocableLock{h, l}, nil
+}
+
+// Usage implements FS. Its errors say nothing about the data.
+func (r *Revocable) Usage(name string) (Usage, error) {
+	if err := r.gate.enter(); err != nil {
+		return Usage{}, err
+	}
+	defer r.gate.leave()
+	return r.FS.Usage(name)
 }
 
 type revocableLock struct {
