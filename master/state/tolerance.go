@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"slices"
 
 	"catena/chain"
 )
@@ -46,15 +45,7 @@ func (l Layout) Tolerance() Tolerance {
 	if l.HasWitness && len(l.Stores) == 1 {
 		spareVoters = voters - 1
 	}
-	if l.needsHostOfThree(stores) {
-		spareVoters = min(spareVoters, 1)
-	}
 	return Tolerance{Data: data, Service: min(data, spareVoters)}
-}
-
-// needsHostOfThree reports whether most voters may be on a cluster's host with three stores. Such a host does not start with one.
-func (l Layout) needsHostOfThree(stores int) bool {
-	return len(l.Stores) > 1 && slices.Contains(l.Stores, 3) && (len(l.Stores) == 2 || stores < 6)
 }
 
 // voters returns the number of voters that the masters choose. See canSpreadVoters.

@@ -304,7 +304,9 @@ func forgetUnfinishedAdds(found []DirState) []DirState {
 	return found
 }
 
-// fsOf is like FS, but only for the DIR of one store. Another store may get its path.
+// fsOf is like FS, but only for the DIR of one store. Another store may get its path. It fails for good once
+// the DIR is released, so a write that hung cannot go on after Resume.
 func (s *Set) fsOf(id chain.StoreID) dirfile.FS {
-	return heldFS{s.cfg.FS, func(string) *lock { return s.lockOf(id) }}
+	l := s.lockOf(id)
+	return heldFS{s.cfg.FS, func(string) *lock { return l }}
 }

@@ -68,6 +68,8 @@ type DirState struct {
 	Advice string
 	// Denied is set if State is NotUsable because of permissions.
 	Denied bool
+	// Hung is set if State is Dead because the disk did not respond to Config.Probe.
+	Hung bool
 	// LacksCall is set if State is NotUsable because the file system refuses a call. Detail has the remedy.
 	LacksCall bool
 	// File is the identity file if State is Identified. If the directory cannot be written,

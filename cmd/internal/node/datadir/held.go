@@ -8,11 +8,14 @@ import (
 
 // This file tracks the DIRs that a running node acquires and releases.
 
-// hold takes over the lock of a new DIR, which is not live yet.
+// hold takes over the lock of a DIR, which is not live yet.
 func (s *Set) hold(u Use, d DirState, l *lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.plan.Use = append(slices.Clip(s.plan.Use), u)
+	if !s.plan.uses(u.Store) {
+		s.plan.Use = append(slices.Clip(s.plan.Use), u)
+	}
+	delete(s.released, u.Store)
 	s.locks[u.Store], s.found[u.Store] = l, d
 }
 
@@ -41,6 +44,9 @@ func (s *Set) Release(id chain.StoreID) {
 	s.MarkDead(id)
 	s.mu.Lock()
 	l := s.locks[id]
+	if l != nil {
+		s.released[id] = l
+	}
 	delete(s.locks, id)
 	s.mu.Unlock()
 	if l != nil {
@@ -75,12 +81,21 @@ func (s *Set) updatePlan(path string) {
 // A start with only the dead DIRs would miss the change. The state directory shows that they are older, and the masters know
 // what their stores lack.
 func (s *Set) writeWithVoters(next Record) error {
-	if usable := s.usableStores(next); next.Shared && len(usable) > 0 {
+	s.moveVotersToLive(&next)
+	return s.write(next)
+}
+
+// moveVotersToLive is the first step of writeWithVoters.
+func (s *Set) moveVotersToLive(next *Record) {
+	if usable := s.usableStores(*next); next.Shared && len(usable) > 0 {
 		next.moveVoters(usable)
 		s.bases = [][]chain.StoreID{next.Voters()}
 	}
-	return s.write(next)
 }
+
+// needsNewVoters reports whether a shared node has lost the majority of its voters. Its generation must keep rising, or older
+// copies of the remaining DIRs would look current.
+func (s *Set) needsNewVoters() bool { return s.isShared.Load() && !s.hasLiveMajority() }
 
 // usableStores returns the stores that are in use according to a record, and whose DIRs are live.
 func (s *Set) usableStores(r Record) (ids []chain.StoreID) {

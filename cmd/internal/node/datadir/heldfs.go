@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -34,61 +35,77 @@ func (s *Set) FS() dirfile.FS {
 	}}
 }
 
+// in runs call with the lock of a DIR, unless that was released.
+func (h heldFS) in(dir string, call func(*lock) error) error {
+	l := h.lockOf(dir)
+	if l == nil {
+		return errNotLocked
+	}
+	return l.calls.Do(func() error { return call(l) })
+}
+
+// change is like in, but first checks that the path of a file leads to the locked directory.
+func (h heldFS) change(path string, call func(*lock) error) error {
+	return h.in(filepath.Dir(path), func(l *lock) error {
+		if err := l.intact(); err != nil {
+			return err
+		}
+		return call(l)
+	})
+}
+
 // ReadFile implements dirfile.FS.
-func (h heldFS) ReadFile(path string, limit int64) ([]byte, error) {
-	data, err := h.FS.ReadFile(path, limit)
-	l := h.lockOf(filepath.Dir(path))
-	if moved := l.intact(); moved != nil {
-		return nil, moved
-	}
-	if err == nil {
-		l.mirror.noteRead(path, data)
-	}
+func (h heldFS) ReadFile(path string, limit int64) (data []byte, _ error) {
+	err := h.in(filepath.Dir(path), func(l *lock) error {
+		read, err := h.FS.ReadFile(path, limit)
+		if err := cmp.Or(l.intact(), err); err != nil {
+			return err
+		}
+		l.mirror.noteRead(path, read)
+		data = read
+		return nil
+	})
 	return data, err
 }
 
 // WriteSync implements dirfile.FS.
 func (h heldFS) WriteSync(path string, data []byte, perm fs.FileMode) error {
-	l := h.lockOf(filepath.Dir(path))
-	if err := l.intact(); err != nil {
-		return err
-	}
-	l.mirror.swap(path, &mirrored{bytes.Clone(data), perm})
-	return h.FS.WriteSync(path, data, perm)
+	return h.change(path, func(l *lock) error {
+		l.mirror.swap(path, &mirrored{bytes.Clone(data), perm})
+		return h.FS.WriteSync(path, data, perm)
+	})
 }
 
 // Rename implements dirfile.FS.
 func (h heldFS) Rename(from, to string) error {
-	l := h.lockOf(filepath.Dir(to))
-	if err := l.intact(); err != nil {
-		return err
-	}
-	l.mirror.replacing.Lock()
-	defer l.mirror.replacing.Unlock()
-	if err := h.FS.Rename(from, to); err != nil {
-		return err
-	}
-	l.mirror.swap(to, l.mirror.swap(from, nil))
-	return nil
+	return h.change(to, func(l *lock) error {
+		l.mirror.replacing.Lock()
+		defer l.mirror.replacing.Unlock()
+		if err := h.FS.Rename(from, to); err != nil {
+			return err
+		}
+		l.mirror.swap(to, l.mirror.swap(from, nil))
+		return nil
+	})
 }
 
 // Remove implements dirfile.FS.
 func (h heldFS) Remove(path string) error {
-	l := h.lockOf(filepath.Dir(path))
-	if err := l.intact(); err != nil {
-		return err
-	}
-	l.mirror.forget(path)
-	return h.FS.Remove(path)
+	return h.change(path, func(l *lock) error {
+		l.mirror.forget(path)
+		return h.FS.Remove(path)
+	})
 }
 
 // SyncDir implements dirfile.FS. It checks the lock after the sync, to be sure that it has
 // synced the right directory.
 func (h heldFS) SyncDir(dir string) error {
-	if err := h.FS.SyncDir(dir); err != nil {
-		return err
-	}
-	return h.lockOf(dir).intact()
+	return h.in(dir, func(l *lock) error {
+		if err := h.FS.SyncDir(dir); err != nil {
+			return err
+		}
+		return l.intact()
+	})
 }
 
 // writeIdentity writes the identity file of a DIR. held must be a heldFS.

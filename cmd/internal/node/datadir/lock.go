@@ -23,6 +23,8 @@ type lock struct {
 	// holdsDir is set if the directory is locked too. The lock then survives the removal of LOCK.
 	holdsDir bool
 	mirror   mirror
+	// calls admits the calls to the small files until release.
+	calls vfs.Gate
 }
 
 type busyError struct{ pid string }
@@ -98,6 +100,8 @@ func openFile(path string, flag int) (f *os.File, err error) {
 // errMoved is returned if the path of a DIR leads to another directory than before.
 var errMoved = errors.New("the directory was removed or replaced while it was in use")
 
+var errNotLocked = errors.New("the directory is not locked")
+
 // IsMoved reports whether an error means that the path of a DIR no longer leads to the locked directory.
 func IsMoved(err error) bool { return errors.Is(err, errMoved) }
 
@@ -106,7 +110,7 @@ func IsMoved(err error) bool { return errors.Is(err, errMoved) }
 // this process must not write to it. A locked directory needs no LOCK file unless it is being emptied.
 func (l *lock) intact() error {
 	if l == nil {
-		return errors.New("the directory is not locked")
+		return errNotLocked
 	}
 	// A DIR may be a symbolic link, its LOCK file may not.
 	if err := leadsTo(l.path, os.Stat, l.dir); err != nil {
@@ -174,6 +178,7 @@ func (l *lock) probe() error {
 // release releases the lock. If remove is set, it deletes a LOCK file that acquire created, so
 // that a directory which was only inspected is unchanged.
 func (l *lock) release(remove bool) {
+	l.calls.Close()
 	if remove && l.created && l.ownsLockFile() {
 		_ = l.remove(LockName)
 	}

@@ -85,6 +85,11 @@ func (s *Set) VerifyFiles(u Use) (repaired []string, err error) {
 	if l == nil || !s.IsLive(u.Store) {
 		return nil, fmt.Errorf("directory %s has failed", u.Path)
 	}
+	err = l.calls.Do(func() (err error) { repaired, err = s.verifyLocked(u, l); return err })
+	return repaired, err
+}
+
+func (s *Set) verifyLocked(u Use, l *lock) (repaired []string, err error) {
 	l.mirror.replacing.Lock()
 	defer l.mirror.replacing.Unlock()
 	var errs []error

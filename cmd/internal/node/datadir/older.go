@@ -75,7 +75,7 @@ func (s *Set) RecordProgress() error {
 	if s.started.IsZero() {
 		return nil
 	}
-	if len(s.bases) > 1 && !s.rewriteToMajority() {
+	if len(s.bases) > 1 && !s.needsNewVoters() && !s.rewriteToMajority() {
 		return errors.New("identity: most directories cannot be written")
 	}
 	return s.raiseGeneration(s.Record())

@@ -83,7 +83,8 @@ type Plan struct {
 	replacedAt map[chain.StoreID]string
 	// formerVoters has the voters of a shared node before this start.
 	formerVoters []chain.StoreID
-	// listed has the stores that the witness lists, and current those of them that are in use and not older copies.
+	// listed has the stores that the witness lists, and current those of them that are in use and not older copies. On a shared
+	// node, current has the stores in use that are as new as the host's record of the node.
 	listed, current []chain.StoreID
 }
 
@@ -112,6 +113,8 @@ type Lost struct {
 	Hidden bool
 	// OlderCopy is set if its directory has an older copy of it.
 	OlderCopy bool
+	// Hung is set if its disk did not respond to Config.Probe.
+	Hung bool `json:",omitempty"`
 }
 
 // Ignored is a DIR that is not used.
@@ -142,26 +145,9 @@ func Decide(found []DirState, o Options) (Plan, error) {
 	if o.Joins {
 		found = forgetUnfinishedJoin(found)
 	}
-	found, o, problems := chooseHistory(found, o)
-	if len(problems) > 0 {
-		return Plan{}, refuse(problems...)
-	}
-	found = demoteDiverged(findUnmounted(found, o), o)
-	record, note := newest(byState(found, Identified))
-	setAsideRemoved(found, record, o)
-	known := byState(found, Identified)
-	problems = slices.Concat(checkHalted(known, record), checkGiven("--new-store", o.NewStores, found), checkGiven("--replaced-store", o.ReplacedStores, found), checkSameCluster(known), checkRoles(record, o))
-	for _, d := range found {
-		if s := d.refusal(); s != "" && !record.canSkip(d) {
-			problems = append(problems, s)
-		}
-		if d.State == Removed && slices.Contains(o.ReplacedStores, d.Path) {
-			problems = append(problems, fmt.Sprintf("the store in %s was removed, so --replaced-store cannot use it again: "+
-				"to keep its files, unmount its disk; then start without the flag", d.Path))
-		}
-	}
-	if len(problems) > 0 {
-		return Plan{}, refuse(problems...)
+	found, record, note, err := examine(found, &o)
+	if err != nil {
+		return Plan{}, err
 	}
 	p, err := planFor(found, record, o)
 	if err != nil {
@@ -174,6 +160,31 @@ func Decide(found []DirState, o Options) (Plan, error) {
 	}
 	p.ignoreCovered(found)
 	return p, nil
+}
+
+// examine returns a copy of the DIRs in which those that must not be used are set aside, and the results of newest. It removes
+// from o what the host knows of another history.
+func examine(given []DirState, o *Options) (found []DirState, record Record, note string, _ error) {
+	var problems []string
+	found, *o, problems = chooseHistory(given, *o)
+	if len(problems) > 0 {
+		return nil, Record{}, "", refuse(problems...)
+	}
+	found = demoteDiverged(findUnmounted(found, *o), *o)
+	record, note = newest(byState(found, Identified))
+	setAsideRemoved(found, record, *o)
+	known := byState(found, Identified)
+	problems = slices.Concat(checkHalted(known, record), checkGiven("--new-store", o.NewStores, found), checkGiven("--replaced-store", o.ReplacedStores, found), checkSameCluster(known), checkRoles(record, *o))
+	for _, d := range found {
+		if s := d.refusal(); s != "" && !record.canSkip(d) {
+			problems = append(problems, s)
+		}
+		if d.State == Removed && slices.Contains(o.ReplacedStores, d.Path) {
+			problems = append(problems, fmt.Sprintf("the store in %s was removed, so --replaced-store cannot use it again: "+
+				"to keep its files, unmount its disk; then start without the flag", d.Path))
+		}
+	}
+	return found, record, note, refuse(problems...)
 }
 
 // planFor returns the plan for DIRs that can be used. record is their newest record.

@@ -49,6 +49,7 @@ func present(found []DirState, record Record, o Options, copies bool) (p Plan, c
 	}
 	p.findLost(found)
 	changed = p.consultWitness(found, o, copies) || changed
+	changed = p.consultHost(found, o) || changed
 	if o.Restoring && len(p.Use) > 0 && p.checkMajority(o.StateDir) != nil {
 		p.voteWithPresent()
 		changed = true
@@ -187,7 +188,7 @@ func (p *Plan) findLost(found []DirState) {
 		if i := dirOf(s, found); i >= 0 {
 			d := found[i]
 			l.Store.Path, l.Reason, l.State = d.Path, d.absence(), d.State
-			l.Hidden = d.State == Covering
+			l.Hidden, l.Hung = d.State == Covering, d.Hung
 			if d.State == Damaged {
 				l.Reason += "; unless it is an older copy, start once with --rebuild-identity " + d.Path
 			}
@@ -248,7 +249,7 @@ func (p *Plan) uses(id chain.StoreID) bool {
 	return slices.ContainsFunc(p.Use, func(u Use) bool { return u.Store == id })
 }
 
-// checkMajority returns an error unless a majority of the recorded voters is present, or the witness allows the start. An empty
+// checkMajority returns an error unless a majority of the recorded voters is present, or the state directory allows the start. An empty
 // DIR in place of a voter does not count.
 func (p *Plan) checkMajority(stateDir string) error {
 	voters := p.Record.Voters()
@@ -269,13 +270,14 @@ func (p *Plan) checkMajority(stateDir string) error {
 	if p.Record.Witness != 0 {
 		return p.checkWitness(missing, stateDir)
 	}
-	have, need := len(voters)-len(missing), p.Record.startQuorum()
-	if have >= need {
+	if p.hasQuorum() || len(p.current) > 0 {
 		return nil
 	}
+	have, need := len(voters)-len(missing), p.Record.startQuorum()
 	if p.Record.Shared {
 		return refuse(
 			fmt.Sprintf("only %d of the %d directories that keep this node's record are present, but a start needs %d; missing: %s", have, len(voters), need, strings.Join(missing, ", ")),
+			"fewer are enough only if the state directory shows that one of them is up to date: these have missed changes, or the server last ran with another --state-dir",
 			fmt.Sprintf("bring back at least %d of the missing ones with their data: start with their directories, repair or mount their disks, or unmount disks that hide them", need-have),
 			"if they are lost for good, join as a new node with --join TOKEN@HOST and empty directories; keep these as they are until `catena status --verbose` on another host shows no chain below its factor",
 			"if other hosts are lost too, run "+recoverCommand(stateDir)+" with the remaining directories instead")

@@ -121,6 +121,8 @@ type Set struct {
 	died map[chain.StoreID]chan struct{}
 	// locks has the locks of all DIRs until Close or Release, even if a DIR has failed. Guarded by mu.
 	locks map[chain.StoreID]*lock
+	// released has the lock that Release has ended, until the DIR is locked again. Guarded by mu.
+	released map[chain.StoreID]*lock
 	// hostRecordsErr and generationErr are the results of the last writes to the state directory. Guarded by mu.
 	hostRecordsErr, generationErr error
 	// noWitness and strikeErr are the results of WitnessErrors. Guarded by mu.

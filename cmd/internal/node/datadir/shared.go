@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"catena/chain"
@@ -77,6 +78,9 @@ func (r Record) votersName() string {
 func (s *Set) StartsWithout(id chain.StoreID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.record.Shared && s.cfg.StateDir != "" && s.generationErr == nil { // see consultHost
+		return len(without(slices.Collect(maps.Keys(s.live)), []chain.StoreID{id})) > 0
+	}
 	left := slices.DeleteFunc(s.record.Voters(), func(v chain.StoreID) bool { return v == id || s.live[v] == "" })
 	if listed, _ := s.Listed(); len(listed) > 0 {
 		return count(listed, left) > 0
@@ -84,18 +88,47 @@ func (s *Set) StartsWithout(id chain.StoreID) bool {
 	return len(left) >= s.record.startQuorum()
 }
 
+// consultHost finds the DIRs of a shared node that are as new as the host's record of the node. One of them is enough for a start.
+// It is no older copy, so its voter has all its votes, and the masters know what its store lacks. consultHost reports whether it has
+// changed the record.
+func (p *Plan) consultHost(found []DirState, o Options) (changed bool) {
+	seen := o.Seen[p.Record.hostKey()]
+	if !p.Record.Shared || seen.Generation == 0 {
+		return false
+	}
+	for _, u := range p.Use {
+		if d := found[indexOf(found, u.Path)]; d.File.Record.Generation >= seen.Generation && !p.Record.isCopy(d) {
+			p.current = append(p.current, u.Store)
+		}
+	}
+	if len(p.current) == 0 || p.hasQuorum() {
+		return false
+	}
+	p.Record.Generation += absentGap // the absent DIRs may have later changes, which must not win when they return
+	return true
+}
+
+// hasQuorum reports whether the DIRs in use have startQuorum of the voters.
+func (p *Plan) hasQuorum() bool {
+	present := slices.DeleteFunc(p.Record.Voters(), func(id chain.StoreID) bool { return !p.uses(id) })
+	return len(present) >= p.Record.startQuorum()
+}
+
 // keepRecord makes some of the DIRs in use the voters of a shared node, and reports whether that is a change.
 func (p *Plan) keepRecord() (changed bool) {
 	if !p.Record.Shared {
 		return false
 	}
-	p.formerVoters = p.Record.Voters()
+	former := p.Record.Voters()
+	if p.hasQuorum() { // otherwise the state directory keeps them from starting without the change
+		p.formerVoters = former
+	}
 	var used []chain.StoreID
 	for _, u := range p.Use {
 		used = append(used, u.Store)
 	}
 	p.Record.moveVoters(used)
-	return !slices.Equal(p.formerVoters, p.Record.Voters())
+	return !slices.Equal(former, p.Record.Voters())
 }
 
 // moveVoters chooses the voters among the usable stores: MaxVoters, or more if Parity needs them. It prefers the previous ones.

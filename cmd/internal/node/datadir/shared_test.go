@@ -2,8 +2,10 @@ package datadir
 
 import (
 	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -129,7 +131,7 @@ func TestSharedNodeDoesNotBlameVotersForAFailedDisk(t *testing.T) {
 	failed := s.Record().Stores[0].ID
 	s.MarkDead(failed)
 	_, err = s.Renew(failed)
-	require.ErrorContains(t, err, "only 1 of 2 directories that keep this node's record")
+	require.NoError(t, err)
 }
 
 func TestNodesOfOneClusterShareAHost(t *testing.T) {
@@ -161,9 +163,10 @@ func TestSharedNodeChoosesItsVoters(t *testing.T) {
 	require.ErrorContains(t, err, "join as a new node")
 }
 
-func TestSharedNodeStartsAfterAsManyLossesAsTheCodeSurvives(t *testing.T) {
+func TestSharedNodeWithoutStateDirectoryStartsAfterAsManyLossesAsTheCodeSurvives(t *testing.T) {
 	for dirs, starts := range map[int]bool{3: false, 4: true, 6: true} {
 		c := joining(t, dirs)
+		c.StateDir = ""
 		s, err := Open(c)
 		require.NoError(t, err)
 		require.NoError(t, s.Form())
@@ -173,6 +176,94 @@ func TestSharedNodeStartsAfterAsManyLossesAsTheCodeSurvives(t *testing.T) {
 		_, err = runOnce(c)
 		require.Equal(t, starts, err == nil, "%d directories: %v", dirs, err)
 	}
+}
+
+// In each life, random directories are absent at a start, die in a run, or are older copies. The test knows which have seen the
+// end of the last run. A start must succeed exactly if it has one of those, and must never use a copy.
+func TestSharedNodeStartsWithAnyCurrentDirectory(t *testing.T) {
+	onOne := 0
+	for seed := range uint64(12) {
+		rnd := rand.New(rand.NewPCG(seed, 0))
+		c := joining(t, 2+int(seed%6))
+		if c.FS = (unsyncedFS{}); seed%4 == 0 {
+			c.Join = nil
+		}
+		all := c.Dirs
+		s, err := Open(c)
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(s.Form(), s.Share(), s.MarkParity(uint8(rnd.IntN(3))), s.RecordStart()))
+		copies := map[string][]byte{}
+		for range 6 {
+			for _, u := range s.Plan().Use {
+				if len(s.Dirs()) > 1 && rnd.IntN(3) == 0 {
+					s.MarkDead(u.Store)
+					_, err := s.Renew(u.Store)
+					require.NoError(t, err, "seed %d", seed)
+				}
+			}
+			current := s.Dirs()
+			for _, dir := range current {
+				copies[dir] = swapIdentity(t, dir, nil)
+			}
+			require.NoError(t, s.RecordProgress(), "seed %d", seed)
+			s.Close()
+			for s = nil; s == nil; {
+				c.Dirs = slices.DeleteFunc(slices.Clone(all), func(string) bool { return rnd.IntN(2) == 0 })
+				if len(c.Dirs) == 0 {
+					continue
+				}
+				copied, original := "", []byte(nil)
+				if dir := c.Dirs[0]; copies[dir] != nil && rnd.IntN(3) == 0 {
+					copied, original = dir, swapIdentity(t, dir, copies[dir])
+				}
+				s, err = Open(c)
+				hasCurrent := slices.ContainsFunc(c.Dirs, func(dir string) bool { return dir != copied && slices.Contains(current, dir) })
+				require.Equal(t, hasCurrent, err == nil, "seed %d: given %v, current %v, copy %q: %v", seed, c.Dirs, current, copied, err)
+				if copied != "" {
+					swapIdentity(t, copied, original)
+				}
+				if err == nil {
+					require.Equal(t, slices.DeleteFunc(c.Dirs, func(dir string) bool { return dir == copied }), s.Dirs(), "seed %d", seed)
+				}
+			}
+			if len(all) > 2 && len(s.Dirs()) == 1 {
+				onOne++
+			}
+			require.NoError(t, s.RecordStart(), "seed %d", seed)
+		}
+		s.Close()
+	}
+	require.Greater(t, onOne, 5)
+}
+
+// swapIdentity returns the identity file of a directory, and replaces it unless next is nil.
+func swapIdentity(t *testing.T, dir string, next []byte) []byte {
+	path := filepath.Join(dir, FileName)
+	old, err := os.ReadFile(path)
+	require.NoError(t, err)
+	if next != nil {
+		require.NoError(t, os.WriteFile(path, next, 0o600))
+	}
+	return old
+}
+
+// Two directories have a change that the third lacks, and the host has not recorded it. The start of the third must win.
+func TestStartOnOneDirectoryOutranksLaterChangesOfTheOthers(t *testing.T) {
+	r := with(record(3), func(r *Record) { r.Shared = true })
+	later := with(r, func(r *Record) { r.Generation += 3 })
+	o := opts()
+	o.Seen = map[chain.ClusterID]hostGeneration{r.Cluster: {Generation: r.Generation}}
+	alone, err := Decide([]DirState{has(1, r)}, o)
+	require.NoError(t, err)
+	require.Greater(t, alone.Record.RunIncarnation(&alone.Record.Stores[0]), later.RunIncarnation(&later.Stores[0]))
+	p, err := Decide([]DirState{has(1, alone.Record), has(2, later), has(3, later)}, o)
+	require.NoError(t, err)
+	require.Len(t, p.Use, 3)
+	require.Greater(t, p.Record.Generation, alone.Record.Generation)
+
+	r.Shared = false
+	_, err = Decide([]DirState{has(1, r)}, o)
+	require.ErrorContains(t, err, "a start needs 2", "a single server without a witness needs its majority")
 }
 
 // Regression: two hosts joined at once, and the status then claimed that the state directory could not be written.

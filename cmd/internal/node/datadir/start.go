@@ -68,7 +68,7 @@ func openOnce(cfg Config, paths []string, hanging map[string]error) (s *Set, err
 // look inspects a DIR and keeps its lock. It does not touch a DIR whose disk hangs.
 func (t *start) look(path string) (DirState, error) {
 	if err := t.hanging[path]; err != nil {
-		return DirState{Path: path, State: Dead, Detail: err.Error()}, nil
+		return DirState{Path: path, State: Dead, Hung: true, Detail: err.Error()}, nil
 	}
 	d, l, err := inspect(t.cfg.FS, path)
 	if err != nil {
@@ -413,6 +413,7 @@ func (t *start) finish(p Plan) *Set {
 	if p.Record.Witness == 0 && len(t.listed) > 0 {
 		_ = s.witness.reopen() // it deletes the old list; the generation also excludes those DIRs after RecordStart
 	}
+	s.released = map[chain.StoreID]*lock{}
 	s.onDisk, s.found = map[chain.StoreID]Record{}, map[chain.StoreID]DirState{}
 	for _, u := range p.Use {
 		s.found[u.Store] = t.found[indexOf(t.found, u.Path)]

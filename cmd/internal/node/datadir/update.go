@@ -188,7 +188,10 @@ func (s *Set) write(next Record) error {
 // writeExcluding is like write, but later writes leave out a DIR that failed only if mayExclude reports true.
 func (s *Set) writeExcluding(next Record, mayExclude func(chain.StoreID) bool) error {
 	next.Generation++
-	next = next.Clone()   // readers may have the old stores
+	next = next.Clone() // readers may have the old stores
+	if s.needsNewVoters() {
+		s.moveVotersToLive(&next)
+	}
 	if next.HasServed() { // Written would otherwise claim that, before the stores exist
 		for id, g := range s.written {
 			st, _ := next.Find(id)
@@ -255,8 +258,8 @@ var errDied = errors.New("its store failed during the write")
 // writeLive writes the identity of a live DIR. It returns early if the DIR is marked dead, because a write
 // to a disk that hangs may never end.
 func (s *Set) writeLive(u Use, f File) error {
-	done := make(chan error, 1)
-	go func() { done <- writeWithSpare(s.fsOf(u.Store), u.Path, f) }()
+	done, held := make(chan error, 1), s.fsOf(u.Store)
+	go func() { done <- writeWithSpare(held, u.Path, f) }()
 	s.mu.Lock()
 	died := s.died[u.Store]
 	s.mu.Unlock()

@@ -101,11 +101,10 @@ func (p *Plan) dropWitness() { p.Record.Witness, p.listed, p.current = 0, nil, n
 
 // checkWitness returns an error unless a DIR in use is up to date, or all voters are present. missing describes the absent ones.
 func (p *Plan) checkWitness(missing []string, stateDir string) error {
-	hasMajority := len(p.Record.Voters())-len(missing) >= p.Record.startQuorum()
 	switch {
 	case len(p.current) > 0, len(missing) == 0:
 		return nil
-	case hasMajority && slices.ContainsFunc(p.listed, p.uses):
+	case p.hasQuorum() && slices.ContainsFunc(p.listed, p.uses):
 		return nil // the listed ones are older copies, which checkAge refuses with a better message
 	}
 	why := "the state directory has no witness that could show that the others are up to date: if it is on a disk that is not mounted, " +
