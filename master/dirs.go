@@ -2,6 +2,7 @@ package master
 
 import (
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/master/state"
@@ -59,6 +60,51 @@ func (l *localVoters) removeDir(id chain.StoreID) {
 	}
 	l.wakeGuard()
 	l.wake()
+}
+
+// ReopenDir takes the place of a directory whose disk hung, or adds one that Start lacked. No call to the old file system may be in
+// flight or succeed any more. It does not wait for the disk.
+func (s *Server) ReopenDir(d Dir) {
+	l := s.local
+	old, _ := l.get(d.Store)
+	l.removeDir(d.Store)
+	go func() {
+		if old != nil {
+			<-old.stop() // the new voter gets its address
+		}
+		for !l.tryClaim([]Dir{d}) {
+			time.Sleep(claimPause)
+		}
+		l.addDir(d)
+		recovery := l.recovery.Load()
+		v, err := l.openReturned(d, recovery)
+		l.adoptSpare(d.Store, recovery, v, err)
+		l.wakeGuard()
+	}()
+}
+
+// openReturned runs the voter of a directory if a start would, because the others may need its vote to elect a leader. With a
+// witness they do not, and may be regrouping, so the voter waits until the leader asks for it.
+func (l *localVoters) openReturned(d Dir, recovery uint32) (*voter, error) {
+	found := l.findVoter(d)
+	v := found.voter
+	if v == nil {
+		return nil, found.err
+	}
+	filesOf := chain.RecoveryOf(v.log.Term())
+	l.mu.Lock()
+	isObsolete := v.log.Term() < l.floor
+	l.filesOf[d.Store], l.obsolete[d.Store] = filesOf, isObsolete
+	l.mu.Unlock()
+	if _, hasWitness := l.listed(); hasWitness || isObsolete || filesOf != recovery || v.checkNotBlank() != nil {
+		<-v.stop()
+		return nil, nil
+	}
+	if err := l.run(v); err != nil {
+		v.stop()
+		return nil, err
+	}
+	return v, nil
 }
 
 // RunsVoter reports whether a voter runs in the directory of a store.

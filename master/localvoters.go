@@ -36,9 +36,11 @@ type localVoters struct {
 	// regrouping is the stopped voter that is about to go on alone, or nil.
 	regrouping atomic.Pointer[voter]
 
-	mu sync.Mutex // guards voters, starting, unusable, filesOf, obsolete, nextReset and resetBackoff
+	mu sync.Mutex // guards voters, starting, unusable, filesOf, obsolete, floor, nextReset and resetBackoff
 	// obsolete holds the directories whose files are from before a regrouping.
 	obsolete map[chain.StoreID]bool
+	// floor is Config.LogFloor, or that of a later regrouping.
+	floor uint64
 	// filesOf has the recovery number to which the files of a directory belong.
 	filesOf map[chain.StoreID]uint32
 	// starting holds the spare directories whose voters are being opened.
@@ -61,7 +63,7 @@ func newLocalVoters(cfg *Config) *localVoters {
 	return &localVoters{
 		cfg: cfg, hub: &raftlog.Hub{}, wakeGuard: func() {}, nextReset: 1 + rand.Uint64N(1<<52),
 		voters: map[chain.StoreID]*voter{}, unusable: map[chain.StoreID]error{}, starting: map[chain.StoreID]bool{},
-		obsolete: map[chain.StoreID]bool{}, listing: make(chan struct{}, 1),
+		obsolete: map[chain.StoreID]bool{}, floor: cfg.LogFloor, listing: make(chan struct{}, 1),
 	}
 }
 
@@ -299,7 +301,7 @@ func (l *localVoters) openSpare(d Dir, recovery uint32, isMember bool) (*voter, 
 	return v, nil
 }
 
-// adoptSpare records the result of openSpare.
+// adoptSpare records the result of openSpare. v is nil without an error if the directory stays a spare.
 func (l *localVoters) adoptSpare(id chain.StoreID, recovery uint32, v *voter, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -314,6 +316,9 @@ func (l *localVoters) adoptSpare(id chain.StoreID, recovery uint32, v *voter, er
 	if err != nil {
 		l.cfg.Logger.Error("failed to create a voter", "store", id.String(), "err", err)
 		l.unusable[id] = err
+		return
+	}
+	if v == nil {
 		return
 	}
 	l.voters[id] = v

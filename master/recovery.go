@@ -140,10 +140,12 @@ func (s *Server) Seed(ctx context.Context, st *state.State) error {
 	return nil
 }
 
+// claimPause is the time between two calls of tryClaim.
+const claimPause = 10 * time.Millisecond
+
 // claim waits until the fenced voters have closed their files, and marks the directories as starting.
 func (l *localVoters) claim(ctx context.Context, dirs []Dir, recovery uint32) error {
-	const pause = 10 * time.Millisecond
-	for ; ctx.Err() == nil; sleep(pause, l.stopping) {
+	for ; ctx.Err() == nil; sleep(claimPause, l.stopping) {
 		if l.recovery.Load() != recovery {
 			return errOvertaken
 		}

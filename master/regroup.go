@@ -108,6 +108,7 @@ func (l *localVoters) makeOnlyMember(v *voter) error {
 		return nil // the voter keeps its configuration
 	}
 	l.mu.Lock()
+	l.floor = floor
 	for _, d := range l.dirs() {
 		l.obsolete[d.Store] = d.Store != v.store
 	}

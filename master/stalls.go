@@ -1,14 +1,15 @@
 package master
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"catena/chain"
 )
 
-// This file handles voters whose disks hang or whose directories are inaccessible. A dead voter returns only at the
-// next start. So a voter is killed only if the others can go on without it. If most disks hang, for example
+// This file handles voters whose disks hang or whose directories are inaccessible. A dead voter returns only through
+// ReopenDir or a start. So a voter is killed only if the others can go on without it. If most disks hang, for example
 // while their file systems are frozen for a snapshot, the voters wait, and continue when the disks respond.
 
 // stallCounter counts the ticks during which a value has not changed. It does not measure the
@@ -28,6 +29,14 @@ func (c *stallCounter) observe(value int) int {
 
 // inaccessible takes the place of the oldest call if the voter's directory is inaccessible.
 const inaccessible = -1
+
+var errVoterHung = errors.New("disk has not answered a call")
+
+// HasVoterHung reports whether the voter in the directory of a store was killed because its disk hung.
+func (s *Server) HasVoterHung(id chain.StoreID) bool {
+	v, _ := s.local.get(id)
+	return v != nil && errors.Is(v.log.Dead(), errVoterHung)
+}
 
 // killStalled kills the voters whose disk hangs, if the others can go on without them. While calls are waiting
 // for a file descriptor, a call that does not return is not the disk's fault.
@@ -52,7 +61,7 @@ func (g *guard) killStalled() {
 		}
 		if g.isGivenUp(v) {
 			busy := (time.Duration(v.oldestCall.ticks) * g.s.cfg.Timing.Tick).Round(time.Second)
-			err := fmt.Errorf("disk has not answered a call for %s", busy)
+			err := fmt.Errorf("%w for %s", errVoterHung, busy)
 			if denied := v.accessError(); denied != nil {
 				err = fmt.Errorf("its directory has been inaccessible for %s: %w", busy, denied)
 			}

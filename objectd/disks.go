@@ -46,7 +46,7 @@ func (n *Node) AddDisk(dc DiskConfig) error {
 	if d.st, err = n.openStore(d, dc, cache); err != nil {
 		n.diskFailed(d, err)
 	}
-	if !n.adopt(d) {
+	if !n.adopt(d, false) {
 		err = errors.Join(store.ErrClosed, d.close())
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (n *Node) beginAdd(id chain.StoreID, old *disk) (*store.Cache, error) {
 }
 
 // adopt makes a new disk part of the node. It returns false if the node has stopped.
-func (n *Node) adopt(d *disk) bool {
+func (n *Node) adopt(d *disk, isReopened bool) bool {
 	n.mapMu.Lock()
 	defer n.mapMu.Unlock()
 	if n.closed {
@@ -82,7 +82,6 @@ func (n *Node) adopt(d *disk) bool {
 	if d.failure() == nil {
 		n.runDisk(d)
 	}
-	isReopened := n.IsLocal(d.id)
 	n.putDisk(d)
 	if isReopened {
 		n.resume(d)

@@ -12,8 +12,8 @@ import (
 	"catena/objectd/vfs"
 )
 
-// This file decides what to do about disks that hang or whose directories are inaccessible. A disk that is given up
-// stays out of use until the next start. So it is given up only if others can go on without it. If most disks hang,
+// This file decides what to do about disks that hang or whose directories are inaccessible. Giving up a disk ends its
+// store, and costs a repair. So it is given up only if others can go on without it. If most disks hang,
 // for example while their file systems are frozen for a snapshot, the node waits, and continues when they respond.
 // The disks of other nodes count too (remotedisks.go).
 

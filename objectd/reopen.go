@@ -12,18 +12,19 @@ import (
 	"catena/objectd/vfs"
 )
 
-// This file brings back a store that failed because its files are damaged. The store gets a new disk value, so that no
-// goroutine of the failed one can reach it.
+// This file brings back a store that failed because its files are damaged, or because its disk hung. The store gets a new disk
+// value, so that no goroutine of the failed one can reach it.
 
-// CanReopen reports whether ReopenDisk may be called for a store now. The masters must have committed its failure. Unless only
-// its rows are damaged, all chains must also go on without it: its files may be the last copy, and a salvage changes them.
+// CanReopen reports whether ReopenDisk may be called for a store now. The masters must have committed its failure. If it needs
+// a salvage, all chains must also go on without it: its files may be the last copy, and a salvage changes them.
 func (n *Node) CanReopen(id chain.StoreID) bool {
 	d, m := n.disks()[id], n.Map()
-	if d == nil || m == nil || !d.isReported.Load() || !store.IsRepairable(d.failure()) {
+	if d == nil || m == nil || !d.isReported.Load() {
 		return false
 	}
+	err := d.failure()
 	hasFailed := func(s chain.Store) bool { return s.ID == id && s.State == chain.StoreFailed }
-	return slices.ContainsFunc(m.Stores, hasFailed) && (store.IsRebuilt(d.failure()) || n.goOnWithout(id))
+	return slices.ContainsFunc(m.Stores, hasFailed) && (errors.Is(err, ErrHung) || store.IsRepairable(err) && (store.IsRebuilt(err) || n.goOnWithout(id)))
 }
 
 // goOnWithout reports whether no chain counts on a store, and each has a complete replica on a live one.
@@ -71,12 +72,12 @@ func canDecode(m *chain.Map, c *chain.Config, works func(chain.ReplicaID) bool) 
 	return complete >= int(c.Shard.Code.K)
 }
 
-// ReopenDisk repairs a failed store and opens it again: see CanReopen. dc must have a higher incarnation. If the repair fails,
+// ReopenDisk opens a failed store again (see CanReopen), or one that Start lacked. It repairs damage first. dc must have a higher incarnation. If the repair fails,
 // the disk fails again, with that error. A full disk keeps its previous error, so that it can be reopened later.
 // Calls for one store must not overlap with each other or with CloseDisk.
 func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 	old := n.disks()[dc.ID]
-	if err := n.fence(ctx, old); err != nil {
+	if err := n.fence(ctx, dc.ID); err != nil {
 		return fmt.Errorf("objectd: close store %s: %w", dc.ID, err)
 	}
 	cache, err := n.beginAdd(dc.ID, old)
@@ -86,9 +87,11 @@ func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 	defer n.opening.Done()
 	dc.Refilled = true // in case somebody has just emptied the directory
 	d := newDisk(dc)
-	d.repairing.Store(old.err.Load())
-	if n.goOnWithout(dc.ID) {
-		err = n.rebuild(ctx, dc)
+	if old != nil && store.IsRepairable(old.failure()) {
+		d.repairing.Store(old.err.Load())
+		if n.goOnWithout(dc.ID) {
+			err = n.rebuild(ctx, dc)
+		}
 	}
 	if err == nil {
 		stop := context.AfterFunc(ctx, d.files.Revoke) // rebuilding the rows can take minutes
@@ -99,7 +102,7 @@ func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 		n.diskFailed(d, err)
 	}
 	d.repairing.Store(nil)
-	if ctx.Err() != nil || !n.adopt(d) {
+	if ctx.Err() != nil || !n.adopt(d, true) {
 		return errors.Join(store.ErrClosed, d.close())
 	}
 	return err
@@ -109,7 +112,11 @@ func (n *Node) ReopenDisk(ctx context.Context, dc DiskConfig) error {
 const fenceWait = 10 * time.Second
 
 // fence makes sure that a failed store never touches its directory again. Pebble cannot be closed after a failure.
-func (n *Node) fence(ctx context.Context, d *disk) error {
+func (n *Node) fence(ctx context.Context, id chain.StoreID) error {
+	d := n.disks()[id]
+	if d == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, fenceWait)
 	defer cancel()
 	n.CloseDisk(ctx, d.id)
@@ -149,6 +156,9 @@ func (n *Node) rebuild(ctx context.Context, dc DiskConfig) error {
 // resume starts the replicas of a disk that was opened again, as the first map does after a restart. The caller holds mapMu.
 func (n *Node) resume(d *disk) {
 	n.replicas.deleteLost(func(a address) bool { return a.replica.Store == d.id })
+	if n.Map() == nil {
+		return // the first map does the rest
+	}
 	n.startFound()
 	n.applyMap(n.Map())
 	n.audits.requestAll()

@@ -25,8 +25,8 @@ import (
 // dataDir is a data directory that this process has opened.
 type dataDir struct {
 	device device
-	// fs tracks the open files of the directory's store and voter.
-	fs *vfs.Revocable
+	// fs tracks the calls and open files of the directory's store and voter. voterFS is the part of it that the voter uses.
+	fs, voterFS *vfs.Revocable
 }
 
 // dataDirs holds the data directories by store, including closed ones. The zero value is ready for use.
@@ -36,11 +36,21 @@ type dataDirs struct {
 	deletions attempts
 	// replacements has the attempts to replace a lost store by an empty directory at its path.
 	replacements attempts
+	// hung has an adminapi.Hung for each store that is down because its disk hung.
+	hung sync.Map
 }
 
 // open records the device of a directory, and creates its file system.
 func (d *dataDirs) open(u datadir.Use, fs vfs.FS) {
 	d.byStore.Store(u.Store, dataDir{device: deviceOf(u.Path), fs: vfs.NewRevocable(fs)})
+}
+
+// openVoter returns a new file system for the voter in an open directory.
+func (d *dataDirs) openVoter(id chain.StoreID) vfs.FS {
+	dir := d.get(id)
+	dir.voterFS = vfs.NewRevocable(dir.fs)
+	d.byStore.Store(id, dir)
+	return dir.voterFS
 }
 
 // get returns the directory of a store, or zero if this process has never opened it.
@@ -77,10 +87,10 @@ func storeDirs(p datadir.Plan) []datadir.Use {
 	})
 }
 
-// heldFS returns a file system that fails operations by name once the path no longer leads to
+// heldBy returns a file system that fails operations by name once the path no longer leads to
 // the directory that was locked. Its disk may have been unmounted since.
-func (srv *server) heldFS(id chain.StoreID) vfs.FS {
-	return vfs.Held{FS: srv.dirs.get(id).fs, Intact: func() error { return srv.Identity.Intact(id) }}
+func (srv *server) heldBy(id chain.StoreID) vfs.FS {
+	return vfs.Held{FS: srv.fs, Intact: func() error { return srv.Identity.Intact(id) }}
 }
 
 // describeStore returns the configurations of a recorded store for the masters and for objectd.
@@ -88,7 +98,7 @@ func (srv *server) describeStore(rec *datadir.Record, u datadir.Use) (state.NewS
 	s, _ := rec.Find(u.Store)
 	incarnation := rec.RunIncarnation(s)
 	return state.NewStore{ID: s.ID, Incarnation: incarnation, Domain: srv.domainOf(u), Class: srv.classOf(s)},
-		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.heldFS(s.ID), Dir: filepath.Join(u.Path, datadir.StoreFolder)}
+		objectd.DiskConfig{ID: s.ID, Incarnation: incarnation, FS: srv.dirs.get(s.ID).fs, Dir: filepath.Join(u.Path, datadir.StoreFolder)}
 }
 
 // domainOf returns the failure domain of a directory: zone, rack, host and disk. Device numbers change between boots, so a disk
@@ -116,6 +126,11 @@ func (srv *server) classOf(s *datadir.Store) string {
 // isDown reports whether a store of this node is missing or has failed.
 func (srv *server) isDown(id chain.StoreID) bool {
 	return !srv.Node.IsLocal(id) || srv.Node.Failure(id) != nil
+}
+
+// runsVoter reports whether a voter runs in the directory of a store.
+func (srv *server) runsVoter(id chain.StoreID) bool {
+	return srv.Masters != nil && srv.Masters.RunsVoter(id)
 }
 
 // addDir creates a store in an empty directory, and offers it to the masters. The store that it replaces must be down.
@@ -165,28 +180,32 @@ func (srv *server) fillDir(dir string) error {
 	return srv.network.FillDir(dir)
 }
 
-// openDir opens the store in a new directory. It offers the other stores again, because the new directory may change the name of
-// their disk: see domainOf.
+// openDir opens the store in a new directory.
 func (srv *server) openDir(u datadir.Use) error {
-	srv.dirs.open(u, srv.fs)
+	srv.dirs.open(u, srv.heldBy(u.Store))
 	rec := srv.Identity.Record()
 	disk := wiring.NewDisk{Replaces: u.Replaces}
 	disk.Store, disk.Disk = srv.describeStore(&rec, u)
 	if srv.has(chain.RoleMaster) {
 		var err error
-		if disk.Voter, err = MasterDir(u, srv.heldFS(u.Store)); err != nil {
+		if disk.Voter, err = MasterDir(u, srv.dirs.openVoter(u.Store)); err != nil {
 			srv.Offer(disk.Store, u.Replaces)
 			srv.StoreFailed(u.Store, err)
 			return err
 		}
 	}
+	srv.offerDirs(&rec)
+	return srv.AddDisk(disk)
+}
+
+// offerDirs offers the working stores again, because another directory may change the name of their disk: see domainOf.
+func (srv *server) offerDirs(rec *datadir.Record) {
 	for _, o := range storeDirs(srv.Identity.Plan()) {
 		if !srv.isDown(o.Store) {
-			n, _ := srv.describeStore(&rec, o)
+			n, _ := srv.describeStore(rec, o)
 			srv.Offer(n, rec.Predecessor(o.Store))
 		}
 	}
-	return srv.AddDisk(disk)
 }
 
 // closeWait is how long closeDir waits for a store. A store on a hung disk never closes.

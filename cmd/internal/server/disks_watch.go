@@ -18,7 +18,7 @@ import (
 )
 
 // This file watches each of the node's stores. It releases the directory of a failed store, and replaces the store
-// when an empty directory appears at its path. It deletes a store that the masters have removed. Each store has
+// when an empty directory appears at its path. It brings back a disk that hung, and deletes a store that the masters have removed. Each store has
 // its own goroutine, because a disk may hang.
 
 const (
@@ -45,6 +45,9 @@ type storeWatch struct {
 	backoff     healBackoff
 	// countedFiles is set once countRepairedFiles has counted damage.
 	countedFiles bool
+	// nextReturn is the earliest time at which the disk returns from a hang. refusal is why it never does.
+	nextReturn time.Time
+	refusal    error
 }
 
 // watchStore runs until ctx ends, or until nothing is left of the store.
@@ -68,13 +71,18 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 		return w.delete(ctx, s.Path)
 	case w.srv.IsRemovalWithheld():
 		w.close() // its replicas have left their chains, and would report their silent peers
-	case s.Replaced() || !w.srv.isDown(w.id):
+	case s.Replaced():
+	case !w.srv.isDown(w.id):
 		w.backoff.pause /= 2
 		w.countRepairedFiles()
+		w.bringBackVoter(s.Path)
 	case w.canHeal():
 		w.report("cannot repair damaged store", s.Path, w.heal(ctx, s.Path))
 	default:
 		w.released = w.released || w.srv.releaseFailed(w.id)
+		if w.hasHung() {
+			w.bringBack(ctx, s.Path)
+		}
 		if w.released && time.Now().After(w.next) {
 			err := w.replace(ctx, *s)
 			w.srv.dirs.replacements.set(w.id, err)
@@ -102,7 +110,7 @@ func (w *storeWatch) report(message, dir string, err error) {
 // releaseFailed unlocks the directory of a store that is down, and closes its files, so that its disk can be unmounted. It returns
 // false while the directory is still needed, for its voter or its identity.
 func (srv *server) releaseFailed(id chain.StoreID) bool {
-	if srv.Masters != nil && srv.Masters.RunsVoter(id) || srv.Identity.IsLive(id) && !datadir.IsMoved(srv.Identity.Intact(id)) {
+	if srv.runsVoter(id) || srv.Identity.IsLive(id) && !datadir.IsMoved(srv.Identity.Intact(id)) {
 		return false
 	}
 	// A deleted file can be recovered from /proc while it is open, and it may be the only copy.

@@ -214,7 +214,7 @@ func explainQuorum(err error, p datadir.Plan) error {
 // wiring returns the configuration of all parts.
 func (srv *server) wiring() (wiring.Config, error) {
 	for _, u := range storeDirs(srv.Identity.Plan()) {
-		srv.dirs.open(u, srv.fs)
+		srv.dirs.open(u, srv.heldBy(u.Store))
 	}
 	rec, c := srv.Identity.Record(), srv.Config
 	coding := firstCoding(c)
@@ -284,7 +284,7 @@ func (srv *server) disksToFill() int {
 
 func (srv *server) masterDirs() (dirs []master.Dir, err error) {
 	for _, u := range storeDirs(srv.Identity.Plan()) {
-		d, err := MasterDir(u, srv.heldFS(u.Store))
+		d, err := MasterDir(u, srv.dirs.openVoter(u.Store))
 		if err != nil {
 			return nil, err
 		}
@@ -405,6 +405,9 @@ func (srv *server) markMissing() {
 func (srv *server) recordFailure(id chain.StoreID, cause error) {
 	if !store.IsRepairable(cause) {
 		srv.Identity.MarkDead(id)
+	}
+	if errors.Is(cause, objectd.ErrHung) && !srv.runsVoter(id) {
+		go srv.dirs.get(id).fs.Revoke() // from now on, any error of a pending call prevents the disk's return
 	}
 	switch _, err := srv.Identity.Renew(id); {
 	case errors.Is(err, datadir.ErrNoDirectory) && srv.Identity.Record().Shared:

@@ -41,7 +41,7 @@ func (s *System) CloseDisk(ctx context.Context, id chain.StoreID) {
 	}
 }
 
-// ReopenDisk repairs a damaged store, and reports it to the masters again: see objectd.Node.ReopenDisk.
+// ReopenDisk opens a store that was damaged or hung, and reports it to the masters again: see objectd.Node.ReopenDisk.
 func (s *System) ReopenDisk(ctx context.Context, d objectd.DiskConfig) error {
 	if s.link != nil {
 		s.link.StoreRepaired(d.ID) // first, because the store may fail again at once
