@@ -41,6 +41,8 @@
 //   - A change of the record takes effect when it is durable on a majority of the voters in the
 //     previous record. A start needs a majority of the recorded voters, so it cannot miss the
 //     change.
+//   - A shared node also starts with any DIR that is as new as the host's record of the node. It may
+//     then miss a change of its last minute, which the masters know too.
 //   - With a witness, it takes effect when every DIR that is still listed has it. A start needs a
 //     listed DIR or, if the witness is gone, all recorded voters.
 //   - No store is replaced or given up by a start that Config.CheckPlan refuses. The next start

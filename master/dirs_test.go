@@ -1,0 +1,61 @@
+package master
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// returnDisks gives disks back to the masters as a server does after a hang.
+func (w *world) returnDisks(disks ...*disk) {
+	for _, d := range disks {
+		w.srv.ReopenDir(Dir{Store: d.id, FS: d.fs(w.t)})
+		w.srv.StoreAlive(d.id, StoreInfo{Incarnation: 2, Free: 1 << 40})
+	}
+}
+
+func TestVoterThatHungReturnsWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.start()
+		defer w.stop()
+		disks := w.leaderFirst()
+		thaw := freeze(disks[1])
+		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
+		w.waitFor("the voter is killed", time.Minute, func() bool { return w.srv.HasVoterHung(disks[1].id) })
+		thaw()
+		disks[0].failed.Store(true)
+		w.waitFor("the leader dies", time.Minute, func() bool { return w.srv.leader() == nil })
+		require.False(t, w.srv.HasVoterHung(disks[0].id))
+		w.returnDisks(disks[1])
+		w.waitFor("there is a leader again", time.Minute, w.srv.Leads)
+		require.EqualValues(t, 2, w.srv.Status().Factor)
+	})
+}
+
+// The start lacks two disks and regroups. They would be a majority of the configuration that they know.
+func TestVotersThatReturnAfterARegroupingLoseTheirLogsAndAreListedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := startWitnessed(t)
+		w.stop()
+		all := w.disks
+		w.disks = all[2:]
+		w.start()
+		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
+		all[2].hang = make(chan struct{}) // it cannot update the others meanwhile
+		w.disks = all
+		w.returnDisks(all[:2]...)
+		time.Sleep(5 * time.Second)
+		require.False(t, slices.ContainsFunc(w.srv.local.live(), func(v *voter) bool { return v.log.Term() > 0 && v.log.Term() < w.witness.floor }))
+		close(all[2].hang)
+		w.waitForAllListed()
+		w.stop()
+		w.disks = all[:1]
+		w.start()
+		require.EqualValues(t, 2, w.srv.Status().Factor)
+		w.stop()
+	})
+}
