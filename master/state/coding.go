@@ -134,7 +134,7 @@ func (st *State) boundAfter(c *SetCoding) (chain.Bound, error) {
 		return 0, ErrNeedsUpgrade
 	case c.MinCoded != 0:
 		return c.MinCoded, c.MinCoded.Validate()
-	case !st.Coding.IsEnabled() && len(st.Coding.Retired) == 0 && st.Feature >= chain.FeatureCapacity:
+	case !st.Coding.IsEnabled() && st.Coding.Fence == 0 && st.Feature >= chain.FeatureCapacity:
 		return chain.DefaultBound, nil
 	}
 	return st.Coding.MinCoded, nil

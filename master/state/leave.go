@@ -87,9 +87,6 @@ func (st *State) retireCode(c *RetireCode) error {
 	st.Coding.Codes, st.Coding.Leaving = withoutCode(st.Coding.Codes, c.Code), withoutCode(st.Coding.Leaving, c.Code)
 	st.Coding.Retired = st.Coding.Retired.With(groups...)
 	st.dropRetired()
-	if st.Coding.IsZero() { // the code never had a group, and a snapshot omits such settings
-		st.Coding = chain.Coding{}
-	}
 	return nil
 }
 

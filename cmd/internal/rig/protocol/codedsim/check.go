@@ -25,6 +25,8 @@ const (
 
 // chunk is what the clients know about a chunk. The ordinal of its id is its index in sim.chunks.
 type chunk struct {
+	// isLate is set if its write began while the fence was in force.
+	isLate bool
 	header data.Header
 	extent tablet.Extent
 	shards [][]byte
@@ -101,9 +103,11 @@ func (s *sim) checkWitness(k *chunk, c *chain.Config) {
 	}
 }
 
-// isSettled reports whether the group takes writes, and no position is moving.
+// isSettled reports whether the group is complete, and no position is moving.
 func (s *sim) isSettled() bool {
-	positions, ok := s.master.cmap.Positions(group)
+	inUse := *s.master.cmap
+	inUse.Coding.Leaving = nil
+	positions, ok := inUse.Positions(group)
 	for _, c := range positions {
 		ok = ok && len(c.Serving)+len(c.Syncing) == 1 && !s.lost[headOf(&c)]
 	}
@@ -115,7 +119,7 @@ func (s *sim) isSettled() bool {
 func (c client) checkRecovery() {
 	s := c.sim
 	for round := 1; ; round++ {
-		if c.sleep(50 * ms); s.isSettled() && c.write() && c.readAll() {
+		if c.sleep(50 * ms); s.isSettled() && (s.isFenced || !s.mayLeave && c.write()) && c.readAll() {
 			s.isOver = true
 			return
 		}

@@ -50,6 +50,18 @@ func TestSeedsOfWideCodes(t *testing.T) {
 	require.Positive(t, fullLosses, "no run has lost three or four stores at once")
 }
 
+func TestNoWriteThatBeginsAfterTheFenceSucceeds(t *testing.T) {
+	longtest.SkipRace(t)
+	t.Parallel()
+	lateWrites := 0
+	for seed := uint64(1); seed <= max(*seeds/2, 15); seed++ {
+		res := Run(seed, Options{Leave: true})
+		require.NoError(t, res.Err, "seed %d", seed)
+		lateWrites += res.LateWrites
+	}
+	require.Greater(t, lateWrites, 100)
+}
+
 func TestASeedIsReplayable(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {

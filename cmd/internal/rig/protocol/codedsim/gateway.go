@@ -20,7 +20,7 @@ const maxLive = 12
 type gateway struct{ process }
 
 func (g *gateway) setMap(m *chain.Map) {
-	if g.cmap.Version >= m.Version {
+	if g.cmap.Version >= m.Version || g == g.sim.gateways[1] && m.Coding.IsLeaving(g.sim.code) {
 		return
 	}
 	for _, c := range positionsOf(g.cmap) {
@@ -80,7 +80,7 @@ func (c client) write() bool {
 	err = c.each(positions, func(t *task, cfg *chain.Config) error {
 		shard := shards[cfg.Shard.Number]
 		t.stall()
-		if err := t.call(headOf(cfg), open(cfg.Epoch, k.header, shard)); err != nil {
+		if err := t.call(headOf(cfg), s.unlessFenced(cfg, open(cfg.Epoch, k.header, shard))); err != nil {
 			return c.learn(err)
 		}
 		t.stall()
@@ -97,11 +97,22 @@ func (c client) clone(old *chunk) {
 	k := c.sim.newChunk(old.shards, positions)
 	err := c.each(positions, func(t *task, cfg *chain.Config) error {
 		t.stall()
-		return c.learn(t.call(headOf(cfg), ask(func(id uint64) data.Event {
+		return c.learn(t.call(headOf(cfg), c.sim.unlessFenced(cfg, ask(func(id uint64) data.Event {
 			return data.Clone{ID: id, Epoch: cfg.Epoch, Header: k.header, Old: old.header.ID}
-		})))
+		}))))
 	})
 	c.finish(k, err, &c.sim.counts.Cloned)
+}
+
+// unlessFenced returns a request that first checks the fence, by the map of the member's node.
+func (s *sim) unlessFenced(cfg *chain.Config, r request) request {
+	return func(m *member, done func(error)) {
+		if err := s.node(m.replica.Store).cmap.CheckFence(cfg.Chain, cfg.Epoch); err != nil && s.mayLeave {
+			done(err)
+			return
+		}
+		r(m, done)
+	}
 }
 
 // finish ends a write or a clone, and reports whether it has succeeded. Its row may commit seconds later.
@@ -113,6 +124,9 @@ func (c client) finish(k *chunk, err error, successes *int) bool {
 			c.remove(k.header.ID)
 		}
 		return false
+	}
+	if k.isLate {
+		s.w.Fail("chunk %d was acknowledged, although it began after the fence", k.header.ID.Ordinal)
 	}
 	*successes++
 	k.phase = acknowledged
@@ -177,7 +191,10 @@ func (s *sim) checkRead(k *chunk, shards [][]byte, number int) bool {
 // newChunk records a chunk before its first shard is sent. Ids are not in the order of the writes.
 func (s *sim) newChunk(shards [][]byte, positions []chain.Config) *chunk {
 	id := chain.ChunkID{Blob: chain.BlobID{1, byte(s.w.Rand.Uint32())}, Ordinal: uint32(len(s.chunks))}
-	k := &chunk{header: headerOf(id, shards[0]), shards: shards, extent: extentOf(id, positions)}
+	k := &chunk{header: headerOf(id, shards[0]), shards: shards, extent: extentOf(id, positions), isLate: s.isFenced}
+	if k.isLate {
+		s.lateWrites++
+	}
 	s.chunks = append(s.chunks, k)
 	return k
 }

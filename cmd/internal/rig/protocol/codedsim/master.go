@@ -162,6 +162,9 @@ func (m *master) confirm(obs *state.Observed) state.Confirm {
 func (m *master) plan() {
 	s, obs := m.sim, m.observe()
 	by := m.confirm(&obs)
+	if _, err := m.st.CheckFence(s.code, obs); err == nil {
+		s.isFenced = true
+	}
 	for _, cmds := range [][]state.Command{
 		state.Next(m.st, obs), state.Started(m.st, by), state.Unneeded(m.st, obs, by, 1+int64(obs.Now)/ms, keepFormerMs),
 	} {
@@ -174,6 +177,15 @@ func (m *master) plan() {
 		}
 		s.w.After(delay, func() { m.commit(cmds...) })
 	}
+}
+
+// leave begins to leave the code. The nodes learn of that late.
+func (m *master) leave() {
+	for _, n := range m.sim.nodes {
+		n.noMapsUntil = m.sim.w.Now() + chaintest.Real(m.sim.w.Between(50*ms, 500*ms))
+	}
+	m.st.Coding.Codes = []chain.Code{m.sim.code}
+	m.commit(state.Command{Layout: &state.SetLayout{Layout: state.LayoutSpec{Factor: m.st.Factor}}})
 }
 
 func (m *master) commit(cmds ...state.Command) {

@@ -20,6 +20,8 @@ type node struct {
 	members []*hosted
 	// beats counts the heartbeats.
 	beats uint64
+	// noMapsUntil is the time until which maps get lost on their way to the node.
+	noMapsUntil chaintest.Real
 }
 
 // hosted is a member with the state of its audits.
@@ -57,7 +59,7 @@ func (n *node) running(a address) *hosted {
 }
 
 func (n *node) setMap(m *chain.Map) {
-	if n.isUp && n.cmap.Version < m.Version {
+	if n.isUp && n.cmap.Version < m.Version && n.sim.w.Now() >= n.noMapsUntil {
 		n.cmap = m
 		n.applyMap()
 	}

@@ -28,6 +28,8 @@ type Options struct {
 	NoFaults bool
 	// Wide selects codes with up to four parity shards, and faults that hit up to M stores at once.
 	Wide bool
+	// Leave makes the masters leave the code during the faults. One gateway never learns of that.
+	Leave bool
 	// TraceLines is the number of trace lines to keep.
 	TraceLines int
 }
@@ -49,6 +51,8 @@ type Result struct {
 	Counts
 	// FullLosses counts the faults that have destroyed M stores at once.
 	FullLosses int
+	// LateWrites counts the writes and clones that began while the fence of Options.Leave was in force.
+	LateWrites int
 }
 
 // String returns a one-line summary.
@@ -73,6 +77,9 @@ type sim struct {
 	isFaulty, isOver bool
 	counts           Counts
 	fullLosses       int
+	// mayLeave is Options.Leave. isFenced is set once the masters have found the fence in force.
+	mayLeave, isFenced bool
+	lateWrites         int
 }
 
 // Run simulates a group under the faults of a seed, and then checks that it recovers.
@@ -91,9 +98,15 @@ func Run(seed uint64, opt Options) Result {
 	if s.isFaulty, s.net.Quiet = !opt.NoFaults, opt.NoFaults; s.isFaulty {
 		s.startFaults(opt.Wide)
 	}
+	if s.mayLeave = opt.Leave; s.mayLeave {
+		w.After(w.Between(0, faultsFor), s.master.leave)
+	}
 	w.Run(chaintest.Real(faultsFor))
 	s.recover()
-	return Result{Seed: seed, Code: code, Err: w.Fault(), Hash: w.Trace.Hash(), Trace: w.Trace.String(), Counts: s.counts, FullLosses: s.fullLosses}
+	return Result{
+		Seed: seed, Code: code, Err: w.Fault(), Hash: w.Trace.Hash(), Trace: w.Trace.String(),
+		Counts: s.counts, FullLosses: s.fullLosses, LateWrites: s.lateWrites,
+	}
 }
 
 func newSim(w *chaintest.World, code chain.Code, st *state.State) *sim {
