@@ -106,6 +106,7 @@ type Coding struct {
 	// Leaving has those of Codes whose groups take no new chunks. They are retired once no row names them. It needs FeatureLayouts.
 	Leaving []Code `json:"leaving,omitempty"`
 	// Fence changes whenever rows may have begun to name a code in Leaving: it was in use, or a tablet has gone back to older rows.
+	// It is 0 until the cluster first leaves a code.
 	Fence uint64 `json:"fence,omitempty"`
 	// Retired has the chains of the codes that were left. It needs FeatureLayouts.
 	Retired Retired `json:"retired,omitempty"`
@@ -123,7 +124,7 @@ type CodeWish struct {
 func (w CodeWish) IsZero() bool { return w == CodeWish{} }
 
 // IsZero reports whether the cluster has never had a code, and is not about to choose one. JSON omits such settings from maps and snapshots.
-func (c Coding) IsZero() bool { return !c.IsEnabled() && c.Wish.IsZero() && len(c.Retired) == 0 }
+func (c Coding) IsZero() bool { return !c.IsEnabled() && c.Wish.IsZero() && c.Fence == 0 }
 
 // IsEnabled reports whether the cluster has a code, even one that it is leaving.
 func (c Coding) IsEnabled() bool { return len(c.Codes) > 0 }

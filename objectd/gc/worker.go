@@ -364,7 +364,8 @@ func (p *pass) noteRemoval(j *job, failed map[chain.ChainID]error) {
 			switch err := failed[stored.Chain]; {
 			case err == nil:
 				p.w.room.noteFreeing(p.w.cfg.Now(), int64(stored.Length))
-			case (isOverdue || slices.Contains(p.w.cfg.Leaving(), e.Code)) && spare > 0 && chain.IsRefusal(err, chain.RefusedDown):
+			case slices.Contains(p.w.cfg.Leaving(), e.Code) && chain.IsRefusal(err, chain.RefusedDown): // the retirement deletes the shard
+			case isOverdue && spare > 0 && chain.IsRefusal(err, chain.RefusedDown):
 				spare--
 			default:
 				j.err = err

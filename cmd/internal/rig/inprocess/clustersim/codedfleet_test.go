@@ -15,7 +15,11 @@ import (
 
 // withThreeHosts runs f on three hosts with two disks each, which code their objects with 4+2. The clients use a gateway of their own.
 func withThreeHosts(t *testing.T, f func(*codedTest, *fleetTest)) {
-	inFleet(t, Config{ChunkSize: 600 << 10}, func(fleet *fleetTest) {
+	withThreeHostsLike(t, Config{ChunkSize: 600 << 10}, f)
+}
+
+func withThreeHostsLike(t *testing.T, cfg Config, f func(*codedTest, *fleetTest)) {
+	inFleet(t, cfg, func(fleet *fleetTest) {
 		for range 3 {
 			fleet.add(chain.AllRoles, 2)
 		}
