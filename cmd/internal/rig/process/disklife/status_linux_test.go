@@ -1,0 +1,201 @@
+package disklife
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/process/harness"
+)
+
+// This file reads the status as an operator does, and checks its claims about work: "wait" and "cannot end".
+
+// quietTime is how long nothing may change before the test believes that blocked work has come to rest.
+const quietTime = 8 * time.Second
+
+// status returns the first status that knows the chains and the space of all working disks.
+func (l *life) status() (st adminapi.Status) {
+	l.t.Helper()
+	require.NoError(l.t, l.server.Poll(l.ctx, "the status is complete", patience, func(context.Context) error {
+		out, err := l.try("status --json")
+		if err != nil {
+			return err
+		}
+		st = adminapi.Status{}
+		require.NoError(l.t, json.Unmarshal([]byte(out), &st))
+		if st.Leader == "" || st.Usable == nil {
+			return errors.New("it has no leader or no space")
+		}
+		return nil
+	}))
+	return st
+}
+
+// storeOf returns the store that uses a disk's directory, or nil.
+func storeOf(st adminapi.Status, d *disk) *adminapi.Store {
+	i := slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.Path == d.dir && s.State != "replaced" })
+	if i < 0 {
+		return nil
+	}
+	return &st.Stores[i]
+}
+
+func obstacleOf(st adminapi.Status) *adminapi.Obstacle {
+	if st.Layout == nil {
+		return nil
+	}
+	return st.Layout.Present.Obstacle
+}
+
+// unfinished names work that has not ended. It relies on the facts of a status, and not on its forecast.
+func unfinished(st adminapi.Status) string {
+	isLeaving := func(s adminapi.Store) bool { return s.Intent != "" && !s.Removed || s.Deleting }
+	switch c := st.Coding; {
+	case st.Below > 0, c != nil && c.Degraded > 0:
+		return "copies are missing"
+	case st.Copies != nil, st.Above > 0:
+		return "copies move"
+	case slices.ContainsFunc(st.Stores, isLeaving):
+		return "a disk is being removed"
+	case st.VotersReady != st.VotersWanted:
+		return "voters are missing"
+	case c == nil:
+		return ""
+	case c.Leaving != nil:
+		return "a code is being left"
+	case len(c.Unwritable) > 0:
+		return "a code has no groups"
+	case c.Objects == nil, c.MarkingBuckets > 0:
+		return "files are being counted"
+	case c.Objects.ToCode != adminapi.Tally{} && st.Usable.Free > 0, c.Objects.ToReplicate != adminapi.Tally{}:
+		return "files are being converted"
+	}
+	return ""
+}
+
+// progressOf returns a text that changes whenever work advances.
+func progressOf(st adminapi.Status) string {
+	text := fmt.Sprint(unfinished(st), st.Below, st.Chains)
+	for _, s := range st.Stores {
+		if s.Space != nil {
+			text += fmt.Sprint(" ", s.Replicas, s.Space.Chunks, s.Space.ChunkBytes)
+		}
+	}
+	return text
+}
+
+// settingsOf returns what only an accepted command may change.
+func settingsOf(st adminapi.Status) string {
+	text := fmt.Sprint("factor ", st.Factor)
+	if c := st.Coding; c != nil {
+		text += fmt.Sprint(", codes ", c.Code, c.Codes, c.IsDefault, c.Leaving != nil)
+	}
+	for _, s := range st.Stores {
+		text += fmt.Sprintf(", %s %s", s.ID, s.Intent)
+	}
+	return text
+}
+
+// settle waits until all work has ended, and returns nil, or until it rests at an obstacle, and returns that.
+func (l *life) settle() *adminapi.Obstacle {
+	var progress string
+	var named *adminapi.Obstacle
+	began, changed := time.Now(), time.Now()
+	for ; ; require.True(l.t, harness.Sleep(l.ctx, time.Second), "interrupted") {
+		st := l.status()
+		if now := progressOf(st); now != progress {
+			progress, changed = now, time.Now()
+		}
+		l.plainStatus()
+		work, obstacle, quiet := unfinished(st), obstacleOf(st), time.Since(changed)
+		switch {
+		case work == "" && obstacle == nil:
+			require.Nil(l.t, named, "the work has ended by itself, although the status named an obstacle")
+			if quiet > time.Second {
+				return nil
+			}
+		case obstacle != nil && quiet > quietTime:
+			require.NotEmpty(l.t, work, "nothing is left to do, but the status names an obstacle: %+v", obstacle)
+			return obstacle
+		case obstacle != nil:
+			named = obstacle
+		case st.Coding != nil && st.Coding.Leaving != nil && len(st.Coding.Leaving.Uploads) > 0 && len(l.uploads) > 0:
+			require.Contains(l.t, l.plainStatus(), "upload", "the status must say that the move waits for uploads")
+			l.note("  end the %d uploads that the move waits for", len(l.uploads))
+			l.endUploads()
+		}
+		require.Less(l.t, quiet, patience, "%s, but nothing advances, and the status names no obstacle", work)
+		require.Less(l.t, time.Since(began), 5*patience, "%s, and that does not end", work)
+	}
+}
+
+var (
+	waitAdvice = regexp.MustCompile(`Next: Wait|Wait for the repair`)
+	// contradictions has pairs of sentences that cannot both be true.
+	contradictions = [][2]*regexp.Regexp{
+		{regexp.MustCompile(`Wait for the repair`), regexp.MustCompile(`No repair is running|is too small|cannot take`)},
+		{regexp.MustCompile(`All files can be read and written`), regexp.MustCompile(`cannot be read\.|can fail`)},
+		{regexp.MustCompile(`[Ff]iles survive the loss`), regexp.MustCompile(`may not survive|only one copy`)},
+		{regexp.MustCompile(`The repair is running`), regexp.MustCompile(`No repair is running|The repair waits`)},
+	}
+	commandText = regexp.MustCompile("`[^`]*`|catena .*")
+	jargon      = regexp.MustCompile(`\b(stores|[Tt]he store|nodes?|chains?|replicas?|voters?|tablets?)\b`)
+)
+
+// plainStatus returns the output of `catena status`, after checking that it is plain and agrees with itself.
+func (l *life) plainStatus() string {
+	text := l.run("status")
+	for _, pair := range contradictions {
+		one, other := pair[0].FindString(text), pair[1].FindString(text)
+		require.False(l.t, one != "" && other != "", "the status says both %q and %q:\n%s", one, other, text)
+	}
+	require.Empty(l.t, jargon.FindString(commandText.ReplaceAllString(text, "")), "the status is not plain:\n%s", text)
+	return text
+}
+
+var roomText = regexp.MustCompile(`Room for about (\S+)|No room for large`)
+
+// claimedRoom returns the size after "Room for about". It returns false if the status makes no such claim.
+func (l *life) claimedRoom() (int64, bool) {
+	found := roomText.FindStringSubmatch(l.plainStatus())
+	if found == nil || found[1] == "" {
+		return 0, found != nil
+	}
+	room, err := units.RAMInBytes(found[1])
+	require.NoError(l.t, err)
+	return room, true
+}
+
+var survivalText = regexp.MustCompile(`survive the loss of (?:any )?(\w+) (?:more )?disk|have (\w+) copies`)
+
+// claimedLosses returns the number of lost disks that the files are said to survive, and the number with which the server goes on.
+// The first line of the status is about the present. The forecast is too, once all work has ended.
+func (l *life) claimedLosses() (survived, served int) {
+	headline, _, _ := strings.Cut(l.plainStatus(), "\n")
+	if found := survivalText.FindStringSubmatch(headline); found != nil && !strings.Contains(headline, "may ") {
+		word := found[1] + found[2]
+		n, err := strconv.Atoi(word)
+		if err != nil {
+			n = slices.Index([]string{"no", "one", "two", "three", "four", "five"}, word)
+		}
+		require.Positive(l.t, n, headline)
+		if survived = n; found[2] != "" {
+			survived--
+		}
+	}
+	if st := l.status(); st.Layout != nil && unfinished(st) == "" {
+		forecast := st.Layout.Present.Survives
+		return max(survived, forecast.Disks), forecast.ServingDisks
+	}
+	return survived, 0
+}
