@@ -3,6 +3,7 @@ package disklife
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -13,9 +14,9 @@ import (
 
 // This file checks "fits" and "survives" by filling the disks and by taking them away.
 
-// slackPerDisk is how far the room may be off for each disk below 8 GiB, if that is more than a tenth in all.
-// A store takes its space in segments of twice this size.
-const slackPerDisk = 32 << 20
+// The room may be off by a tenth. If that is more, it may be off by this much space on each disk below 8 GiB. A store counts its open and
+// spare segments of 64 MiB as used, although files still fit there, so the status may promise too little by more than it may promise too much.
+const slackAbove, slackBelow = 64 << 20, 192 << 20
 
 // checkFits fills a copy of the server, and compares that with the room that the status names.
 func (l *life) checkFits() {
@@ -29,15 +30,19 @@ func (l *life) checkFits() {
 }
 
 func (l *life) fillAndCompare(room int64) {
-	fits, slack := l.fillUp(), int64(0)
+	usable, fits := l.status().Usable, l.fillUp()
+	perDisk, slack := int64(slackBelow), int64(0)
+	if room > fits {
+		perDisk = slackAbove
+	}
 	for _, d := range l.working() {
 		if d.mib < 8<<10 {
-			slack += slackPerDisk
+			slack += perDisk * largeSize / usable.DiskBytes(largeSize)
 		}
 	}
-	l.note("  check: room for about %d MiB, and %d MiB fit", room>>20, fits>>20)
-	require.InDelta(l.t, fits>>20, room>>20, float64(max(fits/10, slack)>>20), "the MiB that fit, and the room that the status named")
-	l.plainStatus()
+	allowed := max(fits/10, slack)
+	l.note("  check: room for about %d MiB, and %d MiB fit; they may differ by %d MiB", room>>20, fits>>20, allowed>>20)
+	l.expect(max(fits-room, room-fits) <= allowed, l.plainStatus(), "the room is off by %d MiB", (room-fits)>>20)
 }
 
 // fillUp writes large files until one is refused, and returns their size. It records none of them.
@@ -88,8 +93,7 @@ func (l *life) checkSurvives() {
 			return
 		}
 		if way == "recover" { // the witness is lost too
-			l.destroy(l.system)
-			l.format(l.system, l.system.shape)
+			require.NoError(l.t, os.RemoveAll(l.opts.StateDir))
 			l.run("recover --yes --state-dir %s %s", l.opts.StateDir, strings.Join(dirsOf(l.working()), " "))
 		}
 		l.start()

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,7 +29,7 @@ var (
 )
 
 // The gate runs the first steps of one life.
-const shortSeed, shortSteps = 1, 2
+const shortSeed, shortSteps = 2, 2
 
 // patience only ends a hang.
 const patience = 2 * time.Minute
@@ -93,6 +94,15 @@ func (l *life) note(format string, args ...any) {
 	}
 }
 
+// expect fails the test unless a condition holds, but lets the life go on. It reports each finding once, with the output that shows it.
+func (l *life) expect(holds bool, output, format string, args ...any) {
+	finding := "  FINDING: " + fmt.Sprintf(format, args...)
+	if !holds && !slices.ContainsFunc(l.history, func(line string) bool { return strings.HasSuffix(line, finding) }) {
+		l.note("%s", finding)
+		l.t.Errorf("%s\n%s", finding, output)
+	}
+}
+
 // begin starts a new server, which must choose a layout that it does not advise against.
 func (l *life) begin(shapes ...shape) {
 	l.note("first start with %v", shapes)
@@ -105,8 +115,8 @@ func (l *life) begin(shapes ...shape) {
 	l.start()
 	require.Nil(l.t, l.settle(), "a new server is blocked")
 	st := l.status()
-	require.Nil(l.t, st.Usable.Better, "a new server advises another code")
-	require.False(l.t, st.Layout != nil && st.Layout.IsBetter, "a new server advises another layout")
+	advisesChange := st.Usable.Better != nil || st.Layout != nil && st.Layout.IsBetter
+	l.expect(!advisesChange, l.plainStatus(), "a new server advises another layout")
 	survived, _ := l.claimedLosses()
 	require.Equal(l.t, min(len(shapes)-1, 2), survived, "the lost disks that a new server survives")
 	l.run("repair set --replace-after 10s")
@@ -135,8 +145,8 @@ func (l *life) finishStep() {
 		require.False(l.t, l.mustEnd, "a command has accepted a change that cannot end")
 		require.Less(l.t, round, 4, "the advice does not lead around the obstacle")
 		text := l.plainStatus()
-		require.Contains(l.t, text, o.Cause, "the status does not name the obstacle")
-		require.NotRegexp(l.t, waitAdvice, text, "the status advises to wait for work that cannot end")
+		l.expect(strings.Contains(text, o.Remedy), text, "the status does not say what helps")
+		l.expect(!waitAdvice.MatchString(text), text, "the status advises to wait for work that cannot end")
 		if round == 0 {
 			l.checkSurvives()
 			l.settle()

@@ -49,7 +49,6 @@ type machine struct {
 
 	// disks has the directories on the server's command line, and made those that were ever created.
 	disks, made []*disk
-	system      *disk
 }
 
 func newMachine(ctx context.Context, t *testing.T) *machine {
@@ -60,8 +59,8 @@ func newMachine(ctx context.Context, t *testing.T) *machine {
 			m.unmount(d)
 		}
 	})
-	m.system = m.newDisk(hdd(16))
-	m.opts = harness.Options{StateDir: filepath.Join(m.system.dir, "state"), Log: m.log}
+	system := m.newDisk(hdd(16))
+	m.opts = harness.Options{StateDir: filepath.Join(system.dir, "state"), Log: m.log}
 	var err error
 	m.opts.Binary, err = catena()
 	require.NoError(t, err)

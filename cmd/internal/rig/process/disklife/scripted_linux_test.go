@@ -16,9 +16,9 @@ func scripted(t *testing.T) *life {
 
 func TestOneDiskToTwelveAndBack(t *testing.T) {
 	l := scripted(t)
-	l.begin(hdd(768))
+	l.begin(hdd(1024))
 	for n := 2; n <= 12; n++ {
-		l.add(hdd(pick(l, []int64{smallestMiB, 640, 768})), n <= 4 || n%4 == 0)
+		l.add(hdd(pick(l, []int64{smallestMiB, 896, 1024})), n <= 4 || n%4 == 0)
 		l.finishStep()
 		if n%4 == 0 {
 			l.checkSurvives()
@@ -62,15 +62,15 @@ func TestFirstStartWithAForgottenMount(t *testing.T) {
 
 func TestSmallSSDBesideHardDisks(t *testing.T) {
 	l := scripted(t)
-	l.begin(ssd(smallestMiB), hdd(1280), hdd(1280), hdd(1280))
+	l.begin(ssd(smallestMiB), hdd(1536), hdd(1536), hdd(1536))
 	l.finishStep()
 	l.checkFits()
 }
 
 func TestReplacementThatIsTooSmall(t *testing.T) {
 	l := scripted(t)
-	l.begin(hdd(1024), hdd(1024), hdd(1024), hdd(1024))
-	l.fill(60)
+	l.begin(hdd(1280), hdd(1280), hdd(1280), hdd(1280))
+	l.fill(70)
 	l.swap(l.disks[3], hdd(smallestMiB))
 	o := l.settle()
 	require.NotNil(t, o)

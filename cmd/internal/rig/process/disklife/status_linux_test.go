@@ -115,12 +115,12 @@ func (l *life) settle() *adminapi.Obstacle {
 		st := l.status()
 		if now := progressOf(st); now != progress {
 			progress, changed = now, time.Now()
+			l.plainStatus()
 		}
-		l.plainStatus()
 		work, obstacle, quiet := unfinished(st), obstacleOf(st), time.Since(changed)
 		switch {
 		case work == "" && obstacle == nil:
-			require.Nil(l.t, named, "the work has ended by itself, although the status named an obstacle")
+			l.expect(named == nil, "", "the work has ended by itself, although the status named an obstacle: %+v", named)
 			if quiet > time.Second {
 				return nil
 			}
@@ -130,7 +130,8 @@ func (l *life) settle() *adminapi.Obstacle {
 		case obstacle != nil:
 			named = obstacle
 		case st.Coding != nil && st.Coding.Leaving != nil && len(st.Coding.Leaving.Uploads) > 0 && len(l.uploads) > 0:
-			require.Contains(l.t, l.plainStatus(), "upload", "the status must say that the move waits for uploads")
+			text := l.plainStatus()
+			l.expect(strings.Contains(text, "upload"), text, "the status does not say that the move waits for uploads")
 			l.note("  end the %d uploads that the move waits for", len(l.uploads))
 			l.endUploads()
 		}
@@ -157,9 +158,10 @@ func (l *life) plainStatus() string {
 	text := l.run("status")
 	for _, pair := range contradictions {
 		one, other := pair[0].FindString(text), pair[1].FindString(text)
-		require.False(l.t, one != "" && other != "", "the status says both %q and %q:\n%s", one, other, text)
+		l.expect(one == "" || other == "", text, "the status says both %q and %q", one, other)
 	}
-	require.Empty(l.t, jargon.FindString(commandText.ReplaceAllString(text, "")), "the status is not plain:\n%s", text)
+	word := jargon.FindString(commandText.ReplaceAllString(text, ""))
+	l.expect(word == "", text, "the plain status says %q", word)
 	return text
 }
 

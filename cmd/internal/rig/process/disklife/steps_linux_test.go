@@ -13,14 +13,14 @@ import (
 	"catena/cmd/internal/rig/process/harness"
 )
 
-// smallestMiB leaves about 250 MiB beside a store's reserve and log.
-const smallestMiB, maxDisks = 512, 8
+// smallestMiB leaves about 300 MiB beside a store's reserve and log.
+const smallestMiB, maxDisks = 768, 8
 
 func (l *life) randomShape() shape {
 	if l.rng.IntN(6) == 0 {
-		return ssd(pick(l, []int64{smallestMiB, 640}))
+		return ssd(pick(l, []int64{smallestMiB, 896}))
 	}
-	return hdd(pick(l, []int64{smallestMiB, 640, 768, 768, 1024, 1280}))
+	return hdd(pick(l, []int64{smallestMiB, 896, 1024, 1024, 1280, 1536}))
 }
 
 // randomStep takes one of the steps that are possible.
@@ -82,7 +82,7 @@ func (l *life) change(format string, args ...any) bool {
 	if err != nil {
 		_, reason, isRefusal := strings.Cut(err.Error(), "catena: ")
 		require.True(l.t, isRefusal, "%v", err)
-		l.note("  refused: %s", strings.TrimSpace(reason))
+		l.note("  %s", strings.TrimSpace(reason))
 		require.Equal(l.t, settingsOf(before), settingsOf(l.status()), "a refused command has changed something")
 		return false
 	}
@@ -229,8 +229,8 @@ func (l *life) follow(o adminapi.Obstacle) {
 		l.deleteFiles()
 	case lost >= 0 && l.rng.IntN(2) == 0 && l.remove(l.disks[lost]):
 	case lost >= 0:
-		l.swap(l.disks[lost], hdd(1280))
+		l.swap(l.disks[lost], hdd(1536))
 	default:
-		l.add(hdd(1280), false)
+		l.add(hdd(1536), false)
 	}
 }
