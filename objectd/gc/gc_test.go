@@ -246,6 +246,29 @@ func TestANearlyFullDiskReleasesWhatNobodyReads(t *testing.T) {
 	pass(Stats{Releases: 1, Chunks: 40}) // an idle reader must not keep a disk full
 }
 
+func TestWhileACodeIsLeftReleasesWaitOnlyForTheirReaders(t *testing.T) {
+	c := newChains(t)
+	c.put(1, "a", 5)
+	c.put(2, "b", 40)
+	c.delete("a")
+	c.delete("b")
+	pass := func(reads InUse, want Stats) {
+		t.Helper()
+		s, err := c.worker(func(cfg *Config) {
+			cfg.Leaving = func() []chain.Code { return []chain.Code{chain.DefaultCode} }
+			if reads != nil {
+				cfg.InUse, cfg.NearlyFull = reads, func() bool { return false }
+			}
+		}).Pass(ctx)
+		require.NoError(t, err)
+		require.Equal(t, want, s)
+	}
+	pass(nil, Stats{}) // other gateways may read
+	pass(inUse{reading: chain.BlobID{2}}, Stats{Releases: 1, Chunks: 5})
+	c.now = c.now.Add(time.Hour)
+	pass(inUse{reading: chain.BlobID{2}}, Stats{})
+}
+
 func TestALongReadOutlastsTheGraceUntilADiskIsNearlyFull(t *testing.T) {
 	c := newChains(t)
 	c.put(1, "a", 5)

@@ -185,3 +185,24 @@ func TestLifecycleRuleConvertsToTheCodeOfTheBucket(t *testing.T) {
 	f.convertAll()
 	f.stored("k", ia, otherCode)
 }
+
+func TestATransitionDoesNothingOnceTheLastCodeIsLeft(t *testing.T) {
+	clock := &manualExpiry{}
+	b, mem := clustertest.NewBackend(clustertest.Config{Now: clock.Now}, withCoding(false))
+	f := &fixture{t: t, Cluster: b, mem: mem}
+	_, err := f.CreateBucket(ctx, objects.Bucket{Name: "b"})
+	require.NoError(t, err)
+	require.NoError(t, f.SetBucketCoding(ctx, "b", tablet.BucketCoding{Code: otherCode}))
+	rules := lifecycle.Encode(&lifecycle.Config{Rules: []lifecycle.Rule{{ID: "r", Enabled: true, Transition: &lifecycle.Transition{Days: 1}}}})
+	require.NoError(t, f.PutSetting(ctx, objects.PutSetting{Bucket: "b", Name: lifecycle.SettingName, Value: rules, NeedsCode: true}))
+	f.put("k", large)
+	leaving := chain.Coding{Codes: []chain.Code{otherCode}, Leaving: []chain.Code{otherCode}, Fence: 1}
+	for _, coding := range []chain.Coding{leaving, {Fence: 1}} {
+		clock.worker, err = expiry.New(expiry.Config{Index: mem, Tablets: mem.Tablets, Coding: func() chain.Coding { return coding }, Now: clock.Now})
+		require.NoError(t, err)
+		clock.NextDay(t)
+		clock.NextDay(t)
+		require.Empty(t, clock.worker.Status().Error)
+		require.Empty(t, f.unconverted())
+	}
+}
