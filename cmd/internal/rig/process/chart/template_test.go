@@ -139,6 +139,21 @@ func TestWhichRenderedChartsHaveAWitness(t *testing.T) {
 	}
 }
 
+func TestTheNotesSayWhatAServerLacks(t *testing.T) {
+	needPrograms(t, "helm")
+	t.Setenv("KUBECONFIG", os.DevNull)
+	for values, want := range map[string]string{
+		"persistence.volumes=1":                                  "one copy",
+		"persistence.volumes=4":                                  "no witness",
+		"persistence.volumes=4,persistence.witness.enabled=true": "",
+		"mode=cluster":                                           "",
+	} {
+		_, notes, _ := strings.Cut(helm(t, "install", "catena", chartDir, anyImage, "--dry-run=client", "--set="+values), "\nNOTES:")
+		require.Contains(t, notes, want)
+		require.Equal(t, want != "", strings.Contains(notes, "WARNING"), values)
+	}
+}
+
 func TestThePlatformCanAssignTheUser(t *testing.T) {
 	needPrograms(t, "helm")
 	const openShift = "--api-versions=security.openshift.io/v1"
