@@ -249,7 +249,9 @@ func TestPeersChooseACode(t *testing.T) {
 		out, err := operate(t, founder.Server, command...)
 		require.NoError(t, err, out)
 	}
-	require.Contains(t, founder.log.String()+all[1].log.String()+all[2].log.String(), "any one host, and the store goes on")
+	logs := founder.log.String() + all[1].log.String() + all[2].log.String()
+	require.Contains(t, logs, "or of one host.")
+	require.NotContains(t, logs, "After the loss of a host")
 
 	founder.Kill()
 	all[1].await(func(st adminapi.Status) bool { return st.Leader != "" && st.Coding != nil && st.Coding.Degraded > 0 })

@@ -62,7 +62,7 @@ func TestTheFirstStartLooksAtItsDisks(t *testing.T) {
 			require.False(t, c.coded == "" && layout.IsBetter, "the status advises %+v", layout.Best)
 			require.Contains(t, log.String(), "They survive the loss of any 2 disks.")
 			require.Contains(t, log.String(), c.warning)
-			require.Equal(t, c.warning != "", strings.Contains(log.String(), "WARNING"), log.String())
+			require.Equal(t, c.warning != "", strings.Contains(log.String(), "check the layout"), log.String())
 		})
 	}
 }

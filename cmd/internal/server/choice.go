@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -83,12 +82,15 @@ func (srv *server) announceLayout(ctx context.Context) error {
 	}
 	facts, warnings := status.FirstSummary(st)
 	if srv.Terminal != nil {
-		fmt.Fprintf(srv.Terminal, "\n%s\n", strings.Join(slices.Concat(facts, warnings), "\n"))
+		fmt.Fprintf(srv.Terminal, "\n%s\n", strings.Join(facts, "\n"))
+		for _, w := range warnings {
+			fmt.Fprintln(srv.Terminal, "WARNING:", w)
+		}
 		return nil
 	}
 	srv.Log.Info("new cluster has its layout", "summary", strings.Join(facts, " "))
 	for _, w := range warnings {
-		srv.Log.Warn(w)
+		srv.Log.Warn("check the layout before you store data", "reason", w)
 	}
 	return nil
 }

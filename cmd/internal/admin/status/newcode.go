@@ -16,7 +16,7 @@ func FirstSummary(st adminapi.Status) (facts, warnings []string) {
 	survives, stores := now.Survives, StoresInUse(st.Stores)
 	say := func(format string, args ...any) { facts = append(facts, fmt.Sprintf(format, args...)) }
 	warn := func(format string, args ...any) {
-		warnings = append(warnings, "WARNING: "+fmt.Sprintf(format, args...))
+		warnings = append(warnings, fmt.Sprintf(format, args...))
 	}
 
 	if o := now.Obstacle; o != nil { // the figures would describe a state that is never reached
