@@ -100,10 +100,10 @@ func (l *Leaver) Run(ctx context.Context) {
 	}
 }
 
-// report adds an error to the last result, and logs it unless it repeats.
+// report adds an error to the last result, and logs the first of a series.
 func (l *Leaver) report(ctx context.Context, m *chain.Map, err error) {
 	left := *cmp.Or(l.Remainder(), &Remainder{})
-	if left.Error != err.Error() {
+	if left.Error == "" {
 		l.Logger.WarnContext(ctx, "leaving a code failed; retrying later", "err", err)
 	}
 	if left.Fence != m.Coding.Fence {
