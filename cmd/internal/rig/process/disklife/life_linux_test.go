@@ -34,8 +34,12 @@ const shortSeed, shortSteps = 2, 2
 // patience only ends a hang.
 const patience = 2 * time.Minute
 
-// catena returns the path of the binary.
-var catena func() (string, error)
+var (
+	// catena returns the path of the binary.
+	catena func() (string, error)
+	// running ends at a signal. The tests then fail, so no server or mount stays behind.
+	running context.Context
+)
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "disklife")
@@ -43,7 +47,9 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	catena = sync.OnceValues(func() (string, error) { return harness.Build(context.Background(), dir) })
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	running, catena = ctx, sync.OnceValues(func() (string, error) { return harness.Build(ctx, dir) })
 	m.Run()
 }
 
@@ -69,9 +75,8 @@ func newLife(t *testing.T, seed uint64) *life {
 	if why := loopfs.MountProblem(); why != "" {
 		t.Skip(why)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // the server and the mounts must not stay behind
-	t.Cleanup(stop)
-	l := &life{machine: newMachine(ctx, t), rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}
+	require.NoError(t, running.Err())
+	l := &life{machine: newMachine(running, t), rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}
 	t.Cleanup(func() {
 		if t.Failed() {
 			verbose, _ := l.try("status --verbose") // both only explain the failure

@@ -28,6 +28,8 @@ func TestOneDiskToTwelveAndBack(t *testing.T) {
 	survived, _ := l.claimedLosses()
 	require.Equal(t, 2, survived)
 	require.Greater(t, l.status().Usable.Code.Width(), 4, "twelve disks call for a wide code")
+	l.checkFits()
+	l.settle()
 	for len(l.disks) > 1 {
 		require.True(t, l.remove(l.disks[len(l.disks)-1]), "the first disk had room for all files")
 		l.finishStep()

@@ -83,6 +83,11 @@ func unfinished(st adminapi.Status) string {
 	return ""
 }
 
+func waitsForUploads(st adminapi.Status) bool {
+	c := st.Coding
+	return c != nil && (c.Leaving != nil && len(c.Leaving.Uploads) > 0 || strings.Contains(fmt.Sprint(c.Waits), "upload"))
+}
+
 // progressOf returns a text that changes whenever work advances.
 func progressOf(st adminapi.Status) string {
 	text := fmt.Sprint(unfinished(st), st.Below, st.Chains)
@@ -129,7 +134,7 @@ func (l *life) settle() *adminapi.Obstacle {
 			return obstacle
 		case obstacle != nil:
 			named = obstacle
-		case st.Coding != nil && st.Coding.Leaving != nil && len(st.Coding.Leaving.Uploads) > 0 && len(l.uploads) > 0:
+		case waitsForUploads(st) && len(l.uploads) > 0:
 			text := l.plainStatus()
 			l.expect(strings.Contains(text, "upload"), text, "the status does not say that the move waits for uploads")
 			l.note("  end the %d uploads that the move waits for", len(l.uploads))
