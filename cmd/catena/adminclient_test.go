@@ -133,7 +133,7 @@ func TestStatusCommand(t *testing.T) {
 	code, out, errOut := command(t, env, "status", "--verbose")
 	require.Equal(t, cli.ExitOK, code, errOut)
 	for _, want := range []string{
-		"factor 3", "masters: 2 of 3 voters ready; do not remove a disk until all are ready", "leader", "(input/output error)",
+		"factor 3", "masters: 2 of 3 voters ready", "remove no disk that works", "leader", "(input/output error)",
 		"64.0MiB", "3.0GiB", "failed", "below factor 1", "unwritable 1, full 0",
 		"chain 7: no member serves", "plan: 1 change\n  chain 9: fill it", "forced: chain 3 was restarted from", "burnt",
 	} {

@@ -168,8 +168,8 @@ disk h1:/d2 is drained: it is safe to unplug its disk
 	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
 
 	out := succeed("status --verbose")
-	require.Regexp(t, `22220000 .* removing\n(?s:.*)aaaa2000 +drained`, out)
-	require.Contains(t, out, status.PausedNote)
+	require.Regexp(t, `aaaa2000 +drained(?s:.*)22220000 .* removing\n`, out)
+	require.Contains(t, out, "Moves and drains are stopped")
 	require.NotContains(t, out, "cccc0000")
 	require.NotContains(t, out, "replaced")
 }

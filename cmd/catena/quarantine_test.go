@@ -98,7 +98,7 @@ func TestQuarantinedCopiesAreNotDamage(t *testing.T) {
 	c.st.Stores[1].Leftover = 4
 	sp.Damaged = 1
 	_, out, _ = command(t, env, "status", "--verbose")
-	require.Contains(t, out, "live, 1 damaged")
+	require.Contains(t, out, " 1 damaged ")
 	require.Contains(t, out, "store 01ab0000 still has copies of 9 chains that it has left; each is removed by 2026-11-26T12:00:00Z if")
 	require.NotContains(t, out, "store 02ab0000 still has", "a failed store removes nothing")
 	c.st.Stores[1].State, c.st.Stores[1].Alive = "live", true

@@ -36,5 +36,5 @@ func TestStatusMentionsACapWhileCopiesRun(t *testing.T) {
 	c.st.Repair.Cap = 100 << 20
 	require.NotContains(t, succeed("status --verbose"), "--cap none")
 	c.st.Copies = &adminapi.Copies{Repairs: 1}
-	require.Contains(t, succeed("status --verbose"), "a cap limits each disk to 100.0MiB/s")
+	require.Contains(t, succeed("status --verbose"), "A cap limits each disk to 100.0MiB/s")
 }

@@ -13,5 +13,5 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 	code, out, errOut := command(t, operatorEnv(listen(t, newFakeCluster(), fixture.OperatorKeys(), "")), "status", "--wait", "1ns")
 	require.Equal(t, cli.ExitFailed, code)
 	require.Empty(t, out)
-	require.Contains(t, errOut, "gave up after 1ns: store 02ab0000 in /d2 is failed")
+	require.Contains(t, errOut, "gave up after 1ns: Disk /d2 has failed")
 }

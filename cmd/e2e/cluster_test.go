@@ -170,7 +170,7 @@ func TestClusterOfThreeHosts(t *testing.T) {
 	c.await(func(st adminapi.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
 	out = c.statusText()
 	t.Log(out)
-	require.Contains(t, out, "start catena on host a")
+	require.Contains(t, out, "Host a is down")
 
 	a.changePort()
 	a.start()

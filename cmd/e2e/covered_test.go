@@ -91,7 +91,7 @@ func TestNewDisksAreMountedTooLate(t *testing.T) {
 	m.start()
 	for _, s := range status(t, m.srv).Stores[3:] {
 		require.Equal(t, "absent", s.State)
-		require.Contains(t, s.Next, "to bring it back, stop the server, unmount the disk at "+s.Path+", and restart")
+		require.Contains(t, s.Next, "To bring it back, stop the server, unmount the disk at "+s.Path+", and restart")
 	}
 	m.stop()
 	m.unmount(late)

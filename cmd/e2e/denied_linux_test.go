@@ -70,7 +70,7 @@ func TestStoresOutlastALossOfPermissions(t *testing.T) {
 	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err)
 	require.Contains(t, out, "permission denied")
-	require.Contains(t, out, "give it access again")
+	require.Contains(t, out, "Give the server access to")
 	allow()
 
 	require.NoError(t, <-big, "%s", log)

@@ -178,11 +178,11 @@ func TestStatusFollowsATargetThroughLossAndRefusal(t *testing.T) {
 	hook.IsAway.Store(true)
 	c.fails(1, "events test hook", "503")
 	c.putKeys("photos", "1", "2")
-	c.awaitOutput("status --verbose", `(?s)hook:webhook fails: .*503.*2 events waiting.*50% of its bound.*next: bring the target back`)
+	c.awaitOutput("status --verbose", `(?s)hook:webhook needs attention.*2 events waiting.*50% of its bound.*Next: Bring the target back.*It fails: .*503`)
 	c.putKeys("photos", "3", "4", "5")
 	c.awaitOutput("events list", `(?s)has lost 1 event.*NEW EVENTS ARE LOST`)
 	hook.IsAway.Store(false)
-	c.awaitOutput("events list", "next: .*events acknowledge hook:webhook")
+	c.awaitOutput("events list", "Next: .*events acknowledge hook:webhook")
 	require.Contains(t, c.run("events acknowledge hook"), "1 event")
 	require.Regexp(t, `hook:webhook +ok `, c.run("status --verbose"))
 

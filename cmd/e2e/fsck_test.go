@@ -51,10 +51,10 @@ func TestFsck(t *testing.T) {
 			require.Eventually(t, func() bool { out, _ = operate(t, srv, "status", "--verbose"); return strings.Contains(out, want) }, time.Minute, 100*time.Millisecond)
 			return out
 		}
-		require.NotContains(t, awaitStatus("DAMAGED OBJECTS"), "chunk damaged", "the list has all the advice")
+		require.NotContains(t, awaitStatus("Files are damaged on all disks"), "has damaged data", "the list has all the advice")
 		_, err := s3.PutObject(ctx, "photos", "c", strings.NewReader("new"), 3, minio.PutObjectOptions{})
 		require.NoError(t, err)
-		require.NotContains(t, awaitStatus("already replaced"), "DAMAGED OBJECTS")
+		require.NotContains(t, awaitStatus("no current file needs"), "Files are damaged")
 		out, _ := operate(t, srv, "fsck")
 		require.Contains(t, out, "already replaced")
 	})

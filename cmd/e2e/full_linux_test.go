@@ -42,7 +42,7 @@ func TestFullDiskIsReported(t *testing.T) {
 	}
 	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err)
-	for _, want := range []string{": full\n", "refuse new objects with 507", "to free space, delete objects", "full 45", "see the advice about the full stores"} {
+	for _, want := range []string{" full. Files can be read, but uploads can fail", "delete files from buckets", "full 45"} {
 		require.Contains(t, out, want)
 	}
 	out, err = operate(t, srv, "status")

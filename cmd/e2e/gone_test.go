@@ -142,9 +142,9 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		out, err := operate(t, srv, "status", "--verbose")
 		require.NoError(t, err)
 		require.Equal(t, i == 0, strings.Contains(out, "put an empty directory in its place"), out)
-		require.Equal(t, i == 1, strings.Contains(out, "it has the only working copy of 45 chains: do not touch"), out)
-		require.Equal(t, i == 1, strings.Contains(out, "reads and writes of the objects in 13 of 13 tablets are down"), out)
-		require.Equal(t, 2*i, strings.Count(out, "do not empty or replace its directory yet: a start needs 2 of the 3 recorded masters"), out)
+		require.Equal(t, i == 1, strings.Contains(out, "Do not touch disk"), out)
+		require.Equal(t, i == 1, strings.Contains(out, "Reads and writes can fail"), out)
+		require.Equal(t, 2*i, strings.Count(out, "Do not empty or replace its directory yet: a start needs the cluster's own records from 2 of 3 disks"), out)
 
 		out, err = operate(t, srv, "status")
 		require.NoError(t, err)

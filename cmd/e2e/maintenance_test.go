@@ -31,7 +31,7 @@ func TestOneDiskGrowsUntilItsHostCanStop(t *testing.T) {
 		require.Contains(t, out, why)
 		t.Log(out)
 	}
-	b.prints("status --verbose", "the factor rises to 3 by itself once 3 hosts")
+	b.prints("status --verbose", "The factor rises to 3 by itself once 3 hosts")
 	isUnsafe("a", "could not be read")
 
 	c := newNode(t, root, "server", "c").start("--join", join)
@@ -43,7 +43,7 @@ func TestOneDiskGrowsUntilItsHostCanStop(t *testing.T) {
 	objects.writeSome(b)
 	objects.readThrough(c)
 	c.await(func(st adminapi.Status) bool { return st.Leader != "" && st.Stores[0].State == "absent" })
-	c.prints("status --verbose", "maintenance: host a is not replaced before")
+	c.prints("status --verbose", "Host a is down for maintenance")
 	require.NotContains(t, c.statusText(), "node remove")
 	a.start()
 	c.await(isHealthy)

@@ -76,7 +76,7 @@ func TestMalformedRowIsReported(t *testing.T) {
 	_, err = client().ComposeObject(ctx, minio.CopyDestOptions{Bucket: "photos", Object: "film"}, sources...)
 	require.NoError(t, err)
 
-	const named = `MALFORMED ROWS(.*\n)+  photos "film": malformed manifest row`
+	const named = `cannot be decoded(.*\n)+  photos "film": malformed manifest row`
 	var intact []byte
 	restart(func(b []byte) []byte { intact = bytes.Clone(b); return b[:len(b)-1] })
 	out, err := operate(t, n.Server, "scrub", "--wait", "--repair-timeout", "1s")

@@ -82,7 +82,7 @@ func TestDamagedObjectIsShownRefusedAndHealed(t *testing.T) {
 	require.Eventually(t, func() bool { return len(status(t, srv).DamagedObjects) == 1 }, time.Minute, 100*time.Millisecond)
 	run("status", "--wait", "30s", "--ignore-damaged")
 	version, _, _ := strings.Cut(out, ",")
-	require.Eventually(t, func() bool { return strings.Contains(run("status", "--verbose"), "proof \"old\"\n    "+version+"\n") }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(run("status", "--verbose"), "proof \"old\", "+version+"\n") }, time.Minute, 100*time.Millisecond)
 	_, _, _, err = c.GetObject(t.Context(), "proof", "old", minio.GetObjectOptions{})
 	require.Equal(t, "ObjectDamaged", minio.ToErrorResponse(err).Code, "%v", err)
 

@@ -60,7 +60,7 @@ func TestMastersAreRestoredOnANewHost(t *testing.T) {
 	d.launch("--join", b.listen)
 	require.Eventually(t, func() bool {
 		out, _ = operate(t, d.Server, "status", "--verbose")
-		return strings.Contains(out, "until these stores have answered")
+		return strings.Contains(out, "which may have newer writes")
 	}, time.Minute, 100*time.Millisecond)
 	out, err = operate(t, d.Server, "restore", "give-up", "a")
 	require.Error(t, err)

@@ -154,7 +154,7 @@ func TestSecretsOfAStolenLeader(t *testing.T) {
 		stolen.endsWith("it is locked out")
 	})
 	t.Log(a.statusText())
-	a.succeeds("LOCKED OUT", "status", "--verbose")
+	a.succeeds("is locked out", "status", "--verbose")
 	a.declines("the masters would stop", "node", "lock", b.host)
 	a.succeeds("no longer locked out", "node", "unlock", stolen.host)
 	objects.readThrough(stolen.start())
@@ -198,7 +198,7 @@ func TestSecretsSurviveKillsAndAbsence(t *testing.T) {
 
 	require.NoError(t, c.Stop(time.Minute))
 	a.succeeds("is absent, and accepts the old secrets", "secrets", "replace", "ca")
-	a.succeeds("NOT FINISHED", "status", "--verbose")
+	a.succeeds("secrets is not finished", "status", "--verbose")
 	a.declines("is absent", "secrets", "replace", "certificate", "c")
 	c.start().await(isTrustSettled)
 

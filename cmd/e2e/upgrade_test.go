@@ -87,7 +87,7 @@ func TestUpgradeOfACluster(t *testing.T) {
 	refused(a, "on g runs a release")
 
 	g.restartWith(next, newer)
-	require.Contains(t, g.statusText(), "`catena upgrade` raises it")
+	require.Contains(t, g.statusText(), "until you run `catena upgrade`")
 	out, err := operate(t, g.Server, "upgrade")
 	require.NoError(t, err, out)
 	require.Contains(t, out, fmt.Sprintf("raised from %d to %d", older, newer))

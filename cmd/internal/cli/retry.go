@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,14 @@ import (
 // This file implements --wait for `catena status` and `catena token create`. Unlike a waiter, it also waits for a
 // server that is not running yet.
 
+// hopelessAfter is how long a wait must be hopeless before it ends early. The forecast lags behind a delete or a new disk.
+const hopelessAfter = 15 * time.Second
+
+// finalError ends Retry before its limit.
+type finalError string
+
+func (e finalError) Error() string { return string(e) }
+
 // Retry is like call, but repeats the request until it succeeds or the limit has passed. The server may still be
 // starting. With a limit of 0, it makes one attempt.
 func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request func(context.Context, adminapi.Client) error) error {
@@ -24,6 +31,9 @@ func (f *AdminFlags) Retry(ctx context.Context, limit time.Duration, request fun
 		err := f.Call(ctx, request)
 		if _, isUsage := errors.AsType[*usageError](err); err == nil || isUsage || limit <= 0 || ctx.Err() != nil {
 			return err
+		}
+		if final, ok := errors.AsType[finalError](err); ok {
+			return final
 		}
 		if u, ok := errors.AsType[status.UnhealthyError](err); ok {
 			err = u // the request has succeeded
@@ -43,15 +53,21 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 		return nil
 	}
 	var healthyAt uint64 // the map version of the previous response, if that was healthy
+	hopefulAt := time.Now()
 	return f.Retry(ctx, limit, func(ctx context.Context, cl adminapi.Client) error {
 		previous := healthyAt
 		healthyAt = 0
 		st, err := adminapi.OpStatus.Call(ctx, cl, nil)
-		if err := cmp.Or(err, status.CheckAwaited(st, ignoreDamage)); err != nil {
-			return err
+		if err == nil {
+			err = status.CheckAwaited(st, ignoreDamage)
 		}
-		if left := status.MoveLeft(st); left != "" {
-			return status.UnhealthyError(left)
+		if !status.IsHopeless(st) {
+			hopefulAt = time.Now()
+		} else if time.Since(hopefulAt) >= hopelessAfter {
+			return finalError(fmt.Sprint("waiting does not help: ", err))
+		}
+		if err != nil {
+			return err
 		}
 		if healthyAt = st.MapVersion; healthyAt != previous {
 			return status.UnhealthyError("the chains are still changing")

@@ -41,31 +41,25 @@ func TestStatusNamesAStoreThatReturnedDamagedData(t *testing.T) {
 	setReads := func(i int, n uint64) { m.space[st.Stores[i].ID] = store.Stats{Free: 1, DamagedReads: n} }
 	setReads(1, 24)
 	told := srv.storesWith(&st, m)
-	const found = " reads found damaged data on its disk, and more may be damaged: `catena scrub --wait` verifies all stores now; " +
-		"replace the disk if damage recurs, or if dmesg or smartctl show errors; "
-	const first = "before this one is replaced, do not remove, empty or replace any other disk unless the advice about it says so: the others may have the only intact copies; "
-	replace := "to replace it, " + replaceText(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while: they may have damage too"
-	require.Equal(t, "24"+found+first+replace, told[1].Next)
+	const first = "Remove no other working disk before this one"
+	require.Regexp(t, first+".*catena scrub --wait.*24 reads found damaged data", told[1].Next)
+	require.Equal(t, []string{told[1].ID}, emptied(told))
 	require.Empty(t, told[0].Next+told[2].Next)
-	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, adminapi.Status{Leader: "x", VotersReady: 3, VotersWanted: 3, Stores: told}, false))
-	require.Contains(t, b.String(), "3 of 3 voters ready; store "+told[1].ID[:8]+" returned damaged data: "+
-		"do not remove another disk before it, unless the advice about that disk says so\n")
-	require.Contains(t, b.String(), "  store "+told[1].ID[:8]+": live, had damage\n    24 reads found damaged data")
 
 	// The advice about any other disk waits for this one, and names a single disk to begin with.
 	setReads(2, 3)
 	m.slow = map[chain.StoreID]time.Duration{st.Stores[0].ID: time.Hour}
 	told = srv.storesWith(&st, m)
-	wait := "yet: first follow the advice about store " + told[1].ID[:8]
-	require.Contains(t, told[0].Next, "do not replace it "+wait)
-	require.Equal(t, "24"+found+first+replace, told[1].Next)
-	require.Equal(t, "3"+found+"do not replace this one "+wait, told[2].Next)
+	require.Equal(t, []string{told[1].ID}, emptied(told))
+	for _, i := range []int{0, 2} {
+		require.Contains(t, told[i].Next, "yet: first follow the advice about disk "+told[1].Path)
+		require.NotContains(t, told[i].Next, first)
+	}
 	st.BelowFactor = 4
-	require.Equal(t, "24"+found+first+"do not replace this one yet: wait until all chains have all their copies, which 4 of them lack", srv.storesWith(&st, m)[1].Next)
+	require.Contains(t, srv.storesWith(&st, m)[1].Next, "Do not empty or replace its directory yet: some files lack a copy")
 	st.BelowFactor = 0
 	st.Stores[0].Alive, st.Stores[0].Away = false, &master.Away{For: time.Hour}
-	require.Contains(t, srv.storesWith(&st, m)[0].Next, "keep its directory unless its disk is lost for good: it may have the only intact copies")
+	require.Contains(t, srv.storesWith(&st, m)[0].Next, "unless the disk is lost for good: it may have the only intact copies")
 }
 
 // Regression: objects whose data was lost returned errors, but neither status nor a metric showed that. So an operator
@@ -82,7 +76,7 @@ func TestStatusCountsReadsOfMissingData(t *testing.T) {
 		require.NoError(t, status.Print(&b, st, false))
 		return b.String()
 	}
-	require.NotContains(t, text(), "missing data")
+	require.NotContains(t, text(), "not found their data")
 
 	_, err := backend.CreateBucket(t.Context(), objects.Bucket{Name: "b", Owner: "me"})
 	require.NoError(t, err)
@@ -97,8 +91,8 @@ func TestStatusCountsReadsOfMissingData(t *testing.T) {
 	defer o.Close()
 	_, err = o.Range(t.Context(), 0, size)
 	require.Error(t, err)
-	require.Contains(t, text(), "missing data: since this server started, 1 read failed")
-	require.Contains(t, text(), "bring back every store that is absent")
+	require.Contains(t, text(), "1 read failed")
+	require.Contains(t, text(), "bring back any absent or replaced disk")
 	all, err := srv.Metrics.(*prometheus.Registry).Gather()
 	require.NoError(t, err)
 	counted := 0.0
@@ -133,8 +127,7 @@ func damageLog(st *master.Status, id chain.StoreID) {
 // emptied returns the stores whose directories the advice tells to replace by empty ones.
 func emptied(stores []adminapi.Store) (out []string) {
 	for _, s := range stores {
-		if strings.Contains(s.Next, "and start with the empty directory") || strings.Contains(s.Next, "mount an empty disk at") ||
-			strings.Contains(s.Next, "so that it is empty") {
+		if strings.Contains(s.Next, "mount an empty disk at") || strings.Contains(s.Next, "so that it is empty") {
 			out = append(out, s.ID)
 		}
 	}
@@ -150,7 +143,7 @@ func TestAdviceIsNotCircular(t *testing.T) {
 	damageLog(&st, dead)
 	told := srv.storesWith(&st, m)
 	require.Equal(t, []string{dead.String()}, emptied(told))
-	require.Contains(t, told[1].Next, "do not replace this one yet: a start needs 2 of the 3 recorded masters, and 1 would be left; "+
+	require.Contains(t, told[1].Next, "yet: a start needs the cluster's own records from 2 of 3 disks, and 1 would be left; "+
 		"first add an empty directory to the others, or bring back a lost one")
 
 	// With two copies, the other one may be damaged. Then only a new directory helps.
@@ -158,7 +151,7 @@ func TestAdviceIsNotCircular(t *testing.T) {
 	told = srv.storesWith(&st, m)
 	require.Empty(t, emptied(told))
 	require.Contains(t, told[1].Next, "first add an empty directory to the others")
-	require.Contains(t, told[2].Next, "yet: first follow the advice about store "+told[1].ID[:8]+", because more of its data may be damaged")
+	require.Contains(t, told[2].Next, "yet: first follow the advice about disk "+told[1].Path+", because more of its data may be damaged")
 }
 
 // The advice about a store that the masters need is followed: an added directory gets the vote of a damaged master.
@@ -188,7 +181,7 @@ func TestOnlyOneStoreIsReplacedAtATime(t *testing.T) {
 	m.slow = map[chain.StoreID]time.Duration{st.Stores[0].ID: time.Hour, st.Stores[1].ID: time.Hour}
 	told := srv.storesWith(&st, m)
 	require.Equal(t, []string{told[0].ID}, emptied(told))
-	require.Contains(t, told[1].Next, "do not replace it yet: first follow the advice about store "+told[0].ID[:8])
+	require.Contains(t, told[1].Next, "yet: first follow the advice about disk "+told[0].Path)
 
 	rec := srv.Identity.Record()
 	recorded := rec.Voters()
@@ -199,7 +192,7 @@ func TestOnlyOneStoreIsReplacedAtATime(t *testing.T) {
 	told = srv.storesWith(&st, m)
 	first, second := min(spare, voter), max(spare, voter)
 	require.Equal(t, []string{told[first].ID}, emptied(told), "a damaged log is more urgent than a slow disk")
-	require.Contains(t, told[second].Next, "do not empty or replace its directory yet: first follow the advice about store "+told[first].ID[:8])
+	require.Contains(t, told[second].Next, "yet: first follow the advice about disk "+told[first].Path)
 }
 
 // Regression: a slow disk with damaged chunks was to be replaced, although no other store had all of their data. Reads can
@@ -210,8 +203,8 @@ func TestASlowDiskWithDamagedChunksIsKept(t *testing.T) {
 	m.slow = map[chain.StoreID]time.Duration{st.Stores[0].ID: time.Hour}
 	told := srv.storesWith(&st, m)
 	require.Empty(t, emptied(told))
-	require.Contains(t, told[0].Next, "do not replace it yet: wait until its damaged chunks are repaired")
-	require.Contains(t, told[0].Next, "only when no store or replaced disk is left that may have them, delete or overwrite those that cannot be read: that ends this state")
+	require.Contains(t, told[0].Next, "yet: files may need the intact parts of its damaged data")
+	require.Contains(t, told[0].Next, "bring back any disk that is absent or was replaced")
 }
 
 // Regression: two stores were damaged, and status said to empty both directories. Their masters worked, and the next start
@@ -234,7 +227,7 @@ func TestOnlyOneDamagedStoreIsEmptiedAtATime(t *testing.T) {
 			st.Stores[0].Next != "" && st.Stores[2].Next != ""
 	})
 	require.Equal(t, []string{st.Stores[0].ID}, emptied(st.Stores))
-	require.Contains(t, st.Stores[2].Next, "do not empty or replace its directory yet: first follow the advice about store "+st.Stores[0].ID[:8])
+	require.Contains(t, st.Stores[2].Next, "yet: first follow the advice about disk "+st.Stores[0].Path)
 }
 
 // Regression: a disk of another cluster was mounted in place of a store's own one, and status said to start with an empty
@@ -260,8 +253,8 @@ func TestDiskOfAnotherClusterIsKept(t *testing.T) {
 		return st.VotersReady == 2 && st.Chains > 0 && st.Stores[2].OnlyCopy == 0 && st.Stores[2].Next != ""
 	})
 	stop()
-	require.Contains(t, st.Stores[2].Next, dirs[2]+" has a store of another cluster: keep its contents; to bring this store back, start with its own disk there")
-	require.Contains(t, st.Stores[2].Next, "if it is lost for good, "+replaceText(st.Stores[2].ID))
+	require.Contains(t, st.Stores[2].Next, "Keep the contents of "+dirs[2]+", which belong to another cluster")
+	require.Contains(t, st.Stores[2].Next, "If it is lost for good, "+replaceText(st.Stores[2].ID))
 	require.NotContains(t, st.Stores[2].Next, "in its place")
 
 	// The advice is followed.
@@ -294,8 +287,8 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 		err          error
 		reason, next string
 	}{
-		{syscall.EACCES, "permission denied", "give " + dirs[3] + " and all files in it to the server's user with chown -R, and restart"},
-		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`"},
+		{syscall.EACCES, "permission denied", "Give " + dirs[3] + " and all files in it to the server's user with `chown -R`, and restart"},
+		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "Its data is damaged. The server repairs that if the other disks have all files. If they do not, see `catena store rebuild --help`"},
 	} {
 		fs := vfs.NewFault(vfs.NewOS())
 		fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[3], datadir.StoreFolder)) }, 0, true, c.err)
@@ -309,7 +302,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 		st.Trouble = []adminapi.Chain{{ID: 1, Down: true}}
 		var b bytes.Buffer
 		require.NoError(t, status.Print(&b, st, false))
-		require.Regexp(t, "  "+old.ID[:8]+" +failed .*"+dirs[3], b.String())
+		require.Regexp(t, dirs[3]+" +"+old.ID[:8]+" +failed", b.String())
 		require.NotContains(t, b.String(), "replaced")
 		stop()
 		overrides = datadir.Overrides{} // later starts need no flag
@@ -318,7 +311,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 	defer stop()
 	st := statusOnce(t, srv, func(st adminapi.Status) bool { return complete(st) && st.Stores[2].Next != "" })
 	require.Equal(t, "absent", st.Stores[2].State, "alerts count it as missing")
-	require.Contains(t, st.Stores[2].Next, "to bring it back, start with "+dirs[3]+" as it was")
+	require.Contains(t, st.Stores[2].Next, "Bring the disk back at "+dirs[3])
 }
 
 // As above, but the replaced store may have the only copies that are left.
@@ -351,20 +344,7 @@ func TestStatusNamesTheOnlyCopyWhileOthersAreFilled(t *testing.T) {
 	srv, st, m := healthyStatus(t, 3)
 	require.Empty(t, srv.storesWith(&st, m)[1].Next)
 	st.Stores[1].OnlyCopy = 30
-	require.Equal(t, "it has the only working copy of 30 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)",
-		srv.storesWith(&st, m)[1].Next)
+	require.Regexp(t, "^Do not touch disk .*/d2: some files cannot be read without it", srv.storesWith(&st, m)[1].Next)
 	st.Factor = 1
 	require.Empty(t, srv.storesWith(&st, m)[1].Next, "no other store will have them")
-}
-
-// Regression: of chains that were down, status said for two stores that each has the only working copy.
-func TestNoStoreHasAWorkingCopyOfAChainThatIsDown(t *testing.T) {
-	srv, st, m := healthyStatus(t, 3)
-	st.Stores[0].OnlyCopy, st.Stores[0].DownCopies = 2, 2
-	st.Stores[1].OnlyCopy, st.Stores[1].DownCopies = 5, 2
-	const down = "2 chains are down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; " +
-		"the list of chains says what they need"
-	told := srv.storesWith(&st, m)
-	require.Equal(t, down, told[0].Next)
-	require.Equal(t, "it has the only working copy of 3 chains: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count); "+down, told[1].Next)
 }

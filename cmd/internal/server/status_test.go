@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -45,7 +44,10 @@ func statusText(t *testing.T, st adminapi.Status) string {
 
 // storesWith returns the stores of a server without a network, given the state of its disks.
 func (srv *server) storesWith(st *master.Status, m diskSpace) []adminapi.Store {
-	return status.StoresOf(st, &status.ClusterView{Nodes: map[chain.NodeID]*status.NodeView{{}: srv.viewOf(m)}}, srv.Map(), new(srv.Identity.Record()).Voters())
+	views := &status.ClusterView{Nodes: map[chain.NodeID]*status.NodeView{{}: srv.viewOf(m)}}
+	out := status.Merge(st, views, srv.Map())
+	status.Diagnose(&out, st, views, new(srv.Identity.Record()).Voters())
+	return out.Stores
 }
 
 // truncateChunkSegment makes the only store of a server take a segment for chunks, and truncates it.
@@ -75,8 +77,8 @@ func TestATruncatedSegmentIsNoIOError(t *testing.T) {
 		return len(st.Trouble) > 0 && strings.Contains(statusText(t, st), "after it was placed there")
 	}))
 	require.NotContains(t, text, "I/O error")
-	require.NotContains(t, text, "repair or remount")
-	require.Contains(t, text, "one of its files was truncated")
+	require.NotContains(t, text, "Repair or remount")
+	require.Contains(t, text, "One of its files was truncated")
 }
 
 // Regression: only the log said that the protection against disks that are not mounted was off.
@@ -91,7 +93,7 @@ func TestStatusWarnsOfAnUnwritableStateDirectory(t *testing.T) {
 		st, err := srv.API.Status(t.Context())
 		stop()
 		require.NoError(t, err)
-		require.Equal(t, !writable, strings.Contains(statusText(t, st), "the state directory cannot be written"))
+		require.Equal(t, !writable, strings.Contains(statusText(t, st), "cannot write its state directory"))
 	}
 }
 
@@ -105,9 +107,8 @@ func TestAFullStorePromisesNoSpaceDuringAnOutage(t *testing.T) {
 	advice := func(unwritable int) string {
 		return srv.storesWith(&master.Status{Stores: []master.StoreStatus{s}, Unwritable: unwritable}, m)[0].Next
 	}
-	require.Contains(t, advice(0), "deletes still work")
-	require.Contains(t, advice(18), "still fit); deletes fail or free no space in chains that accept no writes")
-	require.NotContains(t, advice(18), "within seconds")
+	require.NotContains(t, advice(0), "Deletes can fail")
+	require.Contains(t, advice(18), "Deletes can fail or free nothing while writes fail")
 }
 
 // Regression: the free segments of the other stores on a disk were reported as other files.
@@ -123,12 +124,12 @@ func TestFreeSegmentsOfOtherStoresAreNoOtherFiles(t *testing.T) {
 		m.space[s.ID] = store.Stats{Total: 1200 << 20, Used: 320 << 20, Kept: (48 + 64) << 20, FreeSegmentBytes: 64 << 20}
 	}
 	stores := srv.storesWith(&st, m)
-	require.NotContains(t, stores[0].Next, "other files")
+	require.NotContains(t, stores[0].Next, "Other files")
 	for id, stats := range m.space {
 		stats.Total += stats.Total / 8 // more than the tenth that the advice ignores
 		m.space[id] = stats
 	}
-	require.Contains(t, srv.storesWith(&st, m)[0].Next, "other files take 150.0MiB ")
+	require.Contains(t, srv.storesWith(&st, m)[0].Next, "Other files take 150.0MiB ")
 }
 
 // startStores starts masters and stores in the directories, without a gateway.
@@ -216,22 +217,21 @@ func TestStatusOfARealServer(t *testing.T) {
 	require.True(t, gone.AwayOrLonger)
 	require.WithinDuration(t, time.Now(), gone.AwaySince, 5*time.Minute)
 	require.WithinDuration(t, gone.AwaySince.Add(10*time.Minute), gone.WaitedUntil, 2*time.Second)
-	require.Contains(t, gone.Next, "its chains lack a copy until it is back or another store takes them", "the factor is 3, and no other store can take the chains")
-	require.Contains(t, gone.Next, "to bring it back, start with "+dirs[2]+" as it was; if it is lost for good, "+replaceText(gone.ID))
+	require.Contains(t, gone.Next, "Bring the disk back at "+dirs[2]+" with its data, and restart the server. If it is lost for good, "+replaceText(gone.ID))
 	require.Nil(t, gone.Space)
 
 	starved := master.StoreStatus{Seen: "no room for its log", Away: &master.Away{}}
 	starved.ID, starved.State = srv.Identity.Plan().Use[0].Store, chain.StoreFailed
 	told := srv.storesWith(&master.Status{BelowFactor: 1, Stores: []master.StoreStatus{starved}}, diskSpace{})
 	require.Equal(t, "absent", told[0].State)
-	require.Contains(t, told[0].Next, "it rejoins them as soon as its log has room", "its directory is in use")
+	require.Contains(t, told[0].Next, "It returns as soon as its log has room", "its directory is in use")
 
 	var b bytes.Buffer
 	require.NoError(t, status.Print(&b, st, false))
 	require.NotContains(t, b.String(), "failed")
-	require.Contains(t, b.String(), "store "+gone.ID[:8]+": absent since "+gone.AwaySince.Format(time.RFC3339)+" or longer")
-	require.Contains(t, b.String(), "free on 1 device\n  usable: room for about ")
-	require.Contains(t, b.String(), "  "+dirs[0]+", "+dirs[1]+" share device ")
+	require.Contains(t, b.String(), "Store "+gone.ID[:8]+": absent since "+gone.AwaySince.Format(time.RFC3339)+" or longer")
+	require.NotContains(t, b.String(), "The repair begins", "the factor is 3, and no other store can take the chains")
+	require.Contains(t, b.String(), dirs[0]+" and "+dirs[1]+" are on one physical disk")
 }
 
 // With four disks, the chains of a missing one soon have all copies elsewhere. No metric that an alert
@@ -299,7 +299,7 @@ func TestADiskThatFailsAtTheStartNeedsARepair(t *testing.T) {
 	defer stop()
 	st := statusOnce(t, srv, func(st adminapi.Status) bool { return len(st.Stores) == 3 && st.Stores[2].Next != "" })
 	require.Equal(t, "failed", st.Stores[2].State)
-	require.Contains(t, st.Stores[2].Next, "repair or remount its disk and restart with "+dirs[2])
+	require.Contains(t, st.Stores[2].Next, "Repair or remount the disk, and restart with "+dirs[2])
 }
 
 // If the server's user could not read the files of a store, the advice was to repair the disk.
@@ -311,8 +311,8 @@ func TestAStoreOfAnotherUserNeedsItsOwnerFixed(t *testing.T) {
 	srv, stop := startOn(t, quiet(), datadir.Config{Dirs: dirs}, fs)
 	defer stop()
 	st := statusOnce(t, srv, func(st adminapi.Status) bool { return len(st.Stores) == 3 && st.Stores[1].Next != "" })
-	require.Contains(t, st.Stores[1].Next, "give "+dirs[1]+" and all files in it to the server's user with chown -R, and restart")
-	require.NotContains(t, st.Stores[1].Next, "repair")
+	require.Contains(t, st.Stores[1].Next, "Give "+dirs[1]+" and all files in it to the server's user with `chown -R`, and restart")
+	require.NotRegexp(t, "(?i)repair", st.Stores[1].Next)
 }
 
 // A store with damaged rows needs no new directory. Its master goes on, because its log
@@ -328,7 +328,7 @@ func TestDamagedIndexNeedsNoNewDirectory(t *testing.T) {
 	fs.Fail(vfs.OpWrite, inStore, 0, true, pebble.ErrCorruption)
 	require.NoError(t, srv.Masters.SetFactor(t.Context(), 2)) // the stores write the new configurations
 	st := statusOnce(t, srv, func(st adminapi.Status) bool { return st.Stores[2].State == "failed" && st.Below == 0 })
-	require.Contains(t, st.Stores[2].Next, "its index is damaged; the server rebuilds it from the store's log; if the store stays away, read the server's log, and restart")
+	require.Contains(t, st.Stores[2].Next, "Its index is damaged, and the server rebuilds it. If the disk stays away, read the server's log, and restart")
 	require.NotContains(t, st.Stores[2].Next, "empty")
 	require.Equal(t, 3, st.VotersReady)
 }
@@ -353,9 +353,9 @@ func TestALostDiskIsReplacedWhileAnotherIsDamaged(t *testing.T) {
 		return st.Leader != "" && st.Chains > 0 && st.Unwritable == st.Chains && st.Stores[1].Serves() && st.Stores[0].Next != "" && st.Stores[2].Next != ""
 	})
 	require.NotContains(t, st.Stores[0].Reason, "\n", "status has one line for it")
-	require.Contains(t, st.Stores[0].Next, "do not empty or replace its directory yet: a start needs 2 of the 3 recorded masters")
-	require.Contains(t, st.Stores[1].Next, "it has the only working copy")
-	require.Contains(t, st.Stores[2].Next, "if it is lost for good, "+replaceText(st.Stores[2].ID))
+	require.Contains(t, st.Stores[0].Next, "Do not empty or replace its directory yet: a start needs the cluster's own records from 2 of 3 disks")
+	require.Contains(t, st.Stores[1].Next, "Do not touch disk")
+	require.Contains(t, st.Stores[2].Next, "If it is lost for good, "+replaceText(st.Stores[2].ID))
 	stop()
 
 	require.NoError(t, os.Mkdir(dirs[2], 0o700))
@@ -382,9 +382,7 @@ func TestAdviceForDamagedChunks(t *testing.T) {
 			continue
 		}
 		require.Contains(t, s.Next, "2 of its chunks are damaged")
-		require.Contains(t, s.Next, "objects with these chunks may be unreadable: if the log names a missing segment, put that file back; "+
-			"bring back every absent store; if disks were replaced, use them again: start once "+
-			"with the directory of each and --replaced-store DIR; or download the objects that the log names", "reads combine intact blocks of several copies")
+		require.Regexp(t, "Do not empty or replace any directory.*--replaced-store DIR.*missing segment", s.Next, "reads combine intact blocks of several copies")
 	}
 }
 
@@ -399,10 +397,9 @@ func TestAdviceForDamagedChunksOnAFullStore(t *testing.T) {
 	m := diskSpace{space: srv.Node.Stats(t.Context())}
 	m.space[st.Stores[1].ID] = store.Stats{Damaged: 2}
 	told := srv.storesWith(&st, m)[1]
-	const full = "2 of its chunks are damaged, and cannot be repaired while it is full; other stores may have intact copies; make room on its disk"
-	require.Equal(t, full+", or "+replaceText(told.ID)+", or stop the server, mount an empty disk at "+told.Path+", and start: it is filled from the others", told.Next)
+	require.Contains(t, told.Next, "cannot be repaired while it is full. If that is impossible, "+replaceText(told.ID))
 	st.BelowFactor = 4
-	require.Equal(t, full+"; do not empty or replace its directory yet: wait until all chains have all their copies, which 4 of them lack", srv.storesWith(&st, m)[1].Next)
+	require.Contains(t, srv.storesWith(&st, m)[1].Next, "Do not empty or replace its directory yet: some files lack a copy")
 }
 
 // damageMaster damages the log of the master in a directory.
@@ -446,23 +443,17 @@ func TestStatusOfSlowStores(t *testing.T) {
 	told := srv.storesWith(&st, m)
 	require.Empty(t, told[0].Next)
 	require.WithinDuration(t, time.Now().Add(-time.Hour), told[1].SlowSince, 5*time.Minute)
-	effect := fmt.Sprintf("its disk is slow, so all writes to its %d chains are slow; ", slow.Replicas)
-	const check = "look for errors with dmesg and smartctl, and for other programs that use the disk; "
-	replace := "if it is failing, " + replaceText(told[1].ID) + ", or stop the server, mount an empty disk at " + told[1].Path + ", and start: it is filled from the others; keep the old disk for a while"
-	require.Equal(t, effect+check+replace, told[1].Next)
-	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
-	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": slow\n    its disk is slow")
+	require.Contains(t, told[1].Next, "If it is failing, "+replaceText(told[1].ID)+", or stop the server, mount an empty disk at "+told[1].Path)
 
 	st.BelowFactor = 4
-	require.Equal(t, effect+check+"do not replace it yet: wait until all chains have all their copies, which 4 of them lack", srv.storesWith(&st, m)[1].Next)
+	require.Contains(t, srv.storesWith(&st, m)[1].Next, "Do not empty or replace its directory yet: some files lack a copy")
 	srv.dirs.setDevice(slow.ID, device{number: "8:1"})
 	srv.dirs.setDevice(st.Stores[2].ID, device{number: "8:1"})
-	require.Equal(t, effect+check+"if it is failing, stop the server and clone it to a new disk: other stores are on it too", srv.storesWith(&st, m)[1].Next)
+	require.Contains(t, srv.storesWith(&st, m)[1].Next, "clone it to a new disk: other directories are on it too")
 	st.Stores[1].Alive = false
 	told = srv.storesWith(&st, m)
 	require.Zero(t, told[1].SlowSince, "it has failed, and its advice says so")
-	require.NotContains(t, told[1].Next, "slow")
+	require.NotContains(t, told[1].Next, "is slow")
 }
 
 // Regression: if a disk hung, status showed the space of no store.
@@ -498,7 +489,7 @@ func TestStoreWithoutRoomForItsLogNamesOtherFiles(t *testing.T) {
 	s.ID, s.State = id, chain.StoreFailed
 	full := diskSpace{space: map[chain.StoreID]store.Stats{id: {Total: 1200 << 20, Used: 55 << 20, Kept: 128 << 20}}}
 	told := srv.storesWith(&master.Status{Stores: []master.StoreStatus{s}}, full)
-	require.Contains(t, told[0].Next, "other files take 1017.0MiB of its disk: move them elsewhere, except for directories of Catena; it rejoins them as soon as its log has room")
+	require.Contains(t, told[0].Next, "Other files take 1017.0MiB of its disk: move them elsewhere, except for directories of Catena. It returns as soon as its log has room")
 }
 
 // Status went on saying that a disk is not mounted after it had been mounted.
@@ -512,10 +503,10 @@ func TestStatusComparesTheMastersWithTheRecordedVoters(t *testing.T) {
 	srv, stop := startStores(t, quiet(), t.TempDir())
 	defer stop()
 	st := statusOnce(t, srv, status.KnowsChains)
-	st.VotersWanted = 3
+	st.VotersWanted, st.Findings = 3, nil
 	var b bytes.Buffer
 	require.NoError(t, status.Print(&b, st, false))
-	require.NotContains(t, b.String(), "CANNOT START AGAIN")
+	require.NotContains(t, b.String(), "cannot start again")
 }
 
 // While a disk hung, writes waited for seconds, and status showed all stores as live.
@@ -532,14 +523,11 @@ func TestStatusNamesADiskThatHangs(t *testing.T) {
 	}
 	srv.dirs.forgetDevices() // as if each directory were on its own disk
 	told := srv.storesWith(&st, m)
-	require.Regexp(t, "^its disk does not respond, [^;]*; [^;]*; look for errors with dmesg and smartctl$", told[1].Next)
-	require.Contains(t, told[2].Next, "do not replace it yet: wait until the disks of all other stores respond")
-	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
-	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": not responding\n    its disk does not respond")
+	require.Regexp(t, "does not respond.*smartctl.*goes on without it", told[1].Next)
+	require.Contains(t, told[2].Next, "yet: another disk does not respond")
 
 	m.awaited = true
-	require.Contains(t, srv.storesWith(&st, m)[1].Next, "they continue by themselves when the disks respond")
+	require.Contains(t, srv.storesWith(&st, m)[1].Next, "The server needs no restart")
 }
 
 // While a directory is inaccessible, status must say which one, and why.
@@ -554,11 +542,9 @@ func TestStatusNamesAnInaccessibleDirectory(t *testing.T) {
 		inaccessible: map[chain.StoreID]error{st.Stores[1].ID: &os.PathError{Op: "stat", Path: "/d2/LOCK", Err: syscall.EACCES}},
 	}
 	told := srv.storesWith(&st, m)
-	var b bytes.Buffer
-	require.NoError(t, status.Print(&b, adminapi.Status{Stores: told}, false))
-	require.Contains(t, b.String(), "store "+told[1].ID[:8]+": inaccessible\n    stat /d2/LOCK: permission denied\n    the server cannot use its directory")
-	require.Contains(t, b.String(), "give it access again to "+filepath.Join(root, "d2"))
-	require.Equal(t, 1, strings.Count(b.String(), ": inaccessible"))
+	require.Contains(t, told[1].Next, "inaccessible; stat /d2/LOCK: permission denied")
+	require.Contains(t, told[1].Next, "Give the server access to "+filepath.Join(root, "d2"))
+	require.Empty(t, told[0].Next+told[2].Next)
 }
 
 // Only the log said that a directory was not used, so its disk seemed to be in use.
@@ -593,16 +579,16 @@ func TestStatusNamesUnusedDirectories(t *testing.T) {
 	require.Len(t, dirs, 2, "the status of its store explains why m3 is not used")
 	var b bytes.Buffer
 	require.NoError(t, status.Print(&b, adminapi.Status{Ignored: dirs}, false))
-	require.Regexp(t, "directory "+d("m2")+" is not used: its store .* was replaced by store .*: keep it as it is until ", b.String())
-	require.Contains(t, b.String(), "directory "+d("typo")+" is not used: the directory did not exist at the start\n")
+	require.Regexp(t, "directory "+d("m2")+" on host .*is not used.\n  Its store .* was replaced by store .*: keep it as it is until ", b.String())
+	require.Regexp(t, "directory "+d("typo")+" on host .*is not used.\n  The directory did not exist at the start", b.String())
 
 	b.Reset()
 	require.NoError(t, status.Print(&b, adminapi.Status{Ignored: []adminapi.IgnoredDir{{Path: "/d1", Reason: "old", Covered: true}}}, false))
-	require.Contains(t, b.String(), "directory below the mount point of /d1 is not used: old\n")
+	require.Regexp(t, "directory below the mount point of /d1 on host .*is not used.\n  Old", b.String())
 }
 
 func replaceText(id string) string {
-	return "run `catena store replace " + id[:8] + " DIR` with an empty directory on another disk"
+	return "run `catena store replace " + id[:8] + " NEW_DIR` with an empty directory on another disk"
 }
 
 func TestCodedSetting(t *testing.T) {

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -108,5 +107,5 @@ func findLack(v view) error {
 	if st.FactorGrowth != "" { // a new cluster has all copies of a factor that is still 1
 		return errors.New(st.FactorGrowth)
 	}
-	return cmp.Or(status.CheckHealth(*st), status.CheckAwaited(*st, true))
+	return status.CheckHealth(*st, status.KindMoving) // a conversion keeps all copies, and may take days
 }

@@ -31,10 +31,10 @@ func TestDecide(t *testing.T) {
 	}{
 		{name: "all is well", change: func(*view) {}, replace: "c"},
 		{name: "the last pod is new", change: func(v *view) { v.pods[2].isOutdated = false }, replace: "b"},
-		{name: "a ready pod catches up", change: func(v *view) { v.status.Below = 1 }, waitFor: "below their factor"},
-		{name: "a voter catches up", change: func(v *view) { v.status.VotersReady = 2 }, waitFor: "voters"},
+		{name: "a ready pod catches up", change: func(v *view) { v.status.Below = 1 }, waitFor: "confirming a change"},
+		{name: "a voter catches up", change: func(v *view) { v.status.VotersReady = 2 }, waitFor: "own records"},
 		{name: "the factor will rise", change: func(v *view) { v.status.FactorGrowth = "it rises" }, waitFor: "it rises"},
-		{name: "an object is damaged", change: func(v *view) { v.status.DamagedObjects = []adminapi.DamagedObject{{}} }, waitFor: "intact"},
+		{name: "an object is damaged", change: func(v *view) { v.status.DamagedObjects = []adminapi.DamagedObject{{}} }, waitFor: "Files are damaged"},
 		{name: "maintenance", change: func(v *view) { v.status.Nodes[0].MaintenanceUntil = time.Now() }, waitFor: "maintenance"},
 		{name: "a pod has not joined", change: func(v *view) { v.status.Nodes = v.status.Nodes[:2] }, waitFor: "pod c is not a working node"},
 		{name: "no status", change: loseStatus, waitFor: "no answer"},

@@ -52,7 +52,7 @@ func (srv *Server) recordSpace() {
 		}
 		ctx, cancel := context.WithTimeout(srv.Context, time.Minute)
 		if st, views, err := srv.masterStatus(ctx); err == nil { // otherwise the graph has a gap
-			space := adminapi.Total(status.StoresOf(&st, views, srv.Map(), srv.voters(&st)))
+			space := adminapi.Total(status.StoresOf(&st, views, srv.Map()))
 			srv.history.SetSpace(space.Used, space.Free)
 		}
 		cancel()

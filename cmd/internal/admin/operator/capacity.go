@@ -15,9 +15,11 @@ func (o *Operator) Capacity(ctx context.Context) (s3api.Capacity, error) {
 	if err != nil {
 		return s3api.Capacity{}, err
 	}
-	u := status.UsableOf(status.Merge(&st, views, srv.Map(), srv.voters(&st)))
+	out := status.Merge(&st, views, srv.Map())
+	status.AddCapacity(&out, st.Layout, views)
+	u := out.Usable
 	if u == nil {
-		return s3api.Capacity{}, master.ErrNoLeader // only the masters know the factor
+		return s3api.Capacity{}, master.ErrNoLeader // only a leader has a forecast
 	}
 	return s3api.Capacity{Total: u.Total, Available: u.Free}, nil
 }

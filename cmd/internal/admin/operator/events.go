@@ -5,7 +5,6 @@ import (
 
 	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/admin/listener"
-	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/audit"
 	"catena/s3api/iam"
@@ -96,6 +95,5 @@ func (a accessAdmin) auditEvents(ctx context.Context, action, resource, outcome 
 func (o *Operator) addEvents(st *adminapi.Status) {
 	if a, err := o.accessAdmin(); err == nil {
 		st.Events = a.events().Last()
-		status.AddBacklogAdvice(st)
 	}
 }

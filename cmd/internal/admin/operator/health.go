@@ -17,7 +17,7 @@ func (o *Operator) Health(ctx context.Context) adminapi.SiteHealth {
 	if err != nil { // Status reports it
 		return adminapi.SiteHealth{IsUnsure: true}
 	}
-	out := status.Merge(&st, views, srv.Map(), srv.voters(&st))
+	out := status.Merge(&st, views, srv.Map())
 	status.AddRestore(&out, srv.Restore())
 	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
 	return status.HealthOf(out)

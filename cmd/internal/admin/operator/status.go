@@ -41,7 +41,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	if err != nil {
 		return adminapi.Status{}, err
 	}
-	out := status.Merge(&st, views, srv.Map(), srv.voters(&st))
+	out := status.Merge(&st, views, srv.Map())
 	out.Software, out.Host = buildinfo.Line(), network.HostName(srv.Config)
 	if c := srv.Config; c.Roles.HasAny(chain.RoleGateway) && len(c.S3) > 0 {
 		out.S3 = c.S3[0]
@@ -52,10 +52,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	srv.paths.fill(out.Stores)
 	out.AwaitedPeers = srv.Coding().Wish.Nodes
 	status.AddRestore(&out, srv.Restore())
-	if st.Layout != nil {
-		out.Layout = new(status.LayoutAdviceOf(out, *st.Layout))
-	}
-	status.AddCapacity(&out, views)
+	status.AddCapacity(&out, st.Layout, views)
 	o.addCodedObjects(ctx, &out)
 	o.addMigrations(ctx, &out)
 	o.addUploads(ctx, &out)
@@ -63,7 +60,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	o.addReplication(ctx, &out)
 	out.Notable = o.notableTablets(ctx, st.Notable)
 	out.DamagedObjects, out.MalformedRows = o.damagedObjects(ctx, views), o.malformedRows(ctx, views)
-	status.OmitOldDiskRemedy(&out)
+	status.Diagnose(&out, &st, views, srv.voters(&st))
 	return out, nil
 }
 

@@ -18,6 +18,6 @@ func TestStatusNamesAuditLogsAndDamagedIdentities(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, Print(&b, st, false))
 	require.Len(t, st.AuditLogErrors, 1)
-	require.Contains(t, b.String(), "AUDIT LOG CANNOT BE WRITTEN: node 02000000: disk full")
-	require.Contains(t, b.String(), "DAMAGED IDENTITY RECORDS: 2.")
+	require.Contains(t, b.String(), "node 02000000: disk full")
+	require.Contains(t, b.String(), "The log names 2 records")
 }

@@ -7,190 +7,223 @@ import (
 
 	"catena/chain"
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
 	"catena/master"
 )
 
-// The advice of `catena status` about a store explains what its state means and what to do.
+// The advice about a disk is its next step, and what must be known before that. This file has it for the disks that are in use.
 // Invariant: no advice empties a directory that may hold the last copy of a chain, or a voter that the masters need to
 // start. That stays true if an operator follows the advice about all stores at once, see replacements. None empties the
 // directory of a store that works while the server runs.
 
-// seeChains refers to the explanations of the masters, which know all replicas of each chain.
-const seeChains = "the list of chains says whether `catena force` can start them from other replicas, or which data is lost"
+const (
+	keepDirectory = "Do not empty or replace its directory"
+	checkDisk     = "Look for errors of the disk with `dmesg` and `smartctl`"
+	seeLog        = checkDisk + ", and read the server's log. Keep its directory."
+	keepAllDisks  = "Do not empty or replace any directory that is in use: each may have the last intact part of a file."
+	addOrDelete   = "Add a disk with `catena store add NEW_DIR`, or delete files from buckets."
+)
 
-// replaceCommand returns the command that replaces a store with a directory at another path.
-func replaceCommand(id string) string {
-	return fmt.Sprintf("run `catena store replace %.8s DIR` with an empty directory on another disk", id)
+// adviser has the facts that only the server knows. The stores of st and of masters are in the same order.
+type adviser struct {
+	st      adminapi.Status
+	masters *master.Status
+	views   *ClusterView
+	plan    *replacements
 }
 
-// swapAdvice returns instructions for replacing the disk of a working store. It adds the store to r.emptied.
-func swapAdvice(r *replacements, i int) string {
-	s := &r.stores[i]
-	r.emptied = append(r.emptied, i)
-	return fmt.Sprintf("%s, or stop the server, mount an empty disk at %s, and start: it is filled from the others", replaceCommand(s.ID), s.Path)
+func newAdviser(st adminapi.Status, masters *master.Status, views *ClusterView, voters []chain.StoreID) *adviser {
+	masters = WithoutGivenUpShards(masters)
+	return &adviser{st: st, masters: masters, views: views, plan: planReplacements(st.Stores, masters, voters)}
 }
 
-// masterAdvice returns the advice about a live store whose master is dead, or "" if there is none.
-// If the masters have enough voters in other directories, only a damaged log needs one.
-// If the advice is to empty the directory, it adds the store to r.emptied.
-func masterAdvice(r *replacements, i int) string {
-	s, st, path := &r.st.Stores[i], r.st, r.stores[i].Path
-	at := slices.IndexFunc(st.Voters, func(v master.VoterStatus) bool { return v.Store == s.ID && v.Role == master.RoleDead })
-	if at < 0 || !s.Alive {
-		return ""
-	}
-	if st.Voters[at].ResetRequest != 0 {
-		return "the log of its master is damaged; the other masters refill it once they have a leader; keep its directory, and check its disk"
-	}
-	enough := st.VotersReady >= st.VotersWanted
-	if !st.Voters[at].Damaged {
-		if enough {
-			return ""
-		}
-		if st.Voters[at].Denied {
-			return fmt.Sprintf("its master may not open its files; give %s and all files in it to the server's user with chown -R, and restart", path)
-		}
-		return "its master has stopped, and comes back at a restart"
-	}
-	damaged := "the log of its master is damaged, and the running server cannot repair it; "
-	if enough {
-		damaged += "another directory has taken its place, so this is not urgent; "
-	}
-	if why := r.whyKeep(i); why != "" {
-		return damaged + "do not empty or replace its directory yet: " + why
-	}
-	r.emptied = append(r.emptied, i)
-	return damaged + fmt.Sprintf("%s, or stop the server, move everything in %s elsewhere, and start with the empty directory: "+
-		"store and master are filled from the others; keep the old files until catena_master_chains_below_factor is 0", replaceCommand(s.ID.String()), path)
+// subject is a store, as the masters, the admin API and its node know it.
+type subject struct {
+	*adviser
+	i     int
+	store *master.StoreStatus
+	api   adminapi.Store
+	view  StoreView
+	node  *NodeView
 }
 
-// hangAdvice returns the advice about a live store whose disk hangs. awaited is set if the server waits for it,
-// because too few others respond.
-func hangAdvice(awaited bool) string {
-	if awaited {
-		return "too few disks respond, so writes wait; they continue by themselves when the disks respond, without a restart; " +
-			"if this lasts, look for a frozen file system (`fsfreeze -u` ends that), a fault of the storage that the disks share, and an overloaded machine"
-	}
-	return "its disk does not respond, so writes to its chains wait; if this lasts 15 seconds, they go on without it; " +
-		"look for errors with dmesg and smartctl"
+func (d *adviser) subject(i int) *subject {
+	s := &subject{adviser: d, i: i, store: &d.masters.Stores[i], api: d.st.Stores[i]}
+	s.view, s.node = d.views.store(s.store.ID)
+	return s
 }
 
-// accessAdvice returns the advice about a live store whose directory is inaccessible.
-func accessAdvice(path string) string {
-	return fmt.Sprintf("the server cannot use its directory, so writes that need a new file wait; "+
-		"give it access again to %s and the directories above: the store then continues by itself, without a restart; "+
-		"after 15 seconds, the other stores go on without it if they can", path)
-}
-
-// slowAdvice returns what a slow disk means, and how to find the cause or replace it.
-func slowAdvice(r *replacements, i int) string {
-	s := &r.stores[i]
-	check := fmt.Sprintf("its disk is slow, so all writes to its %d chains are slow; "+
-		"look for errors with dmesg and smartctl, and for other programs that use the disk; ", s.Replicas)
-	if r.sharesDisk(i) {
-		return check + "if it is failing, stop the server and clone it to a new disk: other stores are on it too"
-	}
-	if why := r.whyKeep(i); why != "" {
-		return check + "do not replace it yet: " + why
-	}
-	return check + "if it is failing, " + swapAdvice(r, i) + "; keep the old disk for a while"
-}
-
-// replacedAdvice returns the advice about a store that was replaced, although some chains have no other
-// copy that works. othersAway is set if other stores are away, which may have such a copy. hiddenAt is the path
-// whose disk hides the store, or empty.
-func replacedAdvice(chains, groups int, othersAway bool, hiddenAt string) string {
-	advice := fmt.Sprintf("no store in use has a complete copy of %d chains, but this one may have; ", chains)
-	if chains == 0 {
-		advice = fmt.Sprintf("the stores in use have too few shards of %s, but this one may have more; ", phrase.CountOf(groups, "coding group"))
-	}
-	if othersAway {
-		advice += "first bring back the stores that are away; if that is not enough, use this one again; "
-	}
-	find := "mount its old disk at a path of its own"
-	if hiddenAt != "" {
-		find = fmt.Sprintf("unmount the disk at %s, move the directory below it to a path of its own, mount the disk again", hiddenAt)
-	}
-	return advice + "to use it again, stop the server, " + find + ", and start once with --replaced-store DIR, " +
-		"where DIR is its directory there, and DIR added to the other directories; if that disk is lost for good, " + lossAdvice(chains)
-}
-
-// refilledAdvice returns the advice about a store that was created empty, for the time in which chains are down.
-// onlyCopies is the number of working chains that have no other copy.
-func refilledAdvice(path string, onlyCopies int) string {
-	text := fmt.Sprintf("%s was missing at a start, so it was created empty; the old one may have the data of the chains that are down; "+
-		"if it still exists, do not use `catena force`: stop the server, move the new one elsewhere, put the old one back, and restart; "+
-		"keep the new one until no chain is below its factor, because it may have later writes", filepath.Join(path, datadir.StoreFolder))
-	if onlyCopies > 0 {
-		text += fmt.Sprintf("; the new one has the only working copy of %s, so first let other stores copy them, or download their objects", phrase.CountOf(onlyCopies, "chain"))
-	}
-	return text
-}
-
-// lastCopyAdvice returns the advice about a live store that has the only working copy of some chains, or one of the last
-// copies of chains that are down. It is empty if there are none. With a factor of 1, each copy is the only one.
-func lastCopyAdvice(s *master.StoreStatus, factor uint8, hasDamagedObjects bool) string {
-	var working, down string
-	if n := OnlyChains(s) - s.DownCopies; n > 0 && factor > 1 {
-		working = fmt.Sprintf("it has the only working copy of %s: do not touch its disk or its directory until other stores have them too (copies that were on a failing store, or are damaged, do not count)", phrase.CountOf(n, "chain"))
-		if hasDamagedObjects { // if no member of a chain is intact, OnlyCopy counts it for each
-			working = fmt.Sprintf("no other store has an intact copy of all data of %s: do not touch its disk or its directory; "+
-				"first follow the advice about the damaged objects, if they need any: waiting does not repair them", phrase.CountOf(n, "chain"))
+// faults returns the faults of the store, each with its advice.
+func (s *subject) faults() (out []Finding) {
+	add := func(kind Kind, applies bool) {
+		if kind != "" && applies {
+			f := s.advise(kind)
+			f.Kind = kind
+			out = append(out, f)
 		}
 	}
-	if s.DownCopies > 0 {
-		down = fmt.Sprintf("%s down, and it may have the newest copy that is left of them: do not touch its disk or its directory until they work again; "+
-			"the list of chains says what they need", phrase.CountText(int64(s.DownCopies), "chain is", "chains are"))
+	if s.store.State == chain.StoreReplaced {
+		add(diskWantedBack, s.isWantedBack())
+		return out
 	}
-	return joinAdvice(joinAdvice(working, down), lastShardsAdvice(s.NeededShards))
+	voter := s.deadVoter()
+	add(diskRefilled, s.isRefilledInOutage())
+	add(worstFault(s.st, s.api, s.view), true)
+	add(damageFault(s.st, s.api), true)
+	// If the masters have enough voters in other directories, only a damaged log needs attention.
+	add(diskRecords, s.store.Alive && voter != nil && (voter.Damaged || voter.ResetRequest != 0 || s.masters.VotersReady < s.masters.VotersWanted))
+	return out
 }
 
-// stuckWithout is like stuckChains, but returns "" if the return of a store would not help: only chains that are down are stuck,
-// and it has no copy of them.
-func stuckWithout(st *master.Status, s *master.StoreStatus) string {
-	lacksMember := func(c master.ChainStatus) bool { return c.Unwritable && !c.Down }
-	if !st.Leader.IsZero() && s.OnlyCopy == 0 && !slices.ContainsFunc(st.Below, lacksMember) {
-		return ""
+func (s *subject) advise(kind Kind) Finding {
+	switch {
+	case kind == diskWantedBack:
+		return s.replacedAdvice()
+	case kind == diskRefilled:
+		return s.refilledAdvice()
+	case kind == diskRecords:
+		return s.voterAdvice()
+	case kind == diskDamaged, kind == diskHadDamage:
+		return s.damageAdvice(kind)
+	case s.store.Away != nil:
+		return s.absentAdvice()
+	case kind == diskInaccessible:
+		return Finding{Step: "Give the server access to " + s.api.Path + " and the directories above it. It needs no restart."}
+	case s.api.IsStalled() && s.node.Awaited:
+		return Finding{Step: "Look for a frozen file system, a fault of shared storage, or an overloaded machine. The server needs no restart."}
+	case s.api.IsStalled():
+		return Finding{Step: checkDisk + ". After 15 seconds, the server goes on without it."}
+	case kind == diskFailing:
+		return s.failingAdvice()
+	case kind == KindFull:
+		return s.fullAdvice()
+	case kind == diskSlow && s.plan.sharesDisk(s.i):
+		return Finding{Step: checkDisk + ". If it is failing, stop the server and clone it to a new disk: other directories are on it too."}
+	case kind == diskSlow:
+		return s.withReplacement("If it is failing", Finding{Step: checkDisk + ", and for other programs that use it."})
 	}
-	return stuckChains(st)
+	return Finding{Step: seeLog}
 }
 
-// stuckChains describes what is down because too few copies work, or returns "".
-// A tablet without enough copies serves no reads either, unless it has a sole copy.
-func stuckChains(st *master.Status) string {
-	if st.Tablets == 0 && st.Leader.IsZero() && len(st.Nodes) <= 1 {
-		return "nothing can be read or written until the masters have a leader"
+// withReplacement adds how to replace a disk that works, or why that must not be done yet. condition begins the sentence.
+func (s *subject) withReplacement(condition string, f Finding) Finding {
+	if why := s.plan.whyKeep(s.i); why != "" {
+		f.Lines = append(f.Lines, keepDirectory+" yet: "+why+".")
+		return f
 	}
-	unwritable, tablets := st.Unwritable-countUnwritable(st, chain.KindCoded), countUnwritable(st, chain.KindIndex)
-	if unwritable <= 0 {
-		return ""
-	}
-	why := "have too few working copies until enough lost stores are back or other stores have copied them"
-	if slices.ContainsFunc(st.Below, func(c master.ChainStatus) bool { return c.Partitioned }) {
-		why = "have too few working copies that reach each other; check the network between the hosts too"
-	}
-	if st.Leader.IsZero() {
-		why = "cannot continue without their lost stores while the masters have no leader"
-	}
-	if tablets == 0 {
-		return fmt.Sprintf("%d chains accept no writes: they %s", unwritable, why)
-	}
-	lacksReads := func(c master.ChainStatus) bool {
-		return c.Unwritable && (c.Down || c.Config.Kind == chain.KindIndex && !c.Config.IsSoleCopy())
-	}
-	if !slices.ContainsFunc(st.Below, lacksReads) {
-		return fmt.Sprintf("reads go on, but %d chains accept no writes: they %s", unwritable, why)
-	}
-	return fmt.Sprintf("reads and writes of the objects in %d of %d tablets are down: %d chains %s", tablets, st.Tablets, unwritable, why)
+	inPlace := when(!s.view.NeedsJoin, ", or stop the server, mount an empty disk at "+s.api.Path+", and start")
+	f.Details = append(f.Details, fmt.Sprintf("%s, %s%s. Keep the old disk for a while.", condition, s.replaceText(), inPlace))
+	return f
 }
 
-// countUnwritable returns the number of chains of a kind that take no writes.
-func countUnwritable(st *master.Status, kind chain.Kind) (n int) {
-	for i := range st.Below {
-		if c := &st.Below[i]; c.Unwritable && c.Config.Kind == kind {
-			n++
-		}
+func (s *subject) replaceText() string {
+	return fmt.Sprintf("run `catena store replace %.8s NEW_DIR` with an empty directory on another disk", s.store.ID)
+}
+
+// command returns advice whose step is `catena store replace` or `catena store remove`.
+func (s *subject) command(action, step string) Finding {
+	return Finding{Step: step, Action: action, Command: fmt.Sprintf("catena store %s %.8s", action, s.store.ID) + when(action == ActionReplace, " NEW_DIR")}
+}
+
+func (s *subject) failingAdvice() (f Finding) {
+	switch {
+	case s.api.Intent != "" && s.api.Replicas == 0:
+		f = s.command(ActionRemove, "Remove the disk. Its files have moved to others.")
+	case s.api.Intent != "" && s.st.Paused:
+		f = Finding{Step: "Resume the moves, so that the files can move off this disk.", Action: ActionResume, Command: "catena plan resume"}
+	case s.api.Intent != "" && presentObstacle(s.st) == nil && (s.st.Layout != nil || MovesLeft(s.st) > 0):
+		f = Finding{Step: "Wait until its files have moved to other disks, and then remove it.", EndsByItself: true}
+	default:
+		f = Finding{Step: "Add a disk, so that the files can move off this one.", Command: "catena store add NEW_DIR"}
 	}
-	return n
+	f.Lines = nonEmpty(when(s.api.Intent == "", s.orderCaution()))
+	f.Details = []string{fmt.Sprintf("A copy that a repair had just written was damaged. `catena plan drain %.8s` shows where its files can go.", s.store.ID)}
+	return f
+}
+
+// damageAdvice is for a store that has or had damage. Data can decay between two passes of the scrub, so it may have more.
+func (s *subject) damageAdvice(kind Kind) Finding {
+	f := Finding{Lines: nonEmpty(s.orderCaution())}
+	switch {
+	case kind == diskDamaged && s.api.Space.Free == 0:
+		f.Step = "Make room on it: its damaged data cannot be repaired while it is full."
+		return s.withReplacement("If that is impossible", f)
+	case kind == diskDamaged:
+		f.Lines = append(f.Lines, keepAllDisks)
+		f.Step = "Look again in a minute: it is repaired if another disk has an intact copy. If the damage stays, bring back any disk that is absent or was replaced."
+		f.Details = []string{fmt.Sprintf("%d of its chunks are damaged. %s", s.api.Space.Damaged, damageWaysOut)}
+		return f
+	case isVerifiedSinceDamage(s.api):
+		f.Step = checkDisk + ". All of its damage is repaired or no longer needed, but it needs replacing if that recurs."
+	default:
+		f.Step, f.Action, f.Command = "Verify all disks, because more may be damaged.", ActionScrub, "catena scrub --wait"
+	}
+	f.Details = []string{phrase.CountText(int64(s.api.Space.DamagedReads), "read", "reads") + " found damaged data on it."}
+	return s.withReplacement("If damage recurs, or if `dmesg` or `smartctl` show errors", f)
+}
+
+// orderCaution says that the store with the most damage is replaced first. It is empty for the others.
+func (s *subject) orderCaution() string {
+	return when(mostDamaged(s.st.Stores) == s.i, "Remove no other working disk before this one: the others may have the only intact copies.")
+}
+
+// deadVoter returns the master in the store's directory if that has stopped, and otherwise nil.
+func (s *subject) deadVoter() *master.VoterStatus {
+	if i := slices.IndexFunc(s.masters.Voters, func(v master.VoterStatus) bool { return v.Store == s.store.ID && v.Role == master.RoleDead }); i >= 0 {
+		return &s.masters.Voters[i]
+	}
+	return nil
+}
+
+func (s *subject) voterAdvice() Finding {
+	switch v := s.deadVoter(); {
+	case v.ResetRequest != 0:
+		return Finding{Step: checkDisk + ", and keep its directory. Its records are damaged, and are restored from the others once most disks work."}
+	case v.Denied && !v.Damaged:
+		return Finding{Step: "Give " + s.api.Path + " and all files in it to the server's user with `chown -R`, and restart."}
+	case !v.Damaged:
+		return Finding{Step: "Restart the server."}
+	}
+	f := Finding{Lines: []string{"Its records are damaged, and the running server cannot repair them."}}
+	if s.plan.whyKeep(s.i) == "" {
+		f = s.command(ActionReplace, "Replace the disk: its records are damaged, and the running server cannot repair them.")
+	}
+	return s.withReplacement("To replace it", f)
+}
+
+func (s *subject) isRefilledInOutage() bool {
+	return s.view.Refilled && slices.ContainsFunc(s.masters.Below, func(c master.ChainStatus) bool { return c.Down })
+}
+
+// refilledAdvice is for a store that was created empty, while chains are down.
+func (s *subject) refilledAdvice() Finding {
+	return Finding{
+		Lines: nonEmpty(
+			"The old folder "+filepath.Join(s.api.Path, datadir.StoreFolder)+" may have the unreadable files. If it still exists, do not use `catena force`.",
+			"Keep the new folder until all files have their copies again, because it may have later writes.",
+			when(OnlyChains(s.store) > s.store.DownCopies, "The new one has the only working copy of some files, so first let other disks copy them, or download them."),
+		),
+		Step: "Stop the server, move the new folder elsewhere, put the old one back, and restart.",
+	}
+}
+
+// isWantedBack reports whether a replaced store may have the last copies. It returns false if a restart brings back other stores,
+// which may be enough.
+func (s *subject) isWantedBack() bool {
+	return s.store.OnlyCopy > 0 && !slices.ContainsFunc(s.masters.Stores, func(o master.StoreStatus) bool {
+		v, _ := s.views.store(o.ID)
+		return o.Away != nil && v.Failure.Rebuilt
+	})
+}
+
+func (s *subject) replacedAdvice() Finding {
+	find := "and mount the old disk at a path of its own"
+	if s.view.Hidden {
+		find = "unmount the disk at " + s.api.Path + ", move the directory below it to a path of its own, and mount the disk again"
+	}
+	return Finding{
+		Lines: []string{"Keep the old disk. If other disks are absent, bring those back first."},
+		Step:  "Stop the server, " + find + ". Add its directory to the others, and start once with `--replaced-store DIR`.",
+	}
 }

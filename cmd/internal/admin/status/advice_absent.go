@@ -1,223 +1,254 @@
 package status
 
 import (
+	"cmp"
+	"fmt"
+	"path/filepath"
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
+	"catena/master"
 	"catena/master/state"
 )
 
-// absentAdvice is the advice about a store that is away. The first row that applies counts, here and in the tables below,
-// unless their comment says "all".
-var absentAdvice = table[*absence]{
-	{"the others went on from an older state", func(a *absence) bool { return a.view.Lost.Store.GivenUp },
-		func(a *absence) string {
-			if slices.Contains([]datadir.State{datadir.Missing, datadir.Dead, datadir.Unmounted}, a.view.Lost.State) {
-				return text("mount an empty disk in its place, and create the empty directory $path if it is missing: " + filledAtOnce + "; or $replace")(a)
-			}
-			return text("its data cannot be used any more; $empty")(a)
-		}},
-	{"a recovery went on without its node, and its host has a new one", func(a *absence) bool { return a.isLeftByRecovery() && a.hasNewNodeOnHost() },
-		text("a recovery went on without its node $node, so do not start its old directories again; host $host now has another node")},
-	{"a recovery went on without its node", (*absence).isLeftByRecovery,
-		text("a recovery went on without host $host, so keep it switched off; a new host with --join TOKEN@HOST and empty directories gets the missing copies")},
-	{"its node is alive, but does not respond to this one", func(a *absence) bool { return a.silentNode != nil && a.silentNode.Alive },
-		inOrder(returnWarnings.all, meanings.first,
-			text("its node at $address does not respond to this one; `catena status` on host $host, or its log, says how to bring the store back"))},
-	{"its host is in maintenance, and the cluster works without it", func(a *absence) bool {
-		return a.silentNode != nil && a.cluster.Maintenance[a.silentNode.ID] > 0 && !a.waitedUntil().IsZero() &&
-			a.stuck == "" && !a.hasOnlyCopy() && a.successor() == nil
-	}, inOrder(returnWarnings.all,
-		text("host $host is in maintenance, so it is awaited until $until; when the work is done, start catena there with its directories as they are"))},
-	{"its node is down", func(a *absence) bool { return a.silentNode != nil },
-		inOrder(returnWarnings.all, meanings.first, nodeReplacements.first)},
-	{"it is drained, and neither chains nor masters need it", func(a *absence) bool {
-		return a.isDrained() && a.isComplete() && !a.isLeaderless() && !a.hasOnlyCopy() && a.whyKeep == "" && !a.hasDamageElsewhere() && returnWarnings.all(a) == ""
-	}, text("it is drained, and every chain has all its copies without it; $remove")},
-	{"its node responds", otherwise[*absence], inOrder(returnWarnings.all, meanings.first, returns.first, reasonsToKeep.first)},
-}
-
-// inOrder returns the advice of all parts.
-func inOrder(parts ...func(*absence) string) func(*absence) string {
-	return func(a *absence) (advice string) {
-		for _, say := range parts {
-			advice = joinAdvice(advice, say(a))
-		}
-		return advice
-	}
-}
+// This file has the advice about a disk that is away.
 
 const (
-	copyFirst = ", and the server removes them when it is back: first copy its directory to another disk"
-	// afterWait ends the sentence about the time until which chains wait for an absent store.
-	afterWait  = ", unless another store has an older copy to update; after that, they are copied to other stores where possible"
-	neverEmpty = "do not empty or replace its directory"
 	// filledAtOnce ends the advice about an empty directory in the place of a store that is down.
-	filledAtOnce = "it is filled from the other stores, without a restart"
+	filledAtOnce = "it is filled from the others, without a restart"
+	intactCopies = "may have the only intact copies of files that are damaged on others"
+	untilWhole   = "until all files have their copies again"
 )
 
-// returnWarnings has all kinds of writes that were given up, and what the return of the store does to them.
-var returnWarnings = table[*absence]{
-	{"force gave up writes", func(a *absence) bool { return a.store.GivenUp > a.store.Kept },
-		text("it may have the only copies of writes that `catena force` gave up in $givenUp chains" + copyFirst)},
-	{"lost chains were given up", func(a *absence) bool { return a.store.Kept > 0 },
-		text("it may have the only copies of $kept whose loss was accepted: if it returns, it keeps them for `catena export --given-up` until `catena lost release`")},
-	{"a restore gave it up", func(a *absence) bool { return a.store.Reason == state.ReasonGivenUp && !hasHold(a.cluster.Losses) },
-		text("it may have the only copies of writes that `catena restore give-up` gave up" + copyFirst)},
+// absentAdvice is for a store whose own node responds.
+func (s *subject) absentAdvice() Finding {
+	failure, lost := s.view.Failure, s.view.Lost
+	isRepairable := (failure.Removed || failure.Truncated || failure.Damaged) && !failure.Rebuilt && !failure.Denied && lost.State == 0
+	var f Finding
+	switch {
+	case lost.Store.GivenUp:
+		f.Lines = []string{"The others went on without it. Any data on it belongs to another history, and `catena export` reads that."}
+		f.Step = phrase.Sentence(s.emptyText())
+		if slices.Contains([]datadir.State{datadir.Missing, datadir.Dead, datadir.Unmounted}, lost.State) {
+			f.Step = phrase.Sentence(s.mountEmptyText()) + " Or " + s.replaceText() + "."
+		}
+	case s.isExpendable() && s.store.Intent == chain.IntentDrain && s.store.Replicas == 0 && s.masters.BelowFactor == 0:
+		f = s.command(ActionRemove, "Remove the disk. It is drained, and no file needs it.")
+	case s.isExpendable() && isRepairable && s.masters.Unwritable == 0:
+		f = s.command(ActionReplace, "Replace the disk, unless the server repairs it by itself in the next minutes.")
+		f.Details = nonEmpty(s.wayBack(), s.wayToReplace())
+	case s.isExpendable() && s.isSimplyLost():
+		f = s.command(ActionReplace, "Replace the disk. If it was only unplugged or moved, put it back and restart instead.")
+		f.Details = nonEmpty(s.wayBack(), s.wayToReplace())
+	default:
+		f.Step, f.Lines = s.wayBack(), s.reasonsToKeep()
+	}
+	if failure.Gone && !s.isExpendable() {
+		f.Lines = append(f.Lines, "If the directory was deleted, do not restart yet. The server still has some of its files open, and loses them for good when it stops. "+
+			"List them with `ls -l /proc/PID/fd | grep deleted`, and copy each /proc/PID/fd/NUMBER to another disk, under its old name.")
+	}
+	f.Lines = slices.Concat(s.replaceObstacles(), s.returnWarnings(), f.Lines)
+	return f
 }
 
-// meanings describes what the absence means for the store's chains.
-var meanings = table[*absence]{
-	{"its copies are stale", func(a *absence) bool { return isStale(a.cluster, a.store) },
-		text("its copies of $onlyCopies chains that are down are stale, and cannot restart them; keep it in case the newer copies are lost")},
-	{"it has only copies", (*absence).hasOnlyCopy, func(a *absence) string {
-		return joinAdvice(onlyCopyMeaning(OnlyChains(a.store)), neededShardsMeaning(a.store.NeededShards))
-	}},
-	{"chains are stuck", func(a *absence) bool { return a.stuck != "" }, text("$stuck")},
-	{"no master leads", (*absence).isLeaderless, text("its chains get no new copies: the masters have no leader until most of them are back")},
-	{"no copy is missing", (*absence).isComplete, text("every chain has all its copies without it")},
-	{"the missing copies were elsewhere", (*absence).isUnused, text("no chain that lacks a copy has had one on it")},
-	{"it is drained of positions", func(a *absence) bool { return a.isDrained() && a.cluster.Coding != nil },
-		text("it is drained, and holds no copies or positions")},
-	{"no store can take its positions", func(a *absence) bool { return a.hasTooFewStores() && a.hasPositions() },
-		text("its coding groups lack a position until it is back or replaced, or a store is added: no store may have two positions of a group")},
-	{"no store can take its replicas", (*absence).hasTooFewStores,
-		text("its chains lack a copy until it is back or another store takes them: there are too few other stores that have room and are not drained, " +
-			"and a drained one gets copies only as a last resort")},
-	// The disk failed before this process wrote to it, so the store can return with its data.
-	{"chains wait for its dead disk", func(a *absence) bool { return !a.waitedUntil().IsZero() && a.view.Lost.State == datadir.Dead },
-		text("its disk may still have all its data, so its chains wait until $until for a restart that can use it" + afterWait)},
-	{"chains wait for it", func(a *absence) bool { return !a.waitedUntil().IsZero() },
-		text("its chains run with one copy fewer and wait for it until $until" + afterWait)},
-	{"chains are repaired", otherwise[*absence], text("any of its replicas that are still missing are rebuilt on other stores where possible")},
+// hostAdvice is for a store whose node does not respond. It has no step if the host only needs to be started.
+func (s *subject) hostAdvice() (f Finding) {
+	n, all := findNode(s.masters, s.store.Node), s.masters.Nodes
+	if n == nil || s.store.Away == nil {
+		return f
+	}
+	if n.Trust.Locked && s.store.Reason == state.ReasonGivenUp {
+		f.Step = "Keep it switched off: a recovery went on without it. A new host with `--join TOKEN@HOST` and empty directories gets the missing copies."
+		if slices.ContainsFunc(all, func(o master.NodeStatus) bool { return o.Host == n.Host && !o.Trust.Locked }) {
+			f.Step = "Do not start its old directories again: a recovery went on without them, and the host has joined anew."
+		}
+		return f
+	}
+	isSuccessor := func(o master.NodeStatus) bool {
+		return o.Alive && o.ID != n.ID && o.Host == n.Host && o.Address == n.Address && o.Roles == n.Roles
+	}
+	f.Lines = s.returnWarnings()
+	switch {
+	case slices.ContainsFunc(s.masters.Stores, func(o master.StoreStatus) bool { return o.Node == n.ID && o.OnlyCopy > 0 }):
+		f.Lines = append(f.Lines, "Do not empty, replace or remove the absent disks: they may have the only copy of some files.")
+	case slices.ContainsFunc(all, isSuccessor) && s.st.Leader != "" && withoutPositions(s.st).Unwritable == 0:
+		f.Step, f.Command = "Remove its old identity: the host has joined again with a new one.", fmt.Sprintf("catena node remove %.8s", n.ID)
+		f.Lines = append(f.Lines, "Keep the old directories "+untilWhole+".")
+	}
+	if s.hasDamageElsewhere() {
+		f.Lines = append(f.Lines, "Keep the absent disks: they "+intactCopies+".")
+	}
+	return f
 }
 
-// returns describes how to bring the store back with its data.
-var returns = table[*absence]{
-	{"a mounted disk hides it", func(a *absence) bool { return a.view.Lost.Hidden },
-		text("to bring it back, stop the server, unmount the disk at $path, and restart")},
-	{"its directory has another store", (*absence).hasOtherStore, text("to bring it back, start with its own directory: $path has store $found")},
-	{"its directory has another cluster", foundAs(datadir.OtherCluster),
-		text("$path has a store of another cluster: keep its contents; to bring this store back, start with its own disk there")},
-	{"its folder is that of another store", func(a *absence) bool { return a.view.Failure.OtherFolder },
-		text("$folder belongs to another store, so keep it; to bring this one back, stop the server, move each such folder to the directory of its own store, and restart")},
-	{"its disk was not mounted", foundAs(datadir.Unmounted), text("to bring it back, mount its disk and restart with $path")},
-	{"its directory could not be written", foundAs(datadir.NotUsable),
-		text("to bring it back, make $path writable and restart; if its files belong to another user, give them to the server's user with chown -R; " +
-			"if it is read-only, the kernel may have found errors: check dmesg and the disk before you remount it read-write")},
-	{"the server may not open its files", func(a *absence) bool { return a.view.Failure.Denied },
-		text("to bring it back, give $path and all files in it to the server's user with chown -R, and restart")},
-	{"a file was removed", func(a *absence) bool { return a.view.Failure.Removed },
-		text("one of its files was removed or replaced, and the server may still have it open; the server repairs the store once all its chains go on without it; " +
-			"if they cannot, do not stop the server yet: " +
-			"find its removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart; " +
-			"a large store has only some of its files open")},
-	{"its index is damaged on a full disk", func(a *absence) bool { return a.view.Failure.Rebuilt && a.store.Full },
-		text("its index is damaged; to bring it back, free enough space on its disk for a second copy of the index, and restart the server: it rebuilds the index from the store's log")},
-	{"its index is damaged", func(a *absence) bool { return a.view.Failure.Rebuilt },
-		text("its index is damaged; the server rebuilds it from the store's log; if the store stays away, read the server's log, and restart")},
-	{"its identity is damaged", (*absence).lacksIdentity, text("to bring it back, unless it is an older copy, start once with --rebuild-identity $path")},
-	{"its directory has an older copy", func(a *absence) bool { return a.view.Lost.OlderCopy },
-		text("to bring it back, mount the disk with its newest state at $path, and restart")},
-	{"its data is damaged", (*absence).isDamaged,
-		text("its data is damaged; the server repairs it once all its chains go on without it; if they cannot, see `catena store rebuild --help`")},
-	{"a file was truncated", func(a *absence) bool { return a.view.Failure.Truncated },
-		text("one of its files was truncated, and the chunks in it are lost unless other stores have them; " +
-			"find out what changes its directory; the server repairs the store once all its chains go on without it; if they cannot, restart with $path as it is")},
-	{"its disk hung", func(a *absence) bool { return a.view.Failure.Hung },
-		text("to bring it back, restart the server with $path as it is when its disk responds again; " +
-			"the server no longer tests that, but `touch -a $path && sync $path` returns once it does; if it does not, or the disk hangs again, repair or replace the disk")},
-	{"its path leads elsewhere", func(a *absence) bool { return a.view.Failure.Gone },
-		text("to bring it back, undo what has changed at $path, and restart: unmount a disk that was mounted over it, mount its own disk again, " +
-			"or move the directory back; `findmnt -T $path` shows which disk is there now; " +
-			"the server does not reopen the old store before that restart; if it was deleted, a restart does not bring it back, and frees the files that the server still has open in /proc/PID/fd")},
-	{"it stopped on a full disk", func(a *absence) bool { return a.view.Failure.Starved },
-		text("to bring it back, free space on its disk and restart; the server does not check that disk again, so check its free space with `df`")},
-	{"its disk returned an error", func(a *absence) bool { return a.store.Away.Broken || a.view.Lost.State == datadir.Dead },
-		text("to bring it back, repair or remount its disk and restart with $path as it is")},
-	{"its log lacks room", func(a *absence) bool { return a.view.Used }, func(a *absence) string {
-		return joinAdvice(a.otherFiles, "it rejoins them as soon as its log has room; if that takes minutes, restart the server")
-	}},
-	{"the start lacked its directory", otherwise[*absence], text("to bring it back, start with $path as it was")},
+// replaceObstacles returns what keeps a node from replacing its lost store. It records a new store in most of its directories,
+// which takes a little space.
+func (s *subject) replaceObstacles() []string {
+	var full []string
+	for id, v := range s.node.Stores {
+		if id != s.store.ID && (v.Failure.Starved || lacksReserve(v.Space)) {
+			full = append(full, v.Path)
+		}
+	}
+	slices.Sort(full)
+	isKnown := s.view.Lost.State == datadir.Unmounted // the title has the reason
+	return sentences(
+		when(len(full) > 0 && !s.view.Failure.Starved, "FIRST FREE SPACE on the disk of "+phrase.ShortList(full)+
+			", unless you have done so: while it is full, the server may be unable to replace this disk, or to start again"),
+		when(s.view.ReplaceError != "" && !isKnown, "the empty directory at its path is not used yet: "+s.view.ReplaceError),
+	)
 }
 
-const (
-	keepLive     = "store $found at $path is in use: do not empty it, and if you mount it elsewhere, start with that path too"
-	keepContents = "keep the contents of $path until catena_master_chains_below_factor is 0"
-	intactCopies = "may have the only intact copies of data that is damaged on other stores"
-)
+// returnWarnings names the writes that were given up, and what the return of the store does to them.
+func (s *subject) returnWarnings() []string {
+	const copyFirst = " gave up, and the server removes them when it is back: first copy its directory to another disk."
+	return nonEmpty(
+		when(s.store.GivenUp > s.store.Kept, "It may have the only copies of writes that `catena force`"+copyFirst),
+		when(s.store.Kept > 0, "It may have the only copies of files whose loss was accepted. If it returns, it keeps them for `catena export --given-up` until `catena lost release`."),
+		when(s.store.Reason == state.ReasonGivenUp && !s.view.Lost.Store.GivenUp && !hasHold(s.masters.Losses), "It may have the only copies of writes that `catena restore give-up`"+copyFirst),
+	)
+}
+
+// wayBack describes how to bring the store back with its data.
+func (s *subject) wayBack() string {
+	path, failure, lost := s.path(), s.view.Failure, s.view.Lost
+	switch {
+	case lost.Hidden:
+		return "To bring it back, stop the server, unmount the disk at " + path + ", and restart."
+	case s.hasOtherStore():
+		return fmt.Sprintf("To bring it back, start with its own directory: %s has the data of disk %.8s.", path, lost.Found)
+	case lost.State == datadir.OtherCluster:
+		return "Keep the contents of " + path + ", which belong to another cluster. To bring this disk back, mount it there, and restart."
+	case failure.OtherFolder:
+		return "Keep " + filepath.Join(path, datadir.StoreFolder) + ", which belongs to another disk. Stop the server, move each such folder to its own directory, and restart."
+	case lost.State == datadir.Unmounted:
+		return "Mount it, and restart with " + path + "."
+	case lost.State == datadir.NotUsable:
+		return "Make " + path + " writable, and restart. If its files belong to another user, give them to the server's user with `chown -R`. " +
+			"If it is read-only, the kernel may have found errors: check `dmesg` and the disk before you remount it."
+	case failure.Denied:
+		return "Give " + path + " and all files in it to the server's user with `chown -R`, and restart."
+	case failure.Removed:
+		return "One of its files was removed or replaced. The server repairs that if the other disks have all files. If they do not, do not stop the server yet: " +
+			"find the removed .seg files with `ls -l /proc/PID/fd | grep deleted`, copy each /proc/PID/fd/NUMBER to its old name, and then restart."
+	case failure.Rebuilt && s.store.Full:
+		return "Its index is damaged. Free enough space on the disk for a second copy of the index, and restart: the server rebuilds it."
+	case failure.Rebuilt:
+		return "Its index is damaged, and the server rebuilds it. If the disk stays away, read the server's log, and restart."
+	case s.lacksIdentity():
+		return "Unless it is an older copy, start once with `--rebuild-identity " + path + "`."
+	case lost.OlderCopy:
+		return "Mount the disk with its newest state at " + path + ", and restart."
+	case failure.Damaged:
+		return "Its data is damaged. The server repairs that if the other disks have all files. If they do not, see `catena store rebuild --help`."
+	case failure.Truncated:
+		return "One of its files was truncated, so find out what changes its directory. " +
+			"The server repairs that if the other disks have all files. If they do not, restart with " + path + " as it is."
+	case failure.Hung && s.api.Hung != nil && s.api.Hung.Refusal == "":
+		return checkDisk + ". It returns by itself once it responds" + when(!s.api.Hung.NotBefore.IsZero(), ", but not before "+timeText(s.api.Hung.NotBefore)) +
+			". If it does not, or if it hangs again, repair or replace it."
+	case failure.Hung:
+		return fmt.Sprintf("Restart the server when the disk responds again: `touch -a %[1]s && sync %[1]s` returns once it does. "+
+			"If it does not, or if it hangs again, repair or replace the disk.", path)
+	case failure.Gone:
+		return "Bring the disk back at " + path + " with its data, and restart the server. `findmnt -T " + path + "` shows which disk is there now."
+	case failure.Starved:
+		return "Free space on the disk, check that with `df`, and restart."
+	case s.store.Away.Broken, lost.State == datadir.Dead:
+		return "Repair or remount the disk, and restart with " + path + " as it is."
+	case s.view.Used:
+		return cmp.Or(s.otherFilesText(), "Free space on the disk.") + " It returns as soon as its log has room. If that takes minutes, restart the server."
+	}
+	return "Bring the disk back at " + path + " with its data, and restart the server."
+}
 
 // reasonsToKeep describes whether the directory can be replaced. It offers a replacement only if the masters keep a majority and
 // other stores have everything. Then it is safe also during an outage, and may be the only way to end that.
-var reasonsToKeep = table[*absence]{
-	{"its folder is that of another store", func(a *absence) bool { return a.view.Failure.OtherFolder }, text(neverEmpty)},
-	{"it has only copies", (*absence).hasOnlyCopy, text(neverEmpty + "; if it is lost for good, $loss")},
-	{"something must happen first", func(a *absence) bool { return a.whyKeep != "" }, text(neverEmpty + " yet: $whyKeep")},
-	{"a live store is in its place", (*absence).hasLiveStore, func(a *absence) string {
-		advice := keepLive
-		if a.hasDamageElsewhere() {
-			advice += "; the absent store " + intactCopies
-		}
-		if advice += "; if the absent store is lost for good, $replace"; a.isComplete() {
-			advice += ", or `catena store remove $id` to go on without it"
-		}
-		return text(advice)(a)
-	}},
-	{"a disk with another store hides it", func(a *absence) bool { return a.view.Lost.Hidden && a.hasOtherStore() },
-		text("keep the contents of that disk until catena_master_chains_below_factor is 0; after that, you can empty it, copy the store to it, and mount it again")},
-	{"another store is there, and none can take the replicas", func(a *absence) bool { return a.hasOtherStore() && !a.isComplete() && a.hasTooFewStores() },
-		text(keepContents + "; if its own directory is lost for good, $replace")},
-	{"another store is there, and copies are missing", func(a *absence) bool { return a.hasOtherStore() && !a.isComplete() }, text(keepContents)},
-	{"it and others have damage", func(a *absence) bool {
-		return a.hasDamageElsewhere() && a.isDamaged() && !a.view.Failure.Rebuilt && !a.lacksIdentity()
-	}, inOrder(text("it "+intactCopies+", so delete none of its files"), waysToReplace.first)},
-	{"others have damage", (*absence).hasDamageElsewhere,
-		inOrder(text("keep its directory unless its disk is lost for good: it "+intactCopies), waysToReplace.first)},
-	{"nothing needs it", otherwise[*absence], waysToReplace.first},
+func (s *subject) reasonsToKeep() []string {
+	found, path := s.view.Lost.Found, s.path()
+	isLive := func(o master.StoreStatus) bool { return o.ID == found && o.Alive }
+	switch why := s.plan.whyKeep(s.i); {
+	case s.view.Failure.OtherFolder:
+		return []string{keepDirectory + "."}
+	case s.api.Stale:
+		return []string{keepDirectory + ": its copies are outdated, but may be the last ones. Bring back the other disks first."}
+	case s.store.OnlyCopy > 0:
+		return []string{keepDirectory + ": some files cannot be read without it."}
+	case why != "":
+		return []string{keepDirectory + " yet: " + why + "."}
+	case s.hasOtherStore() && slices.ContainsFunc(s.masters.Stores, isLive):
+		return nonEmpty(fmt.Sprintf("Do not empty %s: disk %.8s there is in use. If you mount it elsewhere, start with that path too.", path, found),
+			when(s.hasDamageElsewhere(), "The absent disk "+intactCopies+"."), s.wayToReplace())
+	case s.hasOtherStore() && (s.view.Lost.Hidden || s.masters.BelowFactor > 0):
+		lacksDisks := !s.view.Lost.Hidden && countUsable(s.st.Stores) < disksNeeded(s.st)
+		return nonEmpty("Keep the contents of the disk at "+path+" "+untilWhole+".", when(lacksDisks, s.wayToReplace()))
+	case s.hasDamageElsewhere() && s.view.Failure.Damaged && !s.view.Failure.Rebuilt, s.hasDamageElsewhere() && s.view.Lost.OlderCopy:
+		return nonEmpty("Delete none of its files: it "+intactCopies+".", s.wayToReplace())
+	case s.hasDamageElsewhere():
+		return nonEmpty(keepDirectory+" unless the disk is lost for good: it "+intactCopies+".", s.wayToReplace())
+	}
+	return nonEmpty(s.wayToReplace())
 }
 
-// waysToReplace describes how to replace a store that no chain needs.
-var waysToReplace = table[*absence]{
-	{"its directory is taken", func(a *absence) bool { return a.hasOtherStore() || a.view.Lost.State == datadir.OtherCluster },
-		text("if it is lost for good, $replace")},
-	{"a mounted disk hides it", func(a *absence) bool { return a.view.Lost.Hidden },
-		text("if its data is lost for good, run `catena store replace $id $path --ignore-mounts`: the mounted disk is filled from the other stores")},
-	{"its index is damaged", func(a *absence) bool { return a.view.Failure.Rebuilt }, nothing[*absence]},
-	{"it lacks newer files", func(a *absence) bool { return a.view.Failure.Removed || a.view.Lost.OlderCopy }, text("otherwise, $empty")},
-	{"its identity is damaged", (*absence).lacksIdentity, text("if that fails, $empty")},
-	{"its data is damaged", (*absence).isDamaged, text("if the repair fails, $empty")},
-	{"its disk was not mounted", foundAs(datadir.Unmounted),
-		text("if it is lost for good, mount an empty disk in its place, and create the empty directory $path if it is missing: " + filledAtOnce)},
-	{"its disk works", func(a *absence) bool { return a.view.Used && !a.store.Away.Broken || a.view.Failure.Denied }, nothing[*absence]},
-	{"its node does not watch its path", func(a *absence) bool { return a.view.Unwatched }, text("if it is lost for good, $replace")},
-	{"its path leads elsewhere", func(a *absence) bool { return a.view.Failure.Gone },
-		text("if it is lost for good, put an empty directory in its place, on a new disk if it had its own: " + filledAtOnce + "; or $replace")},
-	{"its node watches its path", otherwise[*absence], text("if it is lost for good, put an empty directory in its place: " + filledAtOnce + "; or $replace")},
+// wayToReplace describes how to replace a store that no chain needs. It is empty if the disk only needs to be brought back.
+func (s *subject) wayToReplace() string {
+	const ifLost = "If it is lost for good, "
+	switch failure, lost := s.view.Failure, s.view.Lost; {
+	case s.hasOtherStore(), lost.State == datadir.OtherCluster:
+		return ifLost + s.replaceText() + "."
+	case lost.Hidden:
+		return fmt.Sprintf("If its data is lost for good, run `catena store replace %.8s %s --ignore-mounts`: the mounted disk is filled from the others.", s.store.ID, s.path())
+	case failure.Rebuilt:
+		return ""
+	case failure.Removed, failure.Damaged, lost.OlderCopy, lost.State == datadir.Damaged:
+		return "If that fails, " + s.emptyText() + "."
+	case lost.State == datadir.Unmounted:
+		return ifLost + s.mountEmptyText() + "."
+	case s.view.Used && !s.store.Away.Broken, failure.Denied:
+		return ""
+	case s.view.Unwatched:
+		return ifLost + s.replaceText() + "."
+	}
+	return ifLost + "put an empty directory in its place, on a new disk if it had its own: " + filledAtOnce + ". Or " + s.replaceText() + "."
 }
 
-// nodeReturns has all that concerns the return of a node that is down. Nothing is known about its disks.
-var nodeReturns = table[*absence]{
-	{"its node is locked out", func(a *absence) bool { return a.silentNode.Trust.Locked }, text("its node is locked out, and cannot return before `catena node unlock $node`")},
-	{"its node is down", func(a *absence) bool { return !a.silentNode.Trust.Locked },
-		text("to bring it back, start catena on host $host with its directories as they are, or repair the network to $address; if its process runs but hangs, restart it")},
-	{"its node is being removed", func(a *absence) bool { return a.silentNode.Intent == chain.IntentRemove },
-		text("it is being removed, so it deletes its data once that is copied: to keep the node, first run `catena node drain --cancel $node`")},
-	{"others have damage", (*absence).hasDamageElsewhere, text("keep its disks: they " + intactCopies)},
+func (s *subject) path() string { return cmp.Or(s.view.Path, "its directory") }
+
+func (s *subject) emptyText() string {
+	return "move everything in " + s.path() + " to another disk, so that it is empty: " + filledAtOnce
 }
 
-// nodeReplacements describes whether and how to go on without that node. Its return comes first, unless it has a successor.
-var nodeReplacements = table[*absence]{
-	{"it has only copies", (*absence).hasOnlyCopy, inOrder(nodeReturns.all, text(neverEmpty+"; if it is lost for good, $loss"))},
-	{"its node has only copies", (*absence).nodeHasOnlyCopy, inOrder(nodeReturns.all, text("do not remove its node: see the advice about its other stores"))},
-	{"its host has joined again", (*absence).hasRejoined,
-		text("host $host has joined again as node $successor; `catena node remove $node` takes the old node out, and starts the repair if it still waits; " +
-			"keep the old directories, if they still exist, until catena_master_chains_below_factor is 0")},
-	{"a removal would not help", func(a *absence) bool {
-		return a.isComplete() || a.isLeaderless() || a.isDrained() || a.silentNode.Intent != ""
-	}, nodeReturns.all},
-	{"no store can take its replicas", (*absence).hasTooFewStores,
-		inOrder(nodeReturns.all, text("if the host is lost for good, add another with --join TOKEN@HOST, make room on a full one, or cancel a drain; then run `catena node remove $node`"))},
-	{"other stores can take its replicas", otherwise[*absence],
-		inOrder(nodeReturns.all, text("if the host is lost for good, `catena node remove $node` starts the repair now; if too few hosts remain, first add one with --join TOKEN@HOST"))},
+func (s *subject) mountEmptyText() string {
+	return "mount an empty disk in its place, and create the empty directory " + s.path() + " if it is missing: " + filledAtOnce
 }
+
+// isExpendable reports whether an empty directory can take the store's place without any loss.
+func (s *subject) isExpendable() bool {
+	return s.plan.whyKeep(s.i) == "" && !s.hasDamageElsewhere() && !s.view.Failure.OtherFolder && !s.hasOtherStore()
+}
+
+// isSimplyLost reports whether the directory is missing or its disk returned an error, and no more is known.
+func (s *subject) isSimplyLost() bool {
+	lost, f := s.view.Lost, s.view.Failure
+	if lost.Hidden || lost.OlderCopy || f != (failure{Gone: f.Gone}) {
+		return false
+	}
+	isMissing := slices.Contains([]datadir.State{0, datadir.Missing, datadir.Dead}, lost.State)
+	return isMissing && (s.store.Away.Broken || !s.view.Used)
+}
+
+// hasDamageElsewhere reports whether stores in use have or had damaged data, which may be intact here.
+func (s *subject) hasDamageElsewhere() bool {
+	return slices.ContainsFunc(s.st.Stores, func(o adminapi.Store) bool { return hadDamage(o) || o.Space != nil && o.Space.Damaged > 0 })
+}
+
+// lacksIdentity reports whether only the identity file is known to be damaged.
+func (s *subject) lacksIdentity() bool {
+	return s.view.Lost.State == datadir.Damaged && !s.view.Lost.OlderCopy
+}
+
+// hasOtherStore reports whether the start found another store in the directory.
+func (s *subject) hasOtherStore() bool { return !s.view.Lost.Found.IsZero() }

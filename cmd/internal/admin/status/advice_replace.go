@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
 )
@@ -20,8 +19,6 @@ type replacements struct {
 	recorded []chain.StoreID
 	// next is the index of the store that can be replaced, or -1 if there is none.
 	next int
-	// emptied has the indexes of the stores whose advice offers a start with an empty directory.
-	emptied []int
 }
 
 // planReplacements chooses the most urgent store of those that can be replaced now.
@@ -90,7 +87,7 @@ func (r *replacements) whyKeep(i int) string {
 }
 
 func (r *replacements) first(i int) string {
-	return fmt.Sprintf("first follow the advice about store %.8s", r.stores[i].ID)
+	return "first follow the advice about disk " + DiskName(r.stores[i]) + when(len(r.st.Nodes) > 1, " on host "+r.stores[i].Host)
 }
 
 // obstacle returns why a store could not be replaced even if no other one had to be, or "" if it could.
@@ -98,30 +95,25 @@ func (r *replacements) obstacle(i int) string {
 	s := &r.st.Stores[i]
 	noQuorum := VotersWithout(s.ID, r.recorded, r.st.Voters)
 	if noQuorum != "" && len(r.st.Nodes) > 1 {
-		noQuorum = "the masters would lack a majority without it; first bring back absent nodes, or add hosts until three run a voter"
-		if r.st.Leader.IsZero() { // only a leader can add a voter
-			noQuorum = "the masters need its voter; first bring back absent nodes and repair failed disks; if most voters are lost for good, see `catena recover --help`"
-		}
+		noQuorum = "the cluster's own records would lack a majority without it; first bring back absent hosts and failed disks, or add hosts until there are three"
 	}
 	switch {
 	case s.OnlyCopy > 0 && r.st.Factor == 1:
-		return fmt.Sprintf("it has the only copy of %d chains; first run `catena factor 2`, and wait until they have another", s.OnlyCopy)
-	case s.NeededShards > 0:
-		return fmt.Sprintf("wait until %s can be read without it", phrase.CountOf(s.NeededShards, "coding group"))
+		return "it has the only copy of some files; first get a second one with `catena layout apply`"
 	case s.OnlyCopy > 0:
-		return fmt.Sprintf("wait until %d of its chains have complete copies on other stores", s.OnlyCopy)
+		return "some files cannot be read without it"
 	case noQuorum != "":
 		return noQuorum
 	case r.st.Leader.IsZero(): // the numbers of chains may be outdated
-		return "wait until the masters have a leader"
+		return "the cluster cannot tell whether it is needed"
 	case anyHangs(r.stores, s.ID):
-		return "wait until the disks of all other stores respond"
+		return "another disk does not respond"
 	case !s.Alive: // the others do not get anything from it
 		return ""
 	case r.st.BelowFactor > 0:
-		return fmt.Sprintf("wait until all chains have all their copies, which %d of them lack", r.st.BelowFactor)
+		return "some files lack a copy"
 	case r.lacksIntactData(i):
-		return "wait until its damaged chunks are repaired"
+		return "files may need the intact parts of its damaged data"
 	}
 	return r.damageElsewhere(i)
 }
@@ -140,7 +132,7 @@ func (r *replacements) damageElsewhere(i int) string {
 		switch {
 		case n == i || !o.Alive:
 		case o.Space == nil || o.Space.Damaged > 0:
-			return "wait until the other stores are known to have no damaged chunks"
+			return "other disks may have damaged data"
 		case o.Space.DamagedReads > 0:
 			suspects++
 		}
@@ -149,8 +141,8 @@ func (r *replacements) damageElsewhere(i int) string {
 	if suspects == 0 || worst == i || int(r.st.Factor) > suspects+1 { // a copy is left on a store without damage
 		return ""
 	}
-	if isVerifiedSinceDamage(&r.stores[worst]) {
-		return r.first(worst) + ", because its disk has had the most damage"
+	if isVerifiedSinceDamage(r.stores[worst]) {
+		return r.first(worst) + ", because it has had the most damage"
 	}
 	return r.first(worst) + ", because more of its data may be damaged"
 }
@@ -194,24 +186,17 @@ func VotersWithout(id chain.StoreID, recorded []chain.StoreID, now []master.Vote
 	case len(working) >= need: // a new directory gets the vote of the lost master
 		instead = "first add an empty directory to the others, or bring back a lost one"
 	}
-	return fmt.Sprintf("a start needs %d of the %d recorded masters, and %d would be left; %s", need, len(recorded), left, instead)
+	return fmt.Sprintf("a start needs the cluster's own records from %d of %d disks, and %d would be left; %s", need, len(recorded), left, instead)
 }
 
-// replaceObstacles returns what keeps a node from replacing its lost store, or "". It records a new store in most of its directories,
-// which takes a little space.
-func replaceObstacles(id chain.StoreID, node *NodeView) (advice string) {
-	var full []string
-	for other, v := range node.Stores {
-		if other != id && (v.Failure.Starved || lacksReserve(v.Space)) {
-			full = append(full, v.Path)
+// mostDamaged returns the index of the store that has to be replaced before any other one, or -1 if no store in use
+// has returned damaged data.
+func mostDamaged(stores []adminapi.Store) int {
+	worst, most := -1, uint64(0)
+	for i, s := range stores {
+		if hadDamage(s) && s.Space.DamagedReads > most {
+			worst, most = i, s.Space.DamagedReads
 		}
 	}
-	if slices.Sort(full); len(full) > 0 && !node.Stores[id].Failure.Starved {
-		advice = fmt.Sprintf("FIRST FREE SPACE on the disk of %s, unless you have done so, because while it is full the server may be unable to "+
-			"replace this store, or to start again", phrase.ShortList(full))
-	}
-	if err := node.Stores[id].ReplaceError; err != "" {
-		advice = joinAdvice(advice, "the empty directory at its path is not used yet: "+err)
-	}
-	return advice
+	return worst
 }

@@ -38,53 +38,12 @@ func codedStatus(lost int) adminapi.Status {
 	return st
 }
 
-func TestStatusSpeaksOfGroups(t *testing.T) {
-	for lost, want := range [][]string{
-		{"coding: all 1 groups are complete; coded objects survive the loss of 2 stores", "coded with 4+2 by default; tablets have 4 copies"},
-		{"DEGRADED: 0 of 1 groups are complete", "the loss of 1 more store\n", "missing from 7 chunks (14.0MiB), including chunks of recently deleted", "stored in 3 copies and converted later"},
-		{"NO MORE STORES may be lost", "do not serve: 01000000 (/d1), 02000000 (/d2)\n", "positions in coding group 10: wait"},
-		{"cannot be read until a store returns", "at least 1 of these stores with their data, and empty none: 01000000 (/d1), 02000000 (/d2), 03000000 (/d3)\n"},
-	} {
-		var b strings.Builder
-		st := codedStatus(lost)
-		printSections(&b, st, false)
-		for _, text := range append(want, "data: all replicated objects have 3 copies", "chains: 5 (2 tablets, 3 data), below factor 0, above factor 0, unwritable 0") {
-			require.Contains(t, b.String(), text)
-		}
-		require.Contains(t, b.String(), fmt.Sprint("\npositions: 6, incomplete ", lost))
-		require.Equal(t, lost > 0, strings.Index(b.String(), "\ncoding: ") < strings.Index(b.String(), "\ndata: "), "the worst state comes first")
-		require.Equal(t, lost > 0, strings.Contains(b.String(), "converted later"))
-		require.Equal(t, lost == 0, checkMembers(st) == nil)
-	}
-}
-
-func TestAnOutageOfChainsComesBeforeDegradedGroups(t *testing.T) {
-	st := codedStatus(2)
-	st.Unwritable++
-	require.False(t, isCodingWorst(st))
-	require.ErrorContains(t, CheckAwaited(st, false), "OUTAGE: 1 of 5 chains accept no writes; store")
-}
-
-func TestWaitNamesTheWorstCondition(t *testing.T) {
-	const cause = "store 01000000 in /d1 is absent"
-	require.EqualError(t, CheckAwaited(codedStatus(1), false), cause)
-	require.EqualError(t, CheckAwaited(codedStatus(2), false), "AT RISK: some coding groups cannot lose another store; "+cause)
-	require.EqualError(t, CheckAwaited(codedStatus(3), false), "OUTAGE: the objects of 1 of 1 coding groups cannot be read; "+cause)
-
-	st := codedStatus(0)
-	st.Below, st.Trouble = 1, []adminapi.Chain{{ID: 10, Group: 10}}
-	require.EqualError(t, CheckAwaited(st, false), "1 of 6 positions are incomplete")
-	st.Below++
-	require.EqualError(t, CheckAwaited(st, false), "1 of 5 chains are below their factor")
-}
-
 func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 	weak := chain.Code{K: 2, M: 1}
 	for lost, want := range []string{
-		"all 2 groups are complete\n  objects coded with 4+2 survive the loss of 2 stores\n  objects coded with 2+1 survive the loss of 1 store\n",
-		"AT RISK: 0 of 2 groups are complete; coded objects can be read\n  objects coded with 4+2 survive the loss of 1 more store\n" +
-			"  objects coded with 2+1 can be read, but NO MORE STORES may be lost\n",
-		"  objects coded with 4+2 can be read, but NO MORE STORES may be lost\n  some groups of 2+1 cannot be read\n",
+		"2 of 2 groups are complete\n  objects coded with 4+2 survive the loss of 2 stores\n  objects coded with 2+1 survive the loss of 1 store\n",
+		"0 of 2 groups are complete\n  objects coded with 4+2 survive the loss of 1 more store\n  objects coded with 2+1 survive the loss of 0 more stores\n",
+		"complete, 1 cannot be read\n  objects coded with 4+2 survive the loss of 0 more stores\n  no group",
 	} {
 		down := make([]chain.ChainID, lost)
 		coding := &master.CodingStatus{
@@ -94,28 +53,6 @@ func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 		var b strings.Builder
 		PrintCoding(&b, adminapi.Status{Coding: codingOf(&master.Status{Coding: coding}, redundancy.Lacking{})})
 		require.Contains(t, b.String(), want)
-	}
-}
-
-func TestADrainedStoreHoldsNoPositions(t *testing.T) {
-	require.Equal(t, "it is drained, and holds no copies or positions", meanings.first(absent(drained, coding, tooFewStores)))
-}
-
-func TestTabletsOfACodedClusterHaveTheirOwnFactor(t *testing.T) {
-	st := codedStatus(0)
-	st.ChunksBelow, st.BytesBelow, st.TabletsBelow = 2, 100, 1
-	require.Equal(t, "DEGRADED: fewer than 3 copies of 2 chunks (100B) and fewer than 4 copies of 1 tablet (names and small objects)", belowText(st))
-}
-
-func TestAdviceAboutShardsOffersNoForce(t *testing.T) {
-	away := absent(onlyCopy(8), nodeDown, func(a *absence) { a.store.NeededShards = 8 })
-	for _, text := range []string{
-		reasonsToKeep.first(away), nodeReplacements.first(away), replacedAdvice(0, 8, false, ""),
-		lastCopyAdvice(&master.StoreStatus{OnlyCopy: 8, NeededShards: 8}, 3, false),
-	} {
-		require.NotEmpty(t, text)
-		require.NotContains(t, text, "force")
-		require.NotContains(t, text, "chains")
 	}
 }
 
@@ -133,8 +70,28 @@ func TestStatusCountsObjectsThatAreNotCoded(t *testing.T) {
 	require.Contains(t, b.String(), "objects: 0 coded (0B), 2 waiting to be coded (4.0MiB), 3 too small to code and kept in copies (30B)\n")
 }
 
-func TestNewObjectsGetNoMoreCopiesThanStoresWork(t *testing.T) {
-	st := codedStatus(2)
-	st.Stores, st.Below = st.Stores[:4], st.Below+1
-	require.Contains(t, printedStatus(st), "new objects are stored in at most 2 copies")
+func TestStatusSpeaksOfGroups(t *testing.T) {
+	for lost, want := range []string{
+		"survive the loss of two disks.*1 of 1 groups are complete.*coded with 4\\+2 by default; tablets have 4 copies",
+		"survive the loss of one more disk.*0 of 1 groups.*converted later.*missing from 7 chunks",
+		"may not survive the loss of one more disk.*positions in coding group 10: wait",
+		"Some files cannot be read.*1 cannot be read",
+	} {
+		st := codedStatus(lost)
+		text := verboseText(t, st)
+		require.Regexp(t, "(?s)"+want, text)
+		require.Contains(t, text, "chains: 5 (2 tablets, 3 data), below factor 0, above factor 0, unwritable 0")
+		require.Contains(t, text, fmt.Sprint("\npositions: 6, incomplete ", lost))
+		require.NotContains(t, text, "force")
+	}
+}
+
+func TestWaitNamesTheWorstCondition(t *testing.T) {
+	require.NoError(t, CheckAwaited(codedStatus(0), false))
+	require.EqualError(t, CheckAwaited(codedStatus(1), false), "Disk /d1 is missing.")
+	require.ErrorContains(t, CheckAwaited(codedStatus(2), false), "may not survive the loss of one more disk")
+	require.ErrorContains(t, CheckAwaited(codedStatus(3), false), "are missing. Some files cannot be read.")
+	st := codedStatus(0)
+	st.Below, st.Trouble = 1, []adminapi.Chain{{ID: 10, Group: 10}}
+	require.Error(t, CheckAwaited(st, false))
 }

@@ -97,76 +97,63 @@ func addToken(e *adminapi.Encryption, node string, v KeysView) {
 	}
 }
 
-// NameInMap is like NodeName for an id. The id is zero without a network, and m may be nil.
+// NameInMap names the host of a node. The id is zero without a network, and m may be nil.
 func NameInMap(m *chain.Map, id chain.NodeID) string {
 	switch {
 	case id.IsZero():
 		return "this server"
 	case m == nil || m.Node(id) == nil:
-		return fmt.Sprintf("node %.8s", id)
+		return fmt.Sprintf("host %.8s", id)
 	}
-	return "node " + NodeName(adminapi.Node{ID: id.String(), Host: m.Node(id).Host})
+	return fmt.Sprintf("host %s (%.8s)", m.Node(id).Host, id)
 }
 
-// EncryptionText returns the section of the status about the root key. e may be nil.
+// EncryptionText returns the facts and the findings about the root key. e may be nil.
 func EncryptionText(e *adminapi.Encryption) string {
-	if e == nil {
-		return ""
-	}
 	var b strings.Builder
-	if e.RootKey != "" {
-		fmt.Fprintf(&b, "encryption: %s; the KMS root key %s is %s\n", phrase.CountOf(e.Keys, "named key"), e.RootKey, e.Where)
+	printEncryption(&b, e)
+	return b.String() + findingsText("", keyFindings(e))
+}
+
+func printEncryption(b *strings.Builder, e *adminapi.Encryption) {
+	if e == nil {
+		return
 	}
-	if kms.IsLocal(e.RootKey) {
-		b.WriteString("  a stolen disk has it too; --kms-key-file or Vault keeps it elsewhere: see docs/kms.md\n")
-	}
-	if e.EncryptAll != "" {
-		fmt.Fprintf(&b, "  encrypt-all is %s\n", e.EncryptAll)
-	}
-	if e.Lost > 0 {
-		fmt.Fprintf(&b, "  the objects of %s cannot be read, because their KMS root key was given up\n", phrase.CountOf(e.Lost, "key version"))
-	}
+	printLines(b, "encryption: ", when(e.RootKey != "", fmt.Sprintf("%s; the KMS root key %s is %s", phrase.CountOf(e.Keys, "named key"), e.RootKey, e.Where)))
+	printLines(b, "  encrypt-all is ", e.EncryptAll)
 	for _, name := range e.Absent {
-		fmt.Fprintf(&b, "  %s does not respond, and may still need an earlier KMS root key\n", name)
-	}
-	for _, line := range e.TokenNotes {
-		fmt.Fprintf(&b, "  %s\n", line)
-	}
-	printTokenWarnings(&b, adminapi.Status{Encryption: e})
-	printMissingKeyFiles(&b, adminapi.Status{Encryption: e})
-	printKeyChange(&b, adminapi.Status{Encryption: e})
-	printKeyProblems(&b, adminapi.Status{Encryption: e})
-	return b.String()
-}
-
-func printKeyChange(b *strings.Builder, st adminapi.Status) {
-	if e := st.Encryption; e != nil && len(e.Notes) > 0 {
-		fmt.Fprintf(b, "the change of the KMS root key is not complete\n  %s\n", strings.Join(e.Notes, "\n  "))
+		fmt.Fprintf(b, "  %s does not respond, and may still need an earlier KMS root key\n", name)
 	}
 }
 
-func printTokenWarnings(b *strings.Builder, st adminapi.Status) {
-	if e := st.Encryption; e != nil && len(e.TokenWarnings) > 0 {
-		fmt.Fprintf(b, "THE TOKEN FOR VAULT ENDS SOON\n  %s\n  encrypted objects then fail, and a node that restarts refuses all requests: "+
-			"replace the token, see docs/kms.md#the-token\n", strings.Join(e.TokenWarnings, "\n  "))
-	}
-}
-
-func printMissingKeyFiles(b *strings.Builder, st adminapi.Status) {
-	if e := st.Encryption; e != nil && len(e.MissingFiles) > 0 {
-		fmt.Fprintf(b, "THE FILE OF THE KMS ROOT KEY IS GONE\n  %s\n  the key is still in memory, but after a restart the node refuses all requests, and cannot decrypt objects\n"+
-			"  put the file back before a restart; if you have no copy, do not restart, and download the encrypted objects now: see docs/kms.md#when-a-key-is-unavailable\n",
-			strings.Join(e.MissingFiles, "\n  "))
-	}
+// keyFindings returns the findings about the root key. e may be nil.
+func keyFindings(e *adminapi.Encryption) (out findings) {
+	e = cmp.Or(e, &adminapi.Encryption{})
+	out.addIf(len(e.Problems) > 0, Finding{
+		Kind: "key_unavailable", Level: Danger, Title: "An encryption key is unavailable.", Lines: e.Problems,
+		Step: "Bring the key back. The files are intact: see docs/kms.md#when-a-key-is-unavailable.",
+	})
+	out.addIf(len(e.MissingFiles) > 0, Finding{
+		Kind: "key_file_gone", Level: Danger, Title: "The file of the KMS root key is gone.", Lines: e.MissingFiles,
+		Step: "Put the file back before a restart. If you have no copy, do not restart, and download the encrypted files now.",
+	})
+	out.addIf(len(e.TokenWarnings) > 0, Finding{
+		Kind: "token_ends_soon", Level: Warning, Title: "The token for Vault ends soon.", Lines: e.TokenWarnings,
+		Step: "Replace the token, or encrypted files will fail, and a host that restarts refuses all requests: see docs/kms.md#the-token.",
+	})
+	out.addIf(len(e.Notes) > 0, Finding{Kind: "key_change", Level: Warning, Title: "The change of the KMS root key is not complete.", Lines: sentences(e.Notes...)})
+	out.addIf(e.Lost > 0, Finding{
+		Kind: "key_lost", Level: Warning, IsStanding: true, Title: "Files that were encrypted under a lost KMS root key cannot be read.",
+		Details: []string{fmt.Sprintf("The objects of %s cannot be read, because their KMS root key was given up.", phrase.CountOf(e.Lost, "key version"))},
+	})
+	out.addIf(len(e.TokenNotes) > 0, Finding{Kind: "token_may_end", Level: Notice, Title: "The token for Vault may end.", Lines: e.TokenNotes})
+	out.addIf(kms.IsLocal(e.RootKey), Finding{
+		Kind: "key_beside_data", Level: Notice, Title: "The KMS root key is on the same disks as the data, so a stolen disk has it too.",
+		Step: "Keep it in a file with `--kms-key-file`, or in Vault: see docs/kms.md.",
+	})
+	return out
 }
 
 func hasKeyProblems(st adminapi.Status) bool {
 	return st.Encryption != nil && len(st.Encryption.Problems) > 0
-}
-
-func printKeyProblems(b *strings.Builder, st adminapi.Status) {
-	if hasKeyProblems(st) {
-		fmt.Fprintf(b, "AN ENCRYPTION KEY IS UNAVAILABLE\n  %s\n  the objects are intact, but requests that need the key fail: see docs/kms.md#when-a-key-is-unavailable\n",
-			strings.Join(st.Encryption.Problems, "\n  "))
-	}
 }

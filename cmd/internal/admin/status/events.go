@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -44,49 +45,38 @@ func TargetCondition(t adminapi.Target) (Level, string) {
 
 func isBehind(t adminapi.Target) bool { return t.Fill >= fillWarning || t.AgeSeconds >= lateSeconds }
 
-// TargetFindings returns a paragraph for each target that needs attention, and one if the counts are incomplete.
-func TargetFindings(e *adminapi.Events) (out []Finding) {
-	if e == nil {
-		return nil
-	}
+// TargetFindings returns a finding for each target that needs attention, and one if the facts are incomplete. e may be nil.
+func TargetFindings(e *adminapi.Events) []Finding {
+	e = cmp.Or(e, &adminapi.Events{})
+	var out findings
 	for _, t := range e.Targets {
-		if level, _ := TargetCondition(t); level >= Warning {
-			facts := targetFacts(t)
-			out = append(out, Finding{Level: level, Title: "target " + t.ID + " " + facts[0], Lines: facts[1:], Step: targetStep(t)})
+		level, condition := TargetCondition(t)
+		f := Finding{
+			Kind: "event_target", Level: level, Title: fmt.Sprintf("Event target %s needs attention: %s.", t.ID, condition),
+			Lines: targetFacts(t), Step: phrase.Sentence(targetStep(t)), Action: ActionTargets,
+			Details: nonEmpty(when(t.Failing, fmt.Sprintf("It fails: %s (at %s).", t.LastError, timeText(t.LastErrorAt.UTC())))),
 		}
+		if s := t.Stuck; s != nil {
+			f.Details = append(f.Details, fmt.Sprintf("It has failed on an event of %q since %s, which holds back that key: %s", s.Bucket+"/"+s.Key, timeText(s.Since.UTC()), s.Reason))
+		}
+		out.addIf(level >= Warning, f)
 	}
-	if e.Problem != "" {
-		out = append(out, Finding{Level: Warning, Title: "some events were not counted: " + e.Problem})
-	}
-	if len(e.Silent) > 0 {
-		out = append(out, Finding{Level: Notice, Title: "errors of targets may be missing, because these gateways did not answer: " + strings.Join(e.Silent, ", ")})
-	}
+	unknown := sentences(e.Problem, when(len(e.Silent) > 0, "these gateways did not answer: "+strings.Join(e.Silent, ", ")))
+	out.addIf(len(unknown) > 0, Finding{Kind: "events_unknown", Level: Notice, Title: "Some events or errors of targets could not be counted.", Details: unknown})
 	return out
 }
 
-// targetFacts returns what is wrong with a target that needs attention, the worst first. The first phrase continues its name.
-func targetFacts(t adminapi.Target) (facts []string) {
-	add := func(applies bool, format string, args ...any) {
-		if !applies {
-			return
-		}
-		if len(facts) > 0 {
-			format = "it " + format
-		}
-		facts = append(facts, fmt.Sprintf(format, args...))
-	}
-	add(t.Dropped > 0, "has lost %s, because its backlog reached the bound", countEvents(t.Dropped))
-	add(t.Unknown, "is defined at no gateway, but has rules in %s", strings.Join(t.Buckets, ", "))
-	add(!t.Unknown && len(t.MissingAt) > 0, "is not defined at the gateway of %s, where its events wait", strings.Join(t.MissingAt, ", "))
-	add(t.Problem != "", "cannot be used: %s", t.Problem)
-	add(t.Failing, "fails: %s (at %s)", t.LastError, t.LastErrorAt.UTC().Format(time.RFC3339))
-	if s := t.Stuck; s != nil {
-		add(true, "has failed on an event of %q since %s, which holds back that key: %s", s.Bucket+"/"+s.Key, s.Since.UTC().Format(time.RFC3339), s.Reason)
-	}
-	add(t.Backlog > 0 || isBehind(t), "has %s waiting, for up to %s%s", countEvents(t.Backlog), phrase.AboutTime(t.AgeSeconds), boundText(t.Fill))
-	add(t.LacksSpace, "has its backlog on disks with little free space. That lowers the bound, most of all after 30 minutes without a delivery")
-	add(t.SetAside > 0, "has refused %s for good. Such events, like skipped ones, are set aside, and block no others", countEvents(t.SetAside))
-	return facts
+// targetFacts returns what is wrong with a target, the worst first, without the errors of its receiver.
+func targetFacts(t adminapi.Target) []string {
+	return sentences(
+		when(t.Dropped > 0, "it has lost "+countEvents(t.Dropped)+", because its backlog reached the bound"),
+		when(t.Unknown, "it is defined at no gateway, but has rules in "+strings.Join(t.Buckets, ", ")),
+		when(!t.Unknown && len(t.MissingAt) > 0, "it is not defined at the gateway of "+strings.Join(t.MissingAt, ", ")+", where its events wait"),
+		when(t.Problem != "", "it cannot be used: "+t.Problem),
+		when(t.Backlog > 0 || isBehind(t), fmt.Sprintf("it has %s waiting, for up to %s%s", countEvents(t.Backlog), phrase.AboutTime(t.AgeSeconds), boundText(t.Fill))),
+		when(t.LacksSpace, "it has its backlog on disks with little free space. That lowers the bound, most of all after 30 minutes without a delivery"),
+		when(t.SetAside > 0, "it has refused "+countEvents(t.SetAside)+" for good. Such events, like skipped ones, are set aside, and block no others"),
+	)
 }
 
 func countEvents(n int64) string { return phrase.CountText(n, "event", "events") }
@@ -137,6 +127,10 @@ func targetStep(t adminapi.Target) string {
 
 // TargetsText returns a table of the targets, and their findings. wide adds their definitions.
 func TargetsText(e *adminapi.Events, indent string, wide bool) string {
+	return targetsTable(e, indent, wide) + findingsText(indent, TargetFindings(e))
+}
+
+func targetsTable(e *adminapi.Events, indent string, wide bool) string {
 	rows := [][]string{{"TARGET", "STATE", "ADDRESS", "ACCOUNTS", "BUCKETS", "BACKLOG", "OLDEST", "SET ASIDE", "DROPPED", "ARN"}}
 	for _, t := range e.Targets {
 		_, condition := TargetCondition(t)
@@ -157,9 +151,7 @@ func TargetsText(e *adminapi.Events, indent string, wide bool) string {
 			text += fmt.Sprintf("%sthe last error of %s was at %s: %s\n", indent, t.ID, t.LastErrorAt.UTC().Format(time.RFC3339), phrase.Printable(t.LastError, ""))
 		}
 	}
-	var findings strings.Builder
-	printFindings(&findings, indent, TargetFindings(e))
-	return text + findings.String()
+	return text
 }
 
 func bucketsText(names []string) string {
@@ -170,8 +162,8 @@ func bucketsText(names []string) string {
 }
 
 // printEvents prints nothing for a cluster without targets.
-func printEvents(b *strings.Builder, st adminapi.Status) {
-	if e := st.Events; e != nil && len(e.Targets) > 0 {
-		fmt.Fprintf(b, "events: %s\n%s", phrase.CountOf(len(e.Targets), "target"), TargetsText(e, "  ", false))
+func printEvents(b *strings.Builder, e *adminapi.Events) {
+	if e != nil && len(e.Targets) > 0 {
+		fmt.Fprintf(b, "events: %s\n%s", phrase.CountOf(len(e.Targets), "target"), targetsTable(e, "  ", false))
 	}
 }

@@ -37,12 +37,8 @@ func TestEachProblemOfATargetHasOneNextStep(t *testing.T) {
 			found := TargetFindings(e)
 			require.Len(t, found, 1)
 			require.Equal(t, c.level, found[0].Level)
-			var b strings.Builder
-			printEvents(&b, adminapi.Status{Events: e})
-			require.Equal(t, 1, strings.Count(b.String(), "next: "))
-			facts, step, _ := strings.Cut(b.String(), "next: ")
-			require.Contains(t, facts, c.fact)
-			require.Contains(t, step, c.step)
+			require.Contains(t, TargetsText(e, "", false), c.fact)
+			require.Contains(t, strings.ToLower(found[0].Step), strings.ToLower(c.step))
 		})
 	}
 }
@@ -61,5 +57,5 @@ func TestAStuckEventIsNamedWithTheCommandThatSkipsIt(t *testing.T) {
 }
 
 func TestAFillingQueueAsksForAConsumer(t *testing.T) {
-	require.Contains(t, TargetsText(eventsWith("queue", adminapi.TargetState{Backlog: 9, Fill: 0.3}), "", false), "start a consumer")
+	require.Contains(t, TargetsText(eventsWith("queue", adminapi.TargetState{Backlog: 9, Fill: 0.3}), "", false), "Start a consumer")
 }

@@ -22,10 +22,6 @@ func expiryOf(s expiry.Status) *adminapi.Expiry {
 
 // printExpiry prints the progress and the backlog of lifecycle rules.
 func printExpiry(b *strings.Builder, e *adminapi.Expiry) {
-	if e != nil && e.ShortDaySeconds > 0 {
-		fmt.Fprintf(b, "LIFECYCLE RULES DELETE OBJECTS EARLY: a day lasts %g s on at least one node. Unless this is a test, restart without --debug-lifecycle-day\n",
-			e.ShortDaySeconds)
-	}
 	if e == nil || e.Passes == 0 {
 		return
 	}
@@ -37,8 +33,5 @@ func printExpiry(b *strings.Builder, e *adminapi.Expiry) {
 		e.Scanned, e.Objects, e.Versions, e.Markers, e.Uploads)
 	if e.Locked > 0 {
 		fmt.Fprintf(b, "  object lock kept a version that was due %d times: such versions keep their space until their retention or legal hold ends\n", e.Locked)
-	}
-	if e.Error != "" {
-		fmt.Fprintf(b, "  %s: objects expire late until a retry succeeds; check the chains above\n", e.Error)
 	}
 }

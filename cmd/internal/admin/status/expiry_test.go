@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/objectd/expiry"
 )
 
@@ -25,7 +26,6 @@ func TestStatusShowsExpiryOfAllNodes(t *testing.T) {
 	at := time.Date(2026, 11, 25, 0, 0, 30, 0, time.UTC)
 	require.Equal(t, `expiry: 4 of 7 passes done, the oldest pending since 2026-11-25T00:00:30Z
   since the start: 30 rows scanned; 1 objects, 2 noncurrent versions, 3 delete markers and 4 uploads expired
-  no lease: objects expire late until a retry succeeds; check the chains above
 `, text(
 		expiry.Status{Passes: 1, Counts: expiry.Counts{Scanned: 10, Objects: 1, Versions: 2}},
 		expiry.Status{Passes: 2, Pending: 1, Since: at.Add(time.Hour), Error: "no lease"},
@@ -44,8 +44,7 @@ func TestStatusWarnsOfAShortDayWithoutRules(t *testing.T) {
 	for _, day := range []time.Duration{0, time.Hour, 10 * time.Second, time.Minute, 0} {
 		sum.Add(expiry.Status{ShortDay: day})
 	}
-	var b strings.Builder
-	printExpiry(&b, expiryOf(sum))
-	require.Contains(t, b.String(), "DELETE OBJECTS EARLY: a day lasts 10 s")
-	require.NotContains(t, b.String(), "passes")
+	text := verboseText(t, adminapi.Status{Expiry: expiryOf(sum)})
+	require.Regexp(t, "(?s)delete files early.*A day lasts 10 s", text)
+	require.NotContains(t, text, "passes")
 }

@@ -1,32 +1,44 @@
 package status
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"catena/cmd/internal/base/phrase"
+	"catena/chain"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/master"
 )
 
-// Finding is one cause that needs attention.
-type Finding struct {
-	Level Level
-	// IsStanding is set if it follows from the set-up or from the past, so that it is no news.
-	IsStanding bool
-	Title      string
-	// Lines must be read before the step. Details are shown only on request, so nothing that can cost data is only there.
-	Lines, Details []string
-	// Step is what to do next. Command and Action are optional, and take that step in a shell and in the console.
-	Step, Command, Action string
-	// Stores and Hosts are what it is about, if anything.
-	Stores []adminapi.Store
-	Hosts  []string
+// The types of the admin API in which this package judges a cluster.
+type (
+	Finding = adminapi.Finding
+	Kind    = adminapi.FindingKind
+	Level   = adminapi.Level
+)
 
-	// diskFault is set if the finding is about a fault of Stores.
-	diskFault fault
-}
+// The levels, in rising order.
+const (
+	Good    = adminapi.Good
+	Notice  = adminapi.Notice
+	Warning = adminapi.Warning
+	Danger  = adminapi.Danger
+)
+
+// The kinds that code tells apart, beside those of diskFaults. Other findings name their kind in place.
+const (
+	KindLinkBroken   Kind = "link_broken"
+	KindFull         Kind = "full"
+	KindRecordsFull  Kind = "records_disk_full"
+	KindSharedHost   Kind = "copies_share_host"
+	KindMoving       Kind = "layout_changing"
+	kindHostDown     Kind = "host_down"
+	kindLastCopy     Kind = "last_copy"
+	kindObstacle     Kind = "obstacle"
+	kindFilesDamaged Kind = "files_damaged"
+	kindOldDamage    Kind = "old_data_damaged"
+	kindMalformed    Kind = "records_malformed"
+)
 
 // The values of Finding.Action. The first two are about its only store.
 const (
@@ -39,8 +51,60 @@ const (
 	ActionReplication = "replication"
 )
 
-// IsNews reports whether something has gone wrong that an operator should hear of without asking.
-func (f Finding) IsNews() bool { return f.Level >= Warning && !f.IsStanding }
+// Diagnose adds the findings to a status that has all its facts. The other arguments are those of Merge.
+func Diagnose(out *adminapi.Status, st *master.Status, views *ClusterView, voters []chain.StoreID) {
+	out.Findings = diagnose(*out, newAdviser(*out, st, views, voters))
+	for i := range out.Stores {
+		describeStore(&out.Stores[i], out.Findings)
+	}
+}
+
+// FindingsOf returns the findings of a status, the most urgent first. A server of release 0.4 sends none, so they are drawn from its facts.
+func FindingsOf(st adminapi.Status) []Finding {
+	if st.Findings != nil {
+		return st.Findings
+	}
+	return diagnose(st, nil)
+}
+
+// diagnose returns one finding for each cause, and those that follow from them. d is nil for the status of an earlier release.
+func diagnose(st adminapi.Status, d *adviser) []Finding {
+	if !KnowsCluster(st) {
+		return []Finding{whyUnknown(st)}
+	}
+	hosts, removals := hostFindings(st, d)
+	causes := slices.Concat(hosts, linkFindings(st), diskFindings(st, d))
+	all := slices.Concat(
+		lossFindings(st), causes, leaderFindings(st), repairFindings(st, causes), cautions(st, causes), removals, conversionFindings(st),
+		keyFindings(st.Encryption), serviceFindings(st), directoryFindings(st), TargetFindings(st.Events), siteFindings(st.Replication),
+		setupFindings(st), layoutFindings(st, d), hintFindings(st),
+	)
+	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
+	return append([]Finding{}, all...) // nil would pass for an earlier release
+}
+
+// describeStore prints the findings about a store into the fields that the commands of release 0.4 show.
+func describeStore(s *adminapi.Store, all []Finding) {
+	var texts []string
+	remedy, isRare := &adminapi.Remedy{}, false
+	for _, f := range all {
+		_, isFault := diskFaults[f.Kind]
+		isAboutHost := len(f.Hosts) > 0 && !s.Serves()
+		if !slices.Contains(f.Stores, s.ID) || !isFault && !isAboutHost && f.Kind != kindLastCopy && f.Kind != kindFilesDamaged {
+			continue
+		}
+		texts = slices.Concat(texts, []string{f.Title}, f.Lines, []string{f.Step, quoted(f.Command)}, f.Details)
+		remedy.Cautions = append(remedy.Cautions, f.Lines...)
+		if remedy.Step == "" && (f.Kind != kindHostDown || f.Command != "") {
+			remedy.Step, remedy.Command, remedy.Action = f.Step, f.Command, f.Action
+		}
+		isRare = isRare || f.Kind == diskRefilled || f.Kind == diskRecords // these commands show such a disk only if it has no remedy
+	}
+	s.Next, s.Remedy = strings.Join(nonEmpty(texts...), " "), nil
+	if s.Next != "" && !isRare {
+		s.Remedy = remedy
+	}
+}
 
 type findings []Finding
 
@@ -50,81 +114,6 @@ func (all *findings) addIf(applies bool, f Finding) {
 	}
 }
 
-// section prints a part of the full report.
-type section func(*strings.Builder, adminapi.Status)
-
-// linesOf returns the lines of some sections, without their indentation.
-func linesOf(st adminapi.Status, sections ...section) []string {
-	var b strings.Builder
-	for _, write := range sections {
-		write(&b, st)
-	}
-	return splitLines(b.String())
-}
-
-// bodyOf returns the lines of a section without its heading.
-func bodyOf(st adminapi.Status, write section) []string {
-	lines := linesOf(st, write)
-	return lines[min(len(lines), 1):]
-}
-
-func splitLines(text string) (out []string) {
-	for line := range strings.Lines(phrase.Printable(text, "\n")) {
-		line = strings.TrimSpace(line)
-		if line != "" {
-			out = append(out, line)
-		}
-	}
-	return out
-}
-
-// sentences returns a sentence for each phrase that is not empty.
-func sentences(phrases ...string) (out []string) {
-	for _, s := range phrases {
-		if s != "" {
-			out = append(out, phrase.Sentence(s))
-		}
-	}
-	return out
-}
-
-// spelled is like phrase.CountText, with words for small numbers.
-func spelled(n int, one, many string) string { return numberWord(n) + " " + byCount(n, one, many) }
-
-func numberWord(n int) string {
-	words := []string{"no", "one", "two", "three", "four", "five"}
-	if n >= 0 && n < len(words) {
-		return words[n]
-	}
-	return strconv.Itoa(n)
-}
-
-func byCount(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}
-
-// named returns a noun with the first of its names, as in "hosts h1 and h2".
-func named(noun string, names []string) string {
-	const most = 4
-	switch n := len(names); {
-	case n <= 1:
-		return noun + " " + strings.Join(names, "")
-	case n > most:
-		return fmt.Sprintf("%ss %s and %d more", noun, strings.Join(names[:most-1], ", "), n-most+1)
-	default:
-		return fmt.Sprintf("%ss %s and %s", noun, strings.Join(names[:n-1], ", "), names[n-1])
-	}
-}
-
-// appendNew appends the items that a list lacks.
-func appendNew(list []string, items ...string) []string {
-	for _, item := range items {
-		if !slices.Contains(list, item) {
-			list = append(list, item)
-		}
-	}
-	return list
+func hasKind(all []Finding, kinds ...Kind) bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return slices.Contains(kinds, f.Kind) })
 }

@@ -26,35 +26,16 @@ func hasHold(losses chain.Losses) bool {
 	return slices.ContainsFunc(losses, func(l chain.Loss) bool { return l.IsHold() && !l.Released })
 }
 
-// printHold prints a line while the stores keep data after a restore.
-func printHold(b *strings.Builder, st adminapi.Status) {
-	if st.KeptAfterRestore {
-		b.WriteString("kept: since the masters were restored, old replicas and chunks without a row stay for `catena export --given-up`; `catena lost release` frees that space\n")
-	}
-}
-
 // hasUnreleasedLoss reports whether chains were given up since the last `catena lost release`.
 func hasUnreleasedLoss(forced []adminapi.Forced) bool {
 	return slices.ContainsFunc(forced, func(f adminapi.Forced) bool { return f.Kept })
 }
 
-// printGivenUp prints one line for all chains that were given up. It leads the status until the release, and ends it afterwards.
-func printGivenUp(b *strings.Builder, forced []adminapi.Forced) {
-	givenUp := slices.DeleteFunc(slices.Clone(forced), func(f adminapi.Forced) bool { return !f.GivenUp })
-	if len(givenUp) == 0 {
-		return
-	}
-	fmt.Fprintf(b, "lost: DATA WAS LOST: %s given up, and `catena lost` lists the objects; the last: %s\n",
-		phrase.CountText(int64(len(givenUp)), "chain or coding group was", "chains or coding groups were"), givenUp[len(givenUp)-1].Reason)
-	if hasUnreleasedLoss(givenUp) {
-		b.WriteString("  their old replicas and chunks are kept for `catena export`, in case a lost disk is found; `catena lost release` frees that space\n")
-	}
-}
-
-// printForced prints the forced starts in `catena status`. Unless all is set, consecutive ones from the same store share a line.
+// printForced prints what was given up, and the forced starts. Unless all is set, consecutive starts from the same store share a line.
 func printForced(b *strings.Builder, forced []adminapi.Forced, all bool) {
-	if !hasUnreleasedLoss(forced) {
-		printGivenUp(b, forced)
+	if givenUp := filter(forced, func(f adminapi.Forced) bool { return f.GivenUp }); len(givenUp) > 0 {
+		fmt.Fprintf(b, "lost: %s given up, and `catena lost` lists the objects; the last: %s\n",
+			phrase.CountText(int64(len(givenUp)), "chain or coding group was", "chains or coding groups were"), givenUp[len(givenUp)-1].Reason)
 	}
 	forced = slices.DeleteFunc(slices.Clone(forced), func(f adminapi.Forced) bool { return f.GivenUp })
 	for len(forced) > 0 {

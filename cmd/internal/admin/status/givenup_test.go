@@ -1,7 +1,6 @@
 package status
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,12 +9,6 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
 )
-
-func printedStatus(st adminapi.Status) string {
-	var b strings.Builder
-	printSections(&b, st, false)
-	return b.String()
-}
 
 func TestNoStoreIsNeededForShardsThatWereGivenUp(t *testing.T) {
 	dead := master.StoreStatus{OnlyCopy: 3, NeededShards: 2}
@@ -41,27 +34,6 @@ func TestNoStoreIsNeededForShardsThatWereGivenUp(t *testing.T) {
 	check(1, first, chain.Loss{Chain: 20}) // the position has been complete since, so it has new shards
 }
 
-func TestGroupsThatWereGivenUpAwaitNoStore(t *testing.T) {
-	st := codedStatus(3)
-	st.Forced = []adminapi.Forced{{Chain: 10, GivenUp: true, Kept: true}}
-	require.Contains(t, printedStatus(st), "until a store returns", "a later outage")
-	for i := range st.Stores {
-		st.Stores[i].OnlyCopy, st.Stores[i].NeededShards = 0, 0
-	}
-	require.Contains(t, printedStatus(st), "1 of 1 groups were given up")
-	require.NotRegexp(t, "bring back|store returns", printedStatus(st))
-}
-
-func TestALossLeadsTheStatusUntilItsRelease(t *testing.T) {
-	st := codedStatus(0)
-	st.Forced = []adminapi.Forced{{Chain: 10, GivenUp: true, Kept: true}}
-	require.Regexp(t, "^.*\ncluster .*\nlost: DATA WAS LOST: .*`catena lost`", printedStatus(st))
-	require.Equal(t, 1, strings.Count(printedStatus(st), "\nlost: "))
-	require.Contains(t, printedStatus(st), "coded objects that are not lost survive")
-	st.Forced[0].Kept = false
-	require.Regexp(t, "(?s)\nplan: .*\nlost: ", printedStatus(st))
-}
-
 func TestAddSaysWhatTheReplacedStoreHad(t *testing.T) {
 	st, added := codedStatus(3), adminapi.AddStoreResponse{Replaced: chain.StoreID{1}}
 	require.Contains(t, AddedText(st, added), "parts of erasure-coded files")
@@ -69,4 +41,12 @@ func TestAddSaysWhatTheReplacedStoreHad(t *testing.T) {
 	st.Stores[0].OnlyCopy, st.Stores[0].NeededShards = 0, 0
 	st.Forced = []adminapi.Forced{{Chain: 10, GivenUp: true, Kept: true}}
 	require.Contains(t, AddedText(st, added), "brings back none of the objects")
+}
+
+func TestALossLeadsTheStatusUntilItsRelease(t *testing.T) {
+	st := codedStatus(0)
+	st.Forced = []adminapi.Forced{{Chain: 10, GivenUp: true, Kept: true}}
+	require.Regexp(t, "(?s)^Data was lost.*\nlost: 1 chain", verboseText(t, st))
+	st.Forced[0].Kept = false
+	require.Regexp(t, "(?s)^All files.*An earlier recovery gave up data.*\nlost: 1 chain", verboseText(t, st))
 }

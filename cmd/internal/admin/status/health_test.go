@@ -13,18 +13,18 @@ import (
 func TestHealthNamesWhatIsMissing(t *testing.T) {
 	require.NoError(t, CheckHealth(fixture.StatusWithoutProblems()))
 	for want, spoil := range map[string]func(*adminapi.Status){
-		"no leader":                 func(st *adminapi.Status) { st.Leader = "" },
-		"host h1 does not respond":  func(st *adminapi.Status) { st.Nodes[0].Alive = false },
-		"store s1 in /d1 is absent": func(st *adminapi.Status) { st.Stores[0].State = "absent" },
-		"/d1 is silent":             func(st *adminapi.Status) { st.Stores[0].Alive = false },
-		"/d1 is not responding":     func(st *adminapi.Status) { st.Stores[0].HangingSince = time.Now() },
-		"/d1 is inaccessible":       func(st *adminapi.Status) { st.Stores[0].Inaccessible = true },
-		"2 voters are ready":        func(st *adminapi.Status) { st.VotersReady = 2 },
-		"no intact copy":            func(st *adminapi.Status) { st.DamagedObjects = []adminapi.DamagedObject{{Key: "k"}} },
-		"has damaged chunks":        func(st *adminapi.Status) { st.Stores[0].Space = &adminapi.Space{Damaged: 1} },
-		"no chains":                 func(st *adminapi.Status) { st.Chains = 0 },
-		"below their factor":        func(st *adminapi.Status) { st.Below = 1 },
-		"two copies on one host":    func(st *adminapi.Status) { st.SharingHost = 1 },
+		"no leader":                  func(st *adminapi.Status) { st.Leader = "" },
+		"Host h1 is down":            func(st *adminapi.Status) { st.Nodes[0].Alive = false },
+		"Disk /d1 is missing":        func(st *adminapi.Status) { st.Stores[0].State = "absent" },
+		"/d1 does not respond":       func(st *adminapi.Status) { st.Stores[0].Alive = false },
+		"can hang":                   func(st *adminapi.Status) { st.Stores[0].HangingSince = time.Now() },
+		"/d1 is inaccessible":        func(st *adminapi.Status) { st.Stores[0].Inaccessible = true },
+		"records have fewer copies":  func(st *adminapi.Status) { st.VotersReady = 2 },
+		"Files are damaged":          func(st *adminapi.Status) { st.DamagedObjects = []adminapi.DamagedObject{{Key: "k"}} },
+		"has damaged data":           func(st *adminapi.Status) { st.Stores[0].Space = &adminapi.Space{Damaged: 1} },
+		"new cluster":                func(st *adminapi.Status) { st.Chains = 0 },
+		"confirming a change":        func(st *adminapi.Status) { st.Below = 1 },
+		"several copies on one host": func(st *adminapi.Status) { st.SharingHost = 1 },
 	} {
 		st := fixture.StatusWithoutProblems()
 		spoil(&st)
@@ -38,5 +38,13 @@ func TestWaitCanIgnoreDamagedObjects(t *testing.T) {
 	require.ErrorContains(t, CheckAwaited(st, false), "--ignore-damaged")
 	require.NoError(t, CheckAwaited(st, true))
 	st.Below = 1
-	require.ErrorContains(t, CheckAwaited(st, true), "below their factor")
+	require.ErrorContains(t, CheckAwaited(st, true), "not in place")
+}
+
+// Regression: `status --wait` succeeded with all disks full. The runbook then restarts the server, which does not start.
+func TestAFullClusterIsNotReadyForARestart(t *testing.T) {
+	st := adminapi.Status{Leader: "leader", Chains: 45, Factor: 3, MapVersion: 1}
+	require.NoError(t, CheckAwaited(st, true))
+	st.Full = 45
+	require.ErrorContains(t, CheckAwaited(st, true), "disks are full")
 }

@@ -12,32 +12,26 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// printReclaimable prints how much of a store's space is no longer used, and when it is freed.
-// A store that does not serve frees nothing.
-func printReclaimable(b *strings.Builder, st adminapi.Status, s adminapi.Store) {
-	if !s.Serves() {
-		return
+// printReclaimable prints how much space of the stores is no longer used, and when it is freed. A store that does not serve frees nothing.
+func printReclaimable(b *strings.Builder, st adminapi.Status) {
+	if r := st.Releasing; r != nil && r.Bytes > 0 {
+		fmt.Fprintf(b, "deleted objects: up to %s is freed by %s\n", phrase.FormatSize(r.Bytes), timeText(r.Until))
 	}
-	PrintLeftover(b, s)
-	if s.Space == nil || s.Space.Quarantined == 0 {
-		return
+	for _, s := range st.Stores {
+		PrintLeftover(b, s)
+		if s.Serves() && s.Space != nil && s.Space.Quarantined > 0 {
+			fmt.Fprintf(b, "  store %.8s has %s in quarantine: dropped by %s if no object needs them and their chains have all members%s\n",
+				s.ID, CopiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), timeText(s.Space.QuarantinedUntil),
+				when(hasAPI(st, s), " (`catena quarantine list`"+when(HasSeveralNodes(st), " on host "+s.Host)+")"))
+		}
 	}
-	fmt.Fprintf(b, "  store %.8s has %s in quarantine: dropped by %s if no object needs them and their chains have all members%s\n",
-		s.ID, CopiesOf(s.Space.Quarantined, s.Space.QuarantinedBytes), s.Space.QuarantinedUntil.Format(time.RFC3339), listHint(st, s))
 }
 
-// lacksAPI reports whether a node with these comma-separated roles has no admin API. That is the case if it has only stores.
-func lacksAPI(roles string) bool { return roles == chain.RoleStore.String() }
-
-// listHint names the command that lists the quarantine of a store. Only the store's own node can answer it.
-func listHint(st adminapi.Status, s adminapi.Store) string {
-	switch {
-	case slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && lacksAPI(strings.Join(n.Roles, ",")) }):
-		return ""
-	case HasSeveralNodes(st):
-		return fmt.Sprintf(" (`catena quarantine list` on host %s)", s.Host)
-	}
-	return " (`catena quarantine list`)"
+// hasAPI reports whether the node of a store has an admin API. One with only stores has none, and no other node sees its quarantine.
+func hasAPI(st adminapi.Status, s adminapi.Store) bool {
+	return !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool {
+		return n.ID == s.Node && slices.Equal(n.Roles, []string{chain.RoleStore.String()})
+	})
 }
 
 // PrintLeftover prints how many chains a store has left, and when it frees their space. These

@@ -43,7 +43,7 @@ func obstacleToLoss(st *master.Status, s *master.StoreStatus, v StoreView, host 
 	case s.Alive || s.State == chain.StoreReplaced:
 		return ""
 	case st.Maintenance[s.Node] > 0:
-		return fmt.Sprintf("its host is in maintenance: start catena there again; if the store is lost for good, %s ends the maintenance", endCommand(host))
+		return fmt.Sprintf("its host is in maintenance: start catena there again; if the store is lost for good, %s ends the maintenance", quoted(endCommand(host)))
 	case v.Failure.Starved:
 		return "its disk is only full: free space there, and restart its server; if the store is lost for good, restart without its disk"
 	}

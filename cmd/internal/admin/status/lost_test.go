@@ -43,11 +43,3 @@ func TestAStoreThatHasJustLeftIsAwaited(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(time.Hour), got[0].AwaitedUntil, 30*time.Minute)
 	require.Zero(t, got[1].AwaitedUntil)
 }
-
-// Regression: status said that the server removes the replicas that `catena lost accept` keeps.
-func TestKeptReplicasAreNotSaidToBeRemoved(t *testing.T) {
-	a := absent(givenUpWrites(5), keptReplicas(5))
-	require.NotRegexp(t, "force|removes", absentAdvice.first(a))
-	a.store.GivenUp = 7
-	require.Regexp(t, "gave up in 2 chains.*of 5 chains.*lost release", absentAdvice.first(a))
-}

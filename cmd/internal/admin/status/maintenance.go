@@ -2,8 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"catena/cmd/internal/base/phrase"
@@ -29,7 +27,7 @@ func MaintenanceOf(host string, m *master.MaintenanceOutcome) adminapi.Maintenan
 	add(&out.Notes, m.BareGroups > 0, "one more failure would make objects in %s unreadable until the host is back", phrase.CountOf(m.BareGroups, "coding group"))
 	add(&out.Notes, !m.LosesMajority(), "the masters keep a majority, with %d of %d voters", m.VotersLeft, m.Voters)
 	for _, other := range m.InMaintenance {
-		add(&out.Notes, true, "host %s is in maintenance, so it counts as stopped until %s", other, endCommand(other))
+		add(&out.Notes, true, "host %s is in maintenance, so it counts as stopped until %s", other, quoted(endCommand(other)))
 	}
 	add(&out.Notes, len(m.Absent) > 0, "nodes or stores are already down on %s; see `catena status`", phrase.ShortList(m.Absent))
 	return out
@@ -44,28 +42,7 @@ func endOf(left time.Duration) time.Time {
 }
 
 func endCommand(host string) string {
-	return "`catena node maintain " + phrase.ShellQuote(host) + " --end`"
+	return "catena node maintain " + phrase.ShellQuote(host) + " --end"
 }
 
 func isInMaintenance(n adminapi.Node) bool { return !n.MaintenanceUntil.IsZero() }
-
-// printMaintenance prints the hosts in maintenance. It warns if one is stopped while copies are missing elsewhere too.
-func printMaintenance(b *strings.Builder, st adminapi.Status) {
-	var hosts []string
-	isStopped := false
-	for _, n := range st.Nodes {
-		if !isInMaintenance(n) {
-			continue
-		}
-		if isStopped = isStopped || !n.Alive; !slices.Contains(hosts, n.Host) {
-			hosts = append(hosts, n.Host)
-			fmt.Fprintf(b, "maintenance: host %s is not replaced before %s; %s ends that\n", n.Host, n.MaintenanceUntil.Format(time.RFC3339), endCommand(n.Host))
-		}
-	}
-	isOtherLoss := func(s adminapi.Store) bool {
-		return !slices.Contains(hosts, s.Host) && !s.Serves() && causesDegradation(st, s)
-	}
-	if isStopped && slices.ContainsFunc(st.Stores, isOtherLoss) {
-		b.WriteString("  COPIES ARE MISSING ON OTHER HOSTS TOO: bring the hosts in maintenance back as soon as you can\n")
-	}
-}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,8 +13,8 @@ import (
 	"catena/master/state"
 )
 
-// Merge combines the masters' status with the views of the nodes, and adds the advice. The masters need a majority of voters.
-func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.StoreID) adminapi.Status {
+// Merge combines the masters' status with the views of the nodes. The result has no advice yet: see Diagnose.
+func Merge(st *master.Status, views *ClusterView, m *chain.Map) adminapi.Status {
 	out := adminapi.Status{
 		Cluster: st.Cluster.String(), VotersWanted: st.VotersWanted, VotersReady: st.VotersReady,
 		MapVersion: st.Version, Factor: int(st.Factor), Tablets: st.Tablets, DataChains: st.DataChains,
@@ -24,7 +25,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 		Repair: RepairSettingsOf(st.Repair), FactorGrowth: st.FactorGrowth, Trust: trustOf(m, st.Nodes),
 	}
 	local, total := views.Nodes[views.Self], views.total()
-	out.Stores, out.Ignored = StoresOf(st, views, m, voters), local.Ignored
+	out.Stores, out.Ignored = StoresOf(st, views, m), local.Ignored
 	out.Space, out.StateDirError = adminapi.Total(out.Stores), local.StateDirError
 	if out.Releasing = releaseOf(total.Release); out.Releasing != nil {
 		for _, s := range out.Stores {
@@ -50,6 +51,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.S
 		out.Forced = append(out.Forced, forcedFor(f, st.Losses))
 	}
 	out.KeptAfterRestore = hasHold(st.Losses)
+	addRoomWaits(&out, views)
 	return out
 }
 
@@ -160,4 +162,19 @@ func addPlacement(out *adminapi.Status, st *master.Status) {
 		n := &out.Nodes[i]
 		n.Drained = n.Intent != "" && NodeNeededFor(*out, *n) == ""
 	}
+}
+
+// addAccessProblems adds what the gateways report about their audit logs and identity records.
+func addAccessProblems(out *adminapi.Status, views *ClusterView) {
+	for id, v := range views.Nodes {
+		out.DamagedIdentities = max(out.DamagedIdentities, v.DamagedIdentities) // all gateways read the same records
+		switch {
+		case v.AuditLogError == "":
+		case id.IsZero():
+			out.AuditLogErrors = append(out.AuditLogErrors, v.AuditLogError)
+		default:
+			out.AuditLogErrors = append(out.AuditLogErrors, fmt.Sprintf("node %.8s: %s", id, v.AuditLogError))
+		}
+	}
+	slices.Sort(out.AuditLogErrors)
 }

@@ -130,7 +130,7 @@ func codingOf(st *master.Status, lacking redundancy.Lacking) *adminapi.Coding {
 		Margin: int(c.Settings.Parity()), ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
 	}
 	out.MinSize = c.Settings.MinCoded.Bytes()
-	out.Unwritable, out.Margins = slices.Clone(out.Codes), codeMargins(c)
+	out.Unwritable, out.Margins = c.Settings.InUse(), codeMargins(c)
 	for _, g := range c.Groups {
 		out.Margin, out.Rebuilding = min(out.Margin, g.Margin()), out.Rebuilding+len(g.Rebuilding)
 		if g.IsComplete() {
@@ -148,7 +148,7 @@ func codingOf(st *master.Status, lacking redundancy.Lacking) *adminapi.Coding {
 	if lacksVoters(c.Settings, c.Voters, st.VotersWanted) {
 		out.Warnings = append(out.Warnings, voterShortage(c.Voters, st.VotersWanted))
 	}
-	for _, d := range c.Crowded {
+	for _, d := range crowdedDomains(st) {
 		out.Warnings = append(out.Warnings, crowdedText(d))
 	}
 	return out
@@ -164,4 +164,10 @@ func codeMargins(c *master.CodingStatus) map[string]int {
 		margins[g.Code.String()] = min(margins[g.Code.String()], g.Margin())
 	}
 	return margins
+}
+
+// crowdedDomains returns the domains whose loss makes coded objects unreadable. A single server has one host, even if an absent
+// disk still has its earlier name.
+func crowdedDomains(st *master.Status) []state.CrowdedDomain {
+	return filter(st.Coding.Crowded, func(d state.CrowdedDomain) bool { return !d.IsHost() || len(st.Nodes) > 1 })
 }

@@ -14,22 +14,20 @@ import (
 
 // This file collects what `catena status` shows about the stores.
 
-// StoresOf merges the masters' state with the views of the nodes. The masters need a majority of voters.
-func StoresOf(st *master.Status, views *ClusterView, m *chain.Map, voters []chain.StoreID) []adminapi.Store {
+// StoresOf merges the masters' state with the views of the nodes.
+func StoresOf(st *master.Status, views *ClusterView, m *chain.Map) []adminapi.Store {
 	st = WithoutGivenUpShards(st)
-	a := adviser{st: st, views: views, total: views.total(), stores: make([]adminapi.Store, len(st.Stores))}
-	releasing := releasingBy(a.total.Release, m)
+	stores, releasing := make([]adminapi.Store, len(st.Stores)), releasingBy(views.total().Release, m)
 	for i := range st.Stores {
 		s := &st.Stores[i]
 		v, _ := views.store(s.ID)
-		a.stores[i] = storeFor(st, s, v)
-		a.stores[i].DeleteUnconfirmed = s.Removed && v.Path == "" && ownerMissedPoll(st, views, s)
-		if sp := a.stores[i].Space; sp != nil {
+		stores[i] = storeFor(st, s, v)
+		stores[i].DeleteUnconfirmed = s.Removed && v.Path == "" && ownerMissedPoll(st, views, s)
+		if sp := stores[i].Space; sp != nil {
 			sp.Releasing = min(releasing[s.ID], sp.ChunkBytes) // copies share their chunks
 		}
 	}
-	a.advise(planReplacements(a.stores, st, voters))
-	return a.stores
+	return stores
 }
 
 // ownerMissedPoll reports whether the node of a removed store has not sent its view. If the store has no recorded node, any node
@@ -66,6 +64,12 @@ func storeFor(st *master.Status, s *master.StoreStatus, v StoreView) adminapi.St
 	}
 	if l := st.Leftovers[s.ID]; l.Waiting == 0 {
 		a.LeftoverUntil = ToSecond(l.Until)
+	}
+	if s.Away != nil && s.State != chain.StoreReplaced {
+		a.AwaySince, a.AwayOrLonger = ToSecond(time.Now().Add(-s.Away.For)), s.Away.OrLonger
+		if !st.Leader.IsZero() { // only a leader ends the wait
+			a.WaitedUntil = endOf(s.Away.WaitLeft)
+		}
 	}
 	if v.Slow != nil && s.Alive {
 		a.SlowSince = ToSecond(time.Now().Add(-*v.Slow))
@@ -123,4 +127,39 @@ func storeState(s *master.StoreStatus) string {
 		return "live"
 	}
 	return "unknown"
+}
+
+// OnlyChains returns the number of tablets and data chains that may have their last copy on a store.
+func OnlyChains(s *master.StoreStatus) int { return s.OnlyCopy - s.NeededShards }
+
+// WithoutGivenUpShards returns a status in which no absent store is needed for positions whose loss was accepted. These are
+// rebuilt without their shards, so an empty store can take its place.
+func WithoutGivenUpShards(st *master.Status) *master.Status {
+	out := *st
+	out.Stores = slices.Clone(st.Stores)
+	for i := range out.Stores {
+		s := &out.Stores[i]
+		if s.Alive || s.NeededShards == 0 {
+			continue
+		}
+		if givenUp, awaited := countIncompletePositions(st, s); givenUp > 0 {
+			needed := min(s.NeededShards, awaited)
+			s.OnlyCopy, s.NeededShards = OnlyChains(s)+needed, needed
+		}
+	}
+	return &out
+}
+
+// countIncompletePositions counts the incomplete positions that have had shards on a store. Those that were given up count apart.
+func countIncompletePositions(st *master.Status, s *master.StoreStatus) (givenUp, awaited int) {
+	for _, c := range st.Below {
+		switch loss := st.Losses.Of(c.Config.Group()); {
+		case c.Config.Kind != chain.KindCoded || !c.KnowsStore(s.ID):
+		case loss != nil && slices.Contains(loss.Positions, c.Config.Chain):
+			givenUp++
+		default:
+			awaited++
+		}
+	}
+	return givenUp, awaited
 }

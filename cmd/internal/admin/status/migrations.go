@@ -2,23 +2,16 @@ package status
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
 
 const maxMigrationLines = 10
 
-// printMigrations prints the buckets that a migration keeps read-only.
-func printMigrations(b *strings.Builder, st adminapi.Status) {
-	open := slices.DeleteFunc(slices.Clone(st.Migrations), func(m adminapi.Migration) bool { return m.State == "finished" })
-	if len(open) == 0 {
-		return
-	}
-	fmt.Fprintf(b, "migration: %s read-only until `catena migrate finish`\n", phrase.CountText(int64(len(open)), "bucket is", "buckets are"))
+// migrationLines describes the first buckets that a migration keeps read-only.
+func migrationLines(st adminapi.Status) (lines []string) {
+	open := filter(st.Migrations, func(m adminapi.Migration) bool { return m.State != "finished" })
 	for _, m := range open[:min(len(open), maxMigrationLines)] {
 		state := "no progress reported yet"
 		if m.State == "abandoned" {
@@ -26,9 +19,7 @@ func printMigrations(b *strings.Builder, st adminapi.Status) {
 		} else if m.Progress != nil {
 			state = m.Progress.Summary(time.Now())
 		}
-		fmt.Fprintf(b, "  %s from %s: %s\n", m.Bucket, phrase.Printable(m.Source, ""), phrase.Printable(state, ""))
+		lines = append(lines, fmt.Sprintf("%s from %s: %s", m.Bucket, m.Source, state))
 	}
-	if len(open) > maxMigrationLines {
-		b.WriteString("  `catena migrate status` shows the others\n")
-	}
+	return append(lines, nonEmpty(when(len(open) > maxMigrationLines, "`catena migrate status` shows the others."))...)
 }

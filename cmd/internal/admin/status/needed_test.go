@@ -57,13 +57,40 @@ func TestStoreIsNeededUntilNothingDependsOnIt(t *testing.T) {
 }
 
 func TestStatusHasTheDeletionOfARemovedStore(t *testing.T) {
-	known, views := threeHosts()
+	w := newCluster(3)
+	known, views := w.st, w.views
 	old := &known.Stores[2]
 	old.State, old.Removed = chain.StoreReplaced, true
 	views.Nodes[old.Node].Stores[old.ID] = StoreView{AwaitsDeletion: true, DeleteError: "read-only file system"}
-	s := StoresOf(known, views, nil, nil)[2]
+	s := StoresOf(known, views, nil)[2]
 	require.True(t, s.Deleting)
 	require.Equal(t, "read-only file system", s.DeleteError)
 	delete(views.Nodes, old.Node)
-	require.True(t, StoresOf(known, views, nil, nil)[2].DeleteUnconfirmed)
+	require.True(t, StoresOf(known, views, nil)[2].DeleteUnconfirmed)
+}
+
+// Regression: a new disk was mounted in the place of a drained one. The advice to unplug and erase the old one named only that path.
+func TestAdviceAboutAnOldDiskProtectsTheOneInItsPlace(t *testing.T) {
+	old := adminapi.Store{ID: "aaaa1000ffff", Path: "/d1", State: "replaced", Intent: adminapi.ActionDrain, Drained: true}
+	st := adminapi.Status{Stores: []adminapi.Store{old, {ID: "bbbb2000ffff", Path: "/d1", State: "live", Alive: true, Space: &adminapi.Space{Machine: "boot"}}}}
+	text := DrainedText(st, old)
+	require.Contains(t, text, "keep the one that is at /d1 now, which has store bbbb2000")
+	require.NotContains(t, text, "unplug")
+}
+
+// Regression: a deleted directory shared its disk with two voters. Its removal advised to unplug and erase that disk.
+func TestAnUnknownDiskIsNotCalledSafeToUnplug(t *testing.T) {
+	down := adminapi.Store{ID: "aaaa1000ffff", Path: "/a/3", State: "failed"}
+	st := adminapi.Status{Stores: []adminapi.Store{down, {ID: "bbbb2000ffff", Path: "/a/1", State: "live", Alive: true, Space: &adminapi.Space{Device: "7:1"}}}}
+	require.Contains(t, UnplugAdvice(st, down), "cannot tell which disk it is on")
+	require.Contains(t, UnplugAdvice(st, st.Stores[1]), "cannot tell whether its disk also has /a/3", "the one that is down may have the only copies")
+}
+
+func TestAHostWithNeededCopiesIsNotCalledSafeToSwitchOff(t *testing.T) {
+	require.NotContains(t, SwitchOffAdvice(adminapi.Status{Chains: 45, Factor: 3, SharingHost: 45}, adminapi.Node{}), "safe")
+	st := fixture.OnHosts("h1", "h2", "h3")
+	st.Stores[2].Intent, st.Stores[2].Replicas = adminapi.ActionDrain, 0
+	require.Contains(t, SwitchOffAdvice(st, st.Nodes[2]), "the 3 copies are on only 2 hosts")
+	st.ChunksBelow = 1
+	require.Contains(t, SwitchOffAdvice(st, st.Nodes[2]), "keep it running")
 }

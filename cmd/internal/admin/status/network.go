@@ -3,13 +3,12 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// This file reports faults of the network that look like faults of hosts. They come first, because the later advice does not apply to them.
+// This file recognizes faults of the network that look like faults of hosts.
 
 // nodeWithLeader returns another node that reaches the leader of the masters if this one does not, or nil.
 func nodeWithLeader(st adminapi.Status) *adminapi.Node {
@@ -58,35 +57,6 @@ func cutOffText(st adminapi.Status) string {
 		return fmt.Sprintf("this host cannot reach a majority of the masters: no response from %s", phrase.ShortList(names))
 	}
 	return ""
-}
-
-// printCutOff reports that this node is cut off from the masters, if it is.
-func printCutOff(b *strings.Builder, st adminapi.Status) {
-	text := cutOffText(st)
-	if text == "" {
-		return
-	}
-	fmt.Fprintf(b, "network: CUT OFF: %s\n", text)
-	if nodeWithLeader(st) != nil {
-		b.WriteString("  the cluster may work, but requests through this node can fail, and it cannot tell the state of the data\n" +
-			"  if this lasts for more than a few seconds, send clients elsewhere, run `catena status` on that node, and check the network and the firewalls\n")
-		return
-	}
-	b.WriteString("  if those hosts run, the cluster may work without this one: run `catena status` there, send clients there, and check the network\n" +
-		"  what follows is only the view of this host, and holds if they are down; recover nothing before you know that\n")
-}
-
-// printBrokenLinks names the nodes that run, but cannot connect to each other.
-func printBrokenLinks(b *strings.Builder, st adminapi.Status) {
-	links := brokenLinks(st)
-	if len(links) == 0 {
-		return
-	}
-	for _, link := range links {
-		fmt.Fprintf(b, "network: %s\n", link)
-	}
-	b.WriteString("  requests through a node that cannot reach another one can fail, and copies between them do not finish\n" +
-		"  unless a node is starting, stopping or hanging, check the firewalls and --advertise, and send clients elsewhere; do not remove these nodes\n")
 }
 
 // brokenLinks describes each connection that fails although both nodes run.

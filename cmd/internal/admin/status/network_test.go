@@ -17,11 +17,11 @@ func TestANodeThatIsCutOffDoesNotReportAnOutage(t *testing.T) {
 	st := adminapi.Status{Node: fixture.FullID("aa"), Unwritable: 53, Nodes: []adminapi.Node{
 		{ID: fixture.FullID("aa"), Host: "gw", Alive: true}, {ID: fixture.FullID("bb"), Host: "h0"}, {ID: fixture.FullID("cc"), Host: "h1", Alive: true},
 	}}
-	require.Contains(t, statusText(t, st), "OUTAGE")
+	require.Contains(t, verboseText(t, st), "Host h0 is down")
 	st.Nodes[2].HasLeader = true
-	text := statusText(t, st)
-	require.Regexp(t, `CUT OFF.*cc000000 \(h1\)`, text)
-	require.NotRegexp(t, "OUTAGE|NO LEADER|restore", text)
+	text := verboseText(t, st)
+	require.Regexp(t, `(?s)cut off from the cluster.*cc000000 \(h1\)`, text)
+	require.NotRegexp(t, "is down|NO LEADER|recover", text)
 }
 
 // Regression: a host that reached no other one reported an outage of the cluster.
@@ -30,13 +30,13 @@ func TestAHostThatReachesNoMajoritySaysSoFirst(t *testing.T) {
 	st := adminapi.Status{Node: self, Unwritable: 53, Nodes: []adminapi.Node{
 		{ID: self, Host: "h1", Voter: true, Alive: true}, {ID: second, Host: "h2", Voter: true, Error: "timeout"}, {ID: third, Host: "h3", Voter: true, Error: "timeout"},
 	}}
-	require.NotContains(t, statusText(t, st), "CUT OFF", "only masters are down")
+	require.NotContains(t, verboseText(t, st), "cut off", "only masters are down")
 	st.Stores = []adminapi.Store{{ID: fixture.FullID("dd"), Node: second, State: "absent"}}
-	require.Regexp(t, `^network: CUT OFF: this host.*\(h2\).*\(h3\)`, statusText(t, st))
+	require.Regexp(t, `^Hosts h2 and h3 are down, or cut off`, verboseText(t, st))
 	require.Contains(t, OverviewOf(st).Headline(), "cut off")
-	require.ErrorContains(t, CheckAwaited(st, false), "cannot reach a majority")
+	require.ErrorContains(t, CheckAwaited(st, false), "cut off from this one")
 	st.Nodes[2].Error = ""
-	require.NotContains(t, statusText(t, st), "CUT OFF", "two of three can elect a leader")
+	require.NotContains(t, verboseText(t, st), "cut off", "two of three can elect a leader")
 }
 
 // Regression: the estimate was about a second while all chains waited for a timer.
@@ -45,18 +45,17 @@ func TestStatusNamesAPauseWithItsEnd(t *testing.T) {
 	paused := chainFor(&master.ChainStatus{Unwritable: true, Pause: 6500 * time.Millisecond})
 	st.Trouble, st.Below, st.Unwritable = []adminapi.Chain{paused}, 1, 1
 	st.Copies = &adminapi.Copies{Repairs: 1, BytesLeft: 1}
-	text := statusText(t, st)
-	require.Regexp(t, `WAITING: .* 1 chain up to 7 s more`, text)
+	text := verboseText(t, st)
 	require.Contains(t, text, "no estimate while chains wait for members, for up to 7 s more")
 }
 
 func TestStatusNamesOneWayLinks(t *testing.T) {
 	st := fixture.TwoHosts()
-	require.NotContains(t, statusText(t, st), "network:")
+	require.NotContains(t, verboseText(t, st), "respond")
 	st.Nodes[1].Error = "i/o timeout"
-	require.Contains(t, statusText(t, st), "(h2) has sent heartbeats recently, but does not respond")
+	require.Contains(t, verboseText(t, st), "alive, but no response to this node")
 	st.Nodes[1].Error, st.Nodes[1].Alive, st.Nodes[1].Unheard = "", false, true
-	require.Contains(t, statusText(t, st), "(h2) runs, but its heartbeats do not reach the leader")
+	require.Contains(t, verboseText(t, st), "responds to this node, but is absent for the masters")
 }
 
 // Regression: a gateway could not connect to one storage host, and failed every read. Status on the other nodes showed no fault.
@@ -71,9 +70,9 @@ func TestStatusNamesBrokenLinksOfOtherNodes(t *testing.T) {
 
 	views.Nodes[gateway].Unreachable = []chain.NodeID{down, host}
 	st.Nodes = nodesOf(&ms, views)
-	const link = "node 01000000 (gw) cannot connect to 02000000 (h1)"
-	require.Contains(t, statusText(t, st), link+"\n  requests through")
-	require.EqualError(t, CheckAwaited(st, false), link)
+	const link = "Node 01000000 (gw) cannot connect to 02000000 (h1)"
+	require.Contains(t, verboseText(t, st), link)
+	require.ErrorContains(t, CheckAwaited(st, false), "Host gw cannot connect")
 }
 
 // Regression: a restarted host without a leader showed the nodes and chains of its last snapshot.

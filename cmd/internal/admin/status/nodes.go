@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"text/tabwriter"
 
 	"catena/chain"
 	"catena/cmd/internal/base/phrase"
@@ -14,30 +12,10 @@ import (
 	"catena/master/state"
 )
 
-// This file prints the parts of `catena status` that exist only in a cluster of several nodes.
+// This file describes the nodes of a cluster, their hosts, and the voters.
 
 // HasSeveralNodes reports whether the cluster has several nodes.
 func HasSeveralNodes(st adminapi.Status) bool { return len(st.Nodes) > 1 }
-
-func printNodes(b *strings.Builder, st adminapi.Status) {
-	if len(st.Nodes) == 0 {
-		if canUpgrade(st) {
-			fmt.Fprintf(b, "\nfeature level %d: some features of this release need a higher one; `catena upgrade` raises it\n", st.Feature)
-		}
-		return
-	}
-	fmt.Fprintf(b, "\nnodes: %d, feature level %d\n", len(st.Nodes), st.Feature)
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "  node\thost\taddress\troles\tvoter\tstate")
-	for _, n := range st.Nodes {
-		fmt.Fprintf(t, "  %.8s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Host, n.Address, strings.Join(n.Roles, ","), phrase.YesNo(n.Voter), NodeState(n))
-	}
-	_ = t.Flush() // into memory
-	printNodeProblems(b, st)
-	if canUpgrade(st) {
-		b.WriteString("  all nodes support a higher feature level: `catena upgrade` raises it\n")
-	}
-}
 
 // canUpgrade reports whether all nodes support a higher feature level.
 func canUpgrade(st adminapi.Status) bool {
@@ -47,25 +25,7 @@ func canUpgrade(st adminapi.Status) bool {
 	return !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Feature <= st.Feature })
 }
 
-func printNodeProblems(b *strings.Builder, st adminapi.Status) {
-	for _, n := range st.Nodes {
-		if n.Error != "" && !n.Locked && (n.Alive || !isInMaintenance(n)) {
-			fmt.Fprintf(b, "  cannot reach node %.8s on host %s: %s\n", n.ID, n.Host, n.Error)
-		}
-		if n.MasterDiskFull {
-			fmt.Fprintf(b, "  the disk of node %.8s on host %s is FULL: its master stops once it cannot write its log; free some space there, and restart the node if its voter is dead\n", n.ID, n.Host)
-		}
-		if len(n.Ignored) > 0 || n.StateDirError != "" {
-			fmt.Fprintf(b, "  on host %s:\n", n.Host)
-			var dirs strings.Builder
-			printDirs(&dirs, n.Ignored, n.StateDirError)
-			for line := range strings.Lines(dirs.String()) {
-				b.WriteString("  " + line)
-			}
-		}
-	}
-}
-
+// NodeState returns the health of a node and its intent.
 func NodeState(n adminapi.Node) string {
 	state := withIntent(nodeHealth(n), n.Intent, n.Drained)
 	if isInMaintenance(n) {
@@ -88,56 +48,6 @@ func nodeHealth(n adminapi.Node) string {
 	return "alive"
 }
 
-// deadMasterAdvice is for a node without stores. On other nodes, the advice about the store covers its voter.
-const deadMasterAdvice = "    it does not vote: fix this error and restart its node; the other masters refill a damaged log; if its disk is lost, " +
-	"join a new master with an empty directory, and run `catena node remove %.8s`\n"
-
-// printClusterMasters is printMasters for several nodes. There, reads and writes need no master, and every node starts
-// without one.
-func printClusterMasters(b *strings.Builder, st adminapi.Status) {
-	switch {
-	case st.Leader == "":
-		b.WriteString("masters: NO LEADER: chains cannot change their members until this node reaches most voters; a chain serves only if all its members run\n" +
-			"  bring the absent nodes, failed disks and dead voters back; only if most voters are lost for good, and no recovery runs on another node, stop this one and run `catena recover DIR...`\n")
-	case st.VotersReady < st.VotersWanted:
-		fmt.Fprintf(b, "masters: %d of %d voters ready; do not stop a node with a working voter until all are ready\n", st.VotersReady, st.VotersWanted)
-		b.WriteString(drainedVoterAdvice(st))
-		if slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool {
-			return !n.Alive && !isInMaintenance(n) && slices.Contains(n.Roles, chain.RoleMaster.String())
-		}) {
-			b.WriteString("  start the absent nodes with the role master; if they are lost for good, join new ones, and run `catena node remove` for each old one\n")
-		}
-	case st.VotersReady > st.VotersWanted:
-		fmt.Fprintf(b, "masters: %d voters ready while one of them moves\n", st.VotersReady)
-	default:
-		fmt.Fprintf(b, "masters: %d of %d voters ready\n", st.VotersReady, st.VotersWanted)
-	}
-	for _, m := range st.Masters {
-		if m.Role == master.RoleSpare {
-			continue
-		}
-		fmt.Fprintf(b, "  %-9s %.8s on %s%s\n", m.Role, m.Store, hostOf(st, m.Node), masterReason(m))
-		if m.Role == master.RoleDead && !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.ID == m.Store }) {
-			fmt.Fprintf(b, deadMasterAdvice, m.Node)
-		}
-	}
-	printVoterSpread(b, st)
-}
-
-func printVoterSpread(b *strings.Builder, st adminapi.Status) {
-	voters := map[string]int{}
-	for _, m := range st.Masters {
-		if m.Role != master.RoleSpare {
-			voters[hostOf(st, m.Node)]++
-		}
-	}
-	for host, n := range voters {
-		if st.Leader != "" && 2*n > st.VotersWanted {
-			fmt.Fprintf(b, "  most voters are on host %s, so chains cannot change their members without it: run masters on three hosts\n", host)
-		}
-	}
-}
-
 // countHosts returns the number of hosts with a store that is not replaced, and for which counts returns true.
 func countHosts(st adminapi.Status, counts func(adminapi.Store) bool) int {
 	hosts := map[string]bool{}
@@ -158,10 +68,8 @@ func storageHosts(st adminapi.Status) int {
 // hasTooFewHosts reports whether a cluster keeps stores on fewer hosts than its copies need. A server without a network is meant to run alone.
 func hasTooFewHosts(st adminapi.Status) bool {
 	n := storageHosts(st)
-	return len(st.Nodes) > 0 && n > 0 && n < hostsNeeded(st)
+	return len(st.Nodes) > 0 && n > 0 && n < state.HostsFor(uint8(st.Factor), codesInUse(st).Parity())
 }
-
-func hostsNeeded(st adminapi.Status) int { return state.HostsFor(uint8(st.Factor), parityOf(st)) }
 
 // hostOf returns the host of a node.
 func hostOf(st adminapi.Status, node string) string {
@@ -169,17 +77,6 @@ func hostOf(st adminapi.Status, node string) string {
 		return st.Nodes[i].Host
 	}
 	return "?"
-}
-
-// Location returns the directory of a store, with its host if there are several nodes.
-func Location(st adminapi.Status, s adminapi.Store) string {
-	if !HasSeveralNodes(st) {
-		return s.Path
-	}
-	if s.Path == "" { // only its node knows the path
-		return s.Host
-	}
-	return s.Host + ":" + s.Path
 }
 
 // StoresOfNode returns the stores of a node that are neither replaced nor removed.
@@ -197,3 +94,78 @@ func NodeLoad(st adminapi.Status, n adminapi.Node) (replicas int, bytes int64) {
 
 // NodeName returns the abbreviated id of a node and its host, for messages.
 func NodeName(n adminapi.Node) string { return fmt.Sprintf("%.8s (%s)", n.ID, n.Host) }
+
+func isDown(n adminapi.Node) bool { return !n.Alive && !n.Unheard }
+
+// HostCondition is like NodeState, in a few words and without the error.
+func HostCondition(n adminapi.Node) string {
+	text := "up"
+	switch {
+	case n.Locked:
+		text = "locked out"
+	case isDown(n):
+		text = "down"
+	case n.Unheard, n.Error != "":
+		text = "unreachable"
+	}
+	if isInMaintenance(n) {
+		text += ", in maintenance"
+	}
+	return withIntent(text, n.Intent, n.Drained)
+}
+
+// isOnSilentHost reports whether a store's node is down, or does not respond to this one.
+func isOnSilentHost(st adminapi.Status, s adminapi.Store) bool {
+	return slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && (!n.Alive || n.Error != "") })
+}
+
+// NodeLevel returns the urgency of a node's state.
+func NodeLevel(n adminapi.Node) Level {
+	switch {
+	case isInMaintenance(n), n.Drained:
+		return Notice
+	case !n.Alive:
+		return Danger
+	case n.Error != "", n.MasterDiskFull:
+		return Warning
+	case n.Intent != "":
+		return Notice
+	}
+	return Good
+}
+
+// HostRisk describes why the loss of one host can stop chains. It returns "" if the copies are spread over enough hosts.
+func HostRisk(st adminapi.Status) string {
+	if st.SharingHost > 0 {
+		return phrase.CountText(int64(st.SharingHost), "chain has", "chains have") + " two copies on one host, so chains can stop if a host does"
+	}
+	if !hasTooFewHosts(st) {
+		return ""
+	}
+	format, hosts := "the %d copies are on only %s, so chains can stop if a host does", storageHosts(st)
+	if countHosts(st, func(s adminapi.Store) bool { return s.Intent == "" || s.Replicas > 0 }) > hosts {
+		format = "a drain moves the %d copies to only %s, so chains can stop if a host does"
+	}
+	return fmt.Sprintf(format, st.Factor, phrase.CountOf(hosts, "host"))
+}
+
+// hasWitness reports whether the server needs no majority of its disks.
+func hasWitness(st adminapi.Status) bool { return st.Witness != nil && st.Witness.Active }
+
+// mastersWithFiles returns the stores whose masters can start. The files of an absent node count as in place.
+func mastersWithFiles(st adminapi.Status) (stores []string) {
+	for _, m := range st.Masters {
+		if m.Role != master.RoleDead && m.Role != master.RoleSpare {
+			stores = append(stores, m.Store)
+		}
+	}
+	return stores
+}
+
+// canStartWith reports whether that many masters are a majority at the next start, or the witness lists one. After a restore, fewer voters are
+// recorded than wanted.
+func canStartWith(st adminapi.Status, masters int) bool {
+	working := mastersWithFiles(st)
+	isListed := slices.ContainsFunc(st.Masters, func(m adminapi.Master) bool { return m.Listed && slices.Contains(working, m.Store) })
+	return isListed || 2*masters > cmp.Or(st.VotersRecorded, st.VotersWanted)
+}

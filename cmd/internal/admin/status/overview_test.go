@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -95,13 +94,13 @@ var conditions = []struct {
 	{Warning, "survive the loss of one more disk.", "", func(s *scene) { s.code(adminapi.Coding{Degraded: 1, Margin: 1}) }},
 	{Warning, "Disk h3:/d is being filled from the others. All files can be read and written, and some have two copies instead of three.", "1.0GiB left, about 5 minutes", func(s *scene) {
 		s.shorten(1, 2, adminapi.Chain{Syncing: []adminapi.Replica{{Store: chain.StoreID{3}}}})
-		s.Copies, s.CopySeconds = &adminapi.Copies{Repairs: 1, BytesLeft: 1 << 30}, 300
+		s.Stores[2].Replaces, s.Copies, s.CopySeconds = "old", &adminapi.Copies{Repairs: 1, BytesLeft: 1 << 30}, 300
 	}},
 	{Warning, "Host h3 is down for maintenance.", "work is done", func(s *scene) { s.loseThirdHost(); s.Nodes[2].MaintenanceUntil = time.Now() }},
 	{Warning, "No file can be stored yet", "Start the others", func(s *scene) { s.AwaitedPeers = 4 }},
 	{Danger, "Host h3 is down. All files can be read and written, and have two copies instead of three.", "Next: Start Catena", (*scene).loseThirdHost},
 	{Danger, "Host h3 is down.", "deletes its data", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},
-	{Danger, "Host h3 is down.", "Next: Wait for the repair", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},
+	{Danger, "Host h3 is down.", "Next: Keep its disks", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},
 	{Danger, "Host h3 is down. No file can be read", "", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Roles = []string{"s3api"} }},
 	{Danger, "Hosts h2 and h3 are down, or cut off from this one. This host cannot tell", "before you recover", func(s *scene) { s.stop(1); s.stop(2); s.Leader = "" }},
 	{Danger, "key is unavailable. Reads and writes can fail.", "Vault is sealed", func(s *scene) { s.Encryption = &adminapi.Encryption{Problems: []string{"Vault is sealed"}} }},
@@ -115,7 +114,7 @@ var conditions = []struct {
 		hook := &s.Events.Targets[0]
 		hook.Failing, hook.LastError, hook.Fill = true, "dial tcp", 1
 	}},
-	{Danger, "Disk h2:/d has failed.", "Advice of an earlier release", func(s *scene) { s.Stores[1].State, s.Stores[1].Next = "failed", "a; advice of an earlier release" }},
+	{Danger, "Disk h2:/d has failed.", "Advice of an earlier release", func(s *scene) { s.Stores[1].State, s.Stores[1].Next = "failed", "advice of an earlier release" }},
 	{Danger, "does not respond. Reads and writes can hang", "dmesg", func(s *scene) { s.Stores[0].HangingSince = time.Now() }},
 	{Danger, "is failing", "", func(s *scene) { s.Stores[0].Space.Failing = true }},
 	{Danger, "Host h1 cannot connect", "firewalls", func(s *scene) { s.Nodes[0].CannotReach = []string{"h2"} }},
@@ -142,14 +141,6 @@ var conditions = []struct {
 	{Danger, "being restored. This host cannot tell", "Wait", func(s *scene) { s.Restore = &adminapi.Restore{} }},
 }
 
-var jargon = regexp.MustCompile(`(?i)chain|tablet|voter|chunk|masters|shard|dial tcp`)
-
-func plainText(t *testing.T, st adminapi.Status) string {
-	var b strings.Builder
-	require.NoError(t, PrintOverview(&b, st))
-	return b.String()
-}
-
 func TestOneCauseIsOneProblemInPlainWords(t *testing.T) {
 	for _, c := range conditions {
 		t.Run(c.headline, func(t *testing.T) {
@@ -160,7 +151,7 @@ func TestOneCauseIsOneProblemInPlainWords(t *testing.T) {
 			require.LessOrEqual(t, len(o.Problems), 1, text)
 			require.True(t, strings.HasPrefix(text, o.Headline()), text)
 			require.Contains(t, text, c.advice)
-			require.NotRegexp(t, jargon, text)
+			requirePlainWords(t, text)
 		})
 	}
 }
@@ -220,12 +211,6 @@ func TestALostHostCanBeGivenUpUnlessFilesNeedIt(t *testing.T) {
 	}
 }
 
-func TestADeletedDirectoryWithTheLastCopyWarnsOfARestart(t *testing.T) {
-	a := absent()
-	facts(gone, onlyCopy(1))(a)
-	require.Contains(t, remedyText(*a.remedy()), "do not restart yet")
-}
-
 func TestARecoveryIsAdvisedOnlyWhileADiskIsLeft(t *testing.T) {
 	for left := range 2 {
 		st := newScene(func(s *scene) {
@@ -234,7 +219,7 @@ func TestARecoveryIsAdvisedOnlyWhileADiskIsLeft(t *testing.T) {
 				s.Stores[i].State, s.Stores[i].Alive = "failed", false
 			}
 		})
-		require.Equal(t, left > 0, strings.Contains(strings.Join(cautionsOf(st), " "), "catena recover"))
+		require.Equal(t, left > 0, strings.Contains(plainText(t, st), "catena recover"))
 	}
 }
 

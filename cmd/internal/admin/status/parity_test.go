@@ -9,6 +9,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin/redundancy"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/fixture"
 	"catena/master"
 	"catena/master/state"
 )
@@ -42,8 +43,9 @@ func TestStatusSaysIfTheMastersSurviveFewerLossesThanTheCode(t *testing.T) {
 }
 
 func TestTheCopiesOfAStrongCodeNeedOnlyThreeHosts(t *testing.T) {
-	st := adminapi.Status{Factor: 5}
-	require.Equal(t, 5, hostsNeeded(st))
+	st := fixture.OnHosts("a", "b", "c")
+	st.Factor = 5
+	require.True(t, hasTooFewHosts(st))
 	st.Coding = &adminapi.Coding{Codes: []chain.Code{{K: 8, M: 4}}}
-	require.Equal(t, 3, hostsNeeded(st))
+	require.False(t, hasTooFewHosts(st))
 }

@@ -55,7 +55,7 @@ func MomentText(t, now time.Time) string {
 func countChanges(n int64) string { return phrase.CountText(n, "change", "changes") }
 
 func nextStep(level Level, title, step string, facts ...string) Finding {
-	return Finding{Level: level, Title: title, Lines: facts, Step: step}
+	return Finding{Kind: "replication", Level: level, Title: title, Lines: facts, Step: step}
 }
 
 // ReplicationFindings returns a paragraph for each problem of the site and its copies, the most urgent first.
@@ -152,18 +152,13 @@ func copyFinding(r adminapi.ReplicationStatus, now time.Time) (Finding, bool) {
 	return f, true
 }
 
-func printReplication(b *strings.Builder, st adminapi.Status) {
-	o := st.Replication
+func printReplication(b *strings.Builder, o *adminapi.ReplicationOverview) {
 	if o == nil {
 		return
 	}
-	b.WriteString("replication:\n")
-	for _, line := range SiteLines(o) {
-		fmt.Fprintf(b, "  %s\n", phrase.Printable(line, ""))
-	}
 	rows := [][]string{{"BUCKET", "TARGET", "STATE", "COMPLETE UP TO", "PENDING", "FAILED"}}
 	for _, r := range o.Buckets {
-		if r.Site != "" && o.Source != nil { // the lines above sum these up
+		if r.Site != "" && o.Source != nil { // the finding about the site sums these up
 			continue
 		}
 		_, condition := CopyCondition(r, o.Time)
@@ -174,15 +169,6 @@ func printReplication(b *strings.Builder, st adminapi.Status) {
 		rows = append(rows, []string{r.Bucket, r.Target, condition, upTo, fmt.Sprint(r.Pending), fmt.Sprint(r.Failed)})
 	}
 	if len(rows) > 1 {
-		b.WriteString(phrase.FormatTable("  ", rows))
-	}
-	printFindings(b, "  ", ReplicationFindings(o))
-}
-
-func printFindings(b *strings.Builder, indent string, findings []Finding) {
-	for _, f := range findings {
-		printLines(b, indent, f.Title)
-		printLines(b, indent+"  ", slices.Concat(f.Lines, f.Details)...)
-		printLines(b, indent+"  next: ", f.Step)
+		b.WriteString("replication:\n" + phrase.FormatTable("  ", rows))
 	}
 }

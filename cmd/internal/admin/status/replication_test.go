@@ -13,8 +13,8 @@ import (
 
 func replicationText(o *adminapi.ReplicationOverview) string {
 	var b strings.Builder
-	printReplication(&b, adminapi.Status{Replication: o})
-	return b.String()
+	printReplication(&b, o)
+	return b.String() + findingsText("", siteFindings(o))
 }
 
 func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
@@ -68,7 +68,7 @@ func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
 		"lost buckets":   {overview: overview{Source: &source{State: "sending", Checked: now, Readable: "yes", LostBuckets: []string{"late"}, LostBucketCount: 3}}, level: Warning, fact: "late and 2 more", step: "promote` there"},
 		"standby keeps":  {overview: overview{Source: &source{State: "sending", Checked: now, Readable: "yes", StandbyOnlyCopies: 5}}, level: Warning, fact: "keeps 5 hidden", step: "kept restore"},
 		"denied":         {overview: bucket(report{State: "offline", IsDenied: true, Error: "403"}), level: Warning, fact: "403", step: "with new keys"},
-		"replica":        {overview: overview{Replicas: []adminapi.SingleReplica{{Bucket: "copy"}}}, fact: "copy is a read-only replica"},
+		"replica":        {overview: overview{Replicas: []adminapi.SingleReplica{{Bucket: "copy"}}}, fact: "copy is a read-only copy"},
 		"exceptions":     {overview: overview{Standby: &standby{State: "standby", CompleteUpTo: old, LastContact: now, Except: except}}, level: Warning, fact: `except 1 key: "a/b"`, step: "at the source"},
 		"stuck handover": {overview: overview{Source: &source{State: "handing-over", Failed: 1, Except: except}}, level: Danger, fact: "a/b", step: "--leave-failed"},
 		"stuck cancel":   {overview: overview{Source: &source{State: "resuming", Problems: []string{"no route"}}}, level: Warning, fact: "no route", step: "unpair --force"},
@@ -77,16 +77,15 @@ func TestEachProblemOfACopyHasOneNextStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.overview.Time = now
 			text, findings := replicationText(&c.overview), ReplicationFindings(&c.overview)
-			require.Contains(t, text, c.fact)
+			require.Contains(t, strings.ToLower(text), strings.ToLower(c.fact))
 			if c.step == "" {
 				require.Empty(t, findings)
 				return
 			}
 			require.Len(t, findings, 1)
 			require.Equal(t, c.level, findings[0].Level)
-			require.Equal(t, 1, strings.Count(text, "next: "), text)
-			_, step, _ := strings.Cut(text, "next: ")
-			require.Contains(t, step, c.step)
+			require.Equal(t, 1, strings.Count(text, "Next: "), text)
+			require.Contains(t, findings[0].Step, c.step)
 		})
 	}
 }

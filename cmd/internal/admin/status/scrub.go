@@ -10,32 +10,18 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// StoresInUse returns the stores that are neither replaced nor removed.
-func StoresInUse(stores []adminapi.Store) []adminapi.Store {
-	return slices.DeleteFunc(slices.Clone(stores), func(s adminapi.Store) bool { return s.State == "replaced" || s.Removed })
-}
-
-// printScrub prints one line about the scrub of all stores, and one for each problem.
+// printScrub prints one line about the scrub of all stores.
 func printScrub(b *strings.Builder, stores []adminapi.Store) {
 	stores = StoresInUse(stores)
 	if !slices.ContainsFunc(stores, func(s adminapi.Store) bool { return s.Scrub != nil }) {
 		return
 	}
-	fmt.Fprintf(b, "  scrub: %s\n", ScrubText(stores, "store"))
-	printScrubProblems(b, stores)
+	fmt.Fprintf(b, "scrub: %s\n", ScrubText(stores, "store"))
 }
 
 // ScrubText describes the last and the next pass of stores that are in use. noun is the word for one.
 func ScrubText(stores []adminapi.Store, noun string) string {
 	return verifiedText(stores, noun) + "; " + scheduleText(stores, noun)
-}
-
-func printScrubProblems(b *strings.Builder, stores []adminapi.Store) {
-	for _, s := range stores {
-		for _, problem := range ScrubProblems(s.Scrub) {
-			fmt.Fprintf(b, "    store %.8s: %s\n", s.ID, problem)
-		}
-	}
 }
 
 func verifiedText(stores []adminapi.Store, noun string) string {

@@ -72,26 +72,6 @@ func SettingValuesText(s adminapi.Setting) string {
 	return strings.Join(parts, "; ")
 }
 
-func printSettingDifferences(b *strings.Builder, st adminapi.Status) {
-	if len(st.Settings.Differences) == 0 {
-		return
-	}
-	b.WriteString("HOSTS DIFFER IN SETTINGS THAT PROTECT DATA: give them the same values, and restart those that you change\n")
-	for _, s := range st.Settings.Differences {
-		fmt.Fprintf(b, "  %s is %s\n", s.Name, SettingValuesText(s))
-		if s.Risk != "" {
-			fmt.Fprintf(b, "    %s\n", s.Risk)
-		}
-	}
-}
-
-func printUnknownSettings(b *strings.Builder, st adminapi.Status) {
-	if hosts := st.Settings.Unknown; len(hosts) > 0 {
-		fmt.Fprintf(b, "settings: an earlier release runs on %s, so encrypt-all and the other settings that protect data cannot be compared there\n",
-			strings.Join(hosts, ", "))
-	}
-}
-
 // EncryptAllText describes whether the gateways encrypt all new objects. It claims nothing about those that have not responded.
 func EncryptAllText(views *ClusterView, m *chain.Map) string {
 	s, unknown := settingOf("encrypt-all", views, m), []string{}

@@ -30,23 +30,22 @@ func TestStatusNamesEachHostThatDiffers(t *testing.T) {
 
 	add("a", chain.AllRoles, map[string]string{"encrypt-all": "off", "scrub-interval": "0s\nforged"})
 	require.Contains(t, EncryptAllText(views, m), "on for b, c; off for a; unknown for old, down: hosts without it store new objects in plaintext")
-	var b strings.Builder
-	printSettingDifferences(&b, adminapi.Status{Settings: CompareSettings(views, m)})
-	require.Contains(t, b.String(), "\n  encrypt-all is on for b, c; off for a\n")
-	require.Contains(t, b.String(), "\n  scrub-interval is 1h for b, disks; 0s?forged for a\n")
+	text := plainText(t, adminapi.Status{Settings: CompareSettings(views, m)})
+	require.Contains(t, text, "\n  encrypt-all is on for b, c; off for a\n")
+	require.Contains(t, text, "\n  scrub-interval is 1h for b, disks; 0s?forged for a\n")
 }
 
 func TestStatusClaimsOnlyTheUploadsThatItHasCounted(t *testing.T) {
 	some := adminapi.UploadTally{Count: 2, Bytes: 3 << 20}
 	for want, u := range map[string]adminapi.Uploads{
 		`^$`: {},
-		`none is unfinished\n.*aborted after 24 hours`:                        {ExpirySeconds: 86400},
-		`^uploads: the unfinished ones were not counted: why\n$`:              {Partial: "why"},
-		`at least 2 unfinished uploads with 3.0MiB`:                           {Total: some, Partial: "why"},
-		`: 2 unfinished uploads .* up to 48 hours\n.*catena bucket abort-upl`: {Total: some, IdleSeconds: 2 * 86400},
+		`none is unfinished\n.*aborted after 24 hours`:           {ExpirySeconds: 86400},
+		`^uploads: the unfinished ones were not counted: why\n$`: {Partial: "why"},
+		`at least 2 unfinished uploads with 3.0MiB`:              {Total: some, Partial: "why"},
+		`: 2 unfinished uploads .* up to 48 hours`:               {Total: some, IdleSeconds: 2 * 86400},
 	} {
 		var b strings.Builder
-		printUploads(&b, adminapi.Status{Uploads: &u})
+		printUploads(&b, &u)
 		require.Regexp(t, want, b.String())
 	}
 }

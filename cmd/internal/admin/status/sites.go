@@ -26,9 +26,9 @@ func SiteLines(o *adminapi.ReplicationOverview) (lines []string) {
 	}
 	for i, r := range o.Replicas {
 		if i == maxCopyFindings {
-			return append(lines, fmt.Sprintf("`catena replicate status` lists all %d replicas", len(o.Replicas)))
+			return append(lines, fmt.Sprintf("`catena replicate status` lists all %d such buckets", len(o.Replicas)))
 		}
-		lines = append(lines, fmt.Sprintf("the bucket %s is a read-only replica of %q at another site", r.Bucket, r.Source))
+		lines = append(lines, fmt.Sprintf("the bucket %s is a read-only copy of %q at another site", r.Bucket, r.Source))
 	}
 	return lines
 }
@@ -131,7 +131,7 @@ func sourceFindings(o *adminapi.ReplicationOverview) []Finding {
 	case s.IsBlockedByKeys():
 		return []Finding{nextStep(Danger, "neither site accepts writes, because keys have failed during the handover", HandoverExit(s), s.Except.Reasons()...)}
 	case s.State == adminapi.SiteHandingOver:
-		return one(Warning, "this site is read-only while it sends its last writes to the standby", "wait, or take it back with `catena replicate handover --cancel`")
+		return one(Warning, "this site is read-only while it sends its last writes to the standby", "let it finish, or take it back with `catena replicate handover --cancel`")
 	case s.State == adminapi.SiteResuming:
 		return one(Warning, "this site is read-only until the standby confirms that it was not promoted", "bring the standby back, if it is away")
 	case s.NeedsPairing:

@@ -18,11 +18,6 @@ func HealthOf(st adminapi.Status) adminapi.SiteHealth {
 	if !KnowsCluster(st) || cutOffText(st) != "" || !KnowsChains(st) {
 		return adminapi.SiteHealth{IsUnsure: true}
 	}
-	if st.Coding != nil { // what was given up is a loss, which the other site repairs. Its empty groups may lack disks for much longer
-		coding := *st.Coding
-		coding.Unreadable -= coding.GivenUp
-		st.Coding = &coding
-	}
 	h := adminapi.SiteHealth{
 		HasUnreadable: hasUnreadable(st) || hasKeyProblems(st),
 		HasLost:       hasUnreleasedLoss(st.Forced) || st.MissingReads > 0 || st.Encryption != nil && st.Encryption.Lost > 0,

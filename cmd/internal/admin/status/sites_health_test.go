@@ -46,7 +46,7 @@ func TestACopyIsCalledCompleteOnlyIfItCanBeRead(t *testing.T) {
 		source := &adminapi.SourceStatus{State: adminapi.SiteSending, CompleteUpTo: c.CompleteUpTo, Except: c.Except, Readable: c.Readable, Health: h}
 		text := replicationText(&adminapi.ReplicationOverview{Time: now, Source: source})
 		require.Contains(t, text, words)
-		require.Equal(t, c.Readable == adminapi.ReadableYes, strings.Contains(text, "is complete up to 2027-03-01T12:00:00Z (a second ago)\n"), text)
+		require.Equal(t, c.Readable == adminapi.ReadableYes, strings.Contains(text, "is complete up to 2027-03-01T12:00:00Z (a second ago).\n"), text)
 
 		standby := &adminapi.StandbyStatus{State: adminapi.SiteStandby, LastContact: now, SourceHealth: h}
 		require.Contains(t, replicationText(&adminapi.ReplicationOverview{Time: now, Standby: standby}), words)
@@ -56,7 +56,7 @@ func TestACopyIsCalledCompleteOnlyIfItCanBeRead(t *testing.T) {
 func TestTheStandbyOfAHeldSourceSaysUpToWhenItWasComplete(t *testing.T) {
 	now := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 	standby := &adminapi.StandbyStatus{State: adminapi.SiteStandby, LastContact: now, WasCompleteUpTo: now.Add(-time.Hour), IsSourceHeld: true}
-	require.Regexp(t, "(?s)was complete up to 2027-03-01T11:00:00Z.*source was recovered", replicationText(&adminapi.ReplicationOverview{Time: now, Standby: standby}))
+	require.Regexp(t, "(?s)source was recovered.*was complete up to 2027-03-01T11:00:00Z", replicationText(&adminapi.ReplicationOverview{Time: now, Standby: standby}))
 }
 
 func TestATimeInTheFutureHasNoAge(t *testing.T) {

@@ -32,7 +32,7 @@ func trustOf(m *chain.Map, nodes []master.NodeStatus) *adminapi.Trust {
 	}
 	for _, n := range m.Nodes {
 		isAlive := alive[n.ID]
-		name := fmt.Sprintf("node %.8s (%s) ", n.ID, n.Host)
+		name := fmt.Sprintf("host %s (%.8s) ", n.Host, n.ID)
 		switch r := n.Trust; {
 		case r.Locked:
 		case r.ReplaceKey && isAlive:
@@ -58,13 +58,4 @@ func UnfinishedTrust(t *adminapi.Trust) string {
 		return ""
 	}
 	return "secrets: a replacement is NOT FINISHED\n  " + strings.Join(slices.Concat(t.Pending, t.Blocked), "\n  ") + "\n"
-}
-
-func printTrust(b *strings.Builder, st adminapi.Status) {
-	b.WriteString(UnfinishedTrust(st.Trust))
-	for _, n := range st.Nodes {
-		if n.Locked && n.Intent != adminapi.ActionRemove {
-			fmt.Fprintf(b, "node %s is LOCKED OUT: `catena node remove %.8s` replaces its copies now, and `catena node unlock %.8[2]s` lets it return\n", NodeName(n), n.ID)
-		}
-	}
 }

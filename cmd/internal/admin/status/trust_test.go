@@ -44,6 +44,6 @@ func TestProblemsShowAnUnfinishedReplacementAndALockedNode(t *testing.T) {
 	got := OverviewOf(st).Problems
 	require.Len(t, got, 2)
 	require.Contains(t, got[0].Title, "is locked out")
-	require.Equal(t, Finding{Level: Warning, Title: "A replacement of secrets is not finished.", Lines: []string{"A node is absent."}}, got[1])
+	require.Equal(t, Finding{Kind: "secrets_unfinished", Level: Warning, Title: "A replacement of secrets is not finished.", Lines: []string{"A node is absent."}}, got[1])
 	require.Equal(t, "locked out", NodeState(st.Nodes[0]))
 }

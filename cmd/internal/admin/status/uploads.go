@@ -11,17 +11,13 @@ import (
 // forgottenAfter is the time without activity, in seconds, from which an upload needs the operator's attention.
 const forgottenAfter = 24 * 60 * 60
 
-// abortUploadsAdvice names the command that frees the space of forgotten uploads.
-const abortUploadsAdvice = "`catena bucket abort-uploads --older-than 1d` aborts those without activity for a day"
-
 // UploadsText describes a number of unfinished uploads with their size.
 func UploadsText(t adminapi.UploadTally) string {
 	return fmt.Sprintf("%s with %s", phrase.CountText(t.Count, "unfinished upload", "unfinished uploads"), phrase.FormatSize(t.Bytes))
 }
 
 // printUploads prints nothing if there is neither an unfinished upload nor a rule for them.
-func printUploads(b *strings.Builder, st adminapi.Status) {
-	u := st.Uploads
+func printUploads(b *strings.Builder, u *adminapi.Uploads) {
 	if u == nil || *u == (adminapi.Uploads{}) {
 		return
 	}
@@ -37,13 +33,5 @@ func printUploads(b *strings.Builder, st adminapi.Status) {
 	}
 	if u.ExpirySeconds > 0 {
 		fmt.Fprintf(b, "  an upload is aborted after %s without activity (--upload-expiry)\n", phrase.AboutTime(u.ExpirySeconds))
-	} else if u.Total.Count > 0 {
-		fmt.Fprintf(b, "  `catena du` shows their buckets. %s, and --upload-expiry does so by itself\n", abortUploadsAdvice)
-	}
-}
-
-func printUploadError(b *strings.Builder, st adminapi.Status) {
-	if st.UploadExpiryError != "" {
-		fmt.Fprintf(b, "idle uploads are aborted late: %s\n", st.UploadExpiryError)
 	}
 }

@@ -5,74 +5,33 @@ import (
 	"slices"
 
 	"catena/chain"
-	"catena/cmd/internal/base/capacity"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/objectd/store"
+	"catena/master/state"
 )
 
-// storeSlack is the free space that a store cannot fill with objects. It counts as full without a spare segment, and its
-// open segments of chunks and of the log leave about one more unused.
-const storeSlack = 2 * store.DefaultSegmentSize
-
-// AddCapacity adds to a merged status how much fits, what another code would gain, and the space that conversions wait for.
-func AddCapacity(st *adminapi.Status, views *ClusterView) {
-	st.Usable = UsableOf(*st)
-	if st.Usable != nil {
-		st.Usable.Better = betterCode(*st, views)
+// AddCapacity adds to a merged status the masters' forecast, and how much fits. advice may be nil.
+func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *ClusterView) {
+	if advice == nil {
+		return
 	}
-	addRoomWaits(st, views)
-}
-
-// UsableOf returns how much fits in the default class, or nil if that is unknown.
-func UsableOf(st adminapi.Status) *adminapi.Usable {
-	stores := storesWithSpace(st)
-	if st.Factor == 0 || len(stores) == 0 {
-		return nil
+	l := LayoutAdviceOf(*st, *advice)
+	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
+	st.Layout, st.Usable = &l, u
+	if st.Coding != nil && slices.Contains(st.Coding.Unwritable, u.Code) && hasDiskAway(*st) {
+		u.Code = chain.Code{} // new objects get copies until the disk returns or is replaced
 	}
-	var code chain.Code
-	if c := st.Coding; c != nil && c.IsDefault && len(stores) >= c.Code.Width() && !awaitsStores(st) {
-		code = c.Code
-	}
-	u := UsableWith(st, code, min(st.Factor, len(stores)))
-	if st.Full >= withoutPositions(st).Chains && slices.ContainsFunc(st.Stores, lacksRoom) {
+	if st.Full >= withoutPositions(*st).Chains && isFull(*st) {
 		u.Free = 0 // all chains refuse new objects, whatever room the other stores have
 	}
-	return &u
-}
-
-// awaitsStores reports whether new objects are replicated until a store returns or is replaced.
-func awaitsStores(st adminapi.Status) bool {
-	return slices.Contains(st.Coding.Unwritable, st.Coding.Code) && HasStoreAway(st)
-}
-
-// HasStoreAway reports whether a store with replicas does not serve, or its space is unknown.
-func HasStoreAway(st adminapi.Status) bool {
-	return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Replicas > 0 && hasUnknownRoom(s) })
-}
-
-func hasUnknownRoom(s adminapi.Store) bool { return !s.Serves() || s.Space == nil }
-
-// UsableWith returns how much would fit with a code, or with copies if it is zero.
-func UsableWith(st adminapi.Status, code chain.Code, copies int) adminapi.Usable {
-	u := adminapi.Usable{Code: code, Copies: copies}
-	u.Total, u.Free = capacity.Usable(storesWithSpace(st), code, copies)
-	return u
-}
-
-// storesWithSpace returns the stores that take new objects, unless they are full.
-func storesWithSpace(st adminapi.Status) (stores []capacity.Store) {
-	for _, s := range st.Stores {
-		if hasUnknownRoom(s) || s.Intent != "" {
-			continue
-		}
-		c := capacity.Store{Domain: [4]string{s.Zone, s.Rack, s.Host, s.ID}, Used: s.Space.Used, Free: s.Space.Free, Slack: storeSlack}
-		if s.Space.Device != "" {
-			c.Domain[3], c.Device = wholeDisk(s.Space), s.Machine()+" "+s.Space.Device
-		}
-		stores = append(stores, c)
+	prefersCopies := st.Coding != nil && !st.Coding.IsDefault && st.Coding.Leaving == nil
+	for _, v := range views.Nodes {
+		prefersCopies = prefersCopies || v.CodedOff
 	}
-	return stores
+	gain := l.Best.Total - l.Present.Total
+	if l.IsBetter && !l.Best.Code.IsZero() && gain >= l.Present.Total/10 && !prefersCopies && !hasDiskAway(*st) && l.Present.Obstacle == nil {
+		u.Better = &adminapi.BetterCode{Code: l.Best.Code, Gain: gain, Commands: nonEmpty(when(st.Feature < chain.FeatureLayouts, "catena upgrade"), "catena layout apply")}
+	}
 }
 
 // UsableText describes how much fits.
@@ -89,4 +48,33 @@ func storageText(u adminapi.Usable) string {
 		return "in " + copiesText(u.Copies)
 	}
 	return "with the code " + u.Code.String()
+}
+
+// addRoomWaits adds a line for each store whose space holds up conversions.
+func addRoomWaits(st *adminapi.Status, views *ClusterView) {
+	for _, s := range st.Stores {
+		var lacking int64
+		for _, v := range views.Nodes {
+			if v.Shortage != nil && v.Shortage.Store.String() == s.ID {
+				lacking = v.Shortage.Needed - v.Shortage.Free
+			}
+		}
+		if lacking > 0 && st.Coding != nil {
+			st.Coding.Waits = append(st.Coding.Waits, roomText(*st, s, lacking))
+		}
+	}
+}
+
+// roomText describes the space that a conversion lacks on a store, and how it gets more.
+func roomText(st adminapi.Status, s adminapi.Store, lacking int64) string {
+	outlook := "add a disk, replace this one with a larger one, or delete files"
+	switch {
+	case s.Space != nil && s.Space.Releasing > 0 && st.Releasing != nil:
+		outlook = fmt.Sprintf("old data frees up to %s there by %s", phrase.FormatSize(s.Space.Releasing), timeText(st.Releasing.Until))
+	case st.Paused:
+		outlook = "`catena plan resume` lets files move to emptier disks"
+	case MovesLeft(st) > 0:
+		outlook = "files are moving between disks, which may make room"
+	}
+	return fmt.Sprintf("the room on disk %s, which needs %s more so that clients can still write; %s", diskPlace(st, s), phrase.FormatSize(lacking), outlook)
 }

@@ -153,8 +153,8 @@ func scrubReportOf(st adminapi.Status, id string) scrubReport {
 	if st.Below > 0 {
 		r.copyLeft = cli.WorkLeft(st)
 	}
-	st.SharingHost = 0 // that is not damage
-	if err := status.CheckHealth(st); err != nil {
+	notDamage := []status.Kind{status.KindSharedHost, status.KindLinkBroken, status.KindFull, status.KindRecordsFull, status.KindMoving}
+	if err := status.CheckHealth(st, notDamage...); err != nil {
 		r.Problems = append(r.Problems, err.Error())
 	}
 	r.Healthy = r.running == 0 && len(r.Problems) == 0

@@ -34,7 +34,7 @@ type space struct {
 
 // judgeDryRun adds the estimate of space, and returns an error if the migration would not succeed.
 func (r *result) judgeDryRun(st adminapi.Status) error {
-	usable := status.UsableOf(st) // a server of an older release sends none
+	usable := st.Usable
 	if usable == nil {
 		return errors.New("dry run: the free space is unknown; see `catena status`")
 	}

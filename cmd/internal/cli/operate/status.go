@@ -22,8 +22,8 @@ func StatusCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "status", Short: "Show whether the files are safe, how full the disks are, and what to do about problems",
 		Long: "Show each problem with its next step, whether files can be read and written, how full each disk is, and how much more fits.\n" +
-			"--verbose prints the full report instead: masters, nodes, stores, the chains with a problem, errors, all remedies, and the planned changes.\n\n" +
-			"--json prints the complete response to GET /v1/status. Fields keep their names and meanings; new ones may be added.\n" +
+			"--verbose adds errors, other ways out, and the facts: masters, nodes, the chains with a problem, and the planned changes.\n\n" +
+			"--json prints the complete response to GET /v1/status. findings has the same causes as the text. Fields keep their names and meanings; new ones may be added.\n" +
 			"You can remove a disk when factor is at least 2, voters_ready is 3 or 5, no two of them are on that disk,\n" +
 			"chains_below_factor is 0, and stores[].space.damaged_reads is 0 for all other disks.\n" +
 			"stores[].state is live, absent, failed or replaced. space.free_bytes counts each device once.\n" +
@@ -50,9 +50,9 @@ func StatusCommand(env cli.Env) *cobra.Command {
 	}
 	flags = cli.AddAdminFlags(c, env)
 	c.Flags().BoolVar(&asJSON, "json", false, "print the complete status as JSON")
-	c.Flags().BoolVarP(&verbose, "verbose", "v", false, "print the full report")
+	c.Flags().BoolVarP(&verbose, "verbose", "v", false, "add the details and the facts")
 	c.Flags().BoolVar(&all, "chains", false, "like --verbose, and list every chain with a problem, with its replicas")
-	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all nodes and stores work and have room, and all voters and copies are in place; the exit code is 1 if they do not")
+	c.Flags().DurationVar(&wait, "wait", 0, "first wait up to this long until all hosts and disks work and have room, all copies are in place, and the layout has stopped changing; the exit code is 1 if not")
 	c.Flags().BoolVar(&ignoreDamage, "ignore-damaged", false, "with --wait: do not wait for the repair of damaged objects and chunks")
 	return c
 }

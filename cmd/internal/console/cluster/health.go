@@ -69,9 +69,9 @@ func buttonFor(f status.Finding, mayManage bool) *web.Link {
 	}
 	switch f.Action {
 	case status.ActionReplace:
-		return &web.Link{Label: "Replace disk…", Page: web.URL("replace", "store", f.Stores[0].ID)}
+		return &web.Link{Label: "Replace disk…", Page: web.URL("replace", "store", f.Stores[0])}
 	case status.ActionRemove:
-		return &web.Link{Label: "Remove disk…", Page: web.URL("plan", "action", f.Action, "store", f.Stores[0].ID)}
+		return &web.Link{Label: "Remove disk…", Page: web.URL("plan", "action", f.Action, "store", f.Stores[0])}
 	case status.ActionScrub:
 		return &web.Link{Label: "Verify disks…", Page: "scrub"}
 	case status.ActionResume:
@@ -84,8 +84,8 @@ func buttonFor(f status.Finding, mayManage bool) *web.Link {
 
 // findingsAbout returns the findings about a host or some disks. host may be empty.
 func (r request) findingsAbout(host string, disks ...disk) []status.Finding {
-	isOwn := func(s adminapi.Store) bool {
-		return slices.ContainsFunc(disks, func(d disk) bool { return d.ID == s.ID })
+	isOwn := func(id string) bool {
+		return slices.ContainsFunc(disks, func(d disk) bool { return d.ID == id })
 	}
 	return slices.DeleteFunc(slices.Concat(r.overview.Problems, r.overview.Notes), func(f status.Finding) bool {
 		return !slices.Contains(f.Hosts, host) && !slices.ContainsFunc(f.Stores, isOwn)

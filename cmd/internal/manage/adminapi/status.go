@@ -13,18 +13,20 @@ var OpStatusJSON = Operation[NoBody, json.RawMessage](OpStatus)
 
 // Status is the response to GET /v1/status.
 type Status struct {
-	Software     string   `json:"software"`             // the server's version, for people
-	Cluster      string   `json:"cluster"`              // the cluster's id, 32 hex digits
-	Host         string   `json:"host"`                 // the host name of the server, or its `--host`
-	S3           string   `json:"s3_address,omitempty"` // the first address of its S3 listener
-	Node         string   `json:"node,omitempty"`       // the id of the node that responds; omitted without a network
-	Nodes        []Node   `json:"nodes,omitempty"`      // all nodes; omitted without a network
-	Trust        *Trust   `json:"trust,omitempty"`      // omitted unless the cluster can replace the secrets between its nodes
-	Feature      uint32   `json:"feature,omitempty"`    // the cluster's feature level; omitted while it is 0 or unknown
-	Leader       string   `json:"leader"`               // the store whose directory has the leading master; empty if there is none
-	Masters      []Master `json:"masters"`              // one for each directory of the leader's node, and for each voter on another node
-	Restore      *Restore `json:"restore,omitempty"`    // only while the node that responds is restoring the masters
-	VotersWanted int      `json:"voters_wanted"`        // the number of masters that should vote
+	Software string `json:"software"`             // the server's version, for people
+	Cluster  string `json:"cluster"`              // the cluster's id, 32 hex digits
+	Host     string `json:"host"`                 // the host name of the server, or its `--host`
+	S3       string `json:"s3_address,omitempty"` // the first address of its S3 listener
+	// Findings has one for each cause that needs attention or is worth knowing, the most urgent first. Release 0.4 omits it.
+	Findings     []Finding `json:"findings,omitzero"`
+	Node         string    `json:"node,omitempty"`    // the id of the node that responds; omitted without a network
+	Nodes        []Node    `json:"nodes,omitempty"`   // all nodes; omitted without a network
+	Trust        *Trust    `json:"trust,omitempty"`   // omitted unless the cluster can replace the secrets between its nodes
+	Feature      uint32    `json:"feature,omitempty"` // the cluster's feature level; omitted while it is 0 or unknown
+	Leader       string    `json:"leader"`            // the store whose directory has the leading master; empty if there is none
+	Masters      []Master  `json:"masters"`           // one for each directory of the leader's node, and for each voter on another node
+	Restore      *Restore  `json:"restore,omitempty"` // only while the node that responds is restoring the masters
+	VotersWanted int       `json:"voters_wanted"`     // the number of masters that should vote
 	// VotersReady is the number of masters that vote, have caught up, and are recorded. Remove a disk only if it equals `voters_wanted`.
 	VotersReady int `json:"voters_ready"`
 	// Witness is omitted in a cluster of several nodes, and with only one directory.
@@ -50,7 +52,7 @@ type Status struct {
 	// copies of directories.
 	StateDirError string        `json:"state_dir_error,omitempty"`
 	Space         TotalSpace    `json:"space"`
-	Usable        *Usable       `json:"usable,omitempty"` // omitted while the factor or the space is unknown
+	Usable        *Usable       `json:"usable,omitempty"` // from `layout`, and omitted with it
 	Layout        *LayoutAdvice `json:"layout,omitempty"` // omitted without a leader, and while the space is unknown
 	Tablets       int           `json:"tablets"`          // the number of chains that serve tablets
 	DataChains    int           `json:"data_chains"`      // the number of chains that serve chunks

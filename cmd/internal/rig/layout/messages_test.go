@@ -26,16 +26,14 @@ var textReaders = map[string]string{
 	"secrets/rootkey.saysKeyIsMissing":           "Vault",
 
 	// Release 0.3 sends only the text.
-	"admin/status.masterReason":     "why a voter is dead",
 	"console/cluster.notesHostRisk": "the notes of a forecast",
 	"manage/iamclient.codeInText":   "IAM's code in a refusal",
 	"master/client.isRemote":        "the errors of calls between nodes",
 
 	// The text decides only about more text.
-	"admin/status.mentionsServerOrPath": "explains words that the advice uses",
-	"cli/rescue.explainOverrides":       "explains flags that the error names",
-	"master/client.sendHeartbeat":       "does not repeat a line",
-	"migrate.follow":                    "does not repeat a line",
+	"cli/rescue.explainOverrides": "explains flags that the error names",
+	"master/client.sendHeartbeat": "does not repeat a line",
+	"migrate.follow":              "does not repeat a line",
 }
 
 var (

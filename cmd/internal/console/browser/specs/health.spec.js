@@ -102,7 +102,7 @@ test("a killed host is one problem, and two leave the state unknown", async (t) 
   }
   await check(page, "health-host-down");
   await page.locator("#details summary").click();
-  await sees(page, "2 of 3 voters ready");
+  await sees(page, "(h3): absent");
   await page.getByRole("link", { name: "h3", exact: true }).click();
   await sees(page, news);
   await sees(page, "Start Catena");

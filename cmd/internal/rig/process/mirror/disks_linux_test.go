@@ -116,7 +116,7 @@ func TestTheMastersWaitIfTheWitnessFailsTogetherWithADisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	require.Error(t, s.put(ctx, 100))
-	s.awaitStatus("THE MASTERS WAIT")
+	s.awaitStatus("cannot go on without a lost disk")
 	s.kill()
 	require.NoError(t, disks[2].PowerCycle(t.Context()))
 	require.NoError(t, disks[0].Unmount(t.Context()))
@@ -127,7 +127,7 @@ func TestTheMastersWaitIfTheWitnessFailsTogetherWithADisk(t *testing.T) {
 func TestAStateDirectoryOnOneOfTheDisksIsNoWitness(t *testing.T) {
 	disks := newDisks(t, 2)
 	s := onDisks(t, disks[0], disks[1], disks[0])
-	s.awaitStatus("NO WITNESS", "is on the disk of "+s.opts.Dirs[0], "--state-dir")
+	s.awaitStatus("stops if either of its two disks fails", "is on the disk of "+s.opts.Dirs[0], "--state-dir")
 	s.kill()
 	require.NoError(t, disks[1].Unmount(t.Context()))
 	s.refuses("a start needs 2", "catena recover")

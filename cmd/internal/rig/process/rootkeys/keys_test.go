@@ -98,7 +98,7 @@ func TestWrongOrMissingKeyFile(t *testing.T) {
 }
 
 func TestStatusWarnsOfADeletedKeyFile(t *testing.T) {
-	const warning = "THE FILE OF THE KMS ROOT KEY IS GONE"
+	const warning = "The file of the KMS root key is gone"
 	h, file := newHost(t), writeFile(t, newKey())
 	h.start("--kms-key-file", file)
 	h.put(encrypt.NewSSE())
@@ -114,7 +114,7 @@ func TestStatusWarnsOfADeletedKeyFile(t *testing.T) {
 	require.NoError(t, os.Rename(file, file+".away"))
 	out := awaitStatus(true)
 	require.Contains(t, out, file)
-	require.Contains(t, out, "put the file back before a restart")
+	require.Contains(t, out, "Put the file back before a restart")
 	h.readAll()
 	require.NoError(t, os.Rename(file+".away", file))
 	awaitStatus(false)
@@ -130,7 +130,7 @@ func TestKeyFromAPipe(t *testing.T) {
 	require.NoError(t, os.Remove(pipe))
 	h.put(encrypt.NewSSE())
 	require.Contains(t, h.settled(), "the KMS root key file:")
-	require.NotContains(t, h.settled(), "GONE")
+	require.NotContains(t, h.settled(), "is gone")
 }
 
 // backup returns a function that destroys the masters' log and the keys file, and restores them.

@@ -110,7 +110,7 @@ func TestVaultTokenIsRenewed(t *testing.T) {
 	require.NotContains(t, h.run("status --verbose"), "token")
 
 	use(v.addTokenWith("limited", `"ttl": "10s", "explicit_max_ttl": "20s"`, "lookup", "renew"))
-	awaitStatus("THE TOKEN FOR VAULT ENDS SOON\n.*maximum lifetime")
+	awaitStatus("The token for Vault ends soon.*\n.*maximum lifetime")
 	require.NoError(t, h.WaitMetric(t.Context(), "catena_node_kms_token_ending", 1))
 	use(v.addTokenWith("next", `"ttl": "1h"`, "lookup", "renew"))
 	require.NoError(t, h.WaitMetric(t.Context(), "catena_node_kms_token_ending", 0))

@@ -113,7 +113,7 @@ func TestVaultOutages(t *testing.T) {
 		require.ErrorContains(t, err, cause)
 		require.NoError(t, h.get(plain))
 		h.refuses("kms status", cause)
-		require.Regexp(t, "AN ENCRYPTION KEY IS UNAVAILABLE\n.*"+cause, h.run("status --verbose"))
+		require.Regexp(t, "An encryption key is unavailable.*\n.*"+cause, h.run("status --verbose"))
 		require.NoError(t, h.WaitMetric(t.Context(), "catena_node_kms_unavailable", 1))
 		h.run("fsck")
 	}

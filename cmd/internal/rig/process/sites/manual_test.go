@@ -116,7 +116,7 @@ func TestTheManualLeadsThroughAFailoverAndABreakIn(t *testing.T) {
 	pair[1]()
 	b.awaitCopy()
 	b.awaitStatus("read-only standby, and is complete up to")
-	a.awaitStatus("the standby at .* is complete up to")
+	a.awaitStatus("The standby at .* is complete up to")
 	b.awaitMetric(`catena_s3_standby 1`)
 	b.awaitMetric(`catena_s3_standby_complete_timestamp_seconds 1\.\d+e\+09`)
 
@@ -183,7 +183,7 @@ func TestTheManualCopiesOneBucket(t *testing.T) {
 	require.Equal(t, "meow", b.client(b.admin()).get("photos-copy", "cat.jpg"))
 
 	a.run("replicate pause photos")
-	a.awaitStatus("next: `catena replicate resume photos")
+	a.awaitStatus("Next: `catena replicate resume photos")
 	var st adminapi.Status
 	require.NoError(t, json.Unmarshal([]byte(a.run("status --json")), &st))
 	require.Equal(t, adminapi.ReplicationPaused, st.Replication.Buckets[0].State)

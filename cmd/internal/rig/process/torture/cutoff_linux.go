@@ -106,7 +106,7 @@ func checkCutOff(ctx context.Context, n *harness.Node, refused error) error {
 	if out, err := n.Run(ctx, "healthcheck"); err == nil {
 		return fmt.Errorf("torture: %s is cut off, but ready: %s", n.Name, out)
 	}
-	if out, err := n.Run(ctx, "status", "--chains"); !strings.HasPrefix(out, "network: CUT OFF") {
+	if out, err := n.Run(ctx, "status", "--chains"); !strings.Contains(strings.SplitN(out, "\n", 2)[0], "cut off") {
 		return fmt.Errorf("torture: the status of %s does not begin with its cut: %v\n%s", n.Name, err, out)
 	}
 	return nil

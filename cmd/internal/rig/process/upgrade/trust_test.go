@@ -36,7 +36,7 @@ func TestClusterReplacesTheSecretsOfARelease(t *testing.T) {
 			h.run("secrets", "replace", "ca")
 			h.run("secrets", "replace", "certificate", "a")
 			hosts[0].start(today, shortGrace)
-			require.NotContains(t, h.run("status", "--chains", "--wait", patience.String()), "NOT FINISHED")
+			require.NotContains(t, h.run("status", "--chains", "--wait", patience.String()), "is not finished")
 			check()
 		})
 	}

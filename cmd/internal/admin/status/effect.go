@@ -16,7 +16,7 @@ const unknownEffect = "This host cannot tell whether your files are safe, and re
 // effectOf returns the sentences on reads, writes and copies, and their urgency.
 func effectOf(st adminapi.Status) (Level, string) {
 	switch {
-	case cutOffText(st) != "":
+	case !KnowsCluster(st), cutOffText(st) != "":
 		return Danger, unknownEffect
 	case isNew(st):
 		return Warning, "No file can be stored yet."
@@ -64,7 +64,7 @@ func accessLimit(st adminapi.Status) string {
 	case countDown(chains) > 0 && countDown(chains) == chains.Chains, lacksGateway(st):
 		return "No file can be read or written now."
 	case hasUnreadable(st), hasDamagedFiles(st), hasUnreleasedLoss(st.Forced):
-		if chains.Unwritable > 0 || st.Full > 0 {
+		if chains.Unwritable > 0 || isFull(st) {
 			return "Some files cannot be read, and writes can fail."
 		}
 		return "Some files cannot be read."
@@ -76,7 +76,7 @@ func accessLimit(st adminapi.Status) string {
 		return "Files can be read, but not written."
 	case chains.Unwritable > 0:
 		return "Files can be read, but writes can fail."
-	case st.Full > 0:
+	case isFull(st):
 		return "Files can be read, but uploads can fail."
 	}
 	return ""
@@ -100,7 +100,7 @@ func redundancyOf(st adminapi.Status) (Level, clause) {
 	switch c := st.Coding; {
 	case !lacksRedundancy(st) && fewest == st.Factor && mayLackCopies(st):
 		return Warning, clause{someFiles, "may have fewer copies than they should"}
-	case c != nil && c.Groups > 0:
+	case c != nil && c.Groups > c.GivenUp:
 		return codedRedundancy(st, min(c.Margin, fewest-1))
 	case fewest == st.Factor && IsDegraded(st):
 		return Warning, clause{someFiles, "have fewer than " + spelled(st.Factor, "intact copy", "intact copies")}
@@ -116,7 +116,7 @@ func redundancyOf(st adminapi.Status) (Level, clause) {
 	}
 	predicate := fmt.Sprintf("have %s instead of %s", count, numberWord(st.Factor))
 	switch {
-	case countChainsBelow(chains, fewest+1) == int64(chains.Chains):
+	case countChainsBelow(chains, fewest+1) == chains.Chains:
 		return level, clause{storedFiles, predicate}
 	case IsDegraded(st):
 		return level, clause{someFiles, predicate}
@@ -152,13 +152,13 @@ func mayLackCopies(st adminapi.Status) bool {
 	return st.Uncounted > 0 || st.Coding != nil && st.Coding.Uncounted > 0 || slices.ContainsFunc(st.Stores, hasDamage)
 }
 
-// hasUnreadable reports whether too few stores work for some files.
+// hasUnreadable reports whether too few stores work for some files. A group that was given up has no files, even if it lacks disks.
 func hasUnreadable(st adminapi.Status) bool {
-	return countDown(withoutPositions(st)) > 0 || st.Coding != nil && st.Coding.Unreadable > 0 || st.Factor == 1 && st.ChunksBelow > 0
+	return countDown(withoutPositions(st)) > 0 || st.Coding != nil && st.Coding.Unreadable > st.Coding.GivenUp || st.Factor == 1 && st.ChunksBelow > 0
 }
 
 func hasDamagedFiles(st adminapi.Status) bool {
-	return damagedKeysText(st.DamagedObjects, false) != "" || len(st.MalformedRows) > 0
+	return len(damagedKeys(st.DamagedObjects, false)) > 0 || len(st.MalformedRows) > 0
 }
 
 // lacksGateway reports whether the cluster has gateways, and all of them are down.
@@ -176,5 +176,5 @@ func hasReadOnlyBuckets(st adminapi.Status) bool {
 			return true
 		}
 	}
-	return len(linesOf(st, printMigrations)) > 0
+	return len(migrationLines(st)) > 0
 }
