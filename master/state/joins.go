@@ -217,7 +217,7 @@ func (p *planner) isAwaited(c *Chain, r chain.ReplicaID) bool {
 	return p.obs.WaitLeft(r.Store) > 0
 }
 
-// choose returns the best candidate. It prefers, in this order: a store that is not full; one that is not drained; a
+// choose returns the best candidate. It prefers, in this order: a store that is not full; one on which the copy fits; one that is not drained; a
 // different failure domain, as high up as possible; a former member with its rows, and the fewest bytes left to copy; a store that
 // does not become nearly full; the class that the chain prefers; a small backlog, so that a lost disk is restored onto many; the replacement
 // of a lost store; a store with a free slot; few new partners beyond the scatter width; a low level of usage; few shared chains.
@@ -226,8 +226,9 @@ func (p *planner) choose(c *chainView, cands, members []*storeView) *storeView {
 	for _, s := range cands {
 		f, was := c.former(s.ID)
 		left := p.leftToCopy(c, c.joiner(s.ID))
+		isTooSmall := s.health.Free != 0 && s.room.left() < left
 		cost := append(make([]int, 0, 16),
-			oneIf(s.health.Full), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void),
+			oneIf(s.health.Full), oneIf(isTooSmall), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void),
 			int(left), // as exact as in returner, or a joiner that has yielded could be chosen again
 			oneIf(s.roomFor(c).left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(s.copies.backlog/backlogUnit),
 			oneIf(!p.isReplacement(c, s)), oneIf(p.isBusyTarget(s, c.repairRank())),
