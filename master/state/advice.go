@@ -65,6 +65,7 @@ func (c *comparison) best(a *Adviser) (best LayoutForecast, isBetter bool, err e
 	if wish.losses == now.DisksSurvived() {
 		wish.factor = uint8(min(int(now.Factor), len(stores)))
 	}
+	wish.factor = max(wish.factor, chain.Coding{Codes: c.query.Keep}.Parity()+1)
 	chosen := a.choose(proposedFrom(stores, fileSystemsOf(c.st, &c.obs)), wish)
 	if chosen == now && !isForced {
 		return c.present, false, nil

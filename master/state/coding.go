@@ -86,7 +86,7 @@ func CheckCode(code chain.Code, stores int, factor uint8) error {
 		return err
 	}
 	if stores < code.Width() {
-		return fmt.Errorf("the code %s needs %d stores, and there are %d; add stores, or choose a smaller code", code, code.Width(), stores)
+		return fmt.Errorf("the code %s needs %d disks, and there are %d; add disks, or choose a smaller code", code, code.Width(), stores)
 	}
 	if err := checkFactor(factor, code.M); err != nil {
 		return fmt.Errorf("%w; first run `catena factor %d`", err, code.M+1)

@@ -139,7 +139,7 @@ func TestCodesAndFactorsThatAreRefused(t *testing.T) {
 	require.ErrorContains(t, enable(2, 1), ErrNeedsUpgrade.Error())
 	s.st.Feature++
 	require.ErrorContains(t, enable(1, 1), "want 2 to 16 data shards")
-	require.ErrorContains(t, enable(5, 1), "the code 5+1 needs 6 stores, and there are 5")
+	require.ErrorContains(t, enable(5, 1), "the code 5+1 needs 6 disks, and there are 5")
 	require.ErrorContains(t, enable(2, 2), "needs a factor of at least 3, not 2")
 	require.False(t, s.st.Coding.IsEnabled())
 

@@ -29,7 +29,7 @@ func TestPreviewOfACode(t *testing.T) {
 	_, err := preview(clusterOnHosts(t, chain.FeatureCoding-1, 6))
 	require.ErrorIs(t, err, ErrNeedsUpgrade)
 	_, err = preview(clusterOnHosts(t, chain.FeatureCoding, 5))
-	require.ErrorContains(t, err, "needs 6 stores, and there are 5")
+	require.ErrorContains(t, err, "needs 6 disks, and there are 5")
 
 	for _, disks := range [][]int{{6}, {2, 2, 2}, {8, 2, 2}} {
 		st := clusterOnHosts(t, chain.FeatureCoding, disks...)

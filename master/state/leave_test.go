@@ -110,7 +110,7 @@ func TestALeavingCodeReturnsOnlyIfTheStoresAndTheFactorSuitIt(t *testing.T) {
 	require.NoError(t, s.setLayout(chain.Code{}, 2, 4))
 	old := s.fenceOf(fourDiskCode)
 	for _, cmd := range []Command{enable, keep} {
-		require.ErrorContains(t, s.try(cmd), "needs 4 stores")
+		require.ErrorContains(t, s.try(cmd), "needs 4 disks")
 	}
 	require.NoError(t, s.propose(intent("", 4)))
 	require.ErrorContains(t, s.try(enable), "a factor of at least 3")

@@ -27,8 +27,8 @@ const (
 	measureService = "store.measure"
 	// maxAddRequest limits an encoded request to addService, in bytes.
 	maxAddRequest = 64 << 10
-	// recordWait is how long a request waits for the masters to record the new store, and then for them to know its space.
-	recordWait = 10 * time.Second
+	// recordWait is how long a request waits for the masters to record the new store, and adviceWait how long for them to know its space.
+	recordWait, adviceWait = 10 * time.Second, 5 * time.Second
 )
 
 // AddReply is a node's reply to a request for a new store. Refused, if set, explains why no store was created.
@@ -121,9 +121,9 @@ func (o *Operator) checkReplacement(ctx context.Context, srv *Server, in adminap
 	return err
 }
 
-// adviceWith compares the layouts once the masters know the space of a new store. It returns nil after recordWait.
+// adviceWith compares the layouts once the masters know the space of a new store. It returns nil after adviceWait.
 func (o *Operator) adviceWith(ctx context.Context, id chain.StoreID) *adminapi.LayoutAdvice {
-	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	ctx, cancel := context.WithTimeout(ctx, adviceWait)
 	defer cancel()
 	isMeasured := func(s adminapi.Store) bool { return s.ID == id.String() && s.Serves() && (s.Capacity > 0 || s.Full) }
 	for {

@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,7 +34,11 @@ func (o *Operator) addCodedObjects(ctx context.Context, st *adminapi.Status) {
 		st.Coding.Leaving = leavingOf(srv.Coding(), []*conversion.Report{srv.LeavingReport()})
 	}
 	srv, err := o.bucketGateway()
-	if err != nil || st.Coding == nil {
+	if st.Coding == nil {
+		return
+	}
+	st.Coding.IsMarkingUnknown = err == nil || errors.Is(err, adminapi.ErrUnavailable)
+	if err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
@@ -41,6 +46,7 @@ func (o *Operator) addCodedObjects(ctx context.Context, st *adminapi.Status) {
 	if err := srv.addMarkJobs(ctx, st.Coding); err != nil { // first, so that the counts include what a job that has ended marked
 		return
 	}
+	st.Coding.IsMarkingUnknown = false
 	if u, err := srv.Backend.TotalCodingUsage(ctx); err == nil {
 		st.Coding.Objects = codedObjectsOf(u)
 	}
@@ -58,7 +64,7 @@ func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingReq
 	}
 	next, cluster := withBucketRequest(old, in), srv.Coding()
 	var effects []string
-	if !next.Code.IsZero() && !cluster.Has(next.Code) {
+	if !in.Code.IsZero() && !slices.Contains(cluster.InUse(), in.Code) {
 		order := master.CodingOrder{Code: next.Code, ForBuckets: true, AcceptHostRisk: in.AcceptHostRisk, DryRun: in.DryRun}
 		change, enabled, err := o.setCoding(ctx, order)
 		if err != nil {
@@ -71,7 +77,7 @@ func (o *Operator) BucketCoding(ctx context.Context, in adminapi.BucketCodingReq
 		Effects: append(effects, bucketCodingText(in.Bucket, next, cluster)), Changed: next != old && !in.DryRun,
 	}
 	if out.Changed {
-		srv.awaitCode(ctx, next.Code)
+		srv.awaitCode(ctx, in.Code)
 		if err := srv.Backend.SetBucketCoding(ctx, in.Bucket, next); err != nil {
 			return adminapi.BucketCoding{}, bucketError(err)
 		}
@@ -129,5 +135,5 @@ func (srv *Server) awaitCode(ctx context.Context, code chain.Code) {
 	if code.IsZero() {
 		return
 	}
-	srv.awaitMap(ctx, featureWait, func(m *chain.Map) bool { return m.Coding.Has(code) })
+	srv.awaitMap(ctx, featureWait, func(m *chain.Map) bool { return slices.Contains(m.Coding.InUse(), code) })
 }

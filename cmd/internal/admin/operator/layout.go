@@ -106,7 +106,7 @@ func (m *layoutMove) chooseDisks() error {
 		}
 	}
 	for _, s := range status.StoresInUse(m.st.Stores) {
-		if s.Intent == "" && s.State != "failed" && !slices.Contains(m.in.Without, s.ID) {
+		if s.Intent == "" && !slices.Contains(m.in.Without, s.ID) {
 			m.disks++
 		}
 	}
@@ -173,7 +173,11 @@ func (m *layoutMove) effects(srv *Server, f state.Forecast) (lines []string) {
 	if f.Bytes > 0 {
 		add("About %s are copied between the disks.", phrase.FormatSize(f.Bytes))
 	}
-	if from.Code != to.Code || m.buckets.hasLargeCopies(to.Code, cluster.MinCoded) {
+	left := m.leftCodes(cluster)
+	for _, code := range left {
+		add("The code %s is left, so no file will have it.", code)
+	}
+	if len(left) > 0 || from.Code != to.Code || m.buckets.hasLargeCopies(to.Code, cluster.MinCoded) {
 		cluster.IsStandard = cluster.IsStandard || !cluster.IsEnabled()
 		cluster.Code, cluster.IsDefault = to.Code, !to.Code.IsZero()
 		lines = append(lines, m.buckets.conversionEffects(m.st, cluster, m.command.Keep, int64(srv.Config.ConversionRate))...)
@@ -192,6 +196,11 @@ func (m *layoutMove) effects(srv *Server, f state.Forecast) (lines []string) {
 	return lines
 }
 
+// leftCodes returns the codes in use that the move leaves.
+func (m *layoutMove) leftCodes(cluster chain.Coding) []chain.Code {
+	return slices.DeleteFunc(cluster.InUse(), func(code chain.Code) bool { return code == m.to.Layout.Code || slices.Contains(m.command.Keep, code) })
+}
+
 // losingBuckets returns the buckets whose own code the cluster leaves, or has left.
 func (m *layoutMove) losingBuckets() (names []string) {
 	for _, b := range m.buckets {
@@ -205,9 +214,11 @@ func (m *layoutMove) losingBuckets() (names []string) {
 // adaptBuckets follows the masters' command. A repeated request completes it.
 func (srv *Server) adaptBuckets(ctx context.Context, m *layoutMove) error {
 	code := m.to.Layout.Code
-	srv.awaitMap(ctx, featureWait, func(now *chain.Map) bool {
-		return now.Coding.IsDefault == !code.IsZero() && (code.IsZero() || now.Coding.Code == code)
-	})
+	if m.isNeeded {
+		srv.awaitMap(ctx, featureWait, func(now *chain.Map) bool {
+			return len(m.leftCodes(now.Coding)) == 0 && (code.IsZero() || now.Coding.IsDefault && now.Coding.Code == code)
+		})
+	}
 	err := srv.dropOwnCodes(ctx, m.losingBuckets())
 	if err == nil && (code != m.from.Layout.Code || m.buckets.hasLargeCopies(code, srv.Coding().MinCoded)) {
 		err = srv.startMarking(ctx, code)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"catena/chain"
 	"catena/cmd/internal/base/phrase"
@@ -100,8 +101,15 @@ func SurvivalText(s adminapi.Survival) string {
 func ForecastText(o adminapi.LayoutForecast) string {
 	text := fmt.Sprintf("%s, with room for about %s of large files, of %s in all. The files survive %s.",
 		LayoutText(o), phrase.FormatSize(o.Free), phrase.FormatSize(o.Total), SurvivalText(o.Survives))
+	var stops []string
 	if s := o.Survives; s.ServingDisks < s.Disks {
-		text += fmt.Sprintf(" After the loss of %s, the server may need `catena recover`.", phrase.CountOf(s.ServingDisks+1, "disk"))
+		stops = append(stops, phrase.CountOf(s.ServingDisks+1, "disk"))
+	}
+	if o.Survives.Host && !o.Survives.ServingHost {
+		stops = append(stops, "a host")
+	}
+	if len(stops) > 0 {
+		text += " After the loss of " + strings.Join(stops, " or of ") + ", `catena recover` may be needed to serve them."
 	}
 	return text
 }

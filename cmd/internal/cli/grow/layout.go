@@ -155,7 +155,7 @@ func bestText(l adminapi.Layout, applyCommand string, waits bool) string {
 		fmt.Fprintf(&b, "Nothing was changed. To move while serving, run:\n  %s\n", applyCommand)
 	case l.Best.Obstacle != nil && l.Present.Obstacle == nil:
 		fmt.Fprintf(&b, "A move to %s could not end. %s %s\n", status.LayoutText(l.Best), l.Best.Obstacle.Cause, l.Best.Obstacle.Remedy)
-	case l.Present.Obstacle == nil:
+	case l.Present.Obstacle == nil && l.Pending == "":
 		b.WriteString("Nothing would be gained: with this protection, no other layout holds much more on these disks.\n")
 	}
 	return b.String()

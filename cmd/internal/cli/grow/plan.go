@@ -328,6 +328,8 @@ func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 		out.Pending = status.MissingCopies(st)
 	case slices.ContainsFunc(st.Notable, status.AwaitsSplit):
 		out.Pending = fmt.Sprintf("the index is being split (it has %d parts)", st.Tablets)
+	case st.Coding != nil && st.Coding.IsMarkingUnknown:
+		out.Pending = "the server cannot tell yet whether files are being converted"
 	case st.VotersReady != st.VotersWanted:
 		out.Pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}

@@ -102,12 +102,12 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 	}
 	require.NoError(t, s.gateway().Put(ctx, "scratch/key", contentOf(0)))
 	complete := s.beginUpload("versions", "early", contentOf(99))
-	s.refuses("coding enable --convert", "needs 4 stores")
+	s.refuses("coding enable --convert", "no code holds more than copies")
 	s.refuses("coding enable --convert --default=false", "default")
 	require.NotContains(t, s.run("status"), "--convert")
 
 	s.addStores(dirs[2:4])
-	require.Contains(t, s.run("coding enable --convert --dry-run"), "The factor rises from 2 to 3")
+	require.Contains(t, s.run("coding enable --convert --dry-run"), "the index get 3 copies")
 	st := s.await("a status", func(adminapi.Status) bool { return true })
 	require.Nil(t, st.Coding)
 	require.Equal(t, 2, st.Factor)
