@@ -155,7 +155,7 @@ func (t trial) obstacleOfEmpty(p *planner, c *Chain, reason string) *Obstacle {
 // is set, it considers only a store that replaces a lost one.
 func (t trial) tooSmall(p *planner, stuck []*Chain, mayBeAny bool) *Obstacle {
 	s, isReplacement := p.smallestTarget(stuck)
-	if s == nil || !isReplacement && !mayBeAny {
+	if s == nil || !isReplacement && !mayBeAny || !t.obs.up(t.st, s.ID) { // the model has no space for a store that the log has yet to accept
 		return nil
 	}
 	stuckWith := func(extra int64) int {

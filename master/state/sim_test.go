@@ -415,7 +415,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 			s.enable(chain.Code{K: 2, M: 1})
 		}
 		if rapid.Bool().Draw(t, "upgraded") {
-			s.st.Feature = chain.FeatureRepair
+			s.st.Feature = rapid.SampledFrom([]uint32{chain.FeatureRepair, chain.FeatureLayouts}).Draw(t, "level")
 			s.st.SSDs = rapid.SampledFrom([]chain.SSDUse{chain.SSDsLikeOthers, chain.SSDsShared, chain.SSDsForIndex}).Draw(t, "SSDs")
 		}
 		for _, x := range s.st.Stores {
@@ -546,6 +546,28 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 				intent := rapid.SampledFrom([]chain.Intent{"", chain.IntentDrain, chain.IntentRemove}).Draw(t, "intent")
 				proposals := []Proposal{{Intent: &SetIntent{Stores: []chain.StoreID{pick()}, Intent: intent}}, {Pause: new(!s.st.Paused)}, {Revert: true}}
 				_ = s.propose(rapid.SampledFrom(proposals).Draw(t, "proposal")) // many are refused
+			},
+			"layout": func(t *rapid.T) {
+				if s.st.Feature < chain.FeatureLayouts {
+					t.Skip("too old")
+				}
+				c := SetLayout{Layout: LayoutSpec{Factor: uint8(rapid.IntRange(1, 3).Draw(t, "factor")), SSDs: s.st.SSDs}}
+				if len(s.st.Stores) <= 4 && rapid.Bool().Draw(t, "coded") {
+					c.Layout.Code = code21
+				}
+				if rapid.Bool().Draw(t, "shrinks") {
+					c.Remove = []chain.StoreID{pick()}
+				}
+				_ = s.propose(Proposal{Layout: &c}) // many are refused
+			},
+			"retire": func(t *rapid.T) {
+				cmd, err := s.st.CheckFence(code21, s.observed(nil))
+				if err != nil {
+					t.Skip("no fence")
+				}
+				require.NoError(t, s.try(Command{Retire: &cmd}))
+				require.NoError(t, s.st.Check()) // each later check also finds an id that is used again
+				require.Zero(t, s.st.CountChains(chain.KindCoded))
 			},
 			"predict": func(t *rapid.T) {
 				before := dump(s.st)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"catena/chain"
 	"catena/cmd/internal/base/dirfile"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/wiring"
@@ -57,7 +58,7 @@ func Load(set *datadir.Set, log *slog.Logger) wiring.Recovery {
 		}
 	}
 	if r.Backup != nil {
-		r.Backup.ApplyRetirements(set.Record().RetiredCoding())
+		update(r.Backup, set.Record())
 	}
 	for _, dir := range damaged {
 		if r.Number > 0 {
@@ -72,6 +73,16 @@ func Load(set *datadir.Set, log *slog.Logger) wiring.Recovery {
 		plan.AddTo(&r)
 	}
 	return r
+}
+
+// update adds to a backup what the directories know to be gone for good. The restored masters then remove such stores again.
+func update(backup *state.State, rec datadir.Record) {
+	backup.ApplyRetirements(rec.RetiredCoding())
+	for _, s := range rec.Stores {
+		if old := backup.Store(s.ID); s.Removed && old != nil {
+			old.Intent = chain.IntentRemove
+		}
+	}
 }
 
 func readRecovery(fsys dirfile.FS, dir string) (uint32, error) {
