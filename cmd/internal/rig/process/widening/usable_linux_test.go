@@ -1,15 +1,18 @@
 package widening
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
 	"catena/chain/longtest"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/consoletest"
@@ -20,7 +23,7 @@ import (
 	"catena/cmd/internal/rig/process/loopfs"
 )
 
-// onDisks starts a server with a code on file systems of these sizes in MiB.
+// onDisks starts a server with a code on file systems of these sizes in MiB. A negative size stands for an SSD.
 func onDisks(t *testing.T, code string, sizes ...int64) (s *server, console string) {
 	longtest.Skip(t)
 	if why := loopfs.MountProblem(); why != "" {
@@ -30,12 +33,18 @@ func onDisks(t *testing.T, code string, sizes ...int64) (s *server, console stri
 	require.NoError(t, err)
 	root := t.TempDir()
 	o := harness.Options{StateDir: filepath.Join(root, "state"), Args: []string{"--coded=" + code, "--tablets=2", "--console-address=" + console}}
+	var classes []string
 	for i, size := range sizes {
-		d, err := loopfs.New(t.Context(), root, fmt.Sprint("disk", i), size<<20)
+		d, err := loopfs.New(t.Context(), root, fmt.Sprint("disk", i), max(size, -size)<<20)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, d.Unmount(context.Background())) })
-		o.Dirs = append(o.Dirs, filepath.Join(d.Mount, "data"))
+		dir, class := filepath.Join(d.Mount, "data"), chain.ClassHDD
+		if size < 0 {
+			class = chain.ClassSSD
+		}
+		o.Dirs, classes = append(o.Dirs, dir), append(classes, dir+"="+class)
 	}
+	o.Args = append(o.Args, "--class="+strings.Join(classes, ","))
 	s = newServer(t, o)
 	s.run("status --wait 5m")
 	return s, console
@@ -69,30 +78,71 @@ func TestStatusConsoleAndDryRunHaveOneFigure(t *testing.T) {
 	require.Contains(t, dryRun, "takes about 16.3MiB", "two shards for each large byte, and three copies of each small one")
 }
 
+// fill uploads large objects until one is refused, and checks that the status had promised their size to within a tenth.
+func (s *server) fill() {
+	t := s.t
+	require.NoError(t, s.gateway().MakeBucket(t.Context(), "bucket"))
+	promised := s.await("a forecast", func(st adminapi.Status) bool { return st.Layout != nil }).Layout.Present.Free
+	body, stored := make([]byte, 8<<20), int64(0)
+	for ; ; stored += int64(len(body)) {
+		err := s.gateway().Put(t.Context(), fmt.Sprint("bucket/", stored), body)
+		if load.IsFull(err) {
+			break
+		}
+		require.NoError(t, err)
+	}
+	t.Logf("%d MiB fit, and the status had promised %d MiB", stored>>20, promised>>20)
+	require.InEpsilon(t, stored, promised, 0.1)
+}
+
 func TestAboutTheUsableFigureFits(t *testing.T) {
 	for name, c := range map[string]struct {
 		code  string
 		sizes []int64
 	}{
-		"the smallest of K+M disks": {code: "2+2", sizes: []int64{768, 1024, 1024, 1024}},
-		"copies on four disks":      {code: "off", sizes: []int64{1024, 1024, 1024, 1024}},
-		"uneven disks":              {code: "2+2", sizes: []int64{1024, 1024, 2048, 2048, 2048}},
+		"the smallest of K+M disks fills first": {code: "2+2", sizes: []int64{768, 2048, 2048, 2048}},
+		"copies on uneven disks":                {code: "off", sizes: []int64{1024, 1024, 1536, 2048}},
+		"a code on uneven disks":                {code: "2+2", sizes: []int64{1024, 1024, 2048, 2048, 2048}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := onDisks(t, c.code, c.sizes...)
-			require.NoError(t, s.gateway().MakeBucket(t.Context(), "bucket"))
-			promised := s.await("a status", func(adminapi.Status) bool { return true }).Usable.Free
-			body, stored := make([]byte, 8<<20), int64(0)
-			for ; ; stored += int64(len(body)) {
-				err := s.gateway().Put(t.Context(), fmt.Sprint("bucket/", stored), body)
-				if load.IsFull(err) {
-					break
-				}
-				require.NoError(t, err)
-			}
-			t.Logf("%d MiB fit, and the status had promised %d MiB", stored>>20, promised>>20)
-			require.Greater(t, stored, promised/10*8)
-			require.Less(t, stored, promised/2*3, "more may fit: once a small disk is full, the others still take copies")
+			s.fill()
 		})
 	}
+}
+
+func TestAnSSDKeepsTheIndexWhileTheDisksFill(t *testing.T) {
+	for use, sizes := range map[chain.SSDUse][]int64{
+		chain.SSDsForIndex: {-1024, 1536, 1536, 1536, 1536},
+		chain.SSDsShared:   {-2048, 2048, 2048, 2048},
+	} {
+		t.Run(string(use), func(t *testing.T) {
+			s, _ := onDisks(t, "2+2", sizes...)
+			s.fill()
+			st := s.await("a layout", func(st adminapi.Status) bool { return st.Layout != nil })
+			require.Equal(t, use, st.Layout.Present.SSDs)
+			ssd := st.Stores[slices.IndexFunc(st.Stores, func(s adminapi.Store) bool { return s.Class == chain.ClassSSD })]
+			require.False(t, ssd.Full)
+			require.Greater(t, ssd.Space.Free, ssd.Capacity/6)
+			if use == chain.SSDsForIndex {
+				require.Equal(t, st.Tablets, ssd.Replicas)
+				require.Zero(t, ssd.Space.Chunks)
+			} else {
+				require.Greater(t, ssd.Space.ChunkBytes, ssd.Capacity/2)
+			}
+		})
+	}
+}
+
+func TestShardsDoNotFillTheSmallestDisk(t *testing.T) {
+	s, _ := onDisks(t, "2+2", 640, 1536, 1536, 1536)
+	require.NoError(t, s.gateway().MakeBucket(t.Context(), "bucket"))
+	body, small := make([]byte, 8<<20), adminapi.Store{}
+	for i, hasCopies := 0, false; !hasCopies; i++ {
+		require.NoError(t, s.gateway().Put(t.Context(), fmt.Sprint("bucket/", i), body))
+		st := s.await("a status", func(adminapi.Status) bool { return true })
+		small = slices.MinFunc(st.Stores, func(a, b adminapi.Store) int { return cmp.Compare(a.Space.Total, b.Space.Total) })
+		hasCopies = small.Space.Free < 128<<20 && chunkBytes(st) > int64(2*(i+1)*len(body))
+	}
+	require.False(t, small.Full, "its tablets would refuse all objects")
 }
