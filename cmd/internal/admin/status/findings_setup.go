@@ -43,9 +43,12 @@ func setupFindings(st adminapi.Status) (out findings) {
 		})
 	}
 	witness := cmp.Or(st.Witness, &adminapi.Witness{})
-	f := Finding{Kind: "no_witness", Title: "The server has no witness, so it stops if most of its disks fail.", Lines: sentences(witness.Problem)}
+	title := "The server has no witness, so it can stop if " + numberWord((st.VotersWanted+1)/2) + " of its disks fail."
+	f := Finding{Kind: "no_witness", Title: title, Lines: sentences(witness.Problem)}
 	needsBoth := st.VotersWanted == 2 && !witness.Active
 	switch {
+	case needsBoth && witness.Volume != "": // the volume is the remedy, and the lines name it
+		f.Title = "The server has no witness, so it stops if either of its two disks fails."
 	case needsBoth:
 		f.Title, f.Step, f.Command = "The server stops if either of its two disks fails.", "Add a third disk before you remove or replace one.", "catena store add NEW_DIR"
 	case witness.Active:

@@ -56,3 +56,13 @@ func TestFirstSummary(t *testing.T) {
 		})
 	}
 }
+
+func TestAContainerWithoutAWitnessIsToldToAddTheVolume(t *testing.T) {
+	for voters, want := range map[int]string{2: "either of its two disks", 3: "two of its disks", 5: "three of its disks"} {
+		got := setupFindings(adminapi.Status{VotersWanted: voters, Witness: &adminapi.Witness{Problem: "add the volume", Volume: "catena-state:/state"}})
+		require.Len(t, got, 1)
+		require.Contains(t, got[0].Title, want)
+		require.Equal(t, []string{"Add the volume."}, got[0].Lines)
+		require.Empty(t, got[0].Command)
+	}
+}
