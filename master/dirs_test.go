@@ -1,7 +1,6 @@
 package master
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,18 +39,22 @@ func TestVoterThatHungReturnsWithoutALeader(t *testing.T) {
 func TestVotersThatReturnAfterARegroupingLoseTheirLogsAndAreListedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := startWitnessed(t)
+		const mark = "old log"
+		for _, v := range w.srv.local.live() {
+			require.NoError(t, v.log.SetUint64([]byte(mark), 1))
+		}
 		w.stop()
 		all := w.disks
 		w.disks = all[2:]
 		w.start()
 		require.NoError(t, w.srv.SetFactor(t.Context(), 2))
-		all[2].hang = make(chan struct{}) // it cannot update the others meanwhile
 		w.disks = all
 		w.returnDisks(all[:2]...)
-		time.Sleep(5 * time.Second)
-		require.False(t, slices.ContainsFunc(w.srv.local.live(), func(v *voter) bool { return v.log.Term() > 0 && v.log.Term() < w.witness.floor }))
-		close(all[2].hang)
 		w.waitForAllListed()
+		for _, v := range w.srv.local.live() {
+			isOld, _ := v.log.GetUint64([]byte(mark))
+			require.Equal(t, v.store == all[2].id, isOld == 1)
+		}
 		w.stop()
 		w.disks = all[:1]
 		w.start()
