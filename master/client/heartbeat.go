@@ -292,8 +292,10 @@ func (c *Client) CanCommitWithout(stores map[chain.StoreID]bool) bool {
 	if s := c.cfg.Masters; s != nil && s.CanCommitWithout(stores) {
 		return true
 	}
+	// The leader does without a member that is dead. The voter on a disk that hangs may be killed just before its store.
+	isNeeded := func(id chain.StoreID) bool { return c.cfg.Masters == nil || c.cfg.Masters.RunsVoter(id) }
 	l := c.recentLeader()
-	return l != nil && len(l.Members) == 0
+	return l != nil && !slices.ContainsFunc(l.Members, isNeeded)
 }
 
 // CheckLeader returns master.ErrNoLeader unless this node has the leader, or has just heard from it.

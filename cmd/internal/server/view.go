@@ -118,6 +118,9 @@ func (srv *server) storeViewOf(rec *datadir.Record, s datadir.Store, m diskSpace
 	if d, ok := m.hanging[s.ID]; ok {
 		v.Hanging = &d
 	}
+	if hung, ok := srv.dirs.hung.Load(s.ID); ok && s.InUse() {
+		v.Hung, v.Failure.Hung = new(hung.(adminapi.Hung)), true
+	}
 	if err := m.inaccessible[s.ID]; err != nil {
 		v.Inaccessible = err.Error()
 	}

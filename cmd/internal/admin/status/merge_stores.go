@@ -53,7 +53,7 @@ func storeFor(st *master.Status, s *master.StoreStatus, v StoreView) adminapi.St
 	a := adminapi.Store{
 		ID: s.ID.String(), Node: OptionalID(s.Node), Path: v.Path, State: storeState(s), Alive: s.Alive, Full: s.Full, Replicas: s.Replicas, OnlyCopy: s.OnlyCopy, NeededShards: s.NeededShards,
 		Reason: cmp.Or(s.Seen, s.Reason), Replaces: OptionalID(s.Replaces), Space: v.Space, Leftover: st.Leftovers[s.ID].Replicas,
-		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp, Scrub: v.Scrub, Intent: string(s.Intent),
+		Deleting: s.Removed && v.AwaitsDeletion, DeleteError: v.DeleteError, GivenUp: s.GivenUp, Scrub: v.Scrub, Hung: v.Hung, Intent: string(s.Intent),
 	}
 	if n := findNode(st, s.Node); n != nil {
 		a.Host = n.Host

@@ -122,6 +122,8 @@ type StoreView struct {
 	LacksInodes bool
 	// Slow and Hanging are how long the disk has been slow or has hung, or nil.
 	Slow, Hanging *time.Duration
+	// Hung is set while the store is down because its disk hung.
+	Hung *adminapi.Hung `json:",omitempty"`
 	// Inaccessible is why the directory cannot be used.
 	Inaccessible string
 	Failure      failure
