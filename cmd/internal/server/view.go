@@ -88,7 +88,7 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 	v.DamagedObjects, v.MalformedRows = srv.Node.DamagedObjects(adminapi.MaxDamagedObjects), srv.Node.MalformedRows()
 	v.MalformedRows = v.MalformedRows[:min(len(v.MalformedRows), adminapi.MaxMalformedRows)]
 	v.Freeing, v.Expiry = srv.Removal.IsFreeing(), srv.Expiry.Status()
-	v.Copies, v.Shortage = srv.Node.CopyReport(), srv.ConversionRoom.Shortage()
+	v.Copies, v.Shortage, v.Leaving = srv.Node.CopyReport(), srv.ConversionRoom.Shortage(), srv.LeavingReport()
 	rec := srv.Identity.Record()
 	for _, s := range rec.Stores {
 		v.Stores[s.ID] = srv.storeViewOf(&rec, s, m)

@@ -14,7 +14,6 @@ import (
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
-	"catena/s3api/conversion"
 )
 
 // This file has the settings of buckets for erasure coding, and the counts of their objects. Only a gateway can read them.
@@ -30,9 +29,6 @@ func codedObjectsOf(u tablet.CodingUsage) *adminapi.CodedObjects {
 
 // addCodedObjects adds the counts of all buckets to a status. It ignores errors, because the counts are optional.
 func (o *Operator) addCodedObjects(ctx context.Context, st *adminapi.Status) {
-	if srv := o.server.Load(); st.Coding != nil {
-		st.Coding.Leaving = leavingOf(srv.Coding(), []*conversion.Report{srv.LeavingReport()})
-	}
 	srv, err := o.bucketGateway()
 	if st.Coding == nil {
 		return

@@ -1,24 +1,27 @@
 package operator
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"slices"
 
 	"catena/chain"
+	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/conversion"
 )
 
 // leavingOf merges the reports of the nodes. It returns nil unless a code is being left.
-func leavingOf(coding chain.Coding, reports []*conversion.Report) *adminapi.Leaving {
+func leavingOf(coding chain.Coding, views *status.ClusterView) *adminapi.Leaving {
 	if len(coding.Leaving) == 0 {
 		return nil
 	}
 	out := &adminapi.Leaving{Codes: coding.Leaving}
 	var newest conversion.Report
-	for _, r := range reports {
+	for _, id := range slices.SortedFunc(maps.Keys(views.Nodes), func(a, b chain.NodeID) int { return bytes.Compare(a[:], b[:]) }) {
+		r := views.Nodes[id].Leaving
 		if r == nil {
 			continue
 		}

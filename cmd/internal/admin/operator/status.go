@@ -52,6 +52,9 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	srv.paths.fill(out.Stores)
 	out.AwaitedPeers = srv.Coding().Wish.Nodes
 	status.AddRestore(&out, srv.Restore())
+	if st.Coding != nil {
+		out.Coding.Leaving = leavingOf(st.Coding.Settings, views)
+	}
 	status.AddCapacity(&out, st.Layout, views)
 	o.addCodedObjects(ctx, &out)
 	o.addMigrations(ctx, &out)

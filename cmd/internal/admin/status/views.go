@@ -64,6 +64,8 @@ type NodeView struct {
 	CodedOff bool `json:",omitempty"`
 	// Shortage is the space that its conversions wait for, or nil.
 	Shortage *conversion.Shortage `json:",omitempty"`
+	// Leaving is nil unless the node has stores, and a code is being left.
+	Leaving *conversion.Report `json:",omitempty"`
 	// Protections has its settings that protect data. It is nil in earlier releases.
 	Protections map[string]string
 	// HasLeader is set if the node is in contact with a leader of the masters.
