@@ -69,6 +69,9 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 		if err != nil {
 			return err
 		}
+		if st.Coding != nil && st.Coding.IsMarkingUnknown {
+			return status.UnhealthyError(MarkingUnknown)
+		}
 		if healthyAt = st.MapVersion; healthyAt != previous {
 			return status.UnhealthyError("the chains are still changing")
 		}

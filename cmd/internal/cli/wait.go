@@ -30,6 +30,9 @@ const (
 	explainAfter = 10 * time.Second
 )
 
+// MarkingUnknown is what a wait lacks while adminapi.Coding.IsMarkingUnknown is set.
+const MarkingUnknown = "the server cannot tell yet whether files are being converted"
+
 // Goal evaluates a status. An error means that the goal is no longer reachable.
 type Goal func(adminapi.Status) (Outcome, error)
 

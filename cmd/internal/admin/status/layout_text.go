@@ -154,10 +154,10 @@ func MoveLeft(st adminapi.Status) string {
 	return ""
 }
 
-// MoveWaits returns what the rest of a change of the layout waits for.
-func MoveWaits(st adminapi.Status) []string {
-	if st.Coding == nil || MoveLeft(st) == "" {
-		return nil
+// MoveWaits returns sentences on what holds up a conversion.
+func MoveWaits(st adminapi.Status) (lines []string) {
+	for _, f := range conversionFindings(st) {
+		lines = slices.Concat(lines, f.Lines, f.Details)
 	}
-	return st.Coding.Waits
+	return lines
 }

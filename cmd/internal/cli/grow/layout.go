@@ -3,6 +3,7 @@ package grow
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -92,7 +93,7 @@ func (o *layoutOptions) run(ctx context.Context) error {
 		return err
 	}
 	waits := o.wait && !o.dryRun
-	if err := o.out.Print(res, layoutText(res, o.applyCommand(), waits)); err != nil || !waits {
+	if err := o.out.Print(res, presentText(before, res)+bestText(before, res, o.applyCommand(), waits)); err != nil || !waits {
 		return err
 	}
 	_, err = o.flags.Await(ctx, o.out, finishedWithout(before, leaving))
@@ -117,26 +118,30 @@ func (o *layoutOptions) applyCommand() string {
 	return line
 }
 
-// layoutText describes both layouts, and the next step. waits is set if the command goes on to wait for the move.
-func layoutText(l adminapi.Layout, applyCommand string, waits bool) string {
+// presentText describes the present layout. Its forecast holds only once the present work has ended.
+func presentText(st adminapi.Status, l adminapi.Layout) string {
 	var b strings.Builder
-	if l.Pending == "" {
-		fmt.Fprintf(&b, "Now:  %s\n", status.ForecastText(l.Present))
-	} else {
+	label := "Then:"
+	switch {
+	case l.Pending != "":
 		fmt.Fprintf(&b, "A move is in progress: %s.\n", l.Pending)
 		for _, wait := range l.Waits {
-			fmt.Fprintf(&b, "  It waits for %s.\n", wait)
+			fmt.Fprintf(&b, "  %s\n", wait)
 		}
-		fmt.Fprintf(&b, "Then: %s\n", status.ForecastText(l.Present))
+	case st.Below > st.Confirming:
+		b.WriteString("Some files lack a copy or a shard. `catena status` says what they survive until that is repaired.\n")
+	default:
+		label = "Now: "
 	}
+	fmt.Fprintf(&b, "%s %s\n", label, status.ForecastText(l.Present))
 	if o := l.Present.Obstacle; o != nil {
 		fmt.Fprintf(&b, "      %s %s\n", o.Cause, o.Remedy)
 	}
-	return b.String() + bestText(l, applyCommand, waits)
+	return b.String()
 }
 
-// bestText is the part of layoutText about the best layout.
-func bestText(l adminapi.Layout, applyCommand string, waits bool) string {
+// bestText describes the best layout, and the next step. waits is set if the caller says how the move goes on.
+func bestText(st adminapi.Status, l adminapi.Layout, applyCommand string, waits bool) string {
 	var b strings.Builder
 	if l.IsBetter {
 		fmt.Fprintf(&b, "Best: %s\n", status.ForecastText(l.Best))
@@ -153,6 +158,8 @@ func bestText(l adminapi.Layout, applyCommand string, waits bool) string {
 		b.WriteString("The move has begun. `catena layout` shows what is left of it, and `catena plan wait` waits for its end.\n")
 	case l.Moves:
 		fmt.Fprintf(&b, "Nothing was changed. To move while serving, run:\n  %s\n", applyCommand)
+	case slices.ContainsFunc(status.StoresInUse(st.Stores), func(s adminapi.Store) bool { return s.Intent == "" && !s.Serves() }):
+		b.WriteString("While a disk is away, other layouts are compared only with --without.\n")
 	case l.Best.Obstacle != nil && l.Present.Obstacle == nil:
 		fmt.Fprintf(&b, "A move to %s could not end. %s %s\n", status.LayoutText(l.Best), l.Best.Obstacle.Cause, l.Best.Obstacle.Remedy)
 	case l.Present.Obstacle == nil && l.Pending == "":

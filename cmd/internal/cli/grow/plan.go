@@ -329,7 +329,7 @@ func planFinished(st adminapi.Status) (out cli.Outcome, err error) {
 	case slices.ContainsFunc(st.Notable, status.AwaitsSplit):
 		out.Pending = fmt.Sprintf("the index is being split (it has %d parts)", st.Tablets)
 	case st.Coding != nil && st.Coding.IsMarkingUnknown:
-		out.Pending = "the server cannot tell yet whether files are being converted"
+		out.Pending = cli.MarkingUnknown
 	case st.VotersReady != st.VotersWanted:
 		out.Pending = fmt.Sprintf("%d of %d voters are ready", st.VotersReady, st.VotersWanted)
 	}

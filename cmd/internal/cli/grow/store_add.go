@@ -157,7 +157,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 		text += status.BetterText(added.Layout)
 	}
 	if result.Applied != nil {
-		text += bestText(*result.Applied, "", true)
+		text += bestText(adminapi.Status{}, *result.Applied, "", true)
 	}
 	if !o.wait {
 		text += "`catena plan wait` shows the progress.\n"

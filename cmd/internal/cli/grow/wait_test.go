@@ -135,6 +135,7 @@ func TestPlanIsFinishedWhenNothingIsLeft(t *testing.T) {
 		"files are being copied":            func(st *adminapi.Status) { st.Copies, st.Below = &adminapi.Copies{Moves: 1}, 1 },
 		"some files lack a copy or a shard": func(st *adminapi.Status) { st.Below = 2 },
 		"the files of 2 buckets are being converted": func(st *adminapi.Status) { st.Coding = &adminapi.Coding{MarkingBuckets: 2} },
+		cli.MarkingUnknown:                           func(st *adminapi.Status) { st.Coding = &adminapi.Coding{IsMarkingUnknown: true} },
 		"the code 4+2 is being left": func(st *adminapi.Status) {
 			st.Coding = &adminapi.Coding{Leaving: &adminapi.Leaving{Codes: []chain.Code{chain.DefaultCode}}}
 		},

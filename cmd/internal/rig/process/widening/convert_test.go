@@ -104,7 +104,7 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 	complete := s.beginUpload("versions", "early", contentOf(99))
 	s.refuses("coding enable --convert", "no code holds more than copies")
 	s.refuses("coding enable --convert --default=false", "default")
-	require.NotContains(t, s.run("status"), "--convert")
+	require.NotContains(t, s.run("status"), "layout apply")
 
 	s.addStores(dirs[2:4])
 	require.Contains(t, s.run("coding enable --convert --dry-run"), "the index get 3 copies")
@@ -129,7 +129,7 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 
 	s.run("coding bucket scratch --default replicated")
 	s.addStores(dirs[4:])
-	require.Contains(t, s.run("status --verbose --wait 5m"), "catena coding enable 4+2 --convert\n", "a healthy server has the note")
+	require.Contains(t, s.run("status --verbose --wait 5m"), "catena layout apply", "a healthy server has the note")
 	stop = s.write(l)
 	require.Contains(t, s.run("coding enable --convert"), "stay as they are: scratch")
 	s.Kill() // before any version is marked
@@ -149,7 +149,7 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 	require.Contains(t, s.run("object versions early"), "4+2")
 	require.Contains(t, s.run("object scratch key"), "2+2")
 	require.Contains(t, s.run("coding enable --convert"), "The code 4+2 is already enabled")
-	require.NotContains(t, s.run("status --wait 5m"), "--convert")
+	require.NotContains(t, s.run("status --wait 5m"), "layout apply")
 
 	require.NoError(t, s.Stop(time.Minute))
 	for _, dir := range []string{dirs[0], dirs[5]} {

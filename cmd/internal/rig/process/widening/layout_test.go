@@ -96,7 +96,7 @@ func TestAServerGoesFromOneDiskToTwelveAndBack(t *testing.T) {
 	complete := s.beginUpload("files", "early", contentOf(99))
 	require.Contains(t, s.run("layout apply"), "stay as they are: own")
 	s.await("the upload is counted", func(st adminapi.Status) bool { return st.Coding.Leaving != nil && len(st.Coding.Leaving.Uploads) > 0 })
-	require.Regexp(t, `(?s)A move is in progress.*`, s.run("layout"))
+	require.Regexp(t, `(?s)A move is in progress.*unfinished upload`, s.run("layout"))
 	s.refuses("status --wait 2s", "gave up")
 	complete()
 	s.run("plan wait")
