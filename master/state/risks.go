@@ -28,7 +28,7 @@ func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
 		return &RefusedError{Reason: why}
 	}
 	if why := st.whyLimitLifted(after); why != "" {
-		return &RefusedError{Reason: why + "; first add stores elsewhere, or confirm with --accept-host-risk"}
+		return &RefusedError{Reason: why + "; first add disks elsewhere, or confirm with --accept-host-risk"}
 	}
 	return nil
 }

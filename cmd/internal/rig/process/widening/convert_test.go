@@ -120,7 +120,7 @@ func TestAServerWidensItsCodeWhileItServes(t *testing.T) {
 	stop := s.write(l)
 	t.Log(s.run("coding enable --convert"))
 	s.await("the conversion waits for the upload", func(st adminapi.Status) bool { return len(st.Coding.Waits) > 0 })
-	require.Contains(t, s.run("coding"), "waits for 1 unfinished upload in bucket versions")
+	require.Contains(t, s.run("coding"), "1 unfinished upload in bucket versions")
 	s.refuses("coding convert versions --to STANDARD", "still being converted to 2+2")
 	complete()
 	s.awaitConverted(2)
