@@ -134,6 +134,7 @@ func newSimulation(st *State, obs Observed) *simulation {
 	r.obs.Complaints, r.obs.OldLeases = nil, nil
 	r.obs.Sizes, r.obs.Stores = map[chain.ChainID]int64{}, maps.Clone(obs.Stores)
 	r.obs.Estimates, r.obs.Weights, r.obs.Tablets = maps.Clone(obs.Estimates), maps.Clone(obs.Weights), maps.Clone(obs.Tablets)
+	r.obs.Held = maps.Clone(obs.Held)
 	for id, h := range r.obs.Stores {
 		h.Flaps, h.Measuring, h.Unheard = 0, false, false
 		r.obs.Stores[id] = h
@@ -188,10 +189,24 @@ func (r *simulation) step() (changed bool) {
 		case ch.Kind == ChangePromote:
 			r.addBytes(ch.Replicas[0].Store, r.obs.Estimates[ch.Chain]-r.obs.Held[ch.Replicas[0].Store][ch.Chain])
 		case ch.Kind == ChangeRemove && ch.Choice:
-			r.addBytes(ch.Replicas[0].Store, -r.obs.Estimates[ch.Chain])
+			r.deleteReplica(ch.Chain, ch.Replicas[0])
 		}
 	}
 	return changed
+}
+
+// deleteReplica frees the space of a surplus member that has left its chain. If its store joins again, it needs a whole copy.
+func (r *simulation) deleteReplica(id chain.ChainID, gone chain.ReplicaID) {
+	r.addBytes(gone.Store, -r.obs.Estimates[id])
+	c := r.st.Chain(id).clone()
+	if i := slices.IndexFunc(c.Former, func(f Former) bool { return f.Replica == gone }); i >= 0 {
+		c.Former[i].Void = true
+	}
+	r.st.Chains[r.st.chainIndex(id)] = c
+	if held := r.obs.Held[gone.Store]; held[id] > 0 {
+		r.obs.Held[gone.Store] = maps.Clone(held)
+		delete(r.obs.Held[gone.Store], id)
+	}
 }
 
 // report sets what the stores and replicas would report now.
