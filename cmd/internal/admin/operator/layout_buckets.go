@@ -114,7 +114,7 @@ func (all bucketSurvey) conversionEffects(st adminapi.Status, cluster chain.Codi
 		add("Up to %s of files are rewritten in the background, and stay readable.", phrase.FormatSize(size))
 		add("Their old form stays for --release-grace, so that takes space before it frees any. It pauses while a disk has too little left for clients.")
 	}
-	perHour := rate * int64(len(status.StoresPerHost(st))) * int64(time.Hour/time.Second)
+	perHour := rate * int64(status.StorageHosts(st)) * int64(time.Hour/time.Second)
 	if hours := size / max(perHour, 1); hours > 0 {
 		add("At the --conversion-rate of %s/s for each host, converting all of them takes at least %s.", phrase.FormatSize(rate), phrase.CountText(hours, "hour", "hours"))
 	}

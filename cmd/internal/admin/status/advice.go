@@ -67,9 +67,12 @@ func (s *subject) faults() (out []Finding) {
 		add(diskWantedBack, s.isWantedBack())
 		return out
 	}
-	voter := s.deadVoter()
+	worst, voter := worstFault(s.api), s.deadVoter()
+	if worst == diskMissing && s.view.Lost.State == datadir.Unmounted {
+		worst = diskUnmounted
+	}
 	add(diskRefilled, s.isRefilledInOutage())
-	add(worstFault(s.st, s.api, s.view), true)
+	add(worst, worst != KindFull || !isTooSmall(s.st, s.api) || lacksReserve(s.api.Space))
 	add(damageFault(s.st, s.api), true)
 	// If the masters have enough voters in other directories, only a damaged log needs attention.
 	add(diskRecords, s.store.Alive && voter != nil && (voter.Damaged || voter.ResetRequest != 0 || s.masters.VotersReady < s.masters.VotersWanted))

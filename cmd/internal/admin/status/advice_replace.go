@@ -68,10 +68,7 @@ func (r *replacements) hasDamagedLog(id chain.StoreID) bool {
 
 // sharesDisk reports whether other stores are on the disk of a store.
 func (r *replacements) sharesDisk(i int) bool {
-	s := &r.stores[i]
-	return slices.ContainsFunc(r.stores, func(o adminapi.Store) bool {
-		return o.ID != s.ID && o.Host == s.Host && s.Space != nil && o.Space != nil && wholeDisk(s.Space) != "" && wholeDisk(o.Space) == wholeDisk(s.Space)
-	})
+	return len(filter(r.stores, func(o adminapi.Store) bool { return isSameDisk(o, r.stores[i]) })) > 1
 }
 
 // whyKeep returns why the directory of a store cannot be replaced by an empty one now, or "" if it can. Then the other

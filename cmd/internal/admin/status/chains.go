@@ -132,12 +132,3 @@ func EstimateText(seconds int64, c *adminapi.Copies) string {
 	}
 	return text + when(c.Yields, ", sharing the disks with clients")
 }
-
-// AllCompleteText describes a cluster in which nothing lacks a copy or a shard.
-func AllCompleteText(st adminapi.Status) string {
-	text := fmt.Sprintf("all %d chains have all their copies", withoutPositions(st).Chains)
-	if st.Coding != nil {
-		text += fmt.Sprintf(", and all %d coding groups are complete", st.Coding.Groups)
-	}
-	return text
-}

@@ -48,7 +48,6 @@ func printCoding(b *strings.Builder, st adminapi.Status) {
 			when(c.Uncounted > 0, "at least "), phrase.CountText(c.ChunksBelow, "chunk", "chunks"), phrase.FormatSize(c.BytesBelow))),
 		when(c.Rebuilding > 0, phrase.CountText(int64(c.Rebuilding), "position is", "positions are")+" being rebuilt"),
 		when(!c.Code.IsZero(), ClassText(c.Code, c.IsDefault, chain.Bound(c.MinSize))+"; ")+"tablets have "+copiesText(c.TabletFactor),
-		when(st.Below == 0 && !hasWitness(st), voterLimit(st.VotersWanted, codesInUse(st).Parity())),
 		when(c.MarkingBuckets > 0, "conversion: more versions may follow in "+phrase.CountOf(c.MarkingBuckets, "bucket")),
 	)
 	if c.Objects != nil {

@@ -53,33 +53,23 @@ func idsOf(stores []adminapi.Store) (ids []string) {
 
 // DiskCondition returns the urgency of a store's state, and a word or two for it.
 func DiskCondition(st adminapi.Status, s adminapi.Store) (Level, string) {
-	switch level := StoreLevel(s); {
+	switch kind := worstFault(s); {
 	case isOnSilentHost(st, s) && s.Space == nil && s.Intent == "" && s.State != "replaced":
 		return Danger, "unreachable"
-	case s.Removed || s.Intent != "" || HealthText(s) != "live":
-		return level, StateText(s)
+	case s.Drained, s.State == "replaced" && s.OnlyCopy == 0:
+		return Notice, StateText(s)
+	case kind != "":
+		return diskFaults[kind].level, StateText(s)
+	case hasDamage(s), hadDamage(s):
+		return Warning, StateText(s)
+	case s.Intent != "":
+		return Notice, StateText(s)
 	case isNearlyFull(s):
-		return level, "nearly full"
+		return Warning, "nearly full"
 	case isFilling(st, s):
 		return Notice, "being filled"
-	default:
-		return level, "working"
 	}
-}
-
-// StoreLevel returns the urgency of a store's state.
-func StoreLevel(s adminapi.Store) Level {
-	switch {
-	case s.Drained, s.State == "replaced" && s.OnlyCopy == 0:
-		return Notice
-	case !s.Serves(), s.IsStalled(), IsFailing(s):
-		return Danger
-	case HealthText(s) != "live", s.Space != nil && s.Space.NearlyFull:
-		return Warning
-	case s.Intent != "":
-		return Notice
-	}
-	return Good
+	return Good, "working"
 }
 
 // StateText returns the health of a store and its intent.
@@ -114,16 +104,8 @@ func HealthText(s adminapi.Store) string {
 		return s.State
 	case !s.Alive:
 		return "silent"
-	case s.Inaccessible:
-		return "inaccessible"
-	case !s.HangingSince.IsZero():
-		return "not responding"
-	case IsFailing(s):
-		return "failing"
-	case s.Full:
-		return "full"
-	case !s.SlowSince.IsZero():
-		return "slow"
+	case worstFault(s) != "":
+		return diskFaults[worstFault(s)].word
 	case hasDamage(s):
 		return fmt.Sprintf("%d damaged", s.Space.Damaged)
 	case hadDamage(s):
@@ -184,20 +166,19 @@ func liveStores(st adminapi.Status) int {
 // wholeDisk returns the number of a store's disk, or "" if it is unknown.
 func wholeDisk(sp *adminapi.Space) string { return cmp.Or(sp.Disk, sp.Device) }
 
+// isSameDisk reports whether two stores are known to be on one physical disk.
+func isSameDisk(a, b adminapi.Store) bool {
+	return hasKnownDisk(a) && hasKnownDisk(b) && a.Machine() == b.Machine() && wholeDisk(a.Space) == wholeDisk(b.Space)
+}
+
 // storesByDisk returns the stores in use on each physical disk. A store on an unknown disk is alone.
 func storesByDisk(st adminapi.Status) (disks [][]adminapi.Store) {
-	index := map[string]int{}
 	for _, s := range StoresInUse(st.Stores) {
-		disk := s.ID
-		if hasKnownDisk(s) {
-			disk = s.Machine() + " " + wholeDisk(s.Space)
+		if i := slices.IndexFunc(disks, func(disk []adminapi.Store) bool { return isSameDisk(disk[0], s) }); i >= 0 {
+			disks[i] = append(disks[i], s)
+		} else {
+			disks = append(disks, []adminapi.Store{s})
 		}
-		if _, ok := index[disk]; !ok {
-			index[disk], disks = len(disks), append(disks, nil)
-		}
-		disks[index[disk]] = append(disks[index[disk]], s)
 	}
 	return disks
 }
-
-func countDisks(st adminapi.Status) int { return len(storesByDisk(st)) }

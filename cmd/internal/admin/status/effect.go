@@ -16,7 +16,7 @@ const unknownEffect = "This host cannot tell whether your files are safe, and re
 // effectOf returns the sentences on reads, writes and copies, and their urgency.
 func effectOf(st adminapi.Status) (Level, string) {
 	switch {
-	case !KnowsCluster(st), cutOffText(st) != "":
+	case !KnowsCluster(st), isCutOff(st):
 		return Danger, unknownEffect
 	case isNew(st):
 		return Warning, "No file can be stored yet."
@@ -127,7 +127,7 @@ func redundancyOf(st adminapi.Status) (Level, clause) {
 // codedRedundancy describes a cluster with a code. spare is the number of stores that its shards and its copies can lose.
 func codedRedundancy(st adminapi.Status, spare int) (Level, clause) {
 	one, many := "disk", "disks"
-	if countDisks(st) < len(StoresInUse(st.Stores)) { // one disk can take several stores with it
+	if len(storesByDisk(st)) < len(StoresInUse(st.Stores)) { // one disk can take several stores with it
 		one, many = "directory", "directories"
 	}
 	switch {

@@ -6,7 +6,6 @@ import (
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/node/datadir"
 	"catena/master/state"
 )
 
@@ -30,37 +29,35 @@ const (
 	diskOther        Kind = "disk_needs_attention"
 )
 
-// fault is the end of a sentence about one host or disk, and about several.
+// fault is the end of a sentence about one host or disk, and about several. word is for tables, if the state of a store does not show it.
 type fault struct {
-	level     Level
-	one, many string
+	level           Level
+	one, many, word string
 }
 
 var diskFaults = map[Kind]fault{
-	diskWantedBack:   {Danger, "was replaced, but may have the last copy of some files", "were replaced, but may have the last copy of some files"},
-	diskFailed:       {Danger, "has failed", "have failed"},
-	diskUnmounted:    {Danger, "was not mounted when the server started", "were not mounted when the server started"},
-	diskMissing:      {Danger, "is missing", "are missing"},
-	diskOutOfUse:     {Danger, "is out of use", "are out of use"},
-	diskInaccessible: {Danger, "is inaccessible", "are inaccessible"},
-	diskSilent:       {Danger, "does not respond", "do not respond"},
-	diskFailing:      {Danger, "is failing", "are failing"},
-	KindFull:         {Warning, "is full", "are full"},
-	diskSlow:         {Warning, "is slow, and delays writes", "are slow, and delay writes"},
-	diskDamaged:      {Warning, "has damaged data", "have damaged data"},
-	diskHadDamage:    {Warning, "has returned damaged data", "have returned damaged data"},
-	diskRefilled:     {Danger, "lacked its data at a start, and began empty", "lacked their data at a start, and began empty"},
-	diskRecords:      {Warning, "no longer keeps the cluster's own records", "no longer keep the cluster's own records"},
-	diskOther:        {Warning, "needs attention", "need attention"},
+	diskWantedBack:   {Danger, "was replaced, but may have the last copy of some files", "were replaced, but may have the last copy of some files", ""},
+	diskFailed:       {Danger, "has failed", "have failed", ""},
+	diskUnmounted:    {Danger, "was not mounted when the server started", "were not mounted when the server started", ""},
+	diskMissing:      {Danger, "is missing", "are missing", ""},
+	diskOutOfUse:     {Danger, "is out of use", "are out of use", ""},
+	diskInaccessible: {Danger, "is inaccessible", "are inaccessible", "inaccessible"},
+	diskSilent:       {Danger, "does not respond", "do not respond", "not responding"},
+	diskFailing:      {Danger, "is failing", "are failing", "failing"},
+	KindFull:         {Warning, "is full", "are full", "full"},
+	diskSlow:         {Warning, "is slow, and delays writes", "are slow, and delay writes", "slow"},
+	diskDamaged:      {Warning, "has damaged data", "have damaged data", ""},
+	diskHadDamage:    {Warning, "has returned damaged data", "have returned damaged data", ""},
+	diskRefilled:     {Danger, "lacked its data at a start, and began empty", "lacked their data at a start, and began empty", ""},
+	diskRecords:      {Warning, "no longer keeps the cluster's own records", "no longer keep the cluster's own records", ""},
+	diskOther:        {Warning, "needs attention", "need attention", ""},
 }
 
 // worstFault returns what keeps a store that is in use from working well, apart from damaged data. It is empty if nothing does.
-func worstFault(st adminapi.Status, s adminapi.Store, v StoreView) Kind {
+func worstFault(s adminapi.Store) Kind {
 	switch {
 	case s.State == "failed":
 		return diskFailed
-	case s.State == "absent" && v.Lost.State == datadir.Unmounted:
-		return diskUnmounted
 	case s.State == "absent" && s.Space == nil:
 		return diskMissing
 	case s.State == "absent":
@@ -71,7 +68,7 @@ func worstFault(st adminapi.Status, s adminapi.Store, v StoreView) Kind {
 		return diskSilent
 	case IsFailing(s):
 		return diskFailing
-	case s.Full && (!isTooSmall(st, s) || lacksReserve(s.Space)):
+	case s.Full:
 		return KindFull
 	case !s.SlowSince.IsZero():
 		return diskSlow
@@ -109,7 +106,7 @@ func faultsOf(st adminapi.Status, d *adviser, i int) (out []Finding) {
 	case s.State == "replaced":
 		return nil
 	}
-	for _, kind := range []Kind{worstFault(st, s, StoreView{}), damageFault(st, s)} {
+	for _, kind := range []Kind{worstFault(s), damageFault(st, s)} {
 		if kind != "" {
 			out = append(out, earlierAdvice(kind, s))
 		}

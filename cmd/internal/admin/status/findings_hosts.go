@@ -18,7 +18,7 @@ const seeDetails = "If this lasts, `catena status --verbose` says why."
 func whyUnknown(st adminapi.Status) Finding {
 	if st.Restore == nil {
 		return Finding{
-			Kind: "cut_off", Level: Danger, IsAwaited: true, Title: "This host is cut off from the cluster.", Details: sentences(cutOffText(st)),
+			Kind: "cut_off", Level: Danger, IsAwaited: true, Title: "This host is cut off from the cluster.",
 			Step: fmt.Sprintf("Check the network and the firewalls. Meanwhile, send clients to host %s, and run `catena status` there.", nodeWithLeader(st).Host),
 		}
 	}
@@ -41,29 +41,29 @@ func whyUnknown(st adminapi.Status) Finding {
 // hostFault returns what is wrong with a node, and the step that ends it. The fault is zero if nothing is.
 func hostFault(st adminapi.Status, n adminapi.Node) (Kind, fault, string) {
 	const start = "Start Catena there with its directories as they are. If it runs, check the network."
-	down := fault{Danger, "is down", "are down"}
+	down := fault{Danger, "is down", "are down", ""}
 	isLeaving := n.Intent == adminapi.ActionRemove && st.Leader != "" && st.Unwritable == 0 && !hasUnreadable(st)
 	switch {
 	case n.Locked && n.Intent == adminapi.ActionRemove:
-		return "host_locked", fault{Warning, "is locked out, and is being removed", "are locked out, and are being removed"}, "Add hosts, if too few are left for the missing copies."
+		return "host_locked", fault{Warning, "is locked out, and is being removed", "are locked out, and are being removed", ""}, "Add hosts, if too few are left for the missing copies."
 	case n.Locked:
-		return "host_locked", fault{Danger, "is locked out", "are locked out"},
+		return "host_locked", fault{Danger, "is locked out", "are locked out", ""},
 			fmt.Sprintf("Replace its copies with `catena node remove %.8s`, or let it return with `catena node unlock %.8[1]s`.", n.ID)
 	case n.Unheard, n.Alive && n.Error != "":
-		return "host_unreachable", fault{Danger, "does not respond to all others", "do not respond to all others"},
+		return "host_unreachable", fault{Danger, "does not respond to all others", "do not respond to all others", ""},
 			"Check that Catena runs there, and check the firewalls and `--advertise`. Do not remove a host that runs."
 	case n.Alive:
 		return "", fault{}, ""
-	case cutOffText(st) != "":
-		return kindHostDown, fault{Danger, "is down, or cut off from this one", "are down, or cut off from this one"}, start
+	case isCutOff(st):
+		return kindHostDown, fault{Danger, "is down, or cut off from this one", "are down, or cut off from this one", ""}, start
 	case n.Drained:
-		return kindHostDown, fault{Notice, "is drained and switched off", "are drained and switched off"}, fmt.Sprintf("If it will not return, run `catena node remove %.8s`.", n.ID)
+		return kindHostDown, fault{Notice, "is drained and switched off", "are drained and switched off", ""}, fmt.Sprintf("If it will not return, run `catena node remove %.8s`.", n.ID)
 	case isInMaintenance(n):
-		return kindHostDown, fault{Warning, "is down for maintenance", "are down for maintenance"}, "Start Catena there as soon as the work is done."
+		return kindHostDown, fault{Warning, "is down for maintenance", "are down for maintenance", ""}, "Start Catena there as soon as the work is done."
 	case isLeaving:
 		return kindHostDown, down, "Keep its disks " + untilWhole + ". Add hosts, if too few are left for the missing copies."
 	case slices.ContainsFunc(st.Nodes, func(o adminapi.Node) bool { return o.Host == n.Host && o.Alive }):
-		return kindHostDown, fault{Danger, "has a Catena process that is down", "have Catena processes that are down"}, start
+		return kindHostDown, fault{Danger, "has a Catena process that is down", "have Catena processes that are down", ""}, start
 	}
 	return kindHostDown, down, start
 }

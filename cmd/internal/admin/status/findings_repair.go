@@ -50,6 +50,10 @@ func repairFindings(st adminapi.Status, causes []Finding) (out findings) {
 	level = max(level, Warning)
 
 	progress := caution("copying", progressText(st))
+	if c := CopiesIn(st); c.Repairs+c.Moves > 0 {
+		estimate := cmp.Or(WhyNoEstimate(st), EstimateText(st.CopySeconds, &c))
+		progress.Details = sentences(phrase.CountOf(c.Repairs, "repair") + " and " + phrase.CountOf(c.Moves, "move") + ": " + estimate)
+	}
 	progress.EndsByItself = repairWillEnd(st) && !st.Paused
 	f := Finding{Kind: "copies_missing", Level: level, IsAwaited: isIncomplete, Title: "Some copies are not in place.", Step: seeDetails}
 	switch o := presentObstacle(st); {
@@ -140,7 +144,7 @@ func cautions(st adminapi.Status, causes []Finding) (out findings) {
 	hasDiskLeft := HasSeveralNodes(st) || slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Serves() })
 	kept := filter(st.Stores, func(s adminapi.Store) bool { return s.Deleting })
 
-	add(cutOffText(st) != "", "cut_off", "If the other hosts run, the cluster may work without this one. Run `catena status` there before you recover anything.")
+	add(isCutOff(st), "cut_off", "If the other hosts run, the cluster may work without this one. Run `catena status` there before you recover anything.")
 	out.addIf(len(last) > 0, keep)
 	add(isShort, "keep_working_disks", "Until this is over, "+when(HasSeveralNodes(st), "stop no host and ")+"remove no disk that works.")
 	add(cannotStart, "cannot_start", "The server cannot start again until most of its disks are back.")

@@ -26,10 +26,7 @@ func LostStores(st *master.Status, views *ClusterView, lost []state.LostChain, o
 		a := storeFor(st, s, v)
 		l := adminapi.LostStore{ID: s.ID, Host: cmp.Or(a.Host, ownHost), Path: a.Path, State: a.State, Reason: a.Reason}
 		if s.Away != nil {
-			l.AwaySince, l.AwayOrLonger = ToSecond(time.Now().Add(-s.Away.For)), s.Away.OrLonger
-		}
-		if s.Away != nil && s.Away.WaitLeft > 0 {
-			l.AwaitedUntil = ToSecond(time.Now().Add(s.Away.WaitLeft))
+			l.AwaySince, l.AwayOrLonger, l.AwaitedUntil = ToSecond(time.Now().Add(-s.Away.For)), s.Away.OrLonger, endOf(s.Away.WaitLeft)
 		}
 		l.Obstacle = obstacleToLoss(st, s, v, l.Host)
 		out = append(out, l)

@@ -36,7 +36,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map) adminapi.Status 
 	}
 	addPlacement(&out, st)
 	if out.StorageHosts == 0 { // no master has answered, or the leader has a release without the count
-		out.StorageHosts = storageHosts(out)
+		out.StorageHosts = StorageHosts(out)
 	}
 	out.MissingReads, out.Expiry = total.MissingReads, expiryOf(total.Expiry)
 	addCopies(&out, st, views, m)

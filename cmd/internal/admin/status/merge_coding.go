@@ -69,26 +69,11 @@ func CodingEffects(c state.CodingChange) (out []string) {
 	if c.Grow > 0 {
 		add("The index gets %d copies, so that writes continue after the loss of %s.", c.TabletFactor, phrase.CountOf(int(c.To.Parity()), "disk"))
 	}
-	out = append(out, voterEffects(c)...)
+	if lacksVoters(c.To, c.Voters, c.Seats) {
+		add("Warning: %s.", voterShortage(c.Voters, c.Seats))
+	}
 	for _, d := range c.Crowded {
 		add("Warning: %s.", crowdedText(d))
-	}
-	return out
-}
-
-// voterEffects describes the voters that a change of the settings brings, and the losses that they survive.
-func voterEffects(c state.CodingChange) (out []string) {
-	if lacksVoters(c.To, c.Voters, c.Seats) {
-		return []string{fmt.Sprintf("Warning: %s.", voterShortage(c.Voters, c.Seats))}
-	}
-	if c.To.Parity() <= c.From.Parity() {
-		return nil
-	}
-	if c.Seats >= c.Voters {
-		out = append(out, fmt.Sprintf("The masters get %d voters, several on one host if hosts are fewer.", c.Voters))
-	}
-	if limit := voterLimit(min(c.Seats, c.Voters), c.To.Parity()); limit != "" {
-		out = append(out, fmt.Sprintf("Except on a single server with a witness, %s.", limit))
 	}
 	return out
 }
@@ -98,15 +83,6 @@ func voterEffects(c state.CodingChange) (out []string) {
 func lacksVoters(settings chain.Coding, needed, have int) bool {
 	isForFourStores := settings.Width() == 4 && settings.Parity() == 2
 	return have < needed && !isForFourStores
-}
-
-// voterLimit describes the losses that the voters survive, if the code survives more. Otherwise it returns "".
-func voterLimit(voters int, parity uint8) string {
-	spare := (voters - 1) / 2
-	if spare >= int(parity) {
-		return ""
-	}
-	return fmt.Sprintf("the masters go on after the loss of %s; after more losses, they may need `catena recover`", phrase.CountOf(spare, "store"))
 }
 
 func voterShortage(needed, have int) string {
@@ -167,7 +143,9 @@ func codeMargins(c *master.CodingStatus) map[string]int {
 }
 
 // crowdedDomains returns the domains whose loss makes coded objects unreadable. A single server has one host, even if an absent
-// disk still has its earlier name.
+// disk still has its earlier name. A code that is being left needs no better places.
 func crowdedDomains(st *master.Status) []state.CrowdedDomain {
-	return filter(st.Coding.Crowded, func(d state.CrowdedDomain) bool { return !d.IsHost() || len(st.Nodes) > 1 })
+	return filter(st.Coding.Crowded, func(d state.CrowdedDomain) bool {
+		return (!d.IsHost() || len(st.Nodes) > 1) && !st.Coding.Settings.IsLeaving(d.Code)
+	})
 }

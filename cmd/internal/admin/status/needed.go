@@ -37,7 +37,7 @@ func UnplugAdvice(st adminapi.Status, s adminapi.Store) string {
 		case o.Drained:
 		case !hasKnownDisk(o) && o.Host == s.Host:
 			unknown = append(unknown, cmp.Or(o.Path, fmt.Sprintf("%.8s", o.ID)))
-		case hasKnownDisk(o) && hasKnownDisk(s) && o.Machine() == s.Machine() && wholeDisk(o.Space) == wholeDisk(s.Space):
+		case isSameDisk(o, s):
 			sharing = append(sharing, o.Path)
 		}
 	}

@@ -20,43 +20,13 @@ func nodeWithLeader(st adminapi.Status) *adminapi.Node {
 	return &st.Nodes[i]
 }
 
-// silentVoters returns the nodes with a voter that do not respond to this one, if the others cannot elect a leader. It returns
-// none if all nodes with stores respond: then only the masters are missing, and the chains serve without them.
-func silentVoters(st adminapi.Status) (names []string) {
+// isCutOff reports whether this node may be cut off from masters that work: it has no leader, and too few voters respond to elect one.
+// If all nodes with stores respond, only the masters are missing, and the chains serve without them.
+func isCutOff(st adminapi.Status) bool {
 	isSilent := func(n adminapi.Node) bool { return n.Error != "" && n.ID != st.Node }
-	isSilentStore := func(s adminapi.Store) bool {
-		return slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && isSilent(n) })
-	}
-	if st.Leader != "" || !slices.ContainsFunc(st.Stores, isSilentStore) {
-		return nil
-	}
-	voters := 0
-	for _, n := range st.Nodes {
-		if n.Voter {
-			voters++
-		}
-		if n.Voter && isSilent(n) {
-			names = append(names, NodeName(n))
-		}
-	}
-	if 2*len(names) < voters {
-		return nil
-	}
-	return names
-}
-
-// cutOffText describes how this node is cut off from the masters, or is empty.
-func cutOffText(st adminapi.Status) string {
-	if st.Restore != nil {
-		return ""
-	}
-	if other := nodeWithLeader(st); other != nil {
-		return fmt.Sprintf("this node has no contact with the leader of the masters, but node %s has", NodeName(*other))
-	}
-	if names := silentVoters(st); len(names) > 0 {
-		return fmt.Sprintf("this host cannot reach a majority of the masters: no response from %s", phrase.ShortList(names))
-	}
-	return ""
+	hasSilentStores := slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return isSilent(n) && len(StoresOfNode(st, n)) > 0 })
+	voters := filter(st.Nodes, func(n adminapi.Node) bool { return n.Voter })
+	return st.Leader == "" && hasSilentStores && len(voters) > 0 && 2*len(filter(voters, isSilent)) >= len(voters)
 }
 
 // brokenLinks describes each connection that fails although both nodes run.

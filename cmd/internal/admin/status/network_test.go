@@ -20,7 +20,7 @@ func TestANodeThatIsCutOffDoesNotReportAnOutage(t *testing.T) {
 	require.Contains(t, verboseText(t, st), "Host h0 is down")
 	st.Nodes[2].HasLeader = true
 	text := verboseText(t, st)
-	require.Regexp(t, `(?s)cut off from the cluster.*cc000000 \(h1\)`, text)
+	require.Regexp(t, `(?s)cut off from the cluster.*send clients to host h1`, text)
 	require.NotRegexp(t, "is down|NO LEADER|recover", text)
 }
 

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
@@ -38,7 +37,7 @@ func FirstSummary(st adminapi.Status) (facts, warnings []string) {
 	if survives.Host && !survives.ServingHost {
 		say("After the loss of a host, `catena recover` may be needed to go on.")
 	}
-	if !survives.Host && len(StoresPerHost(st)) > 1 {
+	if !survives.Host && StorageHosts(st) > 1 {
 		warn("The loss of one host can lose files.")
 	}
 	for _, s := range stores {
@@ -50,18 +49,6 @@ func FirstSummary(st adminapi.Status) (facts, warnings []string) {
 		warn("With %s, about %s would fit. `catena layout apply` changes to that.", LayoutText(best), phrase.FormatSize(best.Total))
 	}
 	return facts, warnings
-}
-
-// StoresPerHost counts the stores of each host, in the order in which the hosts have joined.
-func StoresPerHost(st adminapi.Status) (counts []int) {
-	var hosts []string
-	for _, s := range StoresInUse(st.Stores) {
-		if !slices.Contains(hosts, s.Host) {
-			hosts, counts = append(hosts, s.Host), append(counts, 0)
-		}
-		counts[slices.Index(hosts, s.Host)]++
-	}
-	return counts
 }
 
 func awaitedPeersText(st adminapi.Status) string {

@@ -25,27 +25,42 @@ func canUpgrade(st adminapi.Status) bool {
 	return !slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.Feature <= st.Feature })
 }
 
-// NodeState returns the health of a node and its intent.
-func NodeState(n adminapi.Node) string {
-	state := withIntent(nodeHealth(n), n.Intent, n.Drained)
-	if isInMaintenance(n) {
-		return "in maintenance, " + state
-	}
-	return state
-}
-
-func nodeHealth(n adminapi.Node) string {
+// nodeHealth returns the urgency of a node's health, a word or two for it, and a text with the reason.
+func nodeHealth(n adminapi.Node) (level Level, word, text string) {
 	switch {
 	case n.Locked:
-		return "locked out"
+		return Danger, "locked out", "locked out"
 	case n.Unheard:
-		return "responds to this node, but is absent for the masters: " + n.Reason
+		return Danger, "unreachable", "responds to this node, but is absent for the masters: " + n.Reason
 	case !n.Alive:
-		return "absent: " + cmp.Or(n.Reason, "no response")
+		return Danger, "down", "absent: " + cmp.Or(n.Reason, "no response")
 	case n.Error != "":
-		return "alive, but no response to this node: check its --advertise and the firewall"
+		return Warning, "unreachable", "alive, but no response to this node"
+	case n.MasterDiskFull:
+		return Warning, "up", "alive"
 	}
-	return "alive"
+	return Good, "up", "alive"
+}
+
+// NodeState returns the health of a node and its intent.
+func NodeState(n adminapi.Node) string {
+	_, _, text := nodeHealth(n)
+	return when(isInMaintenance(n), "in maintenance, ") + withIntent(text, n.Intent, n.Drained)
+}
+
+// HostCondition is like NodeState, in a few words and without the reason.
+func HostCondition(n adminapi.Node) string {
+	_, word, _ := nodeHealth(n)
+	return withIntent(word+when(isInMaintenance(n), ", in maintenance"), n.Intent, n.Drained)
+}
+
+// NodeLevel returns the urgency of a node's state.
+func NodeLevel(n adminapi.Node) Level {
+	level, _, _ := nodeHealth(n)
+	if isInMaintenance(n) || n.Drained || n.Intent != "" && level == Good {
+		return Notice
+	}
+	return level
 }
 
 // countHosts returns the number of hosts with a store that is not replaced, and for which counts returns true.
@@ -59,15 +74,15 @@ func countHosts(st adminapi.Status, counts func(adminapi.Store) bool) int {
 	return len(hosts)
 }
 
-// storageHosts returns the number of hosts with a store that is not replaced and has no intent. With fewer than the factor, chains must
+// StorageHosts returns the number of hosts with a store that is not replaced and has no intent. With fewer than the factor, chains must
 // share hosts, and Status.SharingHost does not count them.
-func storageHosts(st adminapi.Status) int {
+func StorageHosts(st adminapi.Status) int {
 	return countHosts(st, func(s adminapi.Store) bool { return s.Intent == "" })
 }
 
 // hasTooFewHosts reports whether a cluster keeps stores on fewer hosts than its copies need. A server without a network is meant to run alone.
 func hasTooFewHosts(st adminapi.Status) bool {
-	n := storageHosts(st)
+	n := StorageHosts(st)
 	return len(st.Nodes) > 0 && n > 0 && n < state.HostsFor(uint8(st.Factor), codesInUse(st).Parity())
 }
 
@@ -97,41 +112,9 @@ func NodeName(n adminapi.Node) string { return fmt.Sprintf("%.8s (%s)", n.ID, n.
 
 func isDown(n adminapi.Node) bool { return !n.Alive && !n.Unheard }
 
-// HostCondition is like NodeState, in a few words and without the error.
-func HostCondition(n adminapi.Node) string {
-	text := "up"
-	switch {
-	case n.Locked:
-		text = "locked out"
-	case isDown(n):
-		text = "down"
-	case n.Unheard, n.Error != "":
-		text = "unreachable"
-	}
-	if isInMaintenance(n) {
-		text += ", in maintenance"
-	}
-	return withIntent(text, n.Intent, n.Drained)
-}
-
 // isOnSilentHost reports whether a store's node is down, or does not respond to this one.
 func isOnSilentHost(st adminapi.Status, s adminapi.Store) bool {
 	return slices.ContainsFunc(st.Nodes, func(n adminapi.Node) bool { return n.ID == s.Node && (!n.Alive || n.Error != "") })
-}
-
-// NodeLevel returns the urgency of a node's state.
-func NodeLevel(n adminapi.Node) Level {
-	switch {
-	case isInMaintenance(n), n.Drained:
-		return Notice
-	case !n.Alive:
-		return Danger
-	case n.Error != "", n.MasterDiskFull:
-		return Warning
-	case n.Intent != "":
-		return Notice
-	}
-	return Good
 }
 
 // HostRisk describes why the loss of one host can stop chains. It returns "" if the copies are spread over enough hosts.
@@ -142,7 +125,7 @@ func HostRisk(st adminapi.Status) string {
 	if !hasTooFewHosts(st) {
 		return ""
 	}
-	format, hosts := "the %d copies are on only %s, so chains can stop if a host does", storageHosts(st)
+	format, hosts := "the %d copies are on only %s, so chains can stop if a host does", StorageHosts(st)
 	if countHosts(st, func(s adminapi.Store) bool { return s.Intent == "" || s.Replicas > 0 }) > hosts {
 		format = "a drain moves the %d copies to only %s, so chains can stop if a host does"
 	}

@@ -25,7 +25,7 @@ type Overview struct {
 // OverviewOf arranges the findings of a status.
 func OverviewOf(st adminapi.Status) (o Overview) {
 	o.Level, o.Effect = effectOf(st)
-	if u := st.Usable; u != nil && KnowsCluster(st) && cutOffText(st) == "" && withoutPositions(st).Unwritable == 0 && (u.Free == 0 || !lacksRoom(st)) {
+	if u := st.Usable; u != nil && KnowsCluster(st) && !isCutOff(st) && withoutPositions(st).Unwritable == 0 && (u.Free == 0 || !lacksRoom(st)) {
 		o.Room = u
 	}
 	for _, f := range FindingsOf(st) {

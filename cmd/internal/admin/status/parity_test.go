@@ -7,38 +7,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
-	"catena/cmd/internal/admin/redundancy"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/fixture"
-	"catena/master"
-	"catena/master/state"
 )
 
 func TestStatusSaysIfTheMastersSurviveFewerLossesThanTheCode(t *testing.T) {
-	for _, c := range []struct {
-		code       chain.Code
-		voters     int
-		hasWitness bool
-		want       string
-	}{
-		{code: chain.DefaultCode, voters: 5},
-		{code: chain.Code{K: 2, M: 2}, voters: 3, want: "the masters go on after the loss of 1 store; after more losses, they may need `catena recover`"},
-		{code: chain.Code{K: 2, M: 2}, voters: 3, hasWitness: true},
-		{code: chain.Code{K: 4, M: 4}, voters: 5, want: "the masters go on after the loss of 2 stores;"},
-		{code: chain.Code{K: 4, M: 4}, voters: 5, hasWitness: true},
-	} {
-		settings := chain.Coding{Code: c.code, Codes: []chain.Code{c.code}}
-		st := adminapi.Status{VotersWanted: c.voters, Witness: &adminapi.Witness{Active: c.hasWitness}}
-		st.Coding = codingOf(&master.Status{VotersWanted: c.voters, Coding: &master.CodingStatus{Settings: settings, Voters: 5}}, redundancy.Lacking{})
-		require.Empty(t, st.Coding.Warnings, c)
-		var b strings.Builder
-		PrintCoding(&b, st)
-		require.Contains(t, b.String(), c.want)
-		require.Equal(t, c.want != "", strings.Contains(b.String(), "catena recover"), c)
-
-		effects := strings.Join(CodingEffects(state.CodingChange{To: settings, Code: c.code, Voters: 5, Seats: c.code.Width()}), "\n")
-		require.Contains(t, effects, c.want)
-		require.NotContains(t, effects, "Warning")
+	for serving, want := range map[int]bool{1: true, 2: false} {
+		w := newServer(4)
+		w.code(2, 2)
+		w.st.Coding.Voters, w.forecast().Present.Survives.ServingDisks = 5, serving
+		st := w.status()
+		require.Empty(t, st.Coding.Warnings, "four disks have no room for five voters")
+		require.Equal(t, want, strings.Contains(verboseText(t, st), "After the loss of 2 disks, the server may need `catena recover`"))
 	}
 }
 

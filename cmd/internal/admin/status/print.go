@@ -21,10 +21,10 @@ func Print(w io.Writer, st adminapi.Status, all bool) error {
 		printNodes(&b, st)
 	}
 	if KnowsCluster(st) {
+		printLayout(&b, st.Layout)
 		printMasters(&b, st)
 		printChains(&b, st, all)
 		printCoding(&b, st)
-		printCopies(&b, st)
 		printPlan(&b, st)
 		printScrub(&b, st.Stores)
 		printReclaimable(&b, st)
@@ -37,6 +37,12 @@ func Print(w io.Writer, st adminapi.Status, all bool) error {
 	}
 	_, err := io.WriteString(w, phrase.Printable(b.String(), "\n"))
 	return err
+}
+
+func printLayout(b *strings.Builder, l *adminapi.LayoutAdvice) {
+	if l != nil && l.Present.Obstacle == nil {
+		fmt.Fprintf(b, "layout, once all work has ended: %s\n", ForecastText(l.Present))
+	}
 }
 
 func printNodes(b *strings.Builder, st adminapi.Status) {
@@ -153,21 +159,6 @@ func chainNames(chains []adminapi.Chain) string {
 		out += fmt.Sprintf(" and %d more", n)
 	}
 	return out
-}
-
-// printCopies prints the work that the masters have planned, and when it ends.
-func printCopies(b *strings.Builder, st adminapi.Status) {
-	c := st.Copies
-	if c == nil {
-		return
-	}
-	fmt.Fprintf(b, "copies: %s, %s, %d stopped", phrase.CountOf(c.Repairs, "repair"), phrase.CountOf(c.Moves, "move"), c.Stopped)
-	if why := WhyNoEstimate(st); why != "" {
-		b.WriteString("; " + why)
-	} else if c.BytesLeft > 0 {
-		fmt.Fprintf(b, "; %s left: %s", phrase.FormatSize(c.BytesLeft), EstimateText(st.CopySeconds, c))
-	}
-	b.WriteByte('\n')
 }
 
 // printPlan prints the next changes of the masters, or their reasons for making none.

@@ -76,7 +76,7 @@ func TestTheFullReportHasTheFacts(t *testing.T) {
 		{"disks", all(), `verbose: /d3 +04000000 +working +50% +5.0GiB +5.0GiB +10.0GiB +8:3 +2\n`, "4.0GiB"},
 		{"missing copies", func(w *world) { w.shorten(0, 1).Next = "it waits" }, `verbose: below factor 1.*1 tablet .* fewer than 3 copies\n  chain 1: it waits`, ""},
 		{"repair", copying(adminapi.Copies{Repairs: 9, Moves: 2, BytesLeft: 14 * gib, Rate: 20 << 20, Yields: true}),
-			"verbose: copies: 9 repairs, 2 moves, 0 stopped; 14.0GiB left: about 12 minutes at 20.0MiB/s, sharing the disks", ""},
+			"verbose: 14.0GiB left.*9 repairs and 2 moves: about 12 minutes at 20.0MiB/s, sharing the disks", ""},
 		{"no estimate", all(copying(adminapi.Copies{Repairs: 1, BytesLeft: 1}), func(w *world) {
 			w.then(func(st *adminapi.Status) { st.DamagedObjects = make([]adminapi.DamagedObject, 1) })
 		}), "verbose: no estimate while objects are damaged", "12 minutes"},

@@ -15,7 +15,7 @@ import (
 // HealthOf returns what another site needs to know of a status. It uses the conditions of OverviewOf, so both sites say the same.
 // Damaged is larger than the list of keys if some damage has no name.
 func HealthOf(st adminapi.Status) adminapi.SiteHealth {
-	if !KnowsCluster(st) || cutOffText(st) != "" || !KnowsChains(st) {
+	if !KnowsCluster(st) || isCutOff(st) || !KnowsChains(st) {
 		return adminapi.SiteHealth{IsUnsure: true}
 	}
 	h := adminapi.SiteHealth{
@@ -42,23 +42,19 @@ func HealthOf(st adminapi.Status) adminapi.SiteHealth {
 }
 
 // healthFaults returns what is wrong with a site, each as the end of a sentence about it. h may be nil.
-func healthFaults(h *adminapi.SiteHealth) (faults []string) {
+func healthFaults(h *adminapi.SiteHealth) []string {
 	if h == nil {
 		return nil
 	}
-	add := func(applies bool, text string) {
-		if applies {
-			faults = append(faults, text)
-		}
-	}
-	add(h.HasUnreadable, "CANNOT READ some of its objects")
-	add(h.Damaged > 0, "has "+phrase.CountText(h.Damaged, "damaged object", "damaged objects"))
-	add(h.IsUnsure, "cannot tell what it can read")
-	add(h.HasLost, "has lost data earlier")
-	add(h.IsDegraded, "has less redundancy than it should")
-	add(h.IsFull, "is full")
-	add(h.IsUnwritable, "has too few working disks for writes")
-	return faults
+	return nonEmpty(
+		when(h.HasUnreadable, "CANNOT READ some of its objects"),
+		when(h.Damaged > 0, "has "+phrase.CountText(h.Damaged, "damaged object", "damaged objects")),
+		when(h.IsUnsure, "cannot tell what it can read"),
+		when(h.HasLost, "has lost data earlier"),
+		when(h.IsDegraded, "has less redundancy than it should"),
+		when(h.IsFull, "is full"),
+		when(h.IsUnwritable, "has too few working disks for writes"),
+	)
 }
 
 func listText(items []string) string {

@@ -36,18 +36,14 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 
 // UsableText describes how much fits.
 func UsableText(u adminapi.Usable) string {
+	room, how := "room for about "+phrase.FormatSize(u.Free)+" of", "in "+copiesText(u.Copies)
 	if u.Free == 0 {
-		return fmt.Sprintf("no room for large objects %s, of %s in all", storageText(u), phrase.FormatSize(u.Total))
+		room = "no room for"
 	}
-	return fmt.Sprintf("room for about %s of large objects %s, of %s in all", phrase.FormatSize(u.Free), storageText(u), phrase.FormatSize(u.Total))
-}
-
-// storageText describes how large objects are stored.
-func storageText(u adminapi.Usable) string {
-	if u.Code.IsZero() {
-		return "in " + copiesText(u.Copies)
+	if !u.Code.IsZero() {
+		how = "with the code " + u.Code.String()
 	}
-	return "with the code " + u.Code.String()
+	return fmt.Sprintf("%s large objects %s, of %s in all", room, how, phrase.FormatSize(u.Total))
 }
 
 // addRoomWaits adds a line for each store whose space holds up conversions.
