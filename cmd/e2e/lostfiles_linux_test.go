@@ -97,7 +97,8 @@ func TestRemovedSegmentsCanBeCopiedBack(t *testing.T) {
 	var out string
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, _ = operate(t, f.Server, "status", "--verbose")
-		assert.Equal(c, removed, strings.Count(out, "do not stop the server yet")+repairs(), "%s\n%s", out, f.log)
+		assert.Contains(c, out, "do not stop the server yet")
+		assert.Equal(c, removed, strings.Count(out, ".seg was removed or replaced while it was in use.\n")+repairs(), "%s\n%s", out, f.log)
 	}, time.Minute, 100*time.Millisecond)
 	require.Less(t, repairs(), removed-1, "two complete copies stay open\n%s", f.log)
 	require.NotContains(t, f.log.String(), "the restart uses its data")

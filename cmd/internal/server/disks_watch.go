@@ -150,25 +150,22 @@ func checkOtherCopies(st *master.Status, id chain.StoreID, dir string) error {
 	if len(st.Nodes) > 1 {
 		dir += fmt.Sprintf(" --node %.8s", st.Stores[i].Node)
 	}
-	why := fmt.Sprintf("the store may have the only copy of %d chains", status.OnlyChains(&st.Stores[i]))
-	if n := st.Stores[i].NeededShards; n > 0 {
-		why = fmt.Sprintf("%s cannot be read without the store", phrase.CountOf(n, "coding group"))
-	}
-	return fmt.Errorf("%s, so other stores cannot fill a new one; bring it back if you can; if it is lost for good, run `catena store add %s`", why, dir)
+	return fmt.Errorf("some files cannot be read without the old disk, so the others cannot fill a new one; bring it back if you can; "+
+		"if it is lost for good, run `catena store add %s`", dir)
 }
 
 // checkReplaceable returns the masters' status, and an error if they need the voter of a store that is down.
 func (srv *server) checkReplaceable(ctx context.Context, id chain.StoreID) (master.Status, error) {
 	st, ok := srv.leaderStatus(ctx)
 	if !ok {
-		return st, errors.New("the masters have no leader, and may need the old directory: bring it back if you can")
+		return st, errors.New("the cluster has no leader, and may need the old directory: bring it back if you can")
 	}
 	voters := status.ClusterVoters(&st)
 	if rec := srv.Identity.Record(); !rec.Shared {
 		voters = rec.Voters()
 	}
 	if why := status.VotersWithout(id, voters, st.Voters); why != "" {
-		return st, errors.New("the masters need the old directory: " + why)
+		return st, errors.New("the cluster needs the old directory: " + why)
 	}
 	return st, nil
 }

@@ -579,7 +579,7 @@ func TestStatusNamesUnusedDirectories(t *testing.T) {
 	require.Len(t, dirs, 2, "the status of its store explains why m3 is not used")
 	var b bytes.Buffer
 	require.NoError(t, status.Print(&b, adminapi.Status{Ignored: dirs}, false))
-	require.Regexp(t, "directory "+d("m2")+" on host .*is not used.\n  Its store .* was replaced by store .*: keep it as it is until ", b.String())
+	require.Regexp(t, "directory "+d("m2")+" on host .*is not used.\n  Its disk .* was replaced by disk .*: keep it as it is until ", b.String())
 	require.Regexp(t, "directory "+d("typo")+" on host .*is not used.\n  The directory did not exist at the start", b.String())
 
 	b.Reset()

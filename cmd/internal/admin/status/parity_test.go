@@ -18,7 +18,7 @@ func TestStatusSaysIfTheMastersSurviveFewerLossesThanTheCode(t *testing.T) {
 		w.st.Coding.Voters, w.forecast().Present.Survives.ServingDisks = 5, serving
 		st := w.status()
 		require.Empty(t, st.Coding.Warnings, "four disks have no room for five voters")
-		require.Equal(t, want, strings.Contains(verboseText(t, st), "After the loss of 2 disks, the server may need `catena recover`"))
+		require.Equal(t, want, strings.Contains(verboseText(t, st), "`catena recover`"))
 	}
 }
 

@@ -259,7 +259,7 @@ func TestOldDiskIsMountedOverItsReplacement(t *testing.T) {
 	require.Len(t, p.Lost, 1)
 	require.True(t, p.Lost[0].Hidden)
 	require.Equal(t, "it is below the mount point, and a disk with another store, "+id(2).String()+", is mounted there", p.Lost[0].Reason)
-	require.Contains(t, p.Ignored[0].Reason, "the new store is below the mount point: unmount the disk and restart to use it")
+	require.Contains(t, p.Ignored[0].Reason, "the new directory is below the mount point: unmount the disk and restart to use it")
 
 	renewed := DirState{Path: "/d2", State: Identified, Mount: bare(2), File: File{Store: id(9), Record: r}}
 	p, err = Decide([]DirState{on(disk(1), has(1, r)), renewed, on(disk(3), has(3, r))}, opts())

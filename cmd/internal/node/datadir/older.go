@@ -136,7 +136,7 @@ func (p *Plan) ignoreCopy(d DirState, s *Store) {
 	if s.Path == d.Path {
 		newest = "bring back its newest state"
 	}
-	p.ignore(d.Path, fmt.Sprintf("it has an older copy of store %s, which lacks what was written since: %s; "+
+	p.ignore(d.Path, fmt.Sprintf("it has an older copy of disk %s, which lacks what was written since: %s; "+
 		"if that is lost and objects are missing, start once with --older-state, which uses the copy", s.ID, newest))
 }
 

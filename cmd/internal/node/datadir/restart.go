@@ -142,7 +142,7 @@ func (p *Plan) ignore(path, why string) {
 
 // ignoreGivenUp ignores a DIR whose store was given up.
 func (p *Plan) ignoreGivenUp(d DirState) {
-	p.ignore(d.Path, fmt.Sprintf("the others went on from an older state without its store %s (--older-state); stop the server, move everything in it elsewhere, and start with the empty directory", d.File.Store))
+	p.ignore(d.Path, fmt.Sprintf("the others went on from an older state without its disk %s (--older-state); stop the server, move everything in it elsewhere, and start with the empty directory", d.File.Store))
 }
 
 // noteReplaced ignores the DIRs with replaced stores and adds notes about them. Their data may be
@@ -157,14 +157,14 @@ func (p *Plan) noteReplaced(found []DirState) {
 		for next, _ := p.Record.Find(by); next.Replaced(); next, _ = p.Record.Find(by) {
 			by = next.ReplacedBy
 		}
-		then := "after that, you can empty it and use it for a new store"
+		then := "after that, you can empty it and add it as a new disk"
 		if !p.uses(by) {
-			then = fmt.Sprintf("start with the directory of store %s", by)
+			then = fmt.Sprintf("start with the directory of disk %s", by)
 		}
 		if l, _ := p.FindLost(by); l.Hidden {
-			then = "the new store is below the mount point: unmount the disk and restart to use it"
+			then = "the new directory is below the mount point: unmount the disk and restart to use it"
 		}
-		why := fmt.Sprintf("its store %s was replaced by store %s: keep it as it is until catena_master_chains_below_factor is 0; %s; if objects are missing without it, start once with --replaced-store %s", s.ID, by, then, d.Path)
+		why := fmt.Sprintf("its disk %s was replaced by disk %s: keep it as it is until `catena status --wait` succeeds; %s; if objects are missing without it, start once with --replaced-store %s", s.ID, by, then, d.Path)
 		p.ignore(d.Path, why)
 	}
 }

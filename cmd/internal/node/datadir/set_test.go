@@ -193,7 +193,7 @@ func TestLossReplacementAndReturn(t *testing.T) {
 	s = open(t, []string{d[0], d[1], d[2], old})
 	require.Equal(t, d, s.Dirs())
 	require.Len(t, s.Plan().Ignored, 1)
-	require.Contains(t, strings.Join(s.Plan().Notes, "\n"), old+" is not used, because its store ")
+	require.Contains(t, strings.Join(s.Plan().Notes, "\n"), old+" is not used, because its disk ")
 	require.Equal(t, before, tree(t, old))
 	require.ElementsMatch(t, voters, func() []chain.StoreID { r := s.Record(); return r.Voters() }())
 	s.Close()
