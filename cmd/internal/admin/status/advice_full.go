@@ -105,13 +105,13 @@ func (s *subject) onSameDevice() []adminapi.Store {
 }
 
 // otherFilesText returns the advice about files that belong to no store in use, or "" if they take little of the disk. They can
-// include the directories of absent stores, whose sizes are not known.
+// include the directories of absent stores, whose sizes are not known. What the file system withholds belongs to no file.
 func (s *subject) otherFilesText() string {
 	sp := s.api.Space
 	if sp == nil || sp.Total == 0 {
 		return ""
 	}
-	size := sp.Total - sp.Free - sp.Kept + sp.FreeSegments // Free and Kept include only the store's own free segments
+	size := sp.Total - sp.Withheld - sp.Free - sp.Kept + sp.FreeSegments // Free and Kept include only the store's own free segments
 	for _, o := range s.onSameDevice() {
 		size -= o.Space.Used + o.Space.FreeSegments
 	}

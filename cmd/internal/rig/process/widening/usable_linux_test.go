@@ -137,12 +137,12 @@ func TestAnSSDKeepsTheIndexWhileTheDisksFill(t *testing.T) {
 func TestShardsDoNotFillTheSmallestDisk(t *testing.T) {
 	s, _ := onDisks(t, "2+2", 640, 1536, 1536, 1536)
 	require.NoError(t, s.gateway().MakeBucket(t.Context(), "bucket"))
-	body, small := make([]byte, 8<<20), adminapi.Store{}
+	body := make([]byte, 8<<20)
 	for i, hasCopies := 0, false; !hasCopies; i++ {
 		require.NoError(t, s.gateway().Put(t.Context(), fmt.Sprint("bucket/", i), body))
 		st := s.await("a status", func(adminapi.Status) bool { return true })
-		small = slices.MinFunc(st.Stores, func(a, b adminapi.Store) int { return cmp.Compare(a.Space.Total, b.Space.Total) })
+		small := slices.MinFunc(st.Stores, func(a, b adminapi.Store) int { return cmp.Compare(a.Space.Total, b.Space.Total) })
+		require.Positive(t, small.Space.Free, "its tablets would refuse all objects")
 		hasCopies = small.Space.Free < 128<<20 && chunkBytes(st) > int64(2*(i+1)*len(body))
 	}
-	require.False(t, small.Full, "its tablets would refuse all objects")
 }
