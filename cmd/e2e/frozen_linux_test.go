@@ -176,7 +176,10 @@ func TestFrozenDisksReturnByThemselves(t *testing.T) {
 				return s.Path == frozen.Mount && s.Hung != nil && *s.Hung == adminapi.Hung{}
 			})
 		})
-		time.Sleep(2 * time.Second) // the disk misses writes
+		time.Sleep(2 * time.Second)         // the disk misses writes
+		out, _ := operate(t, srv, "status") // its exit code shows the problem
+		require.Contains(t, out, "returns by itself when it responds")
+		t.Log(out)
 		thaw()
 		await("the return", func(st adminapi.Status) bool {
 			return !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return !s.Serves() })
@@ -219,7 +222,7 @@ func TestClusterGoesOnWithoutAFrozenHostAndTakesItBack(t *testing.T) {
 	require.NoError(t, disks[0].Freeze(t.Context()))
 	_ = objects.put() // it waits for the disk, and may time out
 	a.await(func(st adminapi.Status) bool {
-		return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Hung != nil })
+		return slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Hung != nil && !s.Serves() })
 	})
 	objects.writeSome(a)
 	require.NoError(t, disks[0].Thaw(t.Context()))

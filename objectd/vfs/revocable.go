@@ -150,13 +150,10 @@ func (r *Revocable) Lock(name string) (Lock, error) {
 	return revocableLock{h, l}, nil
 }
 
-// Usage implements FS. Its errors say nothing about the data.
-func (r *Revocable) Usage(name string) (Usage, error) {
-	if err := r.gate.enter(); err != nil {
-		return Usage{}, err
-	}
-	defer r.gate.leave()
-	return r.FS.Usage(name)
+// Usage implements FS.
+func (r *Revocable) Usage(name string) (u Usage, err error) {
+	err = r.gate.Do(func() (err error) { u, err = r.FS.Usage(name); return err })
+	return u, err
 }
 
 type revocableLock struct {

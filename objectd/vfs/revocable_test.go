@@ -64,6 +64,7 @@ func TestRevocableEndsWithItsLastCall(t *testing.T) {
 		OpRemove:  func(r FS, _ File) { _ = r.Remove("/file") },
 		OpStat:    func(r FS, _ File) { _, _ = r.Stat("/file") },
 		OpSyncDir: func(r FS, _ File) { _ = r.SyncDir("/") },
+		OpUsage:   func(r FS, _ File) { _, _ = r.Usage("/") },
 		OpRead:    func(_ FS, f File) { _, _ = f.ReadAt(make([]byte, 1), 0) },
 		OpWrite:   func(_ FS, f File) { _, _ = f.WriteAt(make([]byte, 1), 0) },
 		OpSync:    func(_ FS, f File) { _ = f.Sync() },

@@ -36,7 +36,7 @@ type dataDirs struct {
 	deletions attempts
 	// replacements has the attempts to replace a lost store by an empty directory at its path.
 	replacements attempts
-	// hung has an adminapi.Hung for each store that is down because its disk hung.
+	// hung has an adminapi.Hung for each store that is down, or whose voter is, because its disk hung.
 	hung sync.Map
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,24 +29,16 @@ func (w *storeWatch) hasHung() bool {
 	return lost.Hung && !lost.Store.GivenUp || errors.Is(w.srv.Node.Failure(w.id), objectd.ErrHung)
 }
 
-// bringBack reopens a disk that hung, if that is possible now. It logs and publishes the prospects otherwise.
+// bringBack reopens a disk that hung, if that is possible now.
 func (w *storeWatch) bringBack(ctx context.Context, dir string) {
 	srv := w.srv
 	ended, ioErr := w.callsEnded()
-	if ioErr != nil && w.refusal == nil {
-		w.refusal = fmt.Errorf("it has returned an I/O error: %w", ioErr)
-	}
 	isSettled := !srv.Node.IsLocal(w.id) || srv.Node.CanReopen(w.id) // the masters have dealt with the failure
-	hung := adminapi.Hung{Refusal: phrase.FirstLine(w.refusal)}
-	switch {
-	case w.refusal != nil:
-	case isSettled && srv.runsVoter(w.id):
-		hung.Refusal = "the masters could not go on without it, so its directory is still in use"
-	case time.Now().Before(w.nextReturn):
-		hung.NotBefore = status.ToSecond(w.nextReturn)
+	if isSettled && srv.runsVoter(w.id) {
+		w.publish(adminapi.Hung{Refusal: "the server could not go on without its directory, and still uses it"}, dir)
+		return
 	}
-	w.publish(hung, dir)
-	if hung != (adminapi.Hung{}) || !ended || !isSettled {
+	if !w.mayReturn(ioErr, dir) || !ended || !isSettled {
 		return
 	}
 	switch err := w.reopen(ctx, datadir.Use{Store: w.id, Path: dir}); {
@@ -55,6 +48,19 @@ func (w *storeWatch) bringBack(ctx context.Context, dir string) {
 	default:
 		w.refusal = err
 	}
+}
+
+// mayReturn reports whether the disk may return once its calls have ended, and publishes that. ioErr is the first error of these.
+func (w *storeWatch) mayReturn(ioErr error, dir string) bool {
+	if ioErr != nil && w.refusal == nil {
+		w.refusal = fmt.Errorf("it has had an I/O error: %w", ioErr)
+	}
+	hung := adminapi.Hung{Refusal: phrase.FirstLine(w.refusal)}
+	if w.refusal == nil && time.Now().Before(w.nextReturn) {
+		hung.NotBefore = status.ToSecond(w.nextReturn)
+	}
+	w.publish(hung, dir)
+	return hung == adminapi.Hung{}
 }
 
 // callsEnded reports whether the calls of the old store, its voter and its small files have ended, and the first I/O error of any.
@@ -124,20 +130,21 @@ func (w *storeWatch) reopenStore(ctx context.Context, u datadir.Use, dir datadir
 // bringBackVoter reopens a voter that was given up during a hang which its store has outlasted.
 func (w *storeWatch) bringBackVoter(dir string) {
 	srv := w.srv
-	if srv.Masters == nil || !srv.Masters.HasVoterHung(w.id) || time.Now().Before(w.nextReturn) {
+	if srv.Masters == nil || !srv.Masters.HasVoterHung(w.id) {
 		return
 	}
-	old := srv.dirs.get(w.id)
-	old.voterFS.Revoke()
-	ended, _ := old.voterFS.Ended()
-	if _, ioErr := w.callsEnded(); !ended || ioErr != nil {
+	old := srv.dirs.get(w.id).voterFS
+	old.Revoke()
+	ended, voterErr := old.Ended()
+	_, ioErr := w.callsEnded()
+	if !w.mayReturn(cmp.Or(voterErr, ioErr), dir) || !ended {
+		return
+	}
+	if w.refusal = srv.reopenVoter(datadir.Use{Store: w.id, Path: dir}); w.refusal != nil {
 		return
 	}
 	w.nextReturn = time.Now().Add(returnEvery)
-	if err := srv.reopenVoter(datadir.Use{Store: w.id, Path: dir}); err != nil {
-		srv.Log.Warn("disk hung and its voter does not return by itself; check it, then restart", "store", w.id.String(), "dir", dir, "err", err)
-		return
-	}
+	srv.dirs.hung.Delete(w.id)
 	srv.Log.Info("disk responds again; its voter was opened again", "store", w.id.String(), "dir", dir)
 }
 

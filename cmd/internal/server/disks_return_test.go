@@ -45,7 +45,7 @@ func newHangingServer(t *testing.T) *hangingServer {
 
 func (h *hangingServer) before(op vfs.Op) error {
 	h.mu.Lock()
-	if h.prefix == "" || !strings.HasPrefix(op.Name, h.prefix) || op.Kind == vfs.OpClose {
+	if h.prefix == "" || !strings.HasPrefix(op.Name, h.prefix) || op.Kind&(vfs.OpClose|vfs.OpWriteBack|vfs.OpUncache) != 0 {
 		h.mu.Unlock()
 		return nil
 	}
@@ -118,7 +118,7 @@ func TestHungDiskStaysOutAfterAnIOError(t *testing.T) {
 	h.giveUp()
 	h.respond(1, nil)
 	h.respond(0, vfs.ErrIO)
-	st := h.await(func(st adminapi.Status) bool { return h.hung(st).Refusal != "" })
+	st := h.await(func(st adminapi.Status) bool { return h.hung(st) != nil && h.hung(st).Refusal != "" })
 	require.Contains(t, h.hung(st).Refusal, "input/output error")
 	h.requireDown()
 }
@@ -127,8 +127,8 @@ func TestHungDiskStaysOutAfterAnIOError(t *testing.T) {
 func TestVoterReturnsAfterAHangThatItsStoreOutlasted(t *testing.T) {
 	h := newHangingServer(t)
 	h.hang(datadir.RaftFolder)
-	h.await(func(adminapi.Status) bool { return h.srv.Masters.HasVoterHung(h.id) })
-	h.check(t.Context())
+	go h.srv.Masters.SetFactor(t.Context(), 2) //nolint:errcheck // it only makes the voters write
+	h.await(func(st adminapi.Status) bool { return h.hung(st) != nil })
 	require.NotEmpty(t, h.srv.deadVoters())
 	h.respond(0, nil)
 	h.await(func(st adminapi.Status) bool { return isWhole(st) && len(h.srv.deadVoters()) == 0 })

@@ -82,6 +82,8 @@ func (w *storeWatch) check(ctx context.Context) (isDeleted bool) {
 		w.released = w.released || w.srv.releaseFailed(w.id)
 		if w.hasHung() {
 			w.bringBack(ctx, s.Path)
+		} else {
+			w.srv.dirs.hung.Delete(w.id) // only its voter hung, and the store has failed since
 		}
 		if w.released && time.Now().After(w.next) {
 			err := w.replace(ctx, *s)

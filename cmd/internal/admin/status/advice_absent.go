@@ -112,6 +112,21 @@ func (s *subject) returnWarnings() []string {
 	)
 }
 
+// hungText describes how a disk that hung comes back.
+func (s *subject) hungText() string {
+	const otherwise = " If it does not, or if it hangs again, repair or replace the disk."
+	restart := fmt.Sprintf("restart the server when the disk responds again: `touch -a %[1]s && sync %[1]s` returns once it does", s.path())
+	switch h := s.api.Hung; {
+	case h == nil: // its host runs an older release
+		return phrase.Sentence(restart) + otherwise
+	case h.Refusal != "":
+		return "It hung, and does not return by itself: " + phrase.Printable(h.Refusal, "") + ". " + checkDisk + ". Then replace it, or " + restart + "."
+	case !h.NotBefore.IsZero():
+		return "It has hung twice within a day, so it does not return by itself before " + timeText(h.NotBefore) + ". " + checkDisk + ". Then replace it, or " + restart + "."
+	}
+	return checkDisk + ". It hung, and returns by itself when it responds." + otherwise
+}
+
 // wayBack describes how to bring the store back with its data.
 func (s *subject) wayBack() string {
 	path, failure, lost := s.path(), s.view.Failure, s.view.Lost
@@ -147,12 +162,8 @@ func (s *subject) wayBack() string {
 	case failure.Truncated:
 		return "One of its files was truncated, so find out what changes its directory. " +
 			"The server repairs that if the other disks have all files. If they do not, restart with " + path + " as it is."
-	case failure.Hung && s.api.Hung != nil && s.api.Hung.Refusal == "":
-		return checkDisk + ". It returns by itself once it responds" + when(!s.api.Hung.NotBefore.IsZero(), ", but not before "+timeText(s.api.Hung.NotBefore)) +
-			". If it does not, or if it hangs again, repair or replace it."
 	case failure.Hung:
-		return fmt.Sprintf("Restart the server when the disk responds again: `touch -a %[1]s && sync %[1]s` returns once it does. "+
-			"If it does not, or if it hangs again, repair or replace the disk.", path)
+		return s.hungText()
 	case failure.Gone:
 		return "Bring the disk back at " + path + " with its data, and restart the server. `findmnt -T " + path + "` shows which disk is there now."
 	case failure.Starved:

@@ -36,6 +36,9 @@ func foundAs(s datadir.State) func(*world)      { return seen(func(v *StoreView)
 func failed(f failure) func(*world) {
 	return all(broken, seen(func(v *StoreView) { v.Failure, v.Used = f, true }))
 }
+func hungDisk(h adminapi.Hung) func(*world) {
+	return all(failed(failure{Hung: true}), seen(func(v *StoreView) { v.Hung = &h }))
+}
 func broken(w *world)   { w.st.Stores[3].Away.Broken = true }
 func onlyCopy(w *world) { w.st.Stores[3].OnlyCopy = 1 }
 func complete(w *world) { w.st.Below, w.st.BelowFactor = nil, 0 }
@@ -90,6 +93,9 @@ func TestAdviceAboutADiskThatIsAway(t *testing.T) {
 		{"damaged identity", all(foundAs(datadir.Damaged), damageElsewhere), "unless the disk is lost for good.*--rebuild-identity /d3", ""},
 		{"older copy", seen(func(v *StoreView) { v.Lost.State, v.Lost.OlderCopy = datadir.Damaged, true }), "newest state", "--rebuild-identity"},
 		{"hung", failed(failure{Hung: true}), "touch -a /d3 && sync /d3", ""},
+		{"hung, and returns", hungDisk(adminapi.Hung{}), "returns by itself when it responds", "[Rr]estart the server when"},
+		{"hung twice", hungDisk(adminapi.Hung{NotBefore: time.Unix(1<<32, 0)}), "not return by itself before .*restart the server when", "returns by itself"},
+		{"hung, with an error", hungDisk(adminapi.Hung{Refusal: "why"}), "not return by itself: why.*restart the server when", "returns by itself"},
 		{"starved", failed(failure{Starved: true}), "Free space on the disk, check that with `df`", ""},
 		{"no room for its log", seen(func(v *StoreView) { v.Used, v.Space = true, &adminapi.Space{Total: gib} }), "is out of use.*Other files take 1.0GiB.*log has room", empties},
 		{"given up", seen(func(v *StoreView) { v.Lost.Store.GivenUp = true }), "another history.*Move everything in /d3", ""},

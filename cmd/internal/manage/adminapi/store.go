@@ -40,7 +40,7 @@ type Store struct {
 	// After 15 seconds, the store counts as failed.
 	HangingSince time.Time `json:"hanging_since,omitzero"`
 	Scrub        *Scrub    `json:"scrub,omitempty"` // omitted if the store does not work, or its node does not respond or runs release 0.1
-	// Hung is set while the store is down because its disk hung. Omitted if its node does not respond or runs release 0.4 or older.
+	// Hung is set while the store or its master is down because its disk hung. Omitted if its node does not respond or runs release 0.4 or older.
 	Hung *Hung `json:"hung,omitempty"`
 	// Inaccessible is true while the server cannot use its directory by its path, for example because its permissions were changed. Writes that
 	// need a new file wait. After 15 seconds, the store counts as failed if the others can go on without it.
