@@ -185,6 +185,8 @@ func (s *subject) voterAdvice() Finding {
 		return Finding{Step: checkDisk + ", and keep its directory. Its records are damaged, and are restored from the others once most disks work."}
 	case v.Denied && !v.Damaged:
 		return Finding{Step: "Give " + s.api.Path + " and all files in it to the server's user with `chown -R`, and restart."}
+	case s.api.Hung != nil:
+		return Finding{Step: s.hungText()}
 	case !v.Damaged:
 		return Finding{Step: "Restart the server."}
 	}
