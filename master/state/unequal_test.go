@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"catena/chain"
@@ -272,13 +273,15 @@ func TestALeavingCodeCausesNoMovesForBalance(t *testing.T) {
 func TestTabletsDoNotWaitForLargeMovesOffAFullDisk(t *testing.T) {
 	s := newShelf(t, code22, chain.SSDsLikeOthers, 8, 8, 8, 8, 8)
 	s.fill(0.5, true)
-	s.capacity[sid(1)] = s.obs.Stores[sid(1)].Used // other files have taken the rest
+	s.capacity[sid(1)] = s.obs.Stores[sid(1)].Used + gib // other files have taken the rest
 	s.measure()
-	moving := map[chain.Kind]bool{}
+	leaving := map[chain.Kind]bool{}
 	for _, cmd := range Next(s.st, s.obs) {
-		moving[s.st.Chain(cmd.Change.Chain).Config.Kind] = true
+		if strings.HasSuffix(cmd.Change.Reason, "is nearly full") {
+			leaving[s.st.Chain(cmd.Change.Chain).Config.Kind] = true
+		}
 	}
-	require.True(t, moving[chain.KindIndex])
+	require.Equal(t, map[chain.Kind]bool{chain.KindCoded: true, chain.KindIndex: true}, leaving)
 }
 
 func TestTheForecastLeavesASharedSSDItsRoom(t *testing.T) {
