@@ -73,7 +73,7 @@ func (f *AdminFlags) AwaitHealth(ctx context.Context, limit time.Duration, ignor
 			return status.UnhealthyError(MarkingUnknown)
 		}
 		if healthyAt = st.MapVersion; healthyAt != previous {
-			return status.UnhealthyError("the chains are still changing")
+			return status.UnhealthyError("the cluster is still changing")
 		}
 		return nil
 	})

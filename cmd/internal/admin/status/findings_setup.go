@@ -24,8 +24,11 @@ func setupFindings(st adminapi.Status) (out findings) {
 		voters := filter(mastersWithFiles(st), func(id string) bool { return slices.Contains(idsOf(stores), id) })
 		add(len(stores) > 1, Finding{
 			Kind: "shared_disk", Title: disksAre(st, stores, "", "are on one physical disk: if it fails, all of them fail"), Stores: idsOf(stores),
-			Lines: nonEmpty(when(len(disks) > 1 && !HasSeveralNodes(st) && canStartWith(st, len(voters)), "The server may be unable to start without that disk.")),
-			Step:  "For real data, give each directory a disk of its own.",
+			Lines: nonEmpty(
+				when(st.Coding != nil && len(st.Coding.Warnings) > 0, "Its loss can make files unreadable."),
+				when(len(disks) > 1 && !HasSeveralNodes(st) && canStartWith(st, len(voters)), "The server may be unable to start without that disk."),
+			),
+			Step: "For real data, give each directory a disk of its own.",
 		})
 	}
 	add(HostRisk(st) != "", Finding{
@@ -61,7 +64,7 @@ func setupFindings(st adminapi.Status) (out findings) {
 // layoutFindings returns at most one finding about the code and the number of copies, the one with the greatest risk.
 func layoutFindings(st adminapi.Status, d *adviser) []Finding {
 	l := cmp.Or(st.Layout, &adminapi.LayoutAdvice{})
-	coding := cmp.Or(st.Coding, &adminapi.Coding{})
+	risks := spreadRisks(st, d)
 	// While a disk is away, the best layout is that of the remaining ones.
 	canApply := l.IsBetter && !hasDiskAway(st) && presentObstacle(st) == nil && !isNew(st)
 	isSafer := canApply && l.Best.Survives.Disks > l.Present.Survives.Disks
@@ -75,8 +78,9 @@ func layoutFindings(st adminapi.Status, d *adviser) []Finding {
 		}
 	case canApply && l.Best.Survives.Host && !l.Present.Survives.Host:
 		f.Kind, f.Title = "host_loss", "With "+LayoutText(l.Present)+", the files do not survive the loss of a host."
-	case len(coding.Warnings) > 0:
-		return []Finding{spreadFinding(coding, d)}
+	case len(risks) > 0:
+		f.Kind, f.Title, f.Lines, f.Details = "not_spread", "The data is not spread widely enough for the erasure code.", risks, sentences(st.Coding.Warnings...)
+		f.Step, f.Command = "Add disks elsewhere. `catena status --verbose` says where they are missing.", ""
 	case isSafer:
 		f.Level, f.Title = Notice, "On these disks, the files could survive "+SurvivalText(l.Best.Survives)+"."
 	case st.Usable != nil && st.Usable.Better != nil:
@@ -108,23 +112,24 @@ func moreCopiesStep(st adminapi.Status) string {
 	}
 }
 
-// spreadFinding names the loss that a code does not survive, because its shards or its voters are too close together.
-func spreadFinding(c *adminapi.Coding, d *adviser) Finding {
-	f := Finding{
-		Kind: "not_spread", Level: Warning, IsStanding: true, Title: "The data is not spread widely enough for the erasure code.",
-		Step: "Add disks elsewhere. `catena status --verbose` says where they are missing.", Details: sentences(c.Warnings...),
+// spreadRisks names the losses that a code does not survive, because its shards or its voters are too close together. Directories
+// on one disk have a finding of their own.
+func spreadRisks(st adminapi.Status, d *adviser) (lines []string) {
+	if st.Coding == nil || len(st.Coding.Warnings) == 0 {
+		return nil
 	}
-	switch {
-	case d == nil:
-		f.Lines = []string{"The loss of one host or rack, or of a disk with several directories, may already make files unreadable."}
-	case len(crowdedDomains(d.masters)) == 0:
-		f.Title, f.Step = "The cluster's own records survive fewer lost disks than the files do.", "Add hosts with the role master, or add disks to such hosts."
-	default:
-		for _, domain := range crowdedDomains(d.masters) {
-			f.Lines = append(f.Lines, fmt.Sprintf("The loss of %s %q makes files unreadable.", domain.Level, domain.Name))
+	if d == nil {
+		return nonEmpty(when(HasSeveralNodes(st), "The loss of one host or rack may already make files unreadable."))
+	}
+	for _, domain := range crowdedDomains(d.masters) {
+		if domain.Level != "disk" || len(storesByDisk(st)) == len(StoresInUse(st.Stores)) {
+			lines = append(lines, fmt.Sprintf("The loss of %s %q makes files unreadable.", domain.Level, domain.Name))
 		}
 	}
-	return f
+	if c := d.masters.Coding; lacksVoters(c.Settings, c.Voters, st.VotersWanted) {
+		lines = append(lines, "The cluster's own records survive fewer lost disks than the files do: they need more disks on hosts with the role master.")
+	}
+	return lines
 }
 
 // hintFindings returns what is worth knowing, and puts no data at risk.

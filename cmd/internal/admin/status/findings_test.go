@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 	"catena/cmd/internal/admin/redundancy"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
@@ -132,7 +133,11 @@ func TestFindingsOfGeneratedStatuses(t *testing.T) {
 		patterns = append(patterns, [2]*regexp.Regexp{regexp.MustCompile(c[0]), regexp.MustCompile(c[1])})
 	}
 	wait, kinds := regexp.MustCompile(`(?i)(^| )wait`), map[Kind]int{}
-	for seed := range uint64(3000) {
+	seeds := uint64(5000)
+	if longtest.Short() {
+		seeds = 1000
+	}
+	for seed := range seeds {
 		w, tr := randomWorld(rand.New(rand.NewPCG(seed, 5)))
 		sent := w.status()
 		wire, err := json.Marshal(sent)

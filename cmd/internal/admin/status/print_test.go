@@ -86,6 +86,11 @@ func TestTheFullReportHasTheFacts(t *testing.T) {
 		{"two voters", func(w *world) { w.st.VotersWanted, w.st.VotersReady = 2, 2 }, "stops if either of its two disks fails", ""},
 		{"most voters on one disk", func(w *world) { w.space(1).Device = "8:0" }, "Disks /d0 and /d1 are on one physical disk.*unable to start", ""},
 		{"one voter on that disk", func(w *world) { w.space(3).Device = "8:0" }, "one physical disk", "unable to start"},
+		{"a code on one disk", func(w *world) {
+			w.code(2, 2)
+			w.st.Coding.Crowded, w.space(1).Device = []state.CrowdedDomain{{Level: "disk"}}, "8:0"
+		}, "one physical disk.*can make files unreadable", "spread widely"},
+		{"too few voters for a code", func(w *world) { w.code(4, 2); w.st.Coding.Voters = 5 }, "own records survive fewer lost disks", "unreadable"},
 		{"nearly full", func(w *world) { w.space(3).NearlyFull = true }, "^Disk /d3 is nearly full", ""},
 	})
 }
