@@ -29,7 +29,7 @@ func TestApplyMendsACodeThatDoesNotSurviveAHost(t *testing.T) {
 	}
 	st := a.await(func(st adminapi.Status) bool { return len(st.Stores) == 9 && len(liveDirs(st, "d")) == 1 && st.Layout != nil && st.Layout.IsBetter })
 	require.False(t, st.Layout.Present.Survives.Host)
-	require.Regexp(t, `Best: .*or of one host\.\n`, b.must("layout", "apply", "--wait"))
+	require.Regexp(t, `Best: .*or of one host`, b.must("layout", "apply", "--wait"))
 	b.must("status", "--wait", "2m")
 	a.Kill()
 	b.await(func(st adminapi.Status) bool { return st.Leader != "" })

@@ -63,7 +63,7 @@ func TestBadInputNamesItsCause(t *testing.T) {
 		"has no action":         b.Post("plan?action=revert"),
 		"not the id of a node":  b.Post("plan?action=drain&node=1"),
 		"no action &#34;rewrap": b.Post("encryption?action=rewrap"),
-		"factor":                b.Post("plan?action=remove&store=" + store),
+		"disks would remain":    b.Post("plan?action=remove&store=" + store),
 		"want an absolute path": b.Post("replace?store="+store, "dir", "d9"),
 		"whole number of hours": b.Post("maintain?host=h", "hours", "-1"),
 		"number of bytes":       b.Get("copies?bucket=bucket&key=k&offset=x"),
