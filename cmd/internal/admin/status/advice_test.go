@@ -207,6 +207,7 @@ func TestAFullDiskAsksForDeletesLast(t *testing.T) {
 		{"a drained disk has room", func(w *world) { w.st.Stores[0].Intent = chain.IntentDrain }, "drain --cancel 01000000", deletes},
 		{"a removed disk had room", func(w *world) { w.st.Stores[0].Intent, w.st.Stores[0].State = chain.IntentRemove, chain.StoreReplaced }, deletes, "--cancel"},
 		{"other files", func(w *world) { w.space(3).Used = 4 * gib }, "Other files take 5.0GiB", deletes},
+		{"withheld space", func(w *world) { w.space(3).Used, w.space(3).Withheld = 4*gib, 5*gib }, deletes, "Other files"},
 		{"no objects", func(w *world) { w.st.Stores[3].Replicas = 0 }, "frees nothing here", deletes},
 		{"objects beside it", func(w *world) { w.st.Stores[3].Replicas, w.space(3).Device = 0, "8:0" }, deletes, "frees nothing here"},
 		{"nothing can move", func(w *world) { w.st.Balanced = true }, "verbose: Replace it with a larger disk.*`catena store drain` moves", "Add a disk"},
