@@ -179,7 +179,6 @@ func TestFrozenDisksReturnByThemselves(t *testing.T) {
 		time.Sleep(2 * time.Second)         // the disk misses writes
 		out, _ := operate(t, srv, "status") // its exit code shows the problem
 		require.Contains(t, out, "returns by itself when it responds")
-		t.Log(out)
 		thaw()
 		await("the return", func(st adminapi.Status) bool {
 			return !slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return !s.Serves() })
