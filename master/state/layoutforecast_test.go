@@ -266,3 +266,17 @@ func TestFirstLayout(t *testing.T) {
 		require.Equal(t, c.ssds, l.SSDs, c.gib)
 	}
 }
+
+func TestADiskOfTheSameSizeReplacesAFullOne(t *testing.T) {
+	for count := 2; count <= 6; count++ {
+		disk := worldDisk{size: 8 << 30}
+		l := &layoutLife{world: newWorld(t, rand.New(rand.NewPCG(1, 1)), slices.Repeat([]worldDisk{disk}, count))}
+		l.write(unlimited, true)
+		l.lose(diskID(1))
+		s := l.propose(disk)
+		s.Replaces = diskID(1)
+		require.Nil(t, l.preview(s).Obstacle, count)
+		require.NoError(t, l.add(s))
+		require.True(t, l.isComplete(), count)
+	}
+}

@@ -87,6 +87,9 @@ const minSpare = 256 << 20
 // MinFreeAfterCopy is the space that a store must have left after it gets a missing copy, unless that is small (mayHold).
 const MinFreeAfterCopy = minSpare / 2
 
+// minFreeOnReplacement is less than a full store has left beside its replicas, so that a disk of the same size can replace it.
+const minFreeOnReplacement = 4 * chain.MaxChunk
+
 // spare returns the space that stays free on a store for writes.
 func (r room) spare() int64 { return max(r.total/8, minSpare) }
 
@@ -141,7 +144,9 @@ const smallCopyRatio = 16
 func (p *planner) mayHold(c *chainView, s *storeView) bool {
 	keep, left, joiner := s.room.spare()/2, s.room.left(), c.joiner(s.ID)
 	size, ratio := p.spaceFor(c, joiner), int64(smallCopyRatio)
-	if c.wasFilled(joiner) || p.isReplacement(c, s) {
+	if p.isReplacement(c, s) {
+		keep, ratio = minFreeOnReplacement, 1
+	} else if c.wasFilled(joiner) {
 		keep, ratio = MinFreeAfterCopy, 1
 	}
 	if c.Config.Kind == chain.KindIndex {
