@@ -97,6 +97,7 @@ func (all bucketSurvey) conversionEffects(st adminapi.Status, cluster chain.Codi
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	var size int64
 	var kept []string
+	leavesCode := slices.ContainsFunc(cluster.Codes, func(code chain.Code) bool { return code != cluster.Code && !slices.Contains(keep, code) })
 	for _, b := range all {
 		if !slices.Contains(keep, b.settings.Code) {
 			b.settings.Code = chain.Code{}
@@ -104,7 +105,7 @@ func (all bucketSurvey) conversionEffects(st adminapi.Status, cluster chain.Codi
 		switch {
 		case follows(b.settings, cluster.Code):
 			size += b.usage.Bytes + b.usage.VersionBytes
-		case !b.settings.Code.IsZero() || b.usage.Coding.Coded.Objects == 0 && cluster.IsDefault:
+		case !b.settings.Code.IsZero() || cluster.IsDefault && (!leavesCode || b.usage.Coding.Coded.Objects == 0):
 			kept = append(kept, b.name)
 		default:
 			size += b.usage.Coding.Coded.Bytes
