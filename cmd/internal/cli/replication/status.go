@@ -64,7 +64,7 @@ func reportCommand(env cli.Env, format func([]adminapi.ReplicationStatus) string
 
 func formatReplicas(all []adminapi.SingleReplica) (text string) {
 	for _, r := range all {
-		text += fmt.Sprintf("%s is a read-only replica of %q at another site, since %s.\n", r.Bucket, r.Source, r.Since.Format(time.RFC3339))
+		text += fmt.Sprintf("%s is a read-only copy of %q at another site, since %s.\n", r.Bucket, r.Source, r.Since.Format(time.RFC3339))
 	}
 	if text != "" {
 		text += "  Only the source knows how complete a replica is. `catena replicate promote --bucket NAME` makes one writable, and ends its copying.\n"

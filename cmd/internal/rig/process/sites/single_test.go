@@ -73,7 +73,7 @@ func TestASingleReplicaIsShownAndObeysItsQuota(t *testing.T) {
 	b.run("quota set 1MiB --bucket copy")
 	a.run("replicate add plain --to "+b.Endpoint()+"/copy", b.asRole("TARGET")...)
 	for _, command := range []string{"status", "replicate status", "replicate status copy", "replicate site"} {
-		b.awaitOutput(`copy is a read-only (replica|copy) of "plain"`, command)
+		b.awaitOutput(`copy is a read-only copy of "plain"`, command)
 	}
 	atA.put("plain", "whole", random(2<<20))
 	atA.put("plain", "parts", random(6<<20))
