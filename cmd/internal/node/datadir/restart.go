@@ -277,7 +277,7 @@ func (p *Plan) checkMajority(stateDir string) error {
 	if p.Record.Shared {
 		return refuse(
 			fmt.Sprintf("only %d of the %d directories that keep this node's record are present, but a start needs %d; missing: %s", have, len(voters), need, strings.Join(missing, ", ")),
-			"fewer are enough only if the state directory shows that one of them is up to date: these have missed changes, or the server last ran with another --state-dir",
+			"fewer are enough only if the state directory shows that one of them is up to date: these have missed changes or are on the system disk, or the server last ran with another --state-dir",
 			fmt.Sprintf("bring back at least %d of the missing ones with their data: start with their directories, repair or mount their disks, or unmount disks that hide them", need-have),
 			"if they are lost for good, join as a new node with --join TOKEN@HOST and empty directories; keep these as they are until `catena status --verbose` on another host shows no chain below its factor",
 			"if other hosts are lost too, run "+recoverCommand(stateDir)+" with the remaining directories instead")

@@ -78,8 +78,9 @@ func (r Record) votersName() string {
 func (s *Set) StartsWithout(id chain.StoreID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.record.Shared && s.cfg.StateDir != "" && s.generationErr == nil { // see consultHost
-		return len(without(slices.Collect(maps.Keys(s.live)), []chain.StoreID{id})) > 0
+	others := without(slices.Collect(maps.Keys(s.live)), []chain.StoreID{id})
+	if s.record.Shared && s.cfg.StateDir != "" && s.generationErr == nil && slices.ContainsFunc(others, s.record.hostVouchesFor) {
+		return true // see consultHost
 	}
 	left := slices.DeleteFunc(s.record.Voters(), func(v chain.StoreID) bool { return v == id || s.live[v] == "" })
 	if listed, _ := s.Listed(); len(listed) > 0 {
@@ -97,7 +98,8 @@ func (p *Plan) consultHost(found []DirState, o Options) (changed bool) {
 		return false
 	}
 	for _, u := range p.Use {
-		if d := found[indexOf(found, u.Path)]; d.File.Record.Generation >= seen.Generation && !p.Record.isCopy(d) {
+		d := found[indexOf(found, u.Path)]
+		if d.File.Record.Generation >= seen.Generation && !p.Record.isCopy(d) && p.Record.hostVouchesFor(u.Store) {
 			p.current = append(p.current, u.Store)
 		}
 	}
@@ -106,6 +108,13 @@ func (p *Plan) consultHost(found []DirState, o Options) (changed bool) {
 	}
 	p.Record.Generation += absentGap // the absent DIRs may have later changes, which must not win when they return
 	return true
+}
+
+// hostVouchesFor reports whether the state directory can show that the DIR of a store is no older copy. A snapshot of the host's own
+// file system brings back both, and the DIRs on other disks would then count as the copies.
+func (r *Record) hostVouchesFor(id chain.StoreID) bool {
+	s, ok := r.Find(id)
+	return ok && (!s.Mount.System || !slices.ContainsFunc(r.Stores, func(o Store) bool { return o.InUse() && !o.Mount.System }))
 }
 
 // hasQuorum reports whether the DIRs in use have startQuorum of the voters.

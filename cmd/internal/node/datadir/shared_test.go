@@ -266,6 +266,22 @@ func TestStartOnOneDirectoryOutranksLaterChangesOfTheOthers(t *testing.T) {
 	require.ErrorContains(t, err, "a start needs 2", "a single server without a witness needs its majority")
 }
 
+// A system disk returns from a snapshot, and the other disks are not mounted yet. After a start on its directory, whose voter
+// has forgotten votes, the others would count as older copies.
+func TestStateDirectoryDoesNotVouchForItsOwnDisk(t *testing.T) {
+	r := with(onDisks(3), func(r *Record) { r.Shared, r.Stores[0].Mount = true, bare(1) })
+	o := opts()
+	o.Seen = map[chain.ClusterID]hostGeneration{r.Cluster: {Generation: r.Generation}}
+	_, err := Decide([]DirState{on(bare(1), has(1, r))}, o)
+	require.ErrorContains(t, err, "a start needs 2")
+	_, err = Decide([]DirState{on(disk(2), has(2, r))}, o)
+	require.NoError(t, err)
+
+	r.Stores[1].Mount, r.Stores[2].Mount = bare(2), bare(3)
+	_, err = Decide([]DirState{on(bare(1), has(1, r))}, o)
+	require.NoError(t, err, "a snapshot would have all directories")
+}
+
 // Regression: two hosts joined at once, and the status then claimed that the state directory could not be written.
 func TestHostRecordsMayBeWrittenConcurrently(t *testing.T) {
 	s, err := Open(joining(t, 3))
