@@ -24,6 +24,8 @@ type fileSystem struct {
 	// capacity is the space for replicas, and free what is left of it. freeAtFirst is free before the simulation.
 	capacity, free, freeAtFirst int64
 	stores                      int64
+	// slack is the part of its stores' storeSlack that their open segments have not taken from the free space yet.
+	slack int64
 	// keptForIndex is the free space that chunks leave on an SSD.
 	keptForIndex int64
 	// device is Health.Device.
@@ -31,7 +33,7 @@ type fileSystem struct {
 }
 
 // writable returns the space that is left until the stores are full.
-func (f *fileSystem) writable() int64 { return f.free - f.stores*storeSlack }
+func (f *fileSystem) writable() int64 { return f.free - f.slack }
 
 // roomFor returns the space that the shards of a code can take, or copies if it is zero.
 func (f *fileSystem) roomFor(code chain.Code) int64 {
@@ -103,12 +105,17 @@ func fileSystemsOf(st *State, obs *Observed) map[chain.StoreID]*fileSystem {
 	for _, f := range byKey {
 		f.capacity += f.freeAtFirst
 	}
+	taken := map[chain.StoreID]int64{}
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
-			if f := byStore[r.Store]; f != nil {
-				f.capacity += takenBy(c, r, obs)
-			}
+			taken[r.Store] += takenBy(c, r, obs)
 		}
+	}
+	for id, f := range byStore {
+		h := obs.Stores[id]
+		overhead := max(h.Used-h.Leaving-taken[id], 0)
+		f.capacity += taken[id]
+		f.slack += max(storeSlack-overhead, 0)
 	}
 	return byStore
 }
