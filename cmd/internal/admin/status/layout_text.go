@@ -53,7 +53,7 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 		out.Cause = fmt.Sprintf("The files take %s, and with %s only about %s fit on these disks.", phrase.FormatSize(o.Needs), l, phrase.FormatSize(o.Has))
 		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or delete files."
 	case state.DiskAway:
-		out.Cause = phrase.Sentence("no other disk can take the copies of " + disk)
+		out.Cause = phrase.Sentence(disk + " does not work, and the layout needs it")
 		out.Remedy = "Bring it back, replace it, or see what `catena layout --without` offers."
 	default:
 		out.Cause = "The disks with room cannot take the missing copies without putting too many on one host."
@@ -63,14 +63,14 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 }
 
 // diskSizes returns the size of a disk that is too small, and the size that would do. space is nil if it is unknown.
-// The file system and the store's reserve take a part of each disk, which grows with its size.
+// The file system and the store's reserve take a part of each disk, which grows with its size. A new store also opens its segments.
 func diskSizes(space *adminapi.Space, o state.Obstacle) (has, needs int64) {
 	has = o.Has
 	if space != nil {
 		has = max(has, space.Total)
 	}
 	lacking := o.Needs - o.Has
-	return has, has + lacking + lacking/8
+	return has, has + lacking + max(lacking/8, 256<<20)
 }
 
 // LayoutText names how large objects are stored, such as "the code 4+2" or "3 copies".

@@ -199,9 +199,9 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 		last := r.lastAt(d.Path)
 		if isOwn && own.isDropped() || !isOwn && last.isDropped() && !slices.Contains(o.NewStores, d.Path) {
 			d.State, d.File = Removed, File{Store: d.File.Store}
-			d.Detail = "its store was removed: take it off the command line, or use it again with `catena store add`"
+			d.Detail = "the disk was removed: take it off the command line, or use it again with `catena store add`"
 			if isOwn {
-				d.Detail = "its store was removed, and any files of it are deleted when all chains have all their copies: keep the disk while chains are down, " +
+				d.Detail = "the disk was removed, and what is left on it is deleted when all files have all their copies: keep it while files cannot be read, " +
 					"because it may have their last copies, and unmount or copy it before you use `catena force`; " +
 					"otherwise take it off the command line, or use it again with `catena store add`"
 			}
