@@ -60,6 +60,7 @@ func obstacleOf(st adminapi.Status) *adminapi.Obstacle {
 // unfinished names work that has not ended. It relies on the facts of a status, and not on its forecast.
 func unfinished(st adminapi.Status) string {
 	isLeaving := func(s adminapi.Store) bool { return s.Intent != "" && !s.Removed || s.Deleting }
+	isAway := func(s adminapi.Store) bool { return s.State != "replaced" && !s.Serves() }
 	switch c := st.Coding; {
 	case st.Below > 0, c != nil && c.Degraded > 0:
 		return "copies are missing"
@@ -67,7 +68,7 @@ func unfinished(st adminapi.Status) string {
 		return "copies move"
 	case slices.ContainsFunc(st.Stores, isLeaving):
 		return "a disk is being removed"
-	case st.VotersReady != st.VotersWanted:
+	case st.VotersReady != st.VotersWanted && !slices.ContainsFunc(st.Stores, isAway):
 		return "voters are missing"
 	case c == nil:
 		return ""
