@@ -187,6 +187,9 @@ func TestRandomLife(t *testing.T) {
 			}
 			l.forgetsMount = l.rng.IntN(3) == 0
 			l.begin(shapes...)
+			if seed%3 == 0 { // only then do most changes depend on the space
+				l.fill(60)
+			}
 			checks := []func(){l.checkSurvives, l.checkFits} // both after each step would take too long
 			for i := range uint64(steps) {
 				l.settle()
