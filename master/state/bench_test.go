@@ -74,6 +74,14 @@ func BenchmarkStatus(b *testing.B) {
 	})
 }
 
+func BenchmarkAdvice(b *testing.B) {
+	var adviser Adviser
+	benchmarkFleets(b, func(st *State, obs Observed) {
+		_, err := adviser.Advise(st, obs, LayoutQuery{})
+		require.NoError(b, err)
+	})
+}
+
 // cpuTime includes the garbage collector, and depends less on other processes than the elapsed time does.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage

@@ -280,3 +280,16 @@ func TestADiskOfTheSameSizeReplacesAFullOne(t *testing.T) {
 		require.True(t, l.isComplete(), count)
 	}
 }
+
+func TestThereIsNoForecastUntilTheStoresHaveMeasuredTheirReplicas(t *testing.T) {
+	w := newWorld(t, rand.New(rand.NewPCG(1, 1)), slices.Repeat([]worldDisk{{size: 8 << 30}}, 4))
+	w.write(4<<30, false)
+	h := w.obs.Stores[diskID(1)]
+	h.Measuring = true
+	w.obs.Stores[diskID(1)] = h
+	_, err := new(Adviser).Advise(w.st, w.obs, LayoutQuery{})
+	require.NoError(t, err, "its earlier measurement still counts")
+	delete(w.obs.Held, diskID(1))
+	_, err = new(Adviser).Advise(w.st, w.obs, LayoutQuery{})
+	require.ErrorIs(t, err, ErrSpaceUnknown)
+}

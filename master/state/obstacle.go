@@ -72,11 +72,12 @@ func (m *model) unusable() map[chain.StoreID]int64 {
 
 func anyChain(*Chain) bool { return true }
 
-// knowsSpace reports whether each store that stays is down or has measured its space.
+// knowsSpace reports whether each store that stays is down, or has measured its space and, unless it is nearly empty, its replicas.
 func (o *Observed) knowsSpace(st *State) bool {
 	return !slices.ContainsFunc(st.Stores, func(s *Store) bool {
 		h := o.Stores[s.ID]
-		return s.Stays() && !o.down(st, s.ID) && h.Free == 0 && !h.Full
+		isUnmeasured := h.Measuring && o.Held[s.ID] == nil && h.Used > minSpare
+		return s.Stays() && !o.down(st, s.ID) && (h.Free == 0 && !h.Full || isUnmeasured)
 	})
 }
 
