@@ -1,6 +1,7 @@
 package master
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 // This file answers questions about layouts.
 
 const (
-	// A forecast for more than manyStores stores takes seconds of CPU time, so the status reuses one for adviceLasts.
+	// A forecast for more than manyStores stores can take seconds, so the status reuses one for adviceLasts.
 	manyStores  = 32
 	adviceLasts = time.Minute
 )
@@ -20,10 +21,10 @@ type adviser struct {
 	mu sync.Mutex
 	// Operators' questions have their own state.Adviser, so that they do not displace what the status needs.
 	forStatus, forOrders state.Adviser
-	// last is the advice for a state of lastVersion.
-	last        *state.LayoutAdvice
-	lastVersion uint64
-	lastAt      time.Time
+	// last is the advice for lastState.
+	last      *state.LayoutAdvice
+	lastState *state.State
+	lastAt    time.Time
 }
 
 // compareLayouts answers an operator's question.
@@ -45,13 +46,18 @@ func (s *Server) compareLayouts(q state.LayoutQuery) (*state.LayoutAdvice, error
 func (a *adviser) statusAdvice(st *state.State, obs state.Observed) *state.LayoutAdvice {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(st.Stores) > manyStores && a.last != nil && a.lastVersion == st.Version && time.Since(a.lastAt) < adviceLasts {
+	if len(st.Stores) > manyStores && a.last != nil && hasSameStoresAndLayout(a.lastState, st) && time.Since(a.lastAt) < adviceLasts {
 		return a.last
 	}
 	advice, err := a.forStatus.Advise(st, obs, state.LayoutQuery{})
 	if err != nil {
 		return nil // the status shows the forecast as unknown
 	}
-	a.last, a.lastVersion, a.lastAt = &advice, st.Version, time.Now()
+	a.last, a.lastState, a.lastAt = &advice, st, time.Now()
 	return a.last
+}
+
+// hasSameStoresAndLayout reports whether two states differ only in work that a forecast anticipates. A changed store has a new record.
+func hasSameStoresAndLayout(a, b *state.State) bool {
+	return slices.Equal(a.Stores, b.Stores) && a.LayoutSpec() == b.LayoutSpec() && slices.Equal(a.Coding.Leaving, b.Coding.Leaving)
 }
