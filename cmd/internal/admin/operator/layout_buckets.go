@@ -113,7 +113,7 @@ func (all bucketSurvey) conversionEffects(st adminapi.Status, cluster chain.Codi
 	}
 	if size > 0 {
 		add("Up to %s of files are rewritten in the background, and stay readable.", phrase.FormatSize(size))
-		add("Their old form stays for --release-grace, so that takes space before it frees any. It pauses while a disk has too little left for clients.")
+		add("The move takes space before it frees any, because old data stays for --release-grace. It pauses while a disk is short of space.")
 	}
 	perHour := rate * int64(status.StorageHosts(st)) * int64(time.Hour/time.Second)
 	if hours := size / max(perHour, 1); hours > 0 {

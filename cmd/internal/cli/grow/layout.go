@@ -46,7 +46,7 @@ func LayoutCommand(env cli.Env) *cobra.Command {
 	o.in.Apply = true
 	apply.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the effects, or the refusal")
 	apply.Flags().BoolVar(&o.wait, "wait", false, waitHelp)
-	apply.Flags().BoolVar(&o.in.AcceptDataLoss, "i-accept-data-loss", false, "required for a single copy, and wherever `catena factor` or `catena store remove` require it")
+	apply.Flags().BoolVar(&o.in.AcceptDataLoss, "i-accept-data-loss", false, "confirm a single copy, or another change that can lose files")
 	cli.AddHostRiskFlag(apply, &o.in.AcceptHostRisk)
 	c.AddCommand(apply)
 	return c
@@ -55,7 +55,7 @@ func LayoutCommand(env cli.Env) *cobra.Command {
 func addLayoutOptions(c *cobra.Command, env cli.Env) *layoutOptions {
 	o := &layoutOptions{flags: cli.AddAdminFlags(c, env), out: cli.AddOutput(c, env)}
 	c.Long += strings.Replace(cli.StoreNameHelp, "STORE", "DISK", 1) + cli.AdminHelp
-	c.Flags().IntVar(&o.survive, "survive", 0, "survive the loss of `N` disks, 0 to 4; by default as many as now, or up to two if you have never chosen")
+	c.Flags().IntVar(&o.survive, "survive", 0, "survive the loss of `N` disks, 0 to 4; by default as many as now, and up to two unless you chose 1")
 	c.Flags().StringArrayVar(&o.without, "without", nil, "do without this `DISK`, and remove it; can be repeated")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("survive") {

@@ -33,7 +33,7 @@ type addOptions struct {
 
 func newAddOptions(c *cobra.Command, env cli.Env) *addOptions {
 	o := &addOptions{flags: cli.AddAdminFlags(c, env), out: cli.AddOutput(c, env)}
-	c.Flags().StringVar(&o.in.Class, "class", "", "`ssd` or hdd; by default what the kernel says about the disk")
+	c.Flags().StringVar(&o.in.Class, "class", "", "the `class` of the disk, ssd or hdd; by default what the kernel says")
 	c.Flags().BoolVar(&o.in.IgnoreMounts, "ignore-mounts", false, "use DIR although its disk seems not to be mounted, or to hide a store")
 	c.Flags().BoolVar(&o.wait, "wait", false, waitHelp)
 	return o
@@ -157,7 +157,7 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 		text += status.BetterText(added.Layout)
 	}
 	if result.Applied != nil {
-		text += bestText(adminapi.Status{}, *result.Applied, "", true)
+		text = appliedText(before, added, *result.Applied)
 	}
 	if !o.wait {
 		text += "`catena plan wait` shows the progress.\n"
@@ -167,6 +167,15 @@ func (o *addOptions) run(ctx context.Context, dir string, resolve func(adminapi.
 	}
 	_, err = o.flags.Await(ctx, o.out, additionFinished(before, added, !o.in.Replaces.IsZero()))
 	return err
+}
+
+// appliedText describes a new disk and the result of --apply. A layout that the move ends must not be called "Afterwards".
+func appliedText(before adminapi.Status, added adminapi.AddStoreResponse, l adminapi.Layout) string {
+	var present string
+	if l.IsBetter {
+		added.Layout, present = nil, presentText(adminapi.Status{}, l)
+	}
+	return status.AddedText(before, added) + present + bestText(adminapi.Status{}, l, "", true)
 }
 
 // addResult is the JSON output. Applied is the result of --apply.
