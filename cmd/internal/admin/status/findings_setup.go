@@ -42,7 +42,7 @@ func setupFindings(st adminapi.Status) (out findings) {
 		voters[host]++
 		add(HasSeveralNodes(st) && st.Leader != "" && voters[host] == st.VotersWanted/2+1, Finding{
 			Kind: "records_share_host", Title: "Host " + host + " has most copies of the cluster's own records, so nothing is repaired while it is down.",
-			Step: "Run Catena with the role master on three hosts.",
+			Step: spreadRecordsStep(st),
 		})
 	}
 	witness := cmp.Or(st.Witness, &adminapi.Witness{})
@@ -169,4 +169,18 @@ func hintFindings(st adminapi.Status) (out findings) {
 	add(st.KeptAfterRestore, Finding{Kind: "kept_after_restore", Title: "Data from before a restore is kept for `catena export --given-up`, until `catena lost release`."})
 	add(canUpgrade(st), Finding{Kind: "upgrade", Title: "Some features of this release are off until you run `catena upgrade`."})
 	return out
+}
+
+// spreadRecordsStep returns what takes the majority of the voters from one host. Each voter needs a directory.
+func spreadRecordsStep(st adminapi.Status) string {
+	hosts := map[string]bool{}
+	for _, n := range st.Nodes {
+		if n.Intent == "" && slices.Contains(n.Roles, chain.RoleMaster.String()) {
+			hosts[n.Host] = true
+		}
+	}
+	if len(hosts) < 3 {
+		return "Run Catena with the role master on three hosts."
+	}
+	return "If that lasts, add a disk to another host, or add a host."
 }
