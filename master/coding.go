@@ -66,7 +66,7 @@ func (s *Server) setCoding(ctx context.Context, o CodingOrder) (*state.CodingCha
 	}
 	if i := slices.IndexFunc(change.Crowded, state.CrowdedDomain.IsHost); i >= 0 && !o.AcceptHostRisk {
 		d := change.Crowded[i]
-		return nil, &state.RefusedError{Reason: fmt.Sprintf("host %q would hold %d positions of a group, but %s survives the loss of only %d; "+
+		return nil, &state.RefusedError{Reason: fmt.Sprintf("host %q would hold %d shards of a file, but %s survives the loss of only %d; "+
 			"add hosts, choose a smaller code, or confirm with --accept-host-risk", d.Name, d.Positions, d.Code, d.Code.M)}
 	}
 	if newFactor > 0 {

@@ -117,7 +117,7 @@ func TestPlanCommandsRejectWrongArguments(t *testing.T) {
 		"plan drain": "want catena plan drain (STORE... | --node NODE)", "plan drain /d2 --node h2": "want catena plan drain",
 		"plan add 4,5TB": "such as 500GiB or 1.5TB", "plan add 4": "not the size of a disk", "plan add 1TiB --class tape": "unknown class",
 		"plan factor 0": "not a number of copies", "plan go": "unknown command", "store remove": "want catena store remove STORE...",
-		"store remove /d2 /d9": `no store "/d9"`, "node remove h1 h2": "want catena node remove NODE", "node drain h9": `no node "h9"`,
+		"store remove /d2 /d9": `no disk "/d9"`, "node remove h1 h2": "want catena node remove NODE", "node drain h9": `no host "h9"`,
 	} {
 		code, _, errOut := command(t, env, strings.Fields(args)...)
 		require.Equal(t, cli.ExitUsage, code, args)
@@ -156,16 +156,16 @@ func TestListsAndStatusShowIntents(t *testing.T) {
 	c.st.Stores[1].State = "absent"
 	s := &c.st.Stores[2]
 	s.Intent, s.Drained, s.Replicas, s.ReplicaBytes = "drain", true, 0, 0
-	require.Equal(t, `store     zone  directory  capacity  data     use  replicas  voter  state
-aaaa1000  z-h1  h1:/d1     100.0GiB  20.0GiB  20%  20        yes    live
-aaaa2000  z-h1  h1:/d2     100.0GiB  0B       0%   0         no     drained
-d1bb0000  z-h2  h2:/d1     100.0GiB  30.0GiB  30%  30        no     removing, absent
+	require.Equal(t, `id        zone  disk    capacity  data     use  voter  state
+aaaa1000  z-h1  h1:/d1  100.0GiB  20.0GiB  20%  yes    live
+aaaa2000  z-h1  h1:/d2  100.0GiB  0B       0%   no     drained
+d1bb0000  z-h2  h2:/d1  100.0GiB  30.0GiB  30%  no     removing, absent
 disk h1:/d2 is drained: it is safe to unplug its disk
   to take it out of the cluster: catena store remove aaaa2000
   until you remove it, it may get copies again if another disk fails: check `+"`catena store list`"+` just before you unplug it
 `+status.PausedNote, succeed("store list"))
 	require.Regexp(t, `cccc0000 .* removed\n`, succeed("store list --all"))
-	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +30 +no +removing\n`, succeed("node list"))
+	require.Regexp(t, `22220000 +h2 +h2:9002 +objectd,s3api +1 +30.0GiB +no +removing\n`, succeed("node list"))
 
 	out := succeed("status --verbose")
 	require.Regexp(t, `aaaa2000 +drained(?s:.*)22220000 .* removing\n`, out)

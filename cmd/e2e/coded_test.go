@@ -68,7 +68,7 @@ func TestConvertCommandReplicatesACodedObject(t *testing.T) {
 	require.Contains(t, out, "to STANDARD: 1 version (1.0MiB)")
 	require.Eventually(t, func() bool {
 		out, _ := operate(t, srv, "coding", "bucket", "cold")
-		return strings.Contains(out, "objects: 0 coded (0B), 1 replicated (1.0MiB)\n")
+		return strings.Contains(out, "files: 0 coded (0B), 1 in copies (1.0MiB)\n")
 	}, time.Minute, 500*time.Millisecond)
 	o, err := s3.GetObject(t.Context(), "cold", "k", minio.GetObjectOptions{})
 	require.NoError(t, err)

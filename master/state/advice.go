@@ -32,7 +32,7 @@ func (a *Adviser) Advise(st *State, obs Observed, q LayoutQuery) (LayoutAdvice, 
 		return LayoutAdvice{}, fmt.Errorf("a layout survives 0 to %d lost disks, not %d", MaxSurvived, *n)
 	}
 	if i := slices.IndexFunc(q.Without, func(id chain.StoreID) bool { return st.Store(id) == nil || st.Store(id).Removed }); i >= 0 {
-		return LayoutAdvice{}, fmt.Errorf("store %s is not in the cluster", shortID(q.Without[i]))
+		return LayoutAdvice{}, fmt.Errorf("disk %s is not in the cluster", shortID(q.Without[i]))
 	}
 	present := newTrial(st, st, obs, false).forecast()
 	if present == nil {

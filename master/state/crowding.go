@@ -133,8 +133,8 @@ func (c *chainView) whyCrowded(stores []*storeView) string {
 func (st *State) whyLimitLifted(after *State) string {
 	for _, code := range slices.DeleteFunc(st.Coding.InUse(), after.Coding.IsLeaving) {
 		if old := spreadLimitOn(st.stayingForChunks(), code); spreadLimitOn(after.stayingForChunks(), code).levels < old.levels {
-			return fmt.Sprintf("with the remaining stores, one %[1]s would hold more than %[2]d positions of each group of %[3]s, "+
-				"and its loss would make coded objects unreadable", domainLevels[old.top()], code.M, code)
+			return fmt.Sprintf("with the remaining disks, one %[1]s would hold more than %[2]d shards of each file with the code %[3]s, "+
+				"and its loss would make these files unreadable", domainLevels[old.top()], code.M, code)
 		}
 	}
 	return ""

@@ -72,7 +72,7 @@ func TestADrainThatLiftsTheLimitNeedsConfirmation(t *testing.T) {
 	s := withGroups(t, chain.DefaultCode, 3, 3, 2)
 	require.NoError(t, s.checkRisks(intent(chain.IntentDrain, 1)))
 	removal := intent(chain.IntentRemove, 7, 8)
-	require.ErrorContains(t, s.checkRisks(removal), "one host would hold more than 2 positions of each group of 4+2")
+	require.ErrorContains(t, s.checkRisks(removal), "one host would hold more than 2 shards of each file with the code 4+2")
 	f, err := Preview(s.st, s.observed(nil), removal)
 	require.NoError(t, err)
 	require.Contains(t, f.Notes[len(f.Notes)-1], "needs --accept-host-risk")

@@ -102,10 +102,10 @@ func (st *State) checkIntent(c *SetIntent) error {
 	for _, id := range c.Stores {
 		s := st.Store(id)
 		if s == nil || s.Removed {
-			return fmt.Errorf("store %s is not in the cluster", shortID(id))
+			return fmt.Errorf("disk %s is not in the cluster", shortID(id))
 		}
 		if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
-			return fmt.Errorf("store %s follows its node on %s, which is drained or being removed; `catena node drain --cancel %.8s` ends that", shortID(id), n.Host, n.ID)
+			return fmt.Errorf("disk %s follows its host %s, which is drained or being removed; `catena node drain --cancel %.8s` ends that", shortID(id), n.Host, n.ID)
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func (st *State) checkRemaining(before *State) error {
 		return fmt.Errorf("%d disks would remain, but the erasure code needs %d; add a disk first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {
-		return errors.New("no directory for a master would remain; add a node with the role master first")
+		return errors.New("no directory for a master would remain; first add a host with the role master")
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func TestAStoreWithTheLastCopyIsNotRemoved(t *testing.T) {
 	require.NoError(t, s.propose(intent(chain.IntentRemove, 2)))
 	s.run()
 	require.Empty(t, s.removals())
-	require.Contains(t, Predict(s.st, s.observed(nil)).Notes[1], "store 02000000 keeps")
+	require.Contains(t, Predict(s.st, s.observed(nil)).Notes[1], "disk 02000000 keeps")
 }
 
 func TestADrainedStoreTakesACopyOnlyIfNoOtherCan(t *testing.T) {
@@ -156,11 +156,11 @@ func TestIntentsThatAreRefused(t *testing.T) {
 	s := balanced(t, 4)
 	for why, p := range map[string]Proposal{
 		"2 disks would remain, but each file has 3 copies": intent(chain.IntentDrain, 1, 2),
-		"store 09000000 is not in the cluster":           intent(chain.IntentDrain, 9),
-		"node 09000000 is not in the cluster":            {Intent: &SetIntent{Node: chain.NodeID{9}}},
-		"either stores or a node":                        intent(chain.IntentDrain),
-		"unknown intent":                                 intent("burn", 1),
-		"more than one change":                           {Revert: true, Factor: 2},
+		"disk 09000000 is not in the cluster":              intent(chain.IntentDrain, 9),
+		"node 09000000 is not in the cluster":              {Intent: &SetIntent{Node: chain.NodeID{9}}},
+		"either stores or a node":                          intent(chain.IntentDrain),
+		"unknown intent":                                   intent("burn", 1),
+		"more than one change":                             {Revert: true, Factor: 2},
 	} {
 		require.ErrorContains(t, s.propose(p), why)
 		_, err := Preview(s.st, s.observed(nil), p)
@@ -178,7 +178,7 @@ func TestANodeIsRemovedWithItsStores(t *testing.T) {
 	s.withNodes()
 	b := s.st.Nodes[1]
 	require.NoError(t, s.propose(Proposal{Intent: &SetIntent{Node: b.ID, Intent: chain.IntentRemove}}))
-	require.ErrorContains(t, s.propose(intent("", 4)), "follows its node")
+	require.ErrorContains(t, s.propose(intent("", 4)), "follows its host")
 	b.Voter = true
 	s.apply(Command{Op: chain.OpID{4}, Node: &b})
 	require.Equal(t, chain.IntentRemove, s.st.Node(b.ID).Intent, "heartbeats do not change it")
@@ -195,7 +195,7 @@ func TestANodeIsRemovedWithItsStores(t *testing.T) {
 
 	f, err := Preview(s.st, s.observed(nil), Proposal{Intent: &SetIntent{Node: s.st.Nodes[2].ID, Intent: chain.IntentDrain}})
 	require.NoError(t, err)
-	require.Equal(t, []string{"45 chains will have two copies on one host, and may stop when it does; another host prevents that"}, f.Notes)
+	require.Equal(t, []string{"some files will have two copies on one host, and may be unavailable without it; another host prevents that"}, f.Notes)
 }
 
 func TestANodeThatIsGoneNeedNotBlockAnUpgrade(t *testing.T) {
@@ -230,7 +230,7 @@ func TestAPauseStopsMovesButNoRepairs(t *testing.T) {
 
 func TestRevert(t *testing.T) {
 	s := balanced(t, 5)
-	require.Equal(t, "drain store 04000000, 05000000", Predict(s.st, s.observed(nil)).Reverts, "they were added together")
+	require.Equal(t, "drain disk 04000000, 05000000", Predict(s.st, s.observed(nil)).Reverts, "they were added together")
 	require.NoError(t, s.propose(Proposal{Revert: true}))
 	s.round(nil, 1000)
 	require.Positive(t, s.joiners())
@@ -302,8 +302,8 @@ func TestTheForecastNamesADrainWithoutRoom(t *testing.T) {
 	s.capacity[sid(4)] = 30 * gib
 	f, err := Preview(s.st, s.observed(nil), intent(chain.IntentDrain, 1))
 	require.NoError(t, err)
-	require.Len(t, f.Notes, 1)
-	require.Contains(t, f.Notes[0], "no other store has room for it")
+	require.Empty(t, f.Notes, "they do not repeat the obstacle")
+	require.Contains(t, f.After.Obstacle.Reason, "no other store has room for it")
 }
 
 // Regression: the note advised to delete objects, although the stores were almost empty.
@@ -395,7 +395,7 @@ func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
 
 	f := Predict(s.st, s.observed(nil))
 	require.EqualValues(t, 40, f.Moves[0].WaitSeconds)
-	require.Contains(t, f.Notes, "store 05000000 is back, but was lost recently: it gets copies once it has stayed up for 40 s more")
+	require.Contains(t, f.Notes, "disk 05000000 is back, but was lost recently: it gets copies once it has stayed up for 40 s more")
 	s.round(nil, 1000)
 	require.Zero(t, s.joiners())
 

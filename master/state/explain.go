@@ -255,7 +255,7 @@ func (p *planner) noCandidate(c *Chain, down []chain.ReplicaID) string {
 
 // holdNote describes the hold of a store.
 func (o *Observed) holdNote(st *State, id chain.StoreID) string {
-	return fmt.Sprintf("store %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.holdLeft(st, id))
+	return fmt.Sprintf("disk %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.holdLeft(st, id))
 }
 
 // filledReplicas returns the known replicas that have served, or were filled completely. Any shard of a position may be needed, so all its replicas count.

@@ -77,7 +77,7 @@ func (st *State) whyFactorWaits(obs *Observed) string {
 		return s.Stays() && obs.isStable(st, s.ID) && obs.Stores[s.ID].MaintenanceLeft == 0
 	}
 	if n := st.countHosts(isUsable); n < defaultFactor {
-		return fmt.Sprintf("once %d hosts have stores that work, and are neither drained nor in maintenance (now %d)", defaultFactor, n)
+		return fmt.Sprintf("once %d hosts have disks that work, and are neither drained nor in maintenance (now %d)", defaultFactor, n)
 	}
 	if st.Paused {
 		return "after `catena plan resume`"
@@ -87,7 +87,7 @@ func (st *State) whyFactorWaits(obs *Observed) string {
 	for _, c := range st.Chains {
 		n, isMeasured := obs.Sizes[c.Config.Chain]
 		if !isMeasured {
-			return "once the members of all chains have reported their sizes"
+			return "once all disks have reported the size of their data"
 		}
 		if c.isCoded() {
 			continue

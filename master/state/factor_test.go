@@ -50,7 +50,7 @@ func TestWhenTheFactorGrows(t *testing.T) {
 		"maintenance":       {three, health(Health{Alive: true, MaintenanceLeft: 1}, 3), "(now 2)"},
 		"a drained host":    {three, func(st *State, _ Observed) { st.Stores[2].Intent = chain.IntentDrain }, "(now 2)"},
 		"stopped moves":     {three, func(st *State, _ Observed) { st.Paused = true }, "plan resume"},
-		"an unknown size":   {three, func(_ *State, obs Observed) { delete(obs.Sizes, 2) }, "reported their sizes"},
+		"an unknown size":   {three, func(_ *State, obs Observed) { delete(obs.Sizes, 2) }, "reported the size of their data"},
 		"no spare space":    {three, health(small, 3), "30720 MiB"},
 		"a full first host": {three, health(Health{Alive: true, Full: true}, 1), "itself now"},
 		"two small hosts":   {[]string{"b", "c", "d"}, health(small, 3, 4), "itself now"},

@@ -183,7 +183,7 @@ func TestAForcedStartSuspendsPendingRemovals(t *testing.T) {
 	require.Equal(t, chain.IntentDrain, s.st.Store(newer.Store).Intent)
 
 	s.st.Nodes = []chain.Node{{ID: chain.NodeID{1}, Host: "h1", Intent: chain.IntentRemove}}
-	require.Contains(t, strings.Join(Predict(s.st, s.observed(nil)).Notes, "\n"), "the removal of the node on h1 waits")
+	require.Contains(t, strings.Join(Predict(s.st, s.observed(nil)).Notes, "\n"), "the removal of host h1 waits")
 
 	// Accepting one risk does not accept the other.
 	again := Proposal{Intent: &SetIntent{Stores: []chain.StoreID{newer.Store}, Intent: chain.IntentRemove}, AcceptHostRisk: true}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"catena/chain"
 )
@@ -64,7 +65,10 @@ type StoreForecast struct {
 const maxSimulationRounds = 2000
 
 // Predict runs the planner on a copy of the state until it has nothing left to do.
-func Predict(st *State, obs Observed) Forecast {
+func Predict(st *State, obs Observed) Forecast { return predict(st, obs, nil) }
+
+// predict is like Predict, and sets Forecast.After. The notes do not repeat its obstacle.
+func predict(st *State, obs Observed, after *LayoutForecast) Forecast {
 	st = st.indexed()
 	r := newSimulation(st, obs)
 	finished := r.run()
@@ -73,7 +77,10 @@ func Predict(st *State, obs Observed) Forecast {
 		f.Bytes += m.Bytes
 	}
 	f.NewChains, f.Paused = r.st.CountChains(chain.KindData)-st.CountChains(chain.KindData), st.Paused
-	f.Stores, f.Notes = r.compareStores(st, &obs), r.notes(st)
+	if f.After = after; after == nil || after.Obstacle == nil {
+		f.Notes = r.waitNotes()
+	}
+	f.Stores, f.Notes = r.compareStores(st, &obs), append(f.Notes, r.notes(st)...)
 	f.addHolds(st, &obs)
 	if st.Paused {
 		f.markStopped(st, obs)
@@ -82,7 +89,10 @@ func Predict(st *State, obs Observed) Forecast {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
 	}
 	if cmd, ok := st.undo(); ok && !st.lowersFactor(cmd) {
-		f.Reverts = cmd.String()
+		f.Reverts = strings.Replace(cmd.String(), "store ", "disk ", 1)
+		if c := cmd.Intent; c != nil && st.Node(c.Node) != nil {
+			f.Reverts = strings.Replace(f.Reverts, "node "+shortID(c.Node), "host "+st.Node(c.Node).Host, 1)
+		}
 	}
 	return f
 }
@@ -325,49 +335,53 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 	return out
 }
 
-// notes describes what is left to do at the end, and what is worse than before.
-func (r *simulation) notes(before *State) (notes []string) {
-	p := newPlanner(r.st, r.obs)
+// waitNotes describes what is left to do at the end.
+func (r *simulation) waitNotes() (notes []string) {
 	isShort := func(c *Chain) bool {
-		return len(c.Config.Serving) < int(r.st.FactorOf(c.Config.Kind)) || p.obs.hasMemberDown(p.st, c)
+		return len(c.Config.Serving) < int(r.st.FactorOf(c.Config.Kind)) || r.obs.hasMemberDown(r.st, c)
 	}
-	if short := r.st.chainsWhere(isShort); len(short) > 0 {
-		notes = append(notes, fmt.Sprintf("%d chains cannot get all their copies yet; chain %d: %s", len(short), short[0].Config.Chain, p.waitReason(short[0])))
+	if slices.ContainsFunc(r.st.Chains, isShort) {
+		notes = append(notes, "some files cannot get all their copies yet; see `catena status`")
 	}
 	for _, s := range r.st.Stores {
-		if s.Intent != "" {
-			notes = append(notes, p.drainNotes(s, before.unkeptOn(s.ID))...)
+		if s.Intent != "" && r.st.IsNeeded(s.ID) {
+			notes = append(notes, fmt.Sprintf("disk %s keeps some files for now; see `catena status`", shortID(s.ID)))
 		}
 	}
-	if n := len(r.st.chainsWhere(r.st.sharesHost)); n > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
-		notes = append(notes, fmt.Sprintf("%d chains will have two copies on one host, and may stop when it does; another host prevents that", n))
+	return notes
+}
+
+// notes describes what is worse than before, and what removals wait for.
+func (r *simulation) notes(before *State) (notes []string) {
+	for _, s := range r.st.Stores {
+		notes = append(notes, r.st.removalNotes(s, before.unkeptOn(s.ID))...)
+	}
+	if len(r.st.chainsWhere(r.st.sharesHost)) > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
+		notes = append(notes, "some files will have two copies on one host, and may be unavailable without it; another host prevents that")
 	}
 	notes = append(notes, r.st.spreadLossNotes(before)...)
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.VotingSeats(); drains && n < voterSpread {
-		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can stop all chains; "+
+		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can make all files unavailable; "+
 			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
 	} else if drains && r.st.seatHosts() < voterSpread && before.voterHosts() >= voterSpread {
-		notes = append(notes, "after the drain, one host will have most voters, and its loss can stop all chains; a master on a third host prevents that")
+		notes = append(notes, "after the drain, one host will have most voters, and its loss can make all files unavailable; a master on a third host prevents that")
 	}
 	return notes
 }
 
-// drainNotes describes what blocks the drain or the removal of a store, and what it may lose. See unkeptOn for givenUp.
-func (p *planner) drainNotes(s *Store, givenUp int) (notes []string) {
-	if left := p.st.chainsWhere(func(c *Chain) bool { return c.needs(s.ID) }); len(left) > 0 {
-		notes = append(notes, fmt.Sprintf("store %s keeps %d replicas for now; chain %d: %s", shortID(s.ID), len(left), left[0].Config.Chain, p.whyNotMoved(left[0])))
-	}
+// removalNotes describes what holds up the removal of a store, and what it may lose. See unkeptOn for givenUp.
+func (st *State) removalNotes(s *Store, givenUp int) (notes []string) {
 	if givenUp > 0 && s.Intent == chain.IntentRemove {
-		notes = append(notes, fmt.Sprintf("store %s may have the only copies of writes that a forced start gave up in %d chains; "+
-			"the removal deletes them, so first copy its directory", shortID(s.ID), givenUp))
+		notes = append(notes, fmt.Sprintf("disk %s may have the only copies of writes that `catena force` gave up; "+
+			"the removal deletes them, so first copy its directory", shortID(s.ID)))
 	}
-	if s.Intent == chain.IntentRemove && !s.Removed && p.st.Losses.KeepsStore(s.ID) {
-		notes = append(notes, fmt.Sprintf("store %s may have the only copies of data that was given up, so its removal waits for `catena lost release`", shortID(s.ID)))
+	if s.Intent == chain.IntentRemove && !s.Removed && st.Losses.KeepsStore(s.ID) {
+		notes = append(notes, fmt.Sprintf("disk %s may have the only copies of data that was given up, so its removal waits for `catena lost release`", shortID(s.ID)))
 	}
-	if n := p.st.Node(p.st.OwnerOf(s)); n != nil && n.Intent == chain.IntentRemove && s.Intent == chain.IntentDrain && !s.Removed {
-		notes = append(notes, fmt.Sprintf("the removal of the node on %s waits, because store %s may have writes that were given up since that order; "+
+	if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent == chain.IntentRemove && s.Intent == chain.IntentDrain && !s.Removed {
+		notes = append(notes, fmt.Sprintf("the removal of host %s waits, because disk %s may have writes that were given up since that order; "+
 			"to go on, run `catena node remove` again", n.Host, shortID(s.ID)))
 	}
 	return notes

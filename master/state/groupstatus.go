@@ -34,7 +34,7 @@ func (c CodingChange) Weakening() string {
 	if c.To.Code.M >= c.From.Code.M {
 		return ""
 	}
-	return fmt.Sprintf("the code %s is weaker than the cluster's %s: new coded objects survive the loss of only %d store instead of %d",
+	return fmt.Sprintf("the code %s is weaker than the cluster's %s: new coded files survive the loss of only %d of their shards instead of %d",
 		c.To.Code, c.From.Code, c.To.Code.M, c.From.Code.M)
 }
 
@@ -81,8 +81,7 @@ func (d CrowdedDomain) IsHost() bool { return d.Level == domainLevels[hostLevel]
 
 // String describes the domain and the risk for operators.
 func (d CrowdedDomain) String() string {
-	return fmt.Sprintf("%s %q holds %d positions of a group, but %s survives the loss of only %d; %d groups depend on one %s",
-		d.Level, d.Name, d.Positions, d.Code, d.Code.M, d.Groups, d.Level)
+	return fmt.Sprintf("%s %q holds %d shards of some files, but %s survives the loss of only %d", d.Level, d.Name, d.Positions, d.Code, d.Code.M)
 }
 
 // domainLevels names the levels of a store's Domain.

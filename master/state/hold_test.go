@@ -87,7 +87,7 @@ func TestTheRemovalOfAKeptStoreWaitsForTheRelease(t *testing.T) {
 	require.NoError(t, p.checkDataLoss(s.st))
 	removed := *s.st.Store(id)
 	removed.Intent = chain.IntentRemove
-	notes := newPlanner(s.st, s.observed(nil)).drainNotes(&removed, s.st.unkeptOn(id))
+	notes := s.st.removalNotes(&removed, s.st.unkeptOn(id))
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "waits for `catena lost release`")
 }

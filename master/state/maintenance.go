@@ -36,7 +36,7 @@ func (st *State) CheckMaintenance(m Maintenance) error {
 		return errors.New("maintenance can last at most 30 days; drain a host that is away for longer")
 	}
 	if !slices.ContainsFunc(st.Nodes, func(n chain.Node) bool { return n.Host == m.Host }) {
-		return fmt.Errorf("no node runs on host %.100q; see `catena node list`", m.Host)
+		return fmt.Errorf("the cluster has no host %.100q; see `catena node list`", m.Host)
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 		_, err := PreviewFactor(st, obs, p.Factor)
 		return []Command{{Factor: &SetFactor{Expect: st.Factor, Factor: p.Factor}}}, err
 	case len(p.Add) > MaxProposedStores:
-		return nil, fmt.Errorf("%d new stores, want at most %d", len(p.Add), MaxProposedStores)
+		return nil, fmt.Errorf("%d new disks, want at most %d", len(p.Add), MaxProposedStores)
 	}
 	var cmds []Command
 	for i, s := range p.Add {
@@ -173,8 +173,7 @@ func Preview(st *State, obs Observed, p Proposal) (Forecast, error) {
 	for i, s := range p.Add {
 		obs.Stores[ProposedID(i)] = s.health()
 	}
-	f := Predict(after, obs)
-	f.After = newTrial(st, after, obs, p.Layout != nil).forecast()
+	f := predict(after, obs, newTrial(st, after, obs, p.Layout != nil).forecast())
 	for _, why := range []string{p.whyTooFewHosts(st, after, obs), st.whyLimitLifted(after)} {
 		if why != "" {
 			f.Notes = append(f.Notes, why+"; the change needs --accept-host-risk")

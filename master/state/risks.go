@@ -23,7 +23,7 @@ func (p *Proposal) CheckRisks(st *State, obs Observed, cmds []Command) error {
 	if why := p.whyTooFewHosts(st, after, obs); why != "" {
 		why += "; a finished removal cannot be undone; first bring back or add a host, or finish a drain, or use --accept-host-risk"
 		if len(st.Coding.Codes) > 0 {
-			why += ", which also accepts that the loss of one host makes coded objects unreadable"
+			why += ", which also accepts that the loss of one host makes coded files unreadable"
 		}
 		return &RefusedError{Reason: why}
 	}
@@ -52,9 +52,9 @@ func (p *Proposal) checkDataLoss(st *State) error {
 		return nil
 	}
 	for _, s := range st.Stores {
-		if n := st.unkeptOn(s.ID); n > 0 && removal.names(st, s) {
-			return &RefusedError{Reason: fmt.Sprintf("store %s may have the only copies of writes that `catena force` gave up in %d chains, and a removal "+
-				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID), n)}
+		if st.unkeptOn(s.ID) > 0 && removal.names(st, s) {
+			return &RefusedError{Reason: fmt.Sprintf("disk %s may have the only copies of writes that `catena force` gave up, and a removal "+
+				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID))}
 		}
 	}
 	return nil
@@ -79,7 +79,7 @@ func (p *Proposal) whyTooFewHosts(st, after *State, obs Observed) string {
 	if left == 1 {
 		hosts = "host"
 	}
-	return fmt.Sprintf("only %d working %s would remain for %d copies, so chains could stop if one fails", left, hosts, after.Factor)
+	return fmt.Sprintf("only %d working %s would remain for %d copies, so files could be unavailable if one fails", left, hosts, after.Factor)
 }
 
 // isInUse reports whether a store stays, or has an unfinished drain. A store that is being removed does not count, so that

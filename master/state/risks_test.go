@@ -53,7 +53,7 @@ func TestARemovalToTooFewHostsCanBePreviewedConfirmedAndRepeated(t *testing.T) {
 	f, err := Preview(s.st, s.observed(nil), removal)
 	require.NoError(t, err)
 	require.NotEmpty(t, f.Moves)
-	require.Contains(t, f.Notes, "only 1 working host would remain for 3 copies, so chains could stop if one fails; the change needs --accept-host-risk")
+	require.Contains(t, f.Notes, "only 1 working host would remain for 3 copies, so files could be unavailable if one fails; the change needs --accept-host-risk")
 	require.ErrorContains(t, s.checkRisks(removal), "or finish a drain, or use --accept-host-risk")
 	require.NoError(t, s.checkRisks(intent(chain.IntentRemove, 1, 4)), "the log refuses it, and no flag would help")
 

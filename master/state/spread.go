@@ -62,8 +62,8 @@ func (st *State) spreadLossNotes(before *State) []string {
 		if !before.spansDomains(level) {
 			continue
 		}
-		if n := st.countExposed(level); n > before.countExposed(level) {
-			return []string{fmt.Sprintf("%d chains will have several copies in one %s, and will stop if it fails; a host in another %s prevents that", n, name, name)}
+		if st.countExposed(level) > before.countExposed(level) {
+			return []string{fmt.Sprintf("some files will have several copies in one %s, and be unavailable without it; a host in another %s prevents that", name, name)}
 		}
 	}
 	return nil

@@ -215,7 +215,9 @@ func (w *world) convert(from []chain.Code) bool {
 func (w *world) isComplete() bool {
 	used := w.used()
 	for _, c := range w.st.Chains {
-		isOff := func(r chain.ReplicaID) bool { return w.sizes[r.Store] == 0 || used[r.Store] > w.sizes[r.Store] || !w.st.Store(r.Store).Stays() }
+		isOff := func(r chain.ReplicaID) bool {
+			return w.sizes[r.Store] == 0 || used[r.Store] > w.sizes[r.Store] || !w.st.Store(r.Store).Stays()
+		}
 		if len(c.Config.Serving) < int(w.st.FactorOf(c.Config.Kind)) || c.Pending || slices.ContainsFunc(c.Config.Serving, isOff) {
 			return false
 		}

@@ -18,7 +18,7 @@ func TestResolveStore(t *testing.T) {
 		require.Equal(t, fixture.FullID(want), s.ID, name)
 	}
 	for name, want := range map[string]string{
-		"aaaa": "matches several", "/d1": "aaaa1000 (h1:/d1), d1bb0000 (h2:/d1)", "d1b": "no store", "h2:/d2": "no store", "": "no store", "h1:": "no store",
+		"aaaa": "matches several", "/d1": "aaaa1000 (h1:/d1), d1bb0000 (h2:/d1)", "d1b": "no disk", "h2:/d2": "no disk", "": "no disk", "h1:": "no disk",
 	} {
 		_, err := ResolveStore(fixture.TwoHosts(), name)
 		require.ErrorContains(t, err, want, name)

@@ -37,12 +37,12 @@ func ResolveStore(st adminapi.Status, name string) (adminapi.Store, error) {
 	case 0:
 		hint := ""
 		if slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.Path == "" && s.State != "replaced" }) {
-			hint = ". The stores of a node that does not respond can only be named by id"
+			hint = ". The disks of a host that does not respond can only be named by id"
 		}
 		if _, err := ResolveNode(st, name); err == nil {
-			hint = ". That is a node: use `catena node`, or --node with `catena plan drain`"
+			hint = ". That is a host: use `catena node`, or --node with `catena plan drain`"
 		}
-		return adminapi.Store{}, Usage(fmt.Errorf("no store %q; see `catena store list`%s", name, hint))
+		return adminapi.Store{}, Usage(fmt.Errorf("no disk %q; see `catena store list`%s", name, hint))
 	case 1:
 		return found[0], nil
 	}
@@ -50,7 +50,7 @@ func ResolveStore(st adminapi.Status, name string) (adminapi.Store, error) {
 	for _, s := range found {
 		names = append(names, StoreName(st, s))
 	}
-	return adminapi.Store{}, Usage(fmt.Errorf("%q matches several stores: %s; name one by its id", name, strings.Join(names, ", ")))
+	return adminapi.Store{}, Usage(fmt.Errorf("%q matches several disks: %s; name one by its id", name, strings.Join(names, ", ")))
 }
 
 // HasIDPrefix reports whether name is an id or its abbreviation.
@@ -77,7 +77,7 @@ func StoreName(st adminapi.Status, s adminapi.Store) string {
 // ResolveNode returns the node that name refers to; see NodeNameHelp.
 func ResolveNode(st adminapi.Status, name string) (adminapi.Node, error) {
 	if len(st.Nodes) == 0 {
-		return adminapi.Node{}, Usage(fmt.Errorf("no node %q: this server runs alone, without --listen; `catena store` changes its disks", name))
+		return adminapi.Node{}, Usage(fmt.Errorf("no host %q: this server runs alone, without --listen; `catena store` changes its disks", name))
 	}
 	var found []adminapi.Node
 	var names []string
@@ -89,7 +89,7 @@ func ResolveNode(st adminapi.Status, name string) (adminapi.Node, error) {
 	}
 	switch len(found) {
 	case 0:
-		return adminapi.Node{}, Usage(fmt.Errorf("no node %q; see `catena node list`", name))
+		return adminapi.Node{}, Usage(fmt.Errorf("no host %q; see `catena node list`", name))
 	case 1:
 		return found[0], nil
 	}

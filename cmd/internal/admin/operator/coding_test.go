@@ -14,7 +14,7 @@ import (
 func TestABucketCountsItsReplicatedVersions(t *testing.T) {
 	o := &adminapi.CodedObjects{Coded: adminapi.Tally{Objects: 1, Bytes: 10}, Small: adminapi.Tally{Objects: 2, Bytes: 20}}
 	o.Replicated = replicatedTally(tablet.Usage{Objects: 5, Bytes: 100, Versions: 2, VersionBytes: 30, Markers: 9}, o)
-	require.Contains(t, status.CodedObjectsText(o), ", 4 replicated (100B)")
+	require.Contains(t, status.CodedObjectsText(o), ", 4 in copies (100B)")
 }
 
 func TestABucketKeepsTheSettingsThatARequestOmits(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 // ClassText describes which objects are coded.
 func ClassText(code chain.Code, isDefault bool, bound chain.Bound) string {
 	if isDefault {
-		return fmt.Sprintf("new objects of %s or more are coded with %s by default", phrase.FormatSize(bound.Bytes()), code)
+		return fmt.Sprintf("new files of %s or more are coded with %s by default", phrase.FormatSize(bound.Bytes()), code)
 	}
-	return fmt.Sprintf("objects are replicated by default, and those of the class STANDARD_IA are coded with %s from %s on", code, phrase.FormatSize(bound.Bytes()))
+	return fmt.Sprintf("files get copies by default, and those of the class STANDARD_IA are coded with %s from %s on", code, phrase.FormatSize(bound.Bytes()))
 }
 
 // PrintCoding prints the state of the groups and the settings, and the findings about them.
@@ -34,20 +34,20 @@ func printCoding(b *strings.Builder, st adminapi.Status) {
 	}
 	fmt.Fprintf(b, "coding: %d of %d groups are complete%s%s\n", c.Groups-c.Degraded, c.Groups,
 		when(c.Unreadable > c.GivenUp, fmt.Sprintf(", %d cannot be read", c.Unreadable-c.GivenUp)),
-		when(c.GivenUp > 0, fmt.Sprintf(", %d were given up and take no objects", c.GivenUp)))
+		when(c.GivenUp > 0, fmt.Sprintf(", %d were given up and take no files", c.GivenUp)))
 	for _, code := range c.Codes {
 		if margin, ok := c.Margins[code.String()]; ok && margin >= 0 && c.Groups > 0 {
-			fmt.Fprintf(b, "  objects coded with %s survive the loss of %s\n", code, phrase.CountOf(margin, when(margin < int(code.M), "more ")+"store"))
+			fmt.Fprintf(b, "  files coded with %s survive the loss of %s\n", code, phrase.CountOf(margin, when(margin < int(code.M), "more ")+"shard"))
 		}
 	}
 	for _, code := range c.Unwritable {
-		fmt.Fprintf(b, "  no group of %s is complete, so new objects get copies, and are converted later\n", code)
+		fmt.Fprintf(b, "  no group of %s is complete, so new files get copies, and are converted later\n", code)
 	}
 	printLines(b, "  ",
-		when(c.Degraded > 0, fmt.Sprintf("shards are missing from %s%s (%s), including chunks of recently deleted objects",
+		when(c.Degraded > 0, fmt.Sprintf("shards are missing from %s%s (%s), including chunks of recently deleted files",
 			when(c.Uncounted > 0, "at least "), phrase.CountText(c.ChunksBelow, "chunk", "chunks"), phrase.FormatSize(c.BytesBelow))),
-		when(c.Rebuilding > 0, phrase.CountText(int64(c.Rebuilding), "position is", "positions are")+" being rebuilt"),
-		when(!c.Code.IsZero(), ClassText(c.Code, c.IsDefault, chain.Bound(c.MinSize))+"; ")+"tablets have "+copiesText(c.TabletFactor),
+		when(c.Rebuilding > 0, "missing shards are being rebuilt"),
+		when(!c.Code.IsZero(), ClassText(c.Code, c.IsDefault, chain.Bound(c.MinSize))+"; ")+"the index has "+copiesText(c.TabletFactor),
 		when(c.MarkingBuckets > 0, "conversion: more versions may follow in "+phrase.CountOf(c.MarkingBuckets, "bucket")),
 	)
 	if c.Objects != nil {
@@ -57,15 +57,15 @@ func printCoding(b *strings.Builder, st adminapi.Status) {
 
 // CodedObjectsText lists the counts in one line. Apart from the coded objects, it omits those that are 0.
 func CodedObjectsText(o *adminapi.CodedObjects) string {
-	text := fmt.Sprintf("objects: %d coded (%s)", o.Coded.Objects, phrase.FormatSize(o.Coded.Bytes))
+	text := fmt.Sprintf("files: %d coded (%s)", o.Coded.Objects, phrase.FormatSize(o.Coded.Bytes))
 	add := func(t adminapi.Tally, what string) {
 		if t.Objects > 0 {
 			text += fmt.Sprintf(", %d %s (%s)", t.Objects, what, phrase.FormatSize(t.Bytes))
 		}
 	}
 	add(o.ToCode, "waiting to be coded")
-	add(o.ToReplicate, "waiting to be replicated")
+	add(o.ToReplicate, "waiting to get copies")
 	add(o.Small, "too small to code and kept in copies")
-	add(o.Replicated, "replicated")
+	add(o.Replicated, "in copies")
 	return text
 }

@@ -38,12 +38,18 @@ func codedStatus(lost int) adminapi.Status {
 	return st
 }
 
+func TestTheMarginCountsACodeThatIsBeingLeft(t *testing.T) {
+	codes := []chain.Code{chain.DefaultCode}
+	coding := &master.CodingStatus{Settings: chain.Coding{Codes: codes, Leaving: codes}, Groups: []state.GroupStatus{{Code: chain.DefaultCode}}}
+	require.Equal(t, 2, codingOf(&master.Status{Coding: coding}, redundancy.Lacking{}).Margin)
+}
+
 func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 	weak := chain.Code{K: 2, M: 1}
 	for lost, want := range []string{
-		"2 of 2 groups are complete\n  objects coded with 4+2 survive the loss of 2 stores\n  objects coded with 2+1 survive the loss of 1 store\n",
-		"0 of 2 groups are complete\n  objects coded with 4+2 survive the loss of 1 more store\n  objects coded with 2+1 survive the loss of 0 more stores\n",
-		"complete, 1 cannot be read\n  objects coded with 4+2 survive the loss of 0 more stores\n  no group",
+		"2 of 2 groups are complete\n  files coded with 4+2 survive the loss of 2 shards\n  files coded with 2+1 survive the loss of 1 shard\n",
+		"0 of 2 groups are complete\n  files coded with 4+2 survive the loss of 1 more shard\n  files coded with 2+1 survive the loss of 0 more shards\n",
+		"complete, 1 cannot be read\n  files coded with 4+2 survive the loss of 0 more shards\n  no group",
 	} {
 		down := make([]chain.ChainID, lost)
 		coding := &master.CodingStatus{
@@ -59,7 +65,7 @@ func TestStatusSaysWhatEachCodeSurvives(t *testing.T) {
 func TestTooFewVotersAreAWarning(t *testing.T) {
 	c := codingOf(&master.Status{VotersWanted: 3, Coding: &master.CodingStatus{Voters: 5}}, redundancy.Lacking{})
 	require.Len(t, c.Warnings, 1)
-	require.Contains(t, c.Warnings[0], "need 5 voters to survive the loss of 2 stores, but can have only 3; add 2 more: join")
+	require.Contains(t, c.Warnings[0], "need 5 voters to survive the loss of 2 disks, but can have only 3; add 2 more: join")
 }
 
 func TestStatusCountsObjectsThatAreNotCoded(t *testing.T) {
@@ -67,12 +73,12 @@ func TestStatusCountsObjectsThatAreNotCoded(t *testing.T) {
 	st := codedStatus(0)
 	st.Coding.Objects = &adminapi.CodedObjects{ToCode: adminapi.Tally{Objects: 2, Bytes: 4 << 20}, Small: adminapi.Tally{Objects: 3, Bytes: 30}}
 	PrintCoding(&b, st)
-	require.Contains(t, b.String(), "objects: 0 coded (0B), 2 waiting to be coded (4.0MiB), 3 too small to code and kept in copies (30B)\n")
+	require.Contains(t, b.String(), "files: 0 coded (0B), 2 waiting to be coded (4.0MiB), 3 too small to code and kept in copies (30B)\n")
 }
 
 func TestStatusSpeaksOfGroups(t *testing.T) {
 	for lost, want := range []string{
-		"survive the loss of two disks.*1 of 1 groups are complete.*coded with 4\\+2 by default; tablets have 4 copies",
+		"survive the loss of two disks.*1 of 1 groups are complete.*coded with 4\\+2 by default; the index has 4 copies",
 		"survive the loss of one more disk.*0 of 1 groups.*converted later.*missing from 7 chunks",
 		"may not survive the loss of one more disk.*positions in coding group 10: wait",
 		"Some files cannot be read.*1 cannot be read",

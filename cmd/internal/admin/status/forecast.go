@@ -76,10 +76,18 @@ func (f Forecast) Notes() (text string) {
 		text = "note: the disks already have some of the data that moves to them\n"
 	}
 	for _, note := range f.Plan.Notes {
-		text += "note: " + phrase.Printable(note, "") + "\n"
+		text += "note: " + phrase.Printable(NameDisks(f.Status, note), "") + "\n"
 	}
 	if f.Plan.Paused {
 		text += PausedNote
+	}
+	return text
+}
+
+// NameDisks replaces the ids of disks in a text of the masters, who know no directories.
+func NameDisks(st adminapi.Status, text string) string {
+	for _, s := range st.Stores {
+		text = strings.ReplaceAll(text, fmt.Sprintf(" %.8s", s.ID), " "+DiskArgument(st, s))
 	}
 	return text
 }

@@ -17,19 +17,19 @@ func MaintenanceOf(host string, m *master.MaintenanceOutcome) adminapi.Maintenan
 			*lines = append(*lines, fmt.Sprintf(format, args...))
 		}
 	}
-	add(&out.Risks, m.Unreadable > 0, "%d of its %d chains would have no copy that is known to be complete, so their objects could not be read", m.Unreadable, m.Chains)
-	add(&out.Risks, m.Unwritable > 0, "%d of its %d chains would have too few copies to accept writes, and some reads would fail too", m.Unwritable, m.Chains)
-	add(&out.Risks, m.UnreadableGroups > 0, "%d of its %d coding groups would have too few shards, so their objects could not be read", m.UnreadableGroups, m.Groups)
-	add(&out.Risks, m.LosesMajority(), "only %d of %d voters would run, so the masters would have no leader, and no chain could go on without a lost member", m.VotersLeft, m.Voters)
+	add(&out.Risks, m.Unreadable > 0, "some files would have no copy that is known to be complete, so they could not be read")
+	add(&out.Risks, m.Unwritable > 0, "too few copies would run to accept all writes, and some reads would fail too")
+	add(&out.Risks, m.UnreadableGroups > 0, "some coded files would have too few shards, so they could not be read")
+	add(&out.Risks, m.LosesMajority(), "only %d of %d voters would run, so the masters would have no leader, and requests that need its disks would fail", m.VotersLeft, m.Voters)
 	add(&out.Risks, m.LosesGateways(), "no gateway would be left to serve S3")
-	add(&out.Notes, out.Safe && m.Chains > 0, "reads and writes of its %s continue with fewer copies", phrase.CountOf(m.Chains, "chain"))
-	add(&out.Notes, out.Safe && m.Groups > 0, "reads of its %s continue, but they take no new objects", phrase.CountOf(m.Groups, "coding group"))
-	add(&out.Notes, m.BareGroups > 0, "one more failure would make objects in %s unreadable until the host is back", phrase.CountOf(m.BareGroups, "coding group"))
+	add(&out.Notes, out.Safe && m.Chains > 0, "reads and writes continue with fewer copies")
+	add(&out.Notes, out.Safe && m.Groups > 0, "coded files stay readable; new ones go to other disks, or get copies for now")
+	add(&out.Notes, m.BareGroups > 0, "one more failure would make some files unreadable until the host is back")
 	add(&out.Notes, !m.LosesMajority(), "the masters keep a majority, with %d of %d voters", m.VotersLeft, m.Voters)
 	for _, other := range m.InMaintenance {
 		add(&out.Notes, true, "host %s is in maintenance, so it counts as stopped until %s", other, quoted(endCommand(other)))
 	}
-	add(&out.Notes, len(m.Absent) > 0, "nodes or stores are already down on %s; see `catena status`", phrase.ShortList(m.Absent))
+	add(&out.Notes, len(m.Absent) > 0, "servers or disks are already down on %s; see `catena status`", phrase.ShortList(m.Absent))
 	return out
 }
 

@@ -61,7 +61,7 @@ func CodingEffects(c state.CodingChange) (out []string) {
 	}
 	add("In the cluster, %s.", ClassText(c.To.Code, c.To.IsDefault, c.To.MinCoded))
 	if c.From.IsEnabled() && c.To.MinCoded.Bytes() < c.From.MinCoded.Bytes() {
-		add("Existing objects below %s stay replicated until `catena coding convert`.", phrase.FormatSize(c.From.MinCoded.Bytes()))
+		add("Existing files below %s keep their copies until `catena coding convert`.", phrase.FormatSize(c.From.MinCoded.Bytes()))
 	}
 	if why := c.Weakening(); why != "" {
 		add("Warning: %s.", why)
@@ -87,12 +87,12 @@ func lacksVoters(settings chain.Coding, needed, have int) bool {
 
 func voterShortage(needed, have int) string {
 	return fmt.Sprintf("the masters need %d voters to survive the loss of %s, but can have only %d; "+
-		"add %d more: join new nodes with the role master, or add stores to nodes that have both the roles master and objectd",
-		needed, phrase.CountOf(needed/2, "store"), have, needed-have)
+		"add %d more: join new hosts with the role master, or add disks to hosts that have both the roles master and objectd",
+		needed, phrase.CountOf(needed/2, "disk"), have, needed-have)
 }
 
 func crowdedText(d state.CrowdedDomain) string {
-	return fmt.Sprintf("%s, whose loss makes their objects unreadable; add stores elsewhere", d)
+	return fmt.Sprintf("%s, so its loss makes them unreadable; add disks elsewhere", d)
 }
 
 // codingOf returns the status of erasure coding, or nil if no code is enabled.
@@ -103,9 +103,10 @@ func codingOf(st *master.Status, lacking redundancy.Lacking) *adminapi.Coding {
 	}
 	out := &adminapi.Coding{
 		Code: c.Settings.Code, Codes: c.Settings.Codes, IsDefault: c.Settings.IsDefault, TabletFactor: int(c.TabletFactor), Groups: len(c.Groups),
-		Margin: int(c.Settings.Parity()), ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
+		ChunksBelow: lacking.Chunks, BytesBelow: lacking.Bytes, Uncounted: lacking.Uncounted,
 	}
 	out.MinSize = c.Settings.MinCoded.Bytes()
+	out.Margin = int(chain.Coding{Codes: c.Settings.Codes}.Parity()) // a code that is being left still has files
 	out.Unwritable, out.Margins = c.Settings.InUse(), codeMargins(c)
 	for _, g := range c.Groups {
 		out.Margin, out.Rebuilding = min(out.Margin, g.Margin()), out.Rebuilding+len(g.Rebuilding)

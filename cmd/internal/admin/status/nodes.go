@@ -120,14 +120,14 @@ func isOnSilentHost(st adminapi.Status, s adminapi.Store) bool {
 // HostRisk describes why the loss of one host can stop chains. It returns "" if the copies are spread over enough hosts.
 func HostRisk(st adminapi.Status) string {
 	if st.SharingHost > 0 {
-		return phrase.CountText(int64(st.SharingHost), "chain has", "chains have") + " two copies on one host, so chains can stop if a host does"
+		return "some files have two copies on one host, so they can be unavailable if a host stops"
 	}
 	if !hasTooFewHosts(st) {
 		return ""
 	}
-	format, hosts := "the %d copies are on only %s, so chains can stop if a host does", StorageHosts(st)
+	format, hosts := "the %d copies are on only %s, so files can be unavailable if a host stops", StorageHosts(st)
 	if countHosts(st, func(s adminapi.Store) bool { return s.Intent == "" || s.Replicas > 0 }) > hosts {
-		format = "a drain moves the %d copies to only %s, so chains can stop if a host does"
+		format = "a drain moves the %d copies to only %s, so files can be unavailable if a host stops"
 	}
 	return fmt.Sprintf(format, st.Factor, phrase.CountOf(hosts, "host"))
 }

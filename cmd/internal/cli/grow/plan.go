@@ -255,9 +255,9 @@ func planRevertCommand(env cli.Env) *cobra.Command {
 	request := adminapi.PlanRequest{Action: adminapi.ActionRevert}
 	cli.AddHostRiskFlag(c, &request.AcceptHostRisk)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return f.run(c.Context(), func(ctx context.Context, cl adminapi.Client, _ adminapi.Status) (planChange, error) {
+		return f.run(c.Context(), func(ctx context.Context, cl adminapi.Client, st adminapi.Status) (planChange, error) {
 			now, err := adminapi.OpPlan.Call(ctx, cl, adminapi.PlanRequest{})
-			title := "reverting the last change; the masters will " + now.Reverts
+			title := "reverting the last change; the masters will " + status.NameDisks(st, now.Reverts)
 			if now.Paused {
 				title += ", and resume all moves"
 			}

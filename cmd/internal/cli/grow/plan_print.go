@@ -131,7 +131,7 @@ func (v *planView) nextSteps() (text string) {
 		text = "`catena plan wait` follows the moves, and `catena plan stop` stops them\n"
 	}
 	if v.plan.Reverts != "" {
-		text += "to undo the last change, `catena plan revert` would " + v.plan.Reverts + "\n"
+		text += "to undo the last change, `catena plan revert` would " + status.NameDisks(v.status, v.plan.Reverts) + "\n"
 	}
 	return text
 }

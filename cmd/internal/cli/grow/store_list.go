@@ -76,11 +76,11 @@ func listCommand(env cli.Env, c *cobra.Command, list func(adminapi.Status) (v an
 const leaderlessNote = "the masters have no leader, so this list is incomplete; `catena status` says what to do\n"
 
 func storeList(st adminapi.Status, stores []adminapi.Store) string {
-	rows := [][]string{{"store", "zone", "rack", "directory", "class", "capacity", "data", "use", "replicas", "voter", "state"}}
+	rows := [][]string{{"id", "zone", "rack", "disk", "class", "capacity", "data", "use", "voter", "state"}}
 	for _, s := range byLocation(st, stores) {
-		figures := []string{capacityText(s.Capacity), phrase.FormatSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity), fmt.Sprint(s.Replicas)}
+		figures := []string{capacityText(s.Capacity), phrase.FormatSize(s.ReplicaBytes), useText(s.ReplicaBytes, s.Capacity)}
 		if st.Leader == "" || !s.Serves() && s.Replicas == 0 { // "0B" would suggest that its disk is empty
-			figures = []string{"", "", "", ""}
+			figures = []string{"", "", ""}
 		}
 		rows = append(rows, slices.Concat([]string{s.ID[:8], s.Zone, s.Rack, status.Location(st, s), s.Class}, figures, []string{phrase.YesNo(status.HasVoter(st, s)), status.StateText(s)}))
 	}
@@ -97,13 +97,13 @@ func nodeList(st adminapi.Status) string {
 	if len(st.Nodes) == 0 {
 		return "this server runs alone: other hosts can join once it runs with --listen. `catena store list` shows its disks\n"
 	}
-	rows := [][]string{{"node", "host", "address", "roles", "stores", "data", "replicas", "voter", "state"}}
+	rows := [][]string{{"id", "host", "address", "roles", "disks", "data", "voter", "state"}}
 	notes := ""
 	for _, n := range slices.SortedStableFunc(slices.Values(st.Nodes), func(a, b adminapi.Node) int { return cmp.Compare(a.Host, b.Host) }) {
-		replicas, bytes := status.NodeLoad(st, n)
-		figures := []string{fmt.Sprint(len(status.StoresOfNode(st, n))), phrase.FormatSize(bytes), fmt.Sprint(replicas)}
+		_, bytes := status.NodeLoad(st, n)
+		figures := []string{fmt.Sprint(len(status.StoresOfNode(st, n))), phrase.FormatSize(bytes)}
 		if st.Leader == "" {
-			figures = []string{"", "", ""}
+			figures = []string{"", ""}
 		}
 		rows = append(rows, slices.Concat([]string{n.ID[:8], n.Host, n.Address, strings.Join(n.Roles, ",")}, figures, []string{phrase.YesNo(n.Voter), status.NodeState(n)}))
 		if n.Drained {

@@ -119,7 +119,7 @@ func setBucketCoding(ctx context.Context, out *cli.Output, cl adminapi.Client, i
 		text += status.CodedObjectsText(res.Objects) + "\n"
 	}
 	if res.Changed {
-		text += "settings changed; existing objects keep their code\n"
+		text += "settings changed; existing files keep their code\n"
 	}
 	return out.Print(res, text)
 }

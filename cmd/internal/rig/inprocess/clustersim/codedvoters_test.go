@@ -61,7 +61,7 @@ func TestACodeOnTwoHostsNeedsConfirmation(t *testing.T) {
 		p := f.add(chain.AllRoles, 3).Process()
 		f.add(chain.AllRoles, 3)
 		_, err := p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{})
-		require.ErrorContains(t, err, "would hold 3 positions of a group")
+		require.ErrorContains(t, err, "would hold 3 shards of a file")
 
 		_, err = p.Operator.SetCoding(f.within(time.Minute), master.CodingOrder{AcceptHostRisk: true})
 		require.NoError(t, err)
