@@ -8,8 +8,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/rig/process/harness"
 )
 
 // This file checks "fits" and "survives" by filling the disks and by taking them away.
@@ -45,7 +48,7 @@ func (l *life) fillAndCompare(room int64) {
 	l.expect(max(fits-room, room-fits) <= allowed, l.plainStatus(), "the room is off by %d MiB", (room-fits)>>20)
 }
 
-// fillUp writes large files until one is refused, and returns their size. It records none of them.
+// fillUp writes large files until the disks are full, and returns their size. It records none of them.
 func (l *life) fillUp() int64 {
 	body := make([]byte, largeSize)
 	var keys, stored atomic.Int64
@@ -59,11 +62,17 @@ func (l *life) fillUp() int64 {
 		})
 	}
 	writers.Wait()
-	for { // a single writer judges the errors, and competes with no other for the last room
-		if _, _, fits := l.send(http.MethodPut, "/"+nextPath(), body); !fits {
+	for hasWaited := false; ; { // a single writer judges the errors, and competes with no other for the last room
+		if _, _, fits := l.send(http.MethodPut, "/"+nextPath(), body); fits {
+			stored.Add(largeSize)
+			hasWaited = false
+			continue
+		}
+		if room, _ := l.claimedRoom(); hasWaited || room < largeSize {
 			return stored.Load()
 		}
-		stored.Add(largeSize)
+		// A disk counts as full for ten more seconds once it has room again, and the status advises to wait for that.
+		hasWaited = harness.Sleep(l.ctx, 12*time.Second)
 	}
 }
 
