@@ -104,6 +104,10 @@ func (st *State) setCoding(c *SetCoding) error {
 		if err := CheckCode(c.Code, st.countStaying(), st.Factor); err != nil {
 			return err
 		}
+		if n := len(st.stayingForChunks()); n < c.Code.Width() {
+			return fmt.Errorf("the code %s needs %d disks, and there are %d besides the SSDs, which are kept for the index; add disks, or choose a smaller code",
+				c.Code, c.Code.Width(), n)
+		}
 		next.Leaving = withoutCode(next.Leaving, c.Code)
 	}
 	if !next.Has(c.Code) {

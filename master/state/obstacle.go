@@ -131,6 +131,9 @@ func (t trial) obstacle(m *model, stuck []*Chain) *Obstacle {
 	if needed := m.st.storesNeeded(); len(usable) < needed {
 		return &Obstacle{Kind: TooFewDisks, Has: int64(len(usable)), Needs: int64(needed), Reason: reason}
 	}
+	if has, needed := len(m.st.stayingForChunks()), m.st.LayoutSpec().Code.Width(); has < needed {
+		return &Obstacle{Kind: TooFewDisks, Has: int64(has), Needs: int64(needed), Reason: reason}
+	}
 	stored := newModel(t.st, t.obs).storedBytes(anyChain)
 	const steps = 64
 	endsWith := func(step int) bool {

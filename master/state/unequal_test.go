@@ -291,3 +291,19 @@ func TestTheForecastLeavesASharedSSDItsRoom(t *testing.T) {
 	s.fill(2, true)
 	require.InEpsilon(t, s.stored, predicted.fill(true), 0.02)
 }
+
+func TestAnSSDForTheIndexDoesNotCountForACode(t *testing.T) {
+	s := newShelf(t, code22, chain.SSDsForIndex, -1, 8, 8, 8, 8)
+	wider := Command{Coding: &SetCoding{Code: chain.Code{K: 3, M: 2}, IsDefault: true}}
+	require.ErrorContains(t, s.st.Clone().execute(wider), "4 besides the SSDs")
+
+	drained := s.st.Clone()
+	store := *drained.Store(sid(5))
+	store.Intent = chain.IntentRemove
+	drained.Stores[4] = &store
+	obstacle := newTrial(s.st, drained, s.obs, false).forecast().Obstacle
+	require.Equal(t, []any{TooFewDisks, int64(3), int64(4)}, []any{obstacle.Kind, obstacle.Has, obstacle.Needs})
+
+	s.add(8)
+	require.NoError(t, s.st.execute(wider))
+}
