@@ -8,7 +8,9 @@ import (
 	"catena/chain"
 	"catena/chain/transport"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/master"
+	"catena/s3api/conversion"
 )
 
 // This file collects the views of all nodes for `catena status`.
@@ -16,6 +18,8 @@ import (
 const (
 	// viewService takes nothing and returns a NodeView.
 	viewService = "status.view"
+	// markingService takes nothing and returns the number of buckets that are being converted. Gateways serve it to masters.
+	markingService = "status.marking"
 	// maxViewRequest limits an encoded request to viewService, in bytes.
 	maxViewRequest = 1 << 10
 	// viewTimeout is how long a status request waits for another node, which may wait for its disks.
@@ -28,6 +32,32 @@ func (srv *Server) serveView() {
 		func(ctx context.Context, _ transport.Peer, _ struct{}) (*status.NodeView, error) {
 			return srv.Local.View(ctx), nil
 		})
+	if srv.has(chain.RoleGateway) {
+		transport.HandleJSON(srv.Network.Endpoint, markingService, chain.RoleMaster, maxViewRequest,
+			func(ctx context.Context, _ transport.Peer, _ struct{}) (int, error) {
+				buckets, err := conversion.MarkingBuckets(ctx, srv.Backend)
+				return len(buckets), err
+			})
+	}
+}
+
+// askMarking gets the number of buckets that are being converted from a gateway, because a master cannot query tablets.
+func (srv *Server) askMarking(ctx context.Context, c *adminapi.Coding, views *status.ClusterView) {
+	m := srv.Map()
+	if c == nil || m == nil || m.Feature < chain.FeatureLayouts || srv.has(chain.RoleGateway) { // older gateways lack the service
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, codedCountTimeout)
+	defer cancel()
+	for _, n := range m.Nodes {
+		if n.Roles.HasAny(chain.RoleGateway) && views.Nodes[n.ID] != nil {
+			var err error
+			c.MarkingBuckets, err = transport.CallJSON[int](ctx, srv.Network.Endpoint, n.ID, chain.RoleGateway, markingService, struct{}{})
+			if c.IsMarkingUnknown = err != nil; err == nil {
+				return
+			}
+		}
+	}
 }
 
 // askNodes returns the views of this node and the given ones.

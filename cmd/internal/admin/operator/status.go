@@ -57,6 +57,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	}
 	status.AddCapacity(&out, st.Layout, views)
 	o.addCodedObjects(ctx, &out)
+	srv.askMarking(ctx, out.Coding, views)
 	o.addMigrations(ctx, &out)
 	o.addUploads(ctx, &out)
 	o.addEvents(&out)

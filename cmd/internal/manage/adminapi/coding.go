@@ -43,10 +43,10 @@ type Coding struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Objects is the objects of all buckets; omitted if the node lacks the role `s3api`, or cannot count them within a second.
 	Objects *CodedObjects `json:"objects,omitempty"`
-	// MarkingBuckets counts the buckets that `convert` or a change of the layout has not converted yet. Only a node with the role `s3api` counts them.
+	// MarkingBuckets counts the buckets that `convert` or a change of the layout has not converted yet. A node without the role `s3api` asks one that has it.
 	MarkingBuckets int      `json:"buckets_being_marked,omitempty"`
 	Waits          []string `json:"conversion_waits_for,omitempty"` // the space and the uploads that conversions wait for, for people
-	// IsMarkingUnknown is true if such a node has failed to count them within a second.
+	// IsMarkingUnknown is true if the node has failed to count them within a second.
 	IsMarkingUnknown bool `json:"marking_unknown,omitempty"`
 	// Leaving is omitted unless the cluster is leaving a code.
 	Leaving *Leaving `json:"leaving,omitempty"`
