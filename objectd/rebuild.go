@@ -202,7 +202,10 @@ func (s *shardPass) restoreShard(h data.Header) error {
 	old.Lock()
 	defer old.Unlock()
 	if from := old.id; from != (chain.ChunkID{}) {
-		if s.create(h, func(id uint64) data.Event { return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from} }) == nil {
+		clone := func(id uint64) data.Event {
+			return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from, Kept: s.kept()}
+		}
+		if s.create(h, clone) == nil {
 			return nil
 		}
 	}
@@ -291,7 +294,7 @@ func (s *shardPass) urgency() sched.Urgency {
 func (s *shardPass) write(h data.Header, b []byte) error {
 	s.member.rebuilt.Store(h.ID, true)
 	defer s.member.rebuilt.Delete(h.ID)
-	if err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h} }); err != nil {
+	if err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h, Kept: s.kept()} }); err != nil {
 		return err
 	}
 	defer s.member.box.Post(data.Abort{Chunk: h.ID}) // has no effect after the seal
@@ -307,6 +310,9 @@ func (s *shardPass) write(h data.Header, b []byte) error {
 
 // epoch returns the member's newest epoch. A shard never changes, so a pass can continue in a later one.
 func (s *shardPass) epoch() chain.Epoch { return s.member.config().Epoch }
+
+// kept returns the space that new shards leave free. A restored one may take it, or a disk could not replace a full one of its size.
+func (s *shardPass) kept() int64 { return s.member.disk.keptFrom(chain.KindCoded) }
 
 // create is like ask for the event that begins a shard, but refuses one that was removed. The actor checks that in the same step, so a
 // removal either prevents the event or follows it.

@@ -92,6 +92,8 @@ type (
 		ID     uint64
 		Epoch  chain.Epoch
 		Header Header
+		// Kept is the space beyond Free that the chunk may take, because it restores a lost one.
+		Kept int64
 	}
 	// Frame writes the next bytes of an open chunk, at most chain.MaxFrame. Bytes is shared and
 	// may be modified only after Seal has succeeded. Reply is sent once the frame is accepted, for flow
@@ -120,6 +122,7 @@ type (
 		Header Header
 		Old    chain.ChunkID
 		Offset uint32 // the clone's Header.Size bytes start here
+		Kept   int64  // as in Open
 	}
 	// Remove deletes chunks that are named in committed release rows. It also succeeds for chunks
 	// that do not exist.

@@ -16,7 +16,7 @@ func (r *Replica) onClone(ev Clone) {
 		ref = r.refusal(chain.RefusedInvalid, "chunk %s is being written", ev.Header.ID)
 	case r.tooManyRequests():
 		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", len(r.ops))
-	case r.leastFree() <= 0:
+	case r.leastFree() <= -ev.Kept:
 		ref = r.refusal(chain.RefusedFull, "a member of the chain has no space for creates")
 	}
 	if ref != nil {

@@ -28,7 +28,7 @@ func (r *Replica) onOpen(ev Open) {
 		ref = r.refusal(chain.RefusedInvalid, "chunk %s is being written", ev.Header.ID)
 	case len(r.byChunk) >= r.cfg.MaxOpen:
 		ref = r.refusal(chain.RefusedBusy, "%d chunks are open", len(r.byChunk))
-	case r.leastFree() < int64(ev.Header.Size):
+	case r.leastFree() < int64(ev.Header.Size)-ev.Kept:
 		ref = r.refusal(chain.RefusedFull, "a member of the chain has no space for creates")
 	}
 	if ref != nil {

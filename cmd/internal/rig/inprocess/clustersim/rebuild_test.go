@@ -13,6 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/master/state"
 	"catena/s3api/objects"
 )
 
@@ -132,5 +133,33 @@ func TestDeletedShardsAreNoFailuresOfARebuild(t *testing.T) {
 		x.restart(x.c.PutBack, 5)
 		x.awaitGroups()
 		require.Zero(x, failures.Load())
+	})
+}
+
+// New shards leave some space free, which the old disk may have given to copies. The rebuild needs that space too.
+func TestARebuildTakesTheSpaceThatNewShardsLeave(t *testing.T) {
+	longtest.SkipRace(t)
+	withSixDisks(t, func(x *codedTest) {
+		for i := range 150 {
+			x.put(fmt.Sprint("more", i))
+		}
+		_, err := x.p().Operator.SetRepair(x.ctx, state.SetRepair{Cap: new(int64(1e6))}) // the free space is measured once a second
+		require.NoError(x, err)
+		length, _ := x.shardBytes()
+		x.restart(x.c.PullOut, 4, 5) // the rebuild waits until the new disk has its size
+		time.Sleep(15 * time.Second)
+		x.restart(x.replace, 3)
+		time.Sleep(15 * time.Second)
+		fresh, left := x.c.disks[3], int64(256<<20)
+		fresh.Fill(left)
+		time.Sleep(2 * time.Second)
+		for _, d := range x.p().Node.CheckDisks() {
+			if d.Store == fresh.ID {
+				fresh.Fill(left - d.Free + length/6*5/4)
+			}
+		}
+		x.restart(x.c.PutBack, 4, 5)
+		x.awaitGroups()
+		x.verify()
 	})
 }
