@@ -105,15 +105,20 @@ func fileSystemsOf(st *State, obs *Observed) map[chain.StoreID]*fileSystem {
 	for _, f := range byKey {
 		f.capacity += f.freeAtFirst
 	}
-	taken := map[chain.StoreID]int64{}
+	taken, decodes := map[chain.StoreID]int64{}, map[chain.StoreID]bool{}
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
 			taken[r.Store] += takenBy(c, r, obs)
+			decodes[r.Store] = decodes[r.Store] || c.IsRebuilding()
 		}
 	}
 	for id, f := range byStore {
 		h := obs.Stores[id]
 		overhead := max(h.Used-h.Leaving-taken[id], 0)
+		if decodes[id] && !h.Full { // the missing shards go into its open segments, and the newest ones are not measured yet
+			filling := min(overhead, 2*storeSlack)
+			f.capacity, overhead = f.capacity+filling, overhead-filling
+		}
 		f.capacity += taken[id]
 		f.slack += max(storeSlack-overhead, 0)
 	}
