@@ -185,13 +185,23 @@ func (m *layoutMove) effects(srv *Server, f state.Forecast) (lines []string) {
 	if names := m.losingBuckets(); len(names) > 0 {
 		add("These buckets lose their own code, for which too few disks remain: %s.", phrase.ShortList(names))
 	}
-	for _, s := range m.st.Stores {
-		if slices.Contains(m.in.Without, s.ID) && !s.Removed {
-			add("Disk %s is emptied and removed, and its files are deleted. Leave it in place until then.", status.DiskArgument(m.st, s))
-		}
-	}
+	lines = append(lines, m.removalEffects()...)
 	if f.Paused {
 		add("Moves are stopped, so the work waits for `catena plan resume`.")
+	}
+	return lines
+}
+
+// removalEffects describes what happens to the disks that the move does without.
+func (m *layoutMove) removalEffects() (lines []string) {
+	for _, s := range m.st.Stores {
+		switch disk := "Disk " + status.DiskArgument(m.st, s); {
+		case !slices.Contains(m.in.Without, s.ID) || s.Removed:
+		case s.Serves():
+			lines = append(lines, disk+" is emptied and removed, and its files are deleted. Leave it in place until then.")
+		default:
+			lines = append(lines, disk+" does not work. It is removed once its files are restored on the others. Keep it until then.")
+		}
 	}
 	return lines
 }

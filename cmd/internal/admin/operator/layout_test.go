@@ -89,3 +89,9 @@ func TestThePlanOfAConversion(t *testing.T) {
 	require.Contains(t, text, "at least 45 hours")
 	require.NotContains(t, text, "STANDARD_IA")
 }
+
+func TestOnlyADiskThatWorksIsEmptied(t *testing.T) {
+	m := &layoutMove{in: adminapi.LayoutRequest{Without: []string{"a", "b"}}}
+	m.st.Stores = []adminapi.Store{{ID: "a", State: "live", Alive: true}, {ID: "b", State: "failed"}}
+	require.Regexp(t, "Disk a is emptied.*Disk b does not work", fmt.Sprint(m.removalEffects()))
+}

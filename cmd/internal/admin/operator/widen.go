@@ -88,7 +88,7 @@ func (srv *Server) addMarkJobs(ctx context.Context, c *adminapi.Coding) error {
 			return err
 		}
 		if j.Waits && j.Uploads > 0 {
-			c.Waits = append(c.Waits, fmt.Sprintf("%s in bucket %s from before the change; `catena bucket abort-uploads` ends forgotten ones",
+			c.Waits = append(c.Waits, fmt.Sprintf("%s in bucket %s from before the change; `catena bucket abort-uploads %[2]s --older-than 1d` ends forgotten ones",
 				phrase.CountOf(j.Uploads, "unfinished upload"), name))
 		}
 	}

@@ -37,6 +37,8 @@ func (s *subject) absentAdvice() Finding {
 		}
 	case s.isExpendable() && s.store.Intent == chain.IntentDrain && s.store.Replicas == 0 && s.masters.BelowFactor == 0:
 		f = s.command(ActionRemove, "Remove the disk. It is drained, and no file needs it.")
+	case s.isExpendable() && s.isSimplyLost() && s.store.Intent == chain.IntentRemove && presentObstacle(s.st) == nil && s.st.Layout != nil:
+		f.Step = "Keep the disk until it has left this list. It is being removed, and needs no replacement: its files are restored on the others."
 	case s.isExpendable() && isRepairable && s.masters.Unwritable == 0:
 		f = s.command(ActionReplace, "Replace the disk, unless the server repairs it by itself in the next minutes.")
 		f.Details = nonEmpty(s.wayBack(), s.wayToReplace())

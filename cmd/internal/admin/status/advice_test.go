@@ -46,6 +46,7 @@ func drained(w *world) {
 	complete(w)
 	w.st.Stores[3].Intent, w.st.Stores[3].Replicas = chain.IntentDrain, 0
 }
+func removing(w *world)        { w.st.Stores[3].Intent = chain.IntentRemove }
 func damageElsewhere(w *world) { w.space(0).Damaged = 1 }
 func hidden(w *world)          { w.view(3, func(v *StoreView) { v.Lost.Hidden = true }) }
 func otherStore(w *world)      { w.view(3, func(v *StoreView) { v.Lost.Found = chain.StoreID{0xab} }) }
@@ -103,6 +104,8 @@ func TestAdviceAboutADiskThatIsAway(t *testing.T) {
 		{"restore gave it up", func(w *world) { w.st.Stores[3].Reason = state.ReasonGivenUp }, "`catena restore give-up` gave up.*first copy its directory", ""},
 		{"accepted loss", func(w *world) { w.st.Stores[3].GivenUp, w.st.Stores[3].Kept = 5, 5 }, "until `catena lost release`", "catena force|removes them"},
 		{"drained", drained, "catena store remove 04000000", "empty"},
+		{"being removed", all(removing, func(w *world) { w.forecast() }), "needs no replacement", "store replace"},
+		{"being removed, but no place", all(removing, func(w *world) { w.forecast().Present.Obstacle = &state.Obstacle{Kind: state.TooFewDisks} }), "store replace", "needs no"},
 		{"drained, but needed", all(drained, onlyCopy), "Do not empty", empties},
 		{"drained, with writes", all(drained, func(w *world) { w.st.Stores[3].GivenUp = 1 }), "first copy its directory.*store remove", ""},
 		{"another disk is full", all(func(w *world) { w.space(0).Kept = 0 }, seen(func(v *StoreView) { v.ReplaceError = "why" })), "FIRST FREE SPACE on the disk of /d0.*not used yet: why", ""},
@@ -307,7 +310,7 @@ func TestFindingsFollowTheForecast(t *testing.T) {
 		{"leaving", leaving(adminapi.Leaving{Versions: adminapi.Tally{Objects: 2, Bytes: gib}}), "The layout is changing: 1.0GiB of files are left", ""},
 		{"leaving is held up", leaving(adminapi.Leaving{
 			Uploads: []adminapi.OpenUploads{{Bucket: "b", Count: 1}}, Unreadable: []adminapi.UnconvertedVersion{{Bucket: "b", Key: "k"}}, AwaitsLoss: true,
-		}), `abort-uploads.*b "k".*catena lost release`, ""},
+		}), `abort-uploads b --older-than 1d.*b "k".*catena lost release`, ""},
 	})
 }
 

@@ -235,7 +235,7 @@ func conversionFindings(st adminapi.Status) (out findings) {
 // leavingHolds returns what an operator must end before a code can be retired.
 func leavingHolds(st adminapi.Status, l *adminapi.Leaving) (lines []string) {
 	for _, u := range l.Uploads {
-		lines = append(lines, fmt.Sprintf("It cannot end before %s in bucket %s: `catena bucket abort-uploads` ends forgotten ones.",
+		lines = append(lines, fmt.Sprintf("It cannot end before %s in bucket %s: `catena bucket abort-uploads %[2]s --older-than 1d` ends forgotten ones.",
 			phrase.CountText(int64(u.Count), "unfinished upload", "unfinished uploads"), u.Bucket))
 	}
 	for _, v := range l.Unreadable {
