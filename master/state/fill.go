@@ -211,6 +211,15 @@ func (t chunkTarget) isFull() bool {
 	return slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.roomFor(code) <= 0 })
 }
 
+// maxHeadroom is the most that a conversion leaves to clients on one store.
+const maxHeadroom = 128 << 30
+
+// hasHeadroom reports whether a conversion can begin to write to the target. It takes space before it frees any, and leaves
+// a thirty-second of each store to clients.
+func (t chunkTarget) hasHeadroom() bool {
+	return !slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.free < min(f.capacity/32, maxHeadroom) })
+}
+
 // chunkTargets returns the groups of a code that take chunks, or the data chains if it is zero.
 func (m *model) chunkTargets(code chain.Code) (out []chunkTarget) {
 	for _, c := range m.st.Chains {
@@ -288,6 +297,18 @@ func (m *model) fill(mayCopy bool) (total int64) {
 	return total
 }
 
+// isLarge reports whether planning the moves between nearly full stores would take a minute. They add little room.
+func (m *model) isLarge() bool { return len(m.spaces) > maxFilledStores }
+
+// room fills the stores, and returns the size of the objects.
+func (m *model) room() int64 {
+	if !m.isLarge() {
+		return m.fill(true)
+	}
+	inLayout := m.write(m.st.LayoutSpec().Code, m.writableSpace())
+	return inLayout + m.write(chain.Code{}, m.writableSpace())
+}
+
 // objectBytes returns the size of the large objects that take this much space on the disks.
 func (l LayoutSpec) objectBytes(space int64) int64 {
 	if l.Code.IsZero() {
@@ -329,11 +350,19 @@ func (m *model) scaleChains(match func(*Chain) bool, factor float64) {
 	m.measure()
 }
 
+// canBeginConversion reports whether the chains that match are empty, or their first objects have a place.
+func (m *model) canBeginConversion(isSource func(*Chain) bool) bool {
+	return m.storedBytes(isSource) == 0 || slices.ContainsFunc(m.chunkTargets(m.st.LayoutSpec().Code), chunkTarget.hasHeadroom)
+}
+
 // convert rewrites the objects of the chains that match in the default layout, and retires the codes that are being left.
 // It reports whether all objects fit.
 func (m *model) convert(isSource func(*Chain) bool) bool {
-	code := m.st.LayoutSpec().Code
-	for left := int64(conversionSteps); left > 0 && m.storedBytes(isSource) > 0; left-- {
+	code, steps := m.st.LayoutSpec().Code, int64(conversionSteps)
+	if m.isLarge() {
+		steps = 1
+	}
+	for left := steps; left > 0 && m.storedBytes(isSource) > 0; left-- {
 		portion := m.storedBytes(isSource) / left
 		m.scaleChains(isSource, 1-1/float64(left))
 		for portion > 0 {

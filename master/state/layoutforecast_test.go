@@ -293,3 +293,13 @@ func TestThereIsNoForecastUntilTheStoresHaveMeasuredTheirReplicas(t *testing.T) 
 	_, err = new(Adviser).Advise(w.st, w.obs, LayoutQuery{})
 	require.ErrorIs(t, err, ErrSpaceUnknown)
 }
+
+func TestAConversionThatHasNoRoomToBeginCannotEnd(t *testing.T) {
+	l := &layoutLife{world: newWorld(t, rand.New(rand.NewPCG(1, 1)), slices.Repeat([]worldDisk{{size: 1 << 40}}, 4))}
+	l.write(2<<40/100*90, false)
+	require.Nil(t, l.advise(LayoutQuery{Survive: new(1)}).Best.Obstacle)
+	l.write(2<<40/100*9, false)
+	o := l.advise(LayoutQuery{Survive: new(1)}).Best.Obstacle
+	require.Equal(t, NoRoom, o.Kind)
+	require.InEpsilon(t, 2<<40/100*96, o.Has, 0.03)
+}

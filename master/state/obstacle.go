@@ -16,8 +16,9 @@ type trial struct {
 	obs Observed
 	// isSource matches the chains whose objects are converted.
 	isSource func(*Chain) bool
-	// drains is set if the change begins a drain.
-	drains bool
+	// drains is set if the change begins a drain, and converts if it begins a conversion. One that runs may have used
+	// its room up, and continues when the old chunks are freed.
+	drains, converts bool
 }
 
 // margin is the growth of the data that a new drain, and the size that a disk needs, allow for. Real copies end in another order than those of a trial,
@@ -35,7 +36,7 @@ func newTrial(before, after *State, obs Observed, converts bool) trial {
 		next := after.Store(s.ID)
 		return s.Intent == "" && next.Intent != "" && obs.up(after, s.ID)
 	})
-	return trial{st: after.indexed(), obs: obs, isSource: isSource, drains: drains}
+	return trial{st: after.indexed(), obs: obs, isSource: isSource, drains: drains, converts: converts}
 }
 
 // forecast returns the result of the trial, or nil if the space of a store is unknown.
@@ -53,7 +54,7 @@ func (t trial) forecast() *LayoutForecast {
 		m, _ = t.run(nil) // the margin is no object
 	}
 	stored := m.storedBytes(anyChain)
-	f.Free = m.fill(true)
+	f.Free = m.room()
 	f.Total, f.Unusable = stored+f.Free, m.unusable()
 	return f
 }
@@ -94,7 +95,7 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 		}
 	}
 	m.rest()
-	if !m.convert(t.isSource) {
+	if t.converts && !m.canBeginConversion(t.isSource) || !m.convert(t.isSource) {
 		return m, m.st.chainsWhere(t.isSource)
 	}
 	return m, m.st.chainsWhere(m.isStuck)
