@@ -175,7 +175,7 @@ func (m *layoutMove) effects(srv *Server, f state.Forecast) (lines []string) {
 	}
 	left := m.leftCodes(cluster)
 	for _, code := range left {
-		add("The code %s is left, so no file will have it.", code)
+		add("No file will keep the code %s.", code)
 	}
 	if len(left) > 0 || from.Code != to.Code || m.buckets.hasLargeCopies(to.Code, cluster.MinCoded) {
 		cluster.IsStandard = cluster.IsStandard || !cluster.IsEnabled()

@@ -33,7 +33,7 @@ func (s *subject) fullAdvice() (f Finding) {
 	isOutage := withoutPositions(s.st).Unwritable > 0
 	switch {
 	case hasRoomAgain(s.api):
-		return Finding{Step: "Wait 10 seconds: it has room again.", EndsByItself: true}
+		return Finding{Step: "Wait 10 seconds: space has just been freed.", EndsByItself: true}
 	case s.view.LacksInodes:
 		return Finding{Step: "Move other programs' files off the disk: it has too few free inodes, as `df -i` shows."}
 	case lacksReserve(sp):

@@ -199,7 +199,7 @@ func TestAFullDiskAsksForDeletesLast(t *testing.T) {
 		{"full", all(), "^Disk /d3 is full. Files can be read, but uploads can fail.*only deleting the versions.*Next: Add a disk.*delete files", "Room for|release-grace"},
 		{"before versions", func(w *world) { w.st.Feature = chain.FeatureVersions - 1 }, deletes, "deleting the versions"},
 		{"all full", func(w *world) { w.st.Refusing = 2 }, "No room for large", ""},
-		{"room again", func(w *world) { w.space(3).Free = gib }, "All files can be read and written.*it has room again", deletes},
+		{"room again", func(w *world) { w.space(3).Free = gib }, "All files can be read and written.*space has just been freed", deletes},
 		{"inodes", seen(func(v *StoreView) { v.LacksInodes = true }), "df -i", deletes},
 		{"no reserve", func(w *world) { w.space(3).Kept = 0 }, "at once, or even deletes can stop", deletes},
 		{"freeing", node(func(v *NodeView) { v.Freeing = true }), "before you delete anything", deletes},
@@ -283,7 +283,7 @@ func TestFindingsFollowTheForecast(t *testing.T) {
 		return func(w *world) { w.then(func(st *adminapi.Status) { st.Coding.Leaving = &l }) }
 	}
 	checkExamples(t, func() *world { w := newServer(4); w.code(2, 2); w.forecast(); return w }, []example{
-		{"room", all(), `Room for about 5.0GiB of large objects with the code 2\+2, of 20.0GiB`, "layout apply"},
+		{"room", all(), `Room for about 5.0GiB of large files with the code 2\+2, of 20.0GiB`, "layout apply"},
 		{"repair", fills, "^Disk /d3 is being filled.*Wait for the repair", "No repair"},
 		{"repair without a forecast", all(fills, func(w *world) { w.st.Layout = nil }), "If this lasts", "Wait"},
 		{"too small", all(fills, tooSmall, func(w *world) { w.fill(3) }), "^Disk /d3 is too small: it has 10.0GiB.* needs a disk of 19.0GiB. Files can.*Next: Replace it with a larger", "Wait|is full|being filled from"},

@@ -17,6 +17,7 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 	}
 	l := LayoutAdviceOf(*st, *advice)
 	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
+	u.Copies = max(min(u.Copies, countUsable(st.Stores)), 1)
 	st.Layout, st.Usable = &l, u
 	if st.Coding != nil && slices.Contains(st.Coding.Unwritable, u.Code) && hasDiskAway(*st) {
 		u.Code = chain.Code{} // new objects get copies until the disk returns or is replaced
@@ -43,7 +44,7 @@ func UsableText(u adminapi.Usable) string {
 	if !u.Code.IsZero() {
 		how = "with the code " + u.Code.String()
 	}
-	return fmt.Sprintf("%s large objects %s, of %s in all", room, how, phrase.FormatSize(u.Total))
+	return fmt.Sprintf("%s large files %s, of %s in all", room, how, phrase.FormatSize(u.Total))
 }
 
 // addRoomWaits adds a line for each store whose space holds up conversions.

@@ -31,7 +31,7 @@ test("a lost directory shows on every page of those who may see the cluster, and
   for (const text of [await page.locator(".disk").first().innerText(), await on.cli("status")]) {
     assert.ok(Math.abs(percentIn(text) - byDF) <= 1, `df has ${byDF}%: ${text}`);
   }
-  assert.match(await page.locator(".stat").first().innerText(), /^Room for about\s+[1-9][\d.]* [MGT]iB\s+of large objects, in 3 copies$/);
+  assert.match(await page.locator(".stat").first().innerText(), /^Room for about\s+[1-9][\d.]* [MGT]iB\s+of large files, in 3 copies$/);
   await page.clock.install();
   const firstPoll = page.waitForResponse("**/strip");
   await page.goto("buckets");

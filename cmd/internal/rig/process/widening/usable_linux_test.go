@@ -65,7 +65,7 @@ func TestStatusConsoleAndDryRunHaveOneFigure(t *testing.T) {
 		dryRun, err = harness.Output(migrate)
 		require.NoError(t, err)
 		st := s.await("a status", func(adminapi.Status) bool { return true })
-		want := "oom for about " + phrase.FormatSize(st.Usable.Free) + " of large objects"
+		want := "oom for about " + phrase.FormatSize(st.Usable.Free) + " of large files"
 		page := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(browser.Get("cluster").Body, "")
 		page = strings.ReplaceAll(page, web.Size(st.Usable.Free), phrase.FormatSize(st.Usable.Free))
 		for _, text := range []string{dryRun, s.run("status"), page} {
