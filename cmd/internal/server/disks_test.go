@@ -56,7 +56,7 @@ func startWithoutOnlyCopies(t *testing.T) (*server, datadir.Store) {
 func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
 	srv, lost := startWithoutOnlyCopies(t)
 	require.NoError(t, os.Mkdir(lost.Path, 0o700))
-	require.ErrorContains(t, (&storeWatch{srv: srv, id: lost.ID}).replace(t.Context(), lost), "only copy")
+	require.ErrorContains(t, (&storeWatch{srv: srv, id: lost.ID}).replace(t.Context(), lost), "cannot be read without the old disk")
 	require.NoFileExists(t, filepath.Join(lost.Path, datadir.FileName))
 }
 
@@ -64,7 +64,7 @@ func TestOnlyCopyIsNotReplacedAutomatically(t *testing.T) {
 func TestReplaceRefusesAStoreWithTheOnlyCopies(t *testing.T) {
 	srv, lost := startWithoutOnlyCopies(t)
 	_, err := srv.storeToReplace(t.Context(), t.TempDir(), lost.ID)
-	require.ErrorContains(t, err, "only copy")
+	require.ErrorContains(t, err, "cannot be read without the old disk")
 	require.ErrorContains(t, err, "`catena store add "+lost.Path+"`")
 	id, err := srv.storeToReplace(t.Context(), lost.Path, chain.StoreID{})
 	require.NoError(t, err, "`store add` at its path is the way to go on without it")

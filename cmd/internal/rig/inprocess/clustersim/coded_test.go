@@ -314,7 +314,7 @@ func TestADrainMovesPositionsWithoutDecoding(t *testing.T) {
 		drained := x.c.disks[5].ID
 		order := state.Proposal{Intent: &state.SetIntent{Stores: []chain.StoreID{drained}, Intent: chain.IntentDrain}}
 		_, err := x.p().Operator.Propose(x.ctx, order, false)
-		require.ErrorContains(x, err, "erasure coding needs 6")
+		require.ErrorContains(x, err, "the erasure code needs 6")
 		x.restart(func(*Disk) error { _, err := x.c.AddDisk(); return err }, 0)
 		x.heal()
 		_, err = x.p().Operator.Propose(x.ctx, order, false)

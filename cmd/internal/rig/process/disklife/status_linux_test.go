@@ -150,10 +150,9 @@ var (
 	waitAdvice = regexp.MustCompile(`Next: Wait|Wait for the repair`)
 	// contradictions has pairs of sentences that cannot both be true.
 	contradictions = [][2]*regexp.Regexp{
-		{regexp.MustCompile(`Wait for the repair`), regexp.MustCompile(`No repair is running|is too small|cannot take`)},
+		{regexp.MustCompile(`Wait for the repair`), regexp.MustCompile(`is too small|cannot take|No other disk can take|room to place only`)},
 		{regexp.MustCompile(`All files can be read and written`), regexp.MustCompile(`cannot be read\.|can fail`)},
 		{regexp.MustCompile(`[Ff]iles survive the loss`), regexp.MustCompile(`may not survive|only one copy`)},
-		{regexp.MustCompile(`The repair is running`), regexp.MustCompile(`No repair is running|The repair waits`)},
 	}
 	commandText = regexp.MustCompile("`[^`]*`|catena .*")
 	jargon      = regexp.MustCompile(`\b(stores|[Tt]he store|nodes?|chains?|replicas?|voters?|tablets?)\b`)

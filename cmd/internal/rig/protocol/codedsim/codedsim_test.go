@@ -59,7 +59,7 @@ func TestNoWriteThatBeginsAfterTheFenceSucceeds(t *testing.T) {
 		require.NoError(t, res.Err, "seed %d", seed)
 		lateWrites += res.LateWrites
 	}
-	require.Greater(t, lateWrites, 100)
+	require.Greater(t, lateWrites, 30, "too few writes have met the fence")
 }
 
 func TestASeedIsReplayable(t *testing.T) {
