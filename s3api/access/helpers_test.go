@@ -193,7 +193,8 @@ func (a answer) element(name string) string {
 func (a answer) content() string {
 	id := a.Header.Get("x-amz-request-id")
 	a.Header.Del("Date")
-	a.Header.Set("Server-Timing", regexp.MustCompile(`;dur=[0-9.]+`).ReplaceAllString(a.Header.Get("Server-Timing"), ""))
+	// Every request has the stage auth, but the header shows it only if it was slow.
+	a.Header.Set("Server-Timing", regexp.MustCompile(`auth;dur=[0-9.]+, |;dur=[0-9.]+`).ReplaceAllString(a.Header.Get("Server-Timing"), ""))
 	return strings.ReplaceAll(fmt.Sprint(a.StatusCode, a.Header, a.body), id, "")
 }
 
