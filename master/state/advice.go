@@ -10,7 +10,7 @@ import (
 
 // This file compares the present layout with the best one.
 
-// minGain is the least gain of space that is worth a conversion, which rewrites all data. It must also be a tenth.
+// minGain is the least gain of space that is worth a conversion, which rewrites all data. A full cluster takes less. It must also be a tenth.
 const minGain = 1 << 30
 
 // MaxSurvived is the largest number of lost disks that a layout can survive.
@@ -137,7 +137,8 @@ func isWorthIt(next, now LayoutForecast) bool {
 	case now.Layout.SSDs != next.Layout.SSDs && next.Layout.SSDs == chain.SSDsForIndex && !paysToShare(now.Total, next.Total):
 		return true
 	}
-	return next.Total-now.Total >= max(now.Total/10, minGain)
+	gain := next.Total - now.Total
+	return gain > now.Total/10 && (gain >= minGain || now.Free == 0)
 }
 
 // choose returns chooseLayout's result, from memory if it can.

@@ -198,7 +198,8 @@ func (m *layoutMove) removalEffects() (lines []string) {
 		switch disk := "Disk " + status.DiskArgument(m.st, s); {
 		case !slices.Contains(m.in.Without, s.ID) || s.Removed:
 		case s.Serves():
-			lines = append(lines, disk+" is emptied and removed, and its files are deleted. Leave it in place until then.")
+			lines = append(lines, disk+" is emptied and removed, and its files are deleted. Leave it in place until then. "+
+				"To keep it after all, run `catena store drain --cancel` for it, and then `catena layout`.")
 		default:
 			lines = append(lines, disk+" does not work. It is removed once its files are restored on the others. Keep it until then.")
 		}

@@ -100,7 +100,7 @@ func layoutFindings(st adminapi.Status, d *adviser) []Finding {
 
 // moreCopiesStep is for a cluster with one copy and without a better layout. It is empty if the copies grow by themselves.
 func moreCopiesStep(st adminapi.Status) string {
-	switch n := liveStores(st); {
+	switch n := countUsable(st.Stores); {
 	case st.FactorGrowth != "" && st.StorageHosts >= 2: // a command would cancel the growth
 		return ""
 	case n < 2 && st.Layout != nil:

@@ -118,7 +118,7 @@ func randomWorld(r *rand.Rand) (*world, truth) {
 // contradictions has pairs of statements that no status may both make.
 var contradictions = [][2]string{
 	{`Wait for the repair`, `No repair|repair needs a disk|has stalled|Nothing is repaired|too small|cannot take the missing|only \d+ can take`},
-	{`Room for about`, `uploads can fail|writes can fail|not written|too small|room to place`},
+	{`Room for about`, `uploads can fail|writes can fail|not written|too small|works only up to`},
 	{`All files can be read`, `cannot be read\.|unreadable|No file can`},
 	{`The repair is running`, `repair needs a disk|repair begins|too small|only \d+ can take`},
 	{`being filled`, `is missing|are missing|has failed|have failed|is down`},

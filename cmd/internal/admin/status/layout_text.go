@@ -50,7 +50,7 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 			disk, phrase.FormatSize(out.Has), phrase.FormatSize(out.Needs)))
 		out.Remedy = "Replace it with a larger disk, add another one, or delete files."
 	case state.NoRoom:
-		out.Cause = fmt.Sprintf("The files take %s, and with %s these disks have room to place only about %s.", phrase.FormatSize(o.Needs), l, phrase.FormatSize(o.Has))
+		out.Cause = fmt.Sprintf("The files take %s, but placing them on these disks with %s works only up to about %s.", phrase.FormatSize(o.Needs), l, phrase.FormatSize(o.Has))
 		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or delete files."
 	case state.DiskAway:
 		out.Cause = phrase.Sentence(disk + " does not work, and the layout needs it")

@@ -150,7 +150,7 @@ var (
 	waitAdvice = regexp.MustCompile(`Next: Wait|Wait for the repair`)
 	// contradictions has pairs of sentences that cannot both be true.
 	contradictions = [][2]*regexp.Regexp{
-		{regexp.MustCompile(`Wait for the repair`), regexp.MustCompile(`is too small|cannot take|No other disk can take|room to place only`)},
+		{regexp.MustCompile(`Wait for the repair`), regexp.MustCompile(`is too small|cannot take|No other disk can take|works only up to`)},
 		{regexp.MustCompile(`All files can be read and written`), regexp.MustCompile(`cannot be read\.|can fail`)},
 		{regexp.MustCompile(`[Ff]iles survive the loss`), regexp.MustCompile(`may not survive|only one copy`)},
 	}
