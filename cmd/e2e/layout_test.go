@@ -27,7 +27,9 @@ func TestApplyMendsACodeThatDoesNotSurviveAHost(t *testing.T) {
 	for _, host := range []string{"c", "d"} {
 		withDirs(host, 1).start("--release-grace", "2s", "--join", a.invite())
 	}
-	st := a.await(func(st adminapi.Status) bool { return len(st.Stores) == 9 && len(liveDirs(st, "d")) == 1 && st.Layout != nil && st.Layout.IsBetter })
+	st := a.await(func(st adminapi.Status) bool {
+		return len(st.Stores) == 9 && len(liveDirs(st, "d")) == 1 && st.Layout != nil && st.Layout.IsBetter
+	})
 	require.False(t, st.Layout.Present.Survives.Host)
 	require.Regexp(t, `Best: .*or of one host`, b.must("layout", "apply", "--wait"))
 	b.must("status", "--wait", "2m")

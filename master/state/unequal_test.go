@@ -145,7 +145,8 @@ func (s *shelf) fill(part float64, isSlow bool) float64 {
 	limit := s.limit()
 	for i := 1; float64(s.stored) < part*float64(limit); i++ {
 		if isSlow && s.indexIsFull() {
-			if s.rest(); s.indexIsFull() {
+			s.rest()
+			if s.indexIsFull() {
 				break
 			}
 		}

@@ -148,7 +148,7 @@ func (w *storeWatch) bringBackVoter(dir string) {
 	srv.Log.Info("disk responds again; its voter was opened again", "store", w.id.String(), "dir", dir)
 }
 
-// reopenVoter gives a directory back to the masters, with a new file system.
+// reopenVoter lets the masters use a directory again, with a new file system.
 func (srv *server) reopenVoter(u datadir.Use) error {
 	if srv.Masters == nil {
 		return nil

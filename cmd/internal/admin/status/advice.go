@@ -166,7 +166,7 @@ func (s *subject) damageAdvice(kind Kind) Finding {
 	return s.withReplacement("If damage recurs, or if `dmesg` or `smartctl` show errors", f)
 }
 
-// orderCaution says that the store with the most damage is replaced first. It is empty for the others.
+// orderCaution returns the caution that the store with the most damage is replaced first. It is empty for the others.
 func (s *subject) orderCaution() string {
 	return when(mostDamaged(s.st.Stores) == s.i, "Remove no other working disk before this one: the others may have the only intact copies.")
 }

@@ -119,7 +119,8 @@ func (s *sim) isSettled() bool {
 func (c client) checkRecovery() {
 	s := c.sim
 	for round := 1; ; round++ {
-		if c.sleep(50 * ms); s.isSettled() && (s.isFenced || !s.mayLeave && c.write()) && c.readAll() {
+		c.sleep(50 * ms)
+		if s.isSettled() && (s.isFenced || !s.mayLeave && c.write()) && c.readAll() {
 			s.isOver = true
 			return
 		}
