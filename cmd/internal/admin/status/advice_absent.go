@@ -65,7 +65,7 @@ func (s *subject) hostAdvice() (f Finding) {
 	if n.Trust.Locked && s.store.Reason == state.ReasonGivenUp {
 		f.Step = "Keep it switched off: a recovery went on without it. A new host with `--join TOKEN@HOST` and empty directories gets the missing copies."
 		if slices.ContainsFunc(all, func(o master.NodeStatus) bool { return o.Host == n.Host && !o.Trust.Locked }) {
-			f.Step = "Do not start its old directories again: a recovery went on without them, and the host has joined anew."
+			f.Step = "Do not start its old directories again: a recovery went on without them, and the host has joined again."
 		}
 		return f
 	}

@@ -296,6 +296,8 @@ func TestFindingsFollowTheForecast(t *testing.T) {
 		{"wider, but a disk is away", all(wider, func(w *world) { w.lose(3) }), "is missing", "layout apply"},
 		{"one copy", all(copies(1), codedOff), `only one copy.*Move to the code 2\+2.*catena layout apply`, "catena factor"},
 		{"two copies on four disks", copies(2), `could survive the loss of any 2 disks.*Move to the code 2\+2`, "catena factor"},
+		{"two copies after an outage", all(copies(2), func(w *world) { w.st.Layout.Best, w.st.Layout.IsBetter = w.st.Layout.Present, false }),
+			"although there are disks for three.*catena layout apply --survive 2", "catena factor"},
 		{"grown into a cluster", all(crowded("rack"), func(w *world) { w.st.Layout.IsBetter, w.st.Layout.Best.Survives.Host = true, true }),
 			`With the code 2\+2, the files do not survive the loss of a host.*catena layout apply`, "spread widely"},
 		{"crowded rack", crowded("rack"), `The loss of rack "new" makes files unreadable`, "loss of one disk"},

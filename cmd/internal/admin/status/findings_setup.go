@@ -83,15 +83,19 @@ func layoutFindings(st adminapi.Status, d *adviser) []Finding {
 		f.Step, f.Command = "Add disks elsewhere. `catena status --verbose` says where they are missing.", ""
 	case isSafer:
 		f.Level, f.Title = Notice, "On these disks, the files could survive "+SurvivalText(l.Best.Survives)+"."
+	case st.Factor == 2 && st.Coding == nil && st.FactorGrowth == "" && !HasSeveralNodes(st) && countUsable(st.Stores) >= 3:
+		// The advice for an outage lowers the factor, and nothing raises it again.
+		command := "catena layout apply --survive 2"
+		if st.Layout == nil || st.Feature < chain.FeatureLayouts {
+			command = "catena factor 3"
+		}
+		f.Level, f.Title, f.Step, f.Command = Notice, "Files get two copies, although there are disks for three.", "Unless you want that, run `"+command+"`.", ""
 	case st.Usable != nil && st.Usable.Better != nil:
 		better := st.Usable.Better
 		f.Level, f.Title = Notice, fmt.Sprintf("With the erasure code %s, about %s more would fit.", better.Code, phrase.FormatSize(better.Gain))
 		if n := len(better.Commands); st.Layout == nil && n > 0 { // an earlier release has other commands
 			f.Step, f.Command = "Convert while serving.", better.Commands[n-1]
 		}
-	case st.Layout == nil && st.Factor == 2 && st.Coding == nil && st.FactorGrowth == "" && !HasSeveralNodes(st) && countUsable(st.Stores) >= 3:
-		// The advice for an outage lowers the factor, and nothing raises it again.
-		f.Level, f.Title, f.Step, f.Command = Notice, "Files get two copies, although there are disks for three.", "Unless you want that, run `catena factor 3`.", ""
 	default:
 		return nil
 	}
