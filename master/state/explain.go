@@ -132,7 +132,7 @@ func (p *planner) waitReason(c *Chain) string {
 }
 
 // OldDiskRemedy ends the explanation of a chain that lacks chunks. The masters cannot tell whether any object still needs them.
-const OldDiskRemedy = ". If that lasts while files are unreadable, and a disk was removed, put it back; if it was replaced, start once with its directory and --replaced-store DIR. " +
+const OldDiskRemedy = ". If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory and --replaced-store DIR. " +
 	"Only if no such disk is left, delete the objects that the log names, or upload them again"
 
 // whyStalled describes a dispute that stalls a chain; empty if there is none.

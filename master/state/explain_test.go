@@ -314,7 +314,7 @@ func TestNothingIsDeletedWhileAStoreMayHaveIt(t *testing.T) {
 	for s.round(damaged, 100) > 0 { // the damage is recorded
 	}
 	waits := func() map[chain.ChainID]string { return Explain(s.st, s.observed(damaged)).Waits }
-	require.Equal(t, "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room. If that lasts while files are unreadable, and a disk was removed, put it back; if it was replaced, start once with its directory "+
+	require.Equal(t, "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room. If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory "+
 		"and --replaced-store DIR. Only if no such disk is left, delete the objects that the log names, or upload them again", waits()[1])
 	require.Contains(t, waits()[2], "it may have intact copies. Only if no such disk is left, delete the damaged objects")
 
