@@ -105,17 +105,17 @@ func fileSystemsOf(st *State, obs *Observed) map[chain.StoreID]*fileSystem {
 	for _, f := range byKey {
 		f.capacity += f.freeAtFirst
 	}
-	taken, decodes := map[chain.StoreID]int64{}, map[chain.StoreID]bool{}
+	taken, receives := map[chain.StoreID]int64{}, map[chain.StoreID]bool{}
 	for _, c := range st.Chains {
 		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing) {
 			taken[r.Store] += takenBy(c, r, obs)
-			decodes[r.Store] = decodes[r.Store] || c.IsRebuilding()
+			receives[r.Store] = receives[r.Store] || c.isBeingFilledOn(r)
 		}
 	}
 	for id, f := range byStore {
 		h := obs.Stores[id]
 		overhead := max(h.Used-h.Leaving-taken[id], 0)
-		if decodes[id] && !h.Full { // the missing shards go into its open segments, and the newest ones are not measured yet
+		if receives[id] && !h.Full { // the missing chunks go into its open segments, and the newest ones are not measured yet
 			filling := min(overhead, 2*storeSlack)
 			f.capacity, overhead = f.capacity+filling, overhead-filling
 		}
@@ -123,6 +123,12 @@ func fileSystemsOf(st *State, obs *Observed) map[chain.StoreID]*fileSystem {
 		f.slack += max(storeSlack-overhead, 0)
 	}
 	return byStore
+}
+
+// isBeingFilledOn reports whether a member receives its copy, or has just received it in a move.
+func (c *Chain) isBeingFilledOn(r chain.ReplicaID) bool {
+	isMoved := !c.Leaver.Store.IsZero() && len(c.Config.Syncing) == 0 && r == c.Config.Tail()
+	return c.IsRebuilding() || c.Config.Position(r) < 0 || isMoved
 }
 
 // takenBy returns the space that a member takes now.

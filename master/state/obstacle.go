@@ -21,8 +21,8 @@ type trial struct {
 	drains, converts bool
 }
 
-// margin is the growth of the data that a new drain, and the size that a disk needs, allow for. Real copies end in another order than those of a trial,
-// and may leave no place for the last chain.
+// margin is the growth of the data that a new drain or conversion, and the size that a disk needs, allow for. Real copies end in
+// another order than those of a trial, and may leave no place for the last chain or object.
 const margin = 1.0 / 16
 
 // newTrial returns the trial of the state after a change. With converts, the objects of the earlier default get the new one.
@@ -49,8 +49,8 @@ func (t trial) forecast() *LayoutForecast {
 	if len(stuck) > 0 {
 		f.Obstacle = t.obstacle(m, stuck)
 	}
-	if t.drains {
-		t.drains = false
+	if t.drains || t.converts {
+		t.drains, t.converts = false, false
 		m, _ = t.run(nil) // the margin is no object
 	}
 	stored := m.storedBytes(anyChain)
@@ -95,7 +95,13 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 		}
 	}
 	m.rest()
-	if t.converts && !m.canBeginConversion(t.isSource) || !m.convert(t.isSource) {
+	if t.converts && !m.canBeginConversion(t.isSource) {
+		return m, m.st.chainsWhere(t.isSource)
+	}
+	if t.converts && !t.drains {
+		m.scaleChains(t.isSource, 1+margin)
+	}
+	if !m.convert(t.isSource) {
 		return m, m.st.chainsWhere(t.isSource)
 	}
 	return m, m.st.chainsWhere(m.isStuck)

@@ -192,10 +192,14 @@ func (w *world) takesRows() bool {
 // convert rewrites the objects of some codes in portions, and retires the codes that are being left. It reports whether all fit.
 func (w *world) convert(from []chain.Code) bool {
 	for _, code := range from {
-		for _, g := range w.groups(code) {
-			size := w.obs.Estimates[g[0].Config.Chain] * max(int64(code.K), 1)
-			for _, c := range g {
-				w.obs.Estimates[c.Config.Chain] = 0
+		for left := int64(40); left > 0; left-- {
+			var size int64
+			for _, g := range w.groups(code) { // the order of the keys is no order of the groups
+				part := w.obs.Estimates[g[0].Config.Chain] / left
+				size += part * max(int64(code.K), 1)
+				for _, c := range g {
+					w.obs.Estimates[c.Config.Chain] -= part
+				}
 			}
 			if w.write(size, false) < size {
 				return false
