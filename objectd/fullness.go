@@ -61,13 +61,6 @@ func (n *Node) noteSSDUse(d *disk) {
 	d.keptForIndex.Store(kept)
 }
 
-// nearsRoomOfIndex reports whether the chunks of a second could take the space that an SSD keeps for the index.
-func (d *disk) nearsRoomOfIndex() bool {
-	const writtenInASecond = 1 << 30
-	kept, free := d.keptForIndex.Load(), d.st.LastFree()
-	return kept > 0 && free > kept && free < kept+writtenInASecond
-}
-
 // keptFrom returns the free space that the new chunks of a kind of chain leave on a disk. Repairs may take it.
 func (d *disk) keptFrom(kind chain.Kind) int64 {
 	if kind == chain.KindCoded {

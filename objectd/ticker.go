@@ -38,7 +38,7 @@ func (n *Node) ticker(d *disk) {
 func (n *Node) round(d *disk, everySecond bool) {
 	n.tickScheduler(d)
 	all := n.replicas.on(d)
-	sendFree := everySecond || d.st.MayBeFull() || d.nearsRoomOfIndex()
+	sendFree := everySecond || d.st.MayBeFull()
 	var free int64
 	if sendFree {
 		free = d.st.FreeNow()
