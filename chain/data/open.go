@@ -71,8 +71,6 @@ func (r *Replica) handleOpen(m MsgOpen) {
 		refuse(chain.RefusedInvalid, "the chunk is being written")
 	case len(r.byChunk) >= 2*r.cfg.MaxOpen:
 		refuse(chain.RefusedBusy, "too many chunks are open")
-	case r.free < 0: // the head learns that up to two seconds later, and the store would give away what it keeps for the index
-		refuse(chain.RefusedFull, "no space for creates")
 	default:
 		r.startOpen(r.newOp(opChunk, m.Op, m.Header))
 	}

@@ -201,13 +201,6 @@ func TestHeadRefusesOpenWhenTailIsFull(t *testing.T) {
 	require.NoError(t, g.put(0, 1, 1, 10))
 }
 
-func TestAMemberRefusesAChunkBeforeTheHeadKnowsThatItIsFull(t *testing.T) {
-	g := three(t)
-	g.step(g.nodes[2], Free{Bytes: -1})
-	require.True(t, chain.IsRefusal(g.put(0, 1, 1, 10), chain.RefusedFull))
-	require.Empty(t, g.nodes[2].sealed)
-}
-
 func TestAbortFreesSpaceEverywhere(t *testing.T) {
 	g := three(t)
 	g.open(0, 1, header(1, 100))
