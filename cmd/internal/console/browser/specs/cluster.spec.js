@@ -37,7 +37,7 @@ test("a disk fails while the page is open, and is replaced", async (t) => {
 
   renameSync(on.dirs[2], `${on.dirs[2]}.lost`);
   await sees(page, "two copies instead of three");
-  await sees(page, "does not work, and the layout needs it");
+  await sees(page, "The repair cannot end until");
   await check(page, "health-failing");
   await page.locator("#details summary").click();
   await sees(page, "its directory is gone");
