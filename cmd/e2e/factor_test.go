@@ -69,7 +69,7 @@ func TestChangeFactorUnderLoad(t *testing.T) {
 		cancel()
 		<-done
 		require.NoError(t, err, "%s\n%s", out, log)
-		require.Contains(t, out, fmt.Sprintf("all 45 chains have %d members", factor))
+		require.Contains(t, out, fmt.Sprintf("all files that are not coded have %d cop", factor))
 		require.NoError(t, l.Check(t.Context(), sdk))
 		require.Zero(t, refused, "operations were refused during the change\n%s", log)
 		t.Logf("factor %d: %d operations acknowledged so far", factor, l.Verdict().Acked)

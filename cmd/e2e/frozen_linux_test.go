@@ -106,7 +106,7 @@ func TestPauseOfAllDisksEndsByItself(t *testing.T) {
 	code, text, err := srv.AdminGet(t.Context(), "/readyz")
 	require.NoError(t, err)
 	require.Equal(t, 503, code)
-	require.Contains(t, text, "The server needs no restart")
+	require.Contains(t, text, "they continue by themselves when the disks respond")
 	_, metrics, err := srv.AdminGet(t.Context(), "/metrics")
 	require.NoError(t, err)
 	require.Contains(t, metrics, "\ncatena_node_disks_awaited 1\n", "no alert fired")

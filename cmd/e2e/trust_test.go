@@ -230,7 +230,7 @@ func TestSecretsOfPeers(t *testing.T) {
 	write(a, "short")
 	a.declines("at least 32", replace...)
 	write(a, joinSecret+"2")
-	a.succeeds("(b) has a revoked join secret", replace...)
+	a.succeeds("has a revoked join secret", replace...)
 	g.launchWithPeers(joinSecret, a, b).waitsBecause("was revoked")
 	g.Kill()
 	write(b, joinSecret+"2")
