@@ -19,8 +19,7 @@ import (
 
 // The room may be off by a tenth. If that is more, it may be off by this much space on each disk below 8 GiB. A store counts its open and
 // spare segments of 64 MiB as used, although files still fit there, so the status may promise too little by more than it may promise too much.
-// A full store may leave a segment unused, and the chunks that its last writers had begun.
-const slackAbove, slackBelow = 96 << 20, 192 << 20
+const slackAbove, slackBelow = 64 << 20, 192 << 20
 
 // checkFits fills a copy of the server, and compares that with the room that the status names.
 func (l *life) checkFits() {
