@@ -150,7 +150,11 @@ func (l *life) finishStep() {
 		require.False(l.t, l.mustEnd, "a command has accepted a change that cannot end")
 		require.Less(l.t, round, 4, "the advice does not lead around the obstacle")
 		text := l.plainStatus()
-		l.expect(strings.Contains(text, o.Cause) && strings.Contains(text, "Next: "), text, "the status does not name the obstacle and a next step")
+		cause := o.Cause
+		if o.Kind == "disk_away" { // the disk has a finding of its own, and is named only there
+			cause = "The repair cannot end until each lost disk is back or replaced."
+		}
+		l.expect(strings.Contains(text, cause) && strings.Contains(text, "Next: "), text, "the status does not name the obstacle and a next step")
 		l.expect(!waitAdvice.MatchString(text), text, "the status advises to wait for work that cannot end")
 		if round == 0 {
 			l.checkSurvives()
