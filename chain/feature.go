@@ -34,7 +34,8 @@ const (
 	FeatureLeniency     = 26 // buckets that drop the slashes at the start of keys, which older gateways would ignore and drop
 	FeatureSwitch       = 27 // records of sites and targets that older gateways would ignore or drop
 	FeatureLayouts      = 28 // a layout is set in one command, a code can be left, and SSDs keep room for the index
+	FeatureDiskOrder    = 29 // repairs, drains and checks ask other nodes for their chunks in the order of the disk
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureLayouts
+	NewestFeature = FeatureDiskOrder
 )

@@ -61,6 +61,8 @@ type Config struct {
 	// OpenFiles limits the files that the store keeps open, half of them segments and half
 	// tables of the rows. Files in use may exceed the limit. Default: 1000.
 	OpenFiles int
+	// SortBytes is the memory of each sort by position. Default: disksort.DefaultMemory.
+	SortBytes int
 	// DecodeRows decodes the rows in an entry's body. It is used to rebuild lost rows.
 	DecodeRows func(body []byte) (tablet.Rows, error)
 	// OnFail is called once, in its own goroutine, when the store fails. May be nil.

@@ -182,6 +182,9 @@ func (s *Store) open() error {
 	if err := s.claim(); err != nil {
 		return err
 	}
+	if err := f.RemoveAll(vfs.Join(dir, sortDir)); err != nil {
+		return err
+	}
 	s.damagedReads.Load()
 	s.damaged.Load()
 	s.readBack.Load()

@@ -1,0 +1,167 @@
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"catena/chain/data"
+	"catena/objectd/disksort"
+	"catena/objectd/store/internal/wal"
+	"catena/objectd/vfs"
+)
+
+const (
+	// sortDir has the scratch files of sorts. Open removes it.
+	sortDir = "sort"
+	// rowsForEachIterator bounds how long a scan keeps Pebble from deleting tables.
+	rowsForEachIterator = 1 << 16
+	// placeBytes is the size of the segment's incarnation and the offset, with which each sorted record begins.
+	placeBytes = 16
+)
+
+// Located is a chunk, or the payload of a row, as a DiskOrder found it. It may have been removed or moved since.
+//
+// It has all that is needed to read and verify the bytes. That matters on a large hard disk, whose rows fit no cache: there, a
+// lookup of each row in this order would cost the seek that the order saves.
+type Located struct {
+	// Key is the replica that owns it.
+	Key Key
+	// Segment is the incarnation of its segment. Offset and Size are the range in that segment that a read must verify.
+	Segment uint64
+	Offset  int64
+	Size    uint32
+	// Header is that of a chunk. Row is the key of a payload's row, and nil for a chunk.
+	Header data.Header
+	Row    []byte
+	// Mark is the argument with which InDiskOrder continues after this one, also after a restart.
+	Mark []byte
+
+	// chunk is nil for a payload.
+	chunk *sealedChunk
+	place wal.Place
+}
+
+// DiskOrder lists chunks and payloads by their position. Segments follow each other in the order in which they were filled,
+// so this is also the order of writing. It is not safe for concurrent use.
+//
+// It holds no snapshot and no pin. So it may miss what is written, or moved by compaction, after its first Next.
+type DiskOrder struct {
+	s      *Store
+	sorter *disksort.Sorter
+}
+
+// InDiskOrder returns the chunks of the given data replicas, and the payloads that the given index replicas have in the log.
+// after is nil, or a Located.Mark. The caller must close the result before the store.
+//
+// The first Next reads all rows of these replicas, which ctx can interrupt.
+func (s *Store) InDiskOrder(ctx context.Context, replicas []Key, after []byte) *DiskOrder {
+	return s.inDiskOrder(ctx, s.SortConfig(), replicas, after)
+}
+
+func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas []Key, after []byte) *DiskOrder {
+	scan := func(add func([]byte)) error { return s.scanPlaces(ctx, replicas, add) }
+	return &DiskOrder{s: s, sorter: disksort.New(cfg, scan, after)}
+}
+
+// SortConfig returns the configuration for a sort on this disk. Its scratch file leaves clients their headroom.
+func (s *Store) SortConfig() disksort.Config {
+	cfg := disksort.Config{Memory: s.cfg.SortBytes}
+	if !s.cfg.readOnly {
+		cfg.FS, cfg.Dir = s.cfg.FS, vfs.Join(s.cfg.Dir, sortDir)
+		cfg.HasRoom = func(bytes int64) bool { return s.free.read(0)-bytes > s.Headroom() }
+	}
+	return cfg
+}
+
+// Next returns the next chunk or payload, or io.EOF.
+func (o *DiskOrder) Next() (Located, error) {
+	record, err := o.sorter.Next()
+	if err != nil {
+		return Located{}, err
+	}
+	record = slices.Clone(record)
+	keyEnd := placeBytes + 2 + int(binary.BigEndian.Uint16(record[placeBytes:]))
+	l, _, err := o.s.locate(record[placeBytes+2:keyEnd], record[keyEnd:])
+	l.Mark = record
+	return l, err
+}
+
+// Close removes the scratch file.
+func (o *DiskOrder) Close() { o.sorter.Close() }
+
+// locate describes the row with a complete key. ok is false if the row names no bytes in a segment.
+func (s *Store) locate(key, value []byte) (l Located, ok bool, err error) {
+	k, sub, row, _ := s.replicas.parseOwnedKey(key)
+	switch sub {
+	case subChunks:
+		c, _, _, err := parseChunkRow(value)
+		if err != nil {
+			return l, false, err
+		}
+		b := c.blocks()
+		return Located{Key: k, Segment: c.extent.Inc, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}, true, nil
+	case subRows:
+		p, ok, err := parseRowPlace(value)
+		return Located{Key: k, Segment: p.Inc, Offset: p.Off, Size: p.N, Row: row, place: p}, ok, err
+	}
+	return l, false, nil
+}
+
+// scanPlaces adds a record for each chunk and payload of the replicas: its position, and then its whole row.
+func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record []byte)) error {
+	wanted := map[Key]bool{}
+	var homes []Key
+	for _, k := range replicas {
+		wanted[k] = true
+		homes = append(homes, k)
+		if r := s.replicas.get(k); r != nil {
+			homes = append(homes, r.shareOrAll().root)
+		}
+	}
+	slices.SortFunc(homes, Key.Compare)
+	var record []byte
+	visit := func(key, value []byte) error {
+		l, ok, err := s.locate(key, value)
+		if ok && wanted[l.Key] {
+			record = binary.BigEndian.AppendUint64(record[:0], l.Segment)
+			record = binary.BigEndian.AppendUint64(record, uint64(l.Offset))
+			record = binary.BigEndian.AppendUint16(record, uint16(len(key)))
+			record = append(append(record, key...), value...)
+			add(record)
+		}
+		return err
+	}
+	for _, home := range slices.Compact(homes) {
+		for from := replicaKey(home, subRows); from != nil; {
+			if err := errors.Join(ctx.Err(), s.usable()); err != nil {
+				return err
+			}
+			var err error
+			if from, err = s.rows.visitSome(from, replicaKey(home, subEnd), visit); err != nil {
+				return s.readError("list in disk order", home, err)
+			}
+		}
+	}
+	return nil
+}
+
+// visitSome visits the first rows of a range. It returns the key at which the range continues, or nil at its end.
+func (db *rowDB) visitSome(from, to []byte, visit func(key, value []byte) error) (next []byte, err error) {
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return nil, err
+	}
+	more := it.First()
+	for n := 0; more && err == nil && n < rowsForEachIterator; n++ {
+		err = visit(it.Key(), it.Value())
+		more = it.NextPrefix()
+	}
+	if more {
+		next = slices.Clone(it.Key())
+	}
+	return next, errors.Join(err, it.Error(), it.Close())
+}
