@@ -27,15 +27,16 @@ func TestAReturnClaimsNothingThatArrivedWhileTheClockWasAhead(t *testing.T) {
 	a, b := newSite(t, "a"), newSite(t, "b")
 	a.fill("data")
 	b.pairWith(a, time.Hour, false)
-	jumped := now()
+	claimed := b.status().Standby.CompleteUpTo
 	_, err := reportRecord.update(t.Context(), b.own, func(r *progressReport) (*progressReport, error) {
-		r.Latest = jumped.Add(10 * time.Minute)
+		r.Latest = now().Add(10 * time.Minute)
 		return r, nil
 	})
 	require.NoError(t, err)
 	b.lastReport = progressReport{} // so the history gets the next report
 	b.awaitCopy(a)
-	require.True(t, b.promote(adminapi.PromoteRequest{At: now()}).CompleteUpTo.Before(jumped))
+	require.True(t, b.status().Standby.CompleteUpTo.After(claimed))
+	require.False(t, b.promote(adminapi.PromoteRequest{At: now()}).CompleteUpTo.After(claimed))
 }
 
 func TestAReturnFindsWhatArrivedAfterAClockWasAhead(t *testing.T) {
