@@ -74,10 +74,12 @@ type Map struct {
 	// is current. It also has the masters' recovery number: see RecoveryOf.
 	Version uint64 `json:"version"`
 	// Feature is the active feature level. Nothing that needs a higher one may be sent or written.
-	Feature uint32         `json:"feature"`
-	Coding  Coding         `json:"coding,omitzero"`
-	Repair  RepairSettings `json:"repair,omitzero"`
-	Trust   Trust          `json:"trust,omitzero"`
+	Feature uint32 `json:"feature"`
+	// FirstFeature is the level at which the cluster was created, or 0 if that was below FeatureDiskOrder. It selects defaults.
+	FirstFeature uint32         `json:"first_feature,omitempty"`
+	Coding       Coding         `json:"coding,omitzero"`
+	Repair       RepairSettings `json:"repair,omitzero"`
+	Trust        Trust          `json:"trust,omitzero"`
 	// SSDs is SSDsLikeOthers unless there are both SSDs and other stores.
 	SSDs SSDUse `json:"ssds,omitempty"`
 	// Keys identifies the root's keys and the cluster secret. The masters do not interpret it. It needs FeatureSecrets.

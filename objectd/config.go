@@ -143,6 +143,9 @@ type Config struct {
 
 	// Scrub configures the scrub of each store.
 	Scrub scrub.Config
+	// HardDiskScrubInterval, if set, replaces Scrub.Interval on stores that are not SSDs, in a cluster that was created with
+	// chain.FeatureDiskOrder.
+	HardDiskScrubInterval time.Duration
 
 	// IsReferenced reports whether a row refers to a chunk, or may do so in a tablet that was given up. The default returns false.
 	IsReferenced func(data.Header) (bool, error)

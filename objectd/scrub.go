@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/objectd/scrub"
@@ -22,26 +23,45 @@ func (n *Node) runScrub(d *disk) {
 		case <-ctx.Done():
 		}
 	})
-	s := scrub.New(n.cfg.Scrub, d.id, scrubTarget{d.st, n, d}, n.cfg.Logger.With("store", d.id.String()))
+	cfg := n.cfg.Scrub
+	cfg.Neighbours = n.scrubbers
+	if n.cfg.HardDiskScrubInterval > 0 {
+		cfg.CurrentInterval = func() time.Duration { return n.scrubInterval(d.id) }
+	}
+	s := scrub.New(cfg, d.id, scrubTarget{d.st, n, d}, n.cfg.Logger.With("store", d.id.String()))
 	d.scrubber.Store(s)
 	s.Run(ctx)
 }
 
-// RequestScrub starts a pass on every working disk: see scrub.Scrubber.Request.
-func (n *Node) RequestScrub(id string) {
+// scrubInterval returns the interval of a store. Without a map, it returns the longer one, so that no pass begins too early.
+func (n *Node) scrubInterval(id chain.StoreID) time.Duration {
+	isSSD := func(s chain.Store) bool { return s.ID == id && s.Class == chain.ClassSSD }
+	if m := n.Map(); m != nil && (m.FirstFeature < chain.FeatureDiskOrder || slices.ContainsFunc(m.Stores, isSSD)) {
+		return n.cfg.Scrub.Interval
+	}
+	return n.cfg.HardDiskScrubInterval
+}
+
+func (n *Node) scrubbers() (all []*scrub.Scrubber) {
 	for _, d := range n.disks() {
 		if s := d.scrubber.Load(); s != nil {
-			s.Request(id)
+			all = append(all, s)
 		}
+	}
+	return all
+}
+
+// RequestScrub starts a pass on every working disk: see scrub.Scrubber.Request.
+func (n *Node) RequestScrub(id string) {
+	for _, s := range n.scrubbers() {
+		s.Request(id)
 	}
 }
 
 // StopScrub stops the requested pass on every disk: see scrub.Scrubber.Stop.
 func (n *Node) StopScrub() {
-	for _, d := range n.disks() {
-		if s := d.scrubber.Load(); s != nil {
-			s.Stop()
-		}
+	for _, s := range n.scrubbers() {
+		s.Stop()
 	}
 }
 

@@ -162,14 +162,16 @@ groups:
           summary: 'The scrub of store {{ $labels.store }} on {{ $labels.instance }} cannot repair or verify something.'
           runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaScrubLate
-        expr: time() - (catena_store_scrub_verified_timestamp_seconds > 0) > 29 * 86400
+        expr: >-
+          time() - (catena_store_scrub_verified_timestamp_seconds > 0) > 29 * 86400
+          unless time() - catena_store_scrub_verified_timestamp_seconds < 2 * catena_store_scrub_interval_seconds + 86400
         labels: {severity: warning}
         annotations:
           summary: 'The scrub of store {{ $labels.store }} on {{ $labels.instance }} is late.'
           runbook_url: docs/reference/alerts.md#a-disk-is-slow-or-damaged
       - alert: CatenaFirstScrubLate
         expr: catena_store_scrub_verified_timestamp_seconds == 0
-        for: 16d
+        for: 27d
         labels: {severity: warning}
         annotations:
           summary: 'Store {{ $labels.store }} on {{ $labels.instance }} was never scrubbed.'

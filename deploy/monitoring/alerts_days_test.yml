@@ -9,6 +9,9 @@ tests:
       - {series: 'catena_store_scrub_verified_timestamp_seconds{job="catena-good"}', values: 0+0x14 1200000+0x15}
       - {series: 'catena_store_scrub_verified_timestamp_seconds{job="catena-bad", store="old"}', values: 1+0x30}
       - {series: 'catena_store_scrub_verified_timestamp_seconds{job="catena-bad", store="new"}', values: 0+0x30}
+      - {series: 'catena_store_scrub_verified_timestamp_seconds{job="catena-good", store="hdd"}', values: 1+0x30}
+      - {series: 'catena_store_scrub_interval_seconds{job="catena-good", store="hdd"}', values: 2160000+0x30}
+      - {series: 'catena_store_scrub_interval_seconds{job="catena-bad", store="old"}', values: 1209600+0x30}
       - {series: 'catena_master_moves_stopped{job="catena-bad"}', values: 1+0x30}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})

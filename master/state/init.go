@@ -38,6 +38,9 @@ func (st *State) init(c *Init) error {
 	}
 	next := &State{Cluster: c.Cluster, Feature: c.Feature, Factor: factor, SSDs: c.SSDs, Ops: st.Ops}
 	next.FactorGrows = c.Feature >= chain.FeatureRepair && c.Factor == 0 && factor < defaultFactor
+	if c.Feature >= chain.FeatureDiskOrder {
+		next.FirstFeature = c.Feature
+	}
 	for _, s := range c.Stores {
 		if err := next.addStore(s, chain.StoreID{}); err != nil {
 			return err

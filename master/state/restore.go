@@ -32,6 +32,7 @@ func (f *Findings) Adopt(recovery uint32, self chain.Node) (*State, error) {
 		Cluster: f.backup.Cluster, Version: chain.FirstOfRecovery(recovery), Feature: max(f.backup.Feature, f.newest.Feature),
 		Factor: f.factor(), Tablets: f.tablets(), Forced: f.backup.Forced, RemovedNodes: f.newest.RemovedNodes, Paused: f.backup.Paused,
 		Repair: f.newest.Repair, Trust: f.newest.Trust, Keys: f.newest.Keys, Losses: f.newest.Losses, SSDs: cmp.Or(f.newest.SSDs, f.backup.SSDs),
+		FirstFeature: f.backup.FirstFeature,
 	}
 	st.FactorGrows = f.backup.FactorGrows && st.Factor == f.backup.Factor
 	st.Coding = f.coding()

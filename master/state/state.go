@@ -73,6 +73,9 @@ type State struct {
 	// SSDs needs chain.FeatureLayouts.
 	SSDs chain.SSDUse `json:"ssds,omitempty"`
 
+	// FirstFeature is as in chain.Map.
+	FirstFeature uint32 `json:"first_feature,omitempty"`
+
 	// storeIndexes is nil unless the state is a result of indexed. It is immutable, and lacks the stores that were added since.
 	storeIndexes map[chain.StoreID]int
 }
@@ -234,7 +237,7 @@ func (st *State) Map() *chain.Map {
 		RemovedNodes: slices.Clone(st.RemovedNodes), Chains: make(map[chain.ChainID]chain.Config, len(st.Chains)),
 	}
 	m.Coding, m.Repair, m.Losses = st.Coding, st.Repair, st.Losses
-	m.Trust, m.Keys, m.SSDs = st.Trust, st.Keys, st.ssdUse()
+	m.Trust, m.Keys, m.SSDs, m.FirstFeature = st.Trust, st.Keys, st.ssdUse(), st.FirstFeature
 	m.Trust.RevokedSecrets, m.Trust.Gossip.Key = slices.Clone(st.Trust.RevokedSecrets), bytes.Clone(st.Trust.Gossip.Key)
 	m.Coding.Codes, m.Coding.Leaving = slices.Clone(st.Coding.Codes), slices.Clone(st.Coding.Leaving)
 	for _, s := range st.Stores {

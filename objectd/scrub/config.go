@@ -13,8 +13,20 @@ type Config struct {
 	// Interval is the time between the beginnings of two passes, and the time that each may take. If it is 0, only requested
 	// passes run.
 	Interval time.Duration
+	// CurrentInterval, if set, replaces Interval. It must not wait.
+	CurrentInterval func() time.Duration
+	// Neighbours, if set, returns the scrubbers of the node. The checks of a pass read other disks too, and would wake them.
+	// So stores with the same interval begin their passes together.
+	Neighbours func() []*Scrubber
 	// Checks may be empty.
 	Checks []Check
+}
+
+func (c *Config) interval() time.Duration {
+	if c.CurrentInterval != nil {
+		return c.CurrentInterval()
+	}
+	return c.Interval
 }
 
 // Validate returns all errors in the configuration, joined.

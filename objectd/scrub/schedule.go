@@ -12,7 +12,7 @@ const (
 	// earlySpan is the time that a pass may take after a fault. earlyGap is the least time between the last pass and such a pass.
 	earlySpan = 24 * time.Hour
 	earlyGap  = time.Hour
-	// minRate and maxRate bound the bytes per second of a pass that nobody has requested.
+	// minRate and maxRate bound the bytes per second of a pass that nobody has requested, while clients use the node.
 	minRate = 1 << 20
 	maxRate = 64 << 20
 	// loadedShare is the part of its time in which a pass ends under constant load. The rest allows for a wrong size.
@@ -68,7 +68,8 @@ func (st *state) nextPass(now time.Time, interval time.Duration, faults Faults) 
 }
 
 // schedule begins a pass if one is due, and shortens the running one after a fault or a change of the interval.
-func (st *state) schedule(now time.Time, interval time.Duration, faults Faults) {
+// neighbour is when another store last began a regular pass. schedule reports whether this one does so now.
+func (st *state) schedule(now, neighbour time.Time, interval time.Duration, faults Faults) (isRegular bool) {
 	span := interval
 	if faults != st.Last.Faults {
 		span = min(span, earlySpan)
@@ -83,7 +84,18 @@ func (st *state) schedule(now time.Time, interval time.Duration, faults Faults) 
 		}
 	case !st.nextPass(now, interval, faults).After(now):
 		*p = pass{Began: now, Deadline: now.Add(span), Faults: faults}
+		return faults == st.Last.Faults
+	case st.joins(now, neighbour, interval):
+		*p = pass{Began: now, Deadline: now.Add(span), Faults: faults}
 	}
+	return false
+}
+
+// joins reports whether a pass begins early because a neighbour's has begun. Of any two stores, one is in the second half of
+// its interval when the other begins. So they are in step after one interval, at the cost of at most half a pass.
+func (st *state) joins(now, neighbour time.Time, interval time.Duration) bool {
+	isInSecondHalf := neighbour.After(st.Last.Ended) && neighbour.Sub(st.Last.Began) >= interval/2
+	return st.Last.exists() && isInSecondHalf && !neighbour.After(now) // the clock may have been set back
 }
 
 // bytesLeft estimates the rest of a pass over size bytes. It is positive even if the size was too low.

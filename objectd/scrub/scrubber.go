@@ -58,6 +58,8 @@ type Scrubber struct {
 	status Status
 	// lastPosition is the store.Cursor.Position of the last complete pass.
 	lastPosition uint64
+	// regularBegan is when the latest pass began that was due because of the interval alone.
+	regularBegan time.Time
 }
 
 // New returns the Scrubber of a store, with its saved state. cfg must be valid.
@@ -161,7 +163,7 @@ func (s *Scrubber) takeRequests() {
 	}
 	if p := &s.state.Pass; stop && p.Requested {
 		p.Requested = false
-		p.Deadline = time.Now().Add(s.cfg.Interval)
+		p.Deadline = time.Now().Add(s.cfg.interval())
 		s.state.Stopped = true
 		s.stepErr = nil
 		s.rescheduleAndSave()
@@ -170,14 +172,34 @@ func (s *Scrubber) takeRequests() {
 
 func (s *Scrubber) rescheduleAndSave() {
 	s.plannedAt = time.Now()
-	s.state.schedule(s.plannedAt, s.cfg.Interval, s.target.Faults())
+	interval := s.cfg.interval()
+	if s.state.schedule(s.plannedAt, s.neighbourBegan(interval), interval, s.target.Faults()) {
+		s.mu.Lock()
+		s.regularBegan = s.plannedAt
+		s.mu.Unlock()
+	}
 	if s.state.Pass.exists() {
 		s.size = s.target.EstimatePassBytes()
 	}
 	s.publish()
-	if s.cfg.Interval > 0 || len(s.state.Requests) > 0 {
+	if interval > 0 || len(s.state.Requests) > 0 {
 		s.save()
 	}
+}
+
+// neighbourBegan returns the start of the latest regular pass among the node's stores with this interval.
+func (s *Scrubber) neighbourBegan(interval time.Duration) (latest time.Time) {
+	if s.cfg.Neighbours == nil {
+		return latest
+	}
+	for _, other := range s.cfg.Neighbours() {
+		other.mu.Lock()
+		if other.status.IntervalSeconds == int64(interval/time.Second) && other.regularBegan.After(latest) {
+			latest = other.regularBegan
+		}
+		other.mu.Unlock()
+	}
+	return latest
 }
 
 // save writes the state if it has changed. After an error, the next call tries again.
@@ -195,7 +217,7 @@ func (s *Scrubber) save() {
 
 func (s *Scrubber) step(ctx context.Context) error {
 	s.lowerPriorityOnce.Do(func() {
-		if err := lowerPriority(); err != nil { // the rate is still bounded
+		if err := lowerPriority(); err != nil { // the pass still pauses for clients
 			s.log.Info("scrub runs with normal I/O priority", "err", err)
 		}
 	})
@@ -219,17 +241,30 @@ func (s *Scrubber) pace(ctx context.Context, n int64, took time.Duration) error 
 		p.Bytes += n
 		s.publish()
 	}
-	if p.Requested {
-		return s.checkInterrupt(ctx)
-	}
-	err := s.sleep(ctx, time.Duration(float64(n)/p.rate(time.Now(), s.size)*float64(time.Second))-took)
-	for err == nil && s.target.IsBusy() && p.isAhead(time.Now(), s.size) {
-		if time.Since(s.plannedAt) >= planEvery { // a pause can last for days on a small store
+	return s.yield(ctx, n, took)
+}
+
+// yield waits until a read may follow one of n bytes. A pass waits only while clients use the node. Otherwise it runs in one
+// burst, after which the disk can sleep.
+func (s *Scrubber) yield(ctx context.Context, n int64, took time.Duration) error {
+	p := &s.state.Pass
+	next := time.Now().Add(time.Duration(float64(n)/p.rate(time.Now(), s.size)*float64(time.Second)) - took)
+	for !p.Requested && (!p.exists() || s.target.IsBusy()) {
+		wait := min(time.Until(next), pollEvery)
+		if p.isAhead(time.Now(), s.size) {
+			wait = pollEvery
+		}
+		if wait <= 0 {
+			break
+		}
+		if time.Since(s.plannedAt) >= planEvery && p.exists() { // a pause can last for days on a small store
 			s.rescheduleAndSave()
 		}
-		err = s.sleep(ctx, pollEvery)
+		if err := s.sleep(ctx, wait); err != nil {
+			return err
+		}
 	}
-	return err
+	return s.checkInterrupt(ctx)
 }
 
 // sleep waits for d. It returns early, with an error, if it is interrupted.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,9 +26,12 @@ type fakeTarget struct {
 	steps, damage      atomic.Uint64
 	busy, broken, full atomic.Bool
 	saved              []byte
+	// calls counts the calls that may touch the disk.
+	calls atomic.Int64
 }
 
 func (f *fakeTarget) Verify(c store.Cursor) (store.Step, error) {
+	f.calls.Add(1)
 	if f.broken.Load() {
 		return store.Step{}, errors.New("denied")
 	}
@@ -36,7 +40,7 @@ func (f *fakeTarget) Verify(c store.Cursor) (store.Step, error) {
 	return store.Step{Cursor: c, Done: c.Next == passSteps, Bytes: stepBytes}, nil
 }
 
-func (f *fakeTarget) EstimatePassBytes() int64 { return passSteps * stepBytes }
+func (f *fakeTarget) EstimatePassBytes() int64 { f.calls.Add(1); return passSteps * stepBytes }
 func (f *fakeTarget) ScrubState() []byte       { return f.saved }
 func (f *fakeTarget) CountDamagedFile()        { f.damage.Add(1) }
 func (f *fakeTarget) Faults() Faults           { return Faults{DamagedReads: f.damage.Load()} }
@@ -44,6 +48,7 @@ func (f *fakeTarget) Unrepaired() []string     { return nil }
 func (f *fakeTarget) IsBusy() bool             { return f.busy.Load() }
 
 func (f *fakeTarget) SaveScrubState(b []byte) error {
+	f.calls.Add(1)
 	if f.full.Load() {
 		return errors.New("full")
 	}
@@ -68,8 +73,8 @@ func advance(d time.Duration) {
 	synctest.Wait()
 }
 
-func TestPassIsPacedAndEndsInTime(t *testing.T) {
-	for busy, stepsAtHalfTime := range map[bool]int{false: 77, true: 56} {
+func TestPassIsPacedForClientsAndEndsInTime(t *testing.T) {
+	for busy, stepsAtHalfTime := range map[bool]int{false: passSteps, true: 56} {
 		runCase(t, fmt.Sprint("busy=", busy), func(t *testing.T) {
 			f := &fakeTarget{}
 			f.busy.Store(busy)
@@ -85,9 +90,54 @@ func TestPassIsPacedAndEndsInTime(t *testing.T) {
 	}
 }
 
+func TestPassRunsInOneBurstOnceClientsLeaveAndThenTouchesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeTarget{}
+		f.busy.Store(true)
+		s, _ := start(t, Config{Interval: 600 * time.Hour}, f)
+		advance(firstDelay + time.Minute)
+		require.EqualValues(t, 1, f.steps.Load())
+		f.busy.Store(false)
+		advance(pollEvery)
+		require.False(t, s.Status().LastEnded.IsZero())
+		calls := f.calls.Load()
+		advance(599 * time.Hour)
+		require.Equal(t, calls, f.calls.Load())
+		advance(time.Hour)
+		require.EqualValues(t, 2*passSteps, f.steps.Load())
+	})
+}
+
+func TestStoresWithOneIntervalFallIntoStep(t *testing.T) {
+	const interval = 100 * time.Hour
+	for _, offset := range []time.Duration{3 * time.Hour, 50 * time.Hour, 90 * time.Hour} {
+		runCase(t, offset.String(), func(t *testing.T) {
+			var all atomic.Pointer[[]*Scrubber]
+			all.Store(new([]*Scrubber))
+			add := func(interval time.Duration) (*Scrubber, *fakeTarget) {
+				f := &fakeTarget{}
+				s, _ := start(t, Config{Interval: interval, Neighbours: func() []*Scrubber { return *all.Load() }}, f)
+				all.Store(new(append(slices.Clone(*all.Load()), s)))
+				return s, f
+			}
+			add(interval * 6 / 10) // an SSD
+			first, f := add(interval)
+			advance(offset)
+			second, _ := add(interval)
+			advance(2 * interval)
+			require.WithinDuration(t, first.Status().LastBegan, second.Status().LastBegan, planEvery)
+			f.steps.Store(0)
+			advance(3 * interval)
+			require.WithinDuration(t, first.Status().LastBegan, second.Status().LastBegan, planEvery)
+			require.EqualValues(t, 3*passSteps, f.steps.Load())
+		})
+	}
+}
+
 func TestPassContinuesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{}
+		f.busy.Store(true)
 		for range 17 {
 			_, stop := start(t, Config{Interval: time.Hour}, f)
 			advance(7 * time.Minute)
@@ -168,6 +218,7 @@ func TestStopEndsFullSpeed(t *testing.T) {
 	for interval, want := range map[time.Duration]int{time.Hour: passSteps, 0: 0} {
 		runCase(t, interval.String(), func(t *testing.T) {
 			f := &fakeTarget{}
+			f.busy.Store(true)
 			f.broken.Store(true) // keeps the pass at its first step
 			s, _ := start(t, Config{Interval: interval}, f)
 			s.Request("a")
@@ -212,6 +263,7 @@ func TestLatePassKeepsToTheMaximumRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 20 * time.Second // a pass would need 320 MiB/s
 		f := &fakeTarget{}
+		f.busy.Store(true)
 		start(t, Config{Interval: interval}, f)
 		for f.steps.Load() == 0 {
 			advance(time.Second)

@@ -19,6 +19,8 @@ type Status struct {
 	Deadline time.Time
 	// Next is when the next pass is due. It is zero while one runs, or if only requested passes run.
 	Next time.Time
+	// IntervalSeconds is the time between the beginnings of two passes, or 0 if only requested passes run.
+	IntervalSeconds int64
 	// LastBegan and LastEnded are zero until a pass is complete. It has verified everything that existed at LastBegan.
 	// LastFound counts the damage that was found meanwhile, repaired or not.
 	LastBegan, LastEnded time.Time
@@ -59,10 +61,12 @@ func (s *Scrubber) publish() {
 		Began: p.Began, Bytes: p.Bytes, Requests: s.state.Requests, Requested: p.Requested, Stopped: s.state.Stopped, Deadline: p.Deadline,
 		LastBegan: last.Began, LastEnded: last.Ended, LastBytes: last.Bytes, LastFound: last.Found, LastDamagedReads: last.DamagedReads,
 	}
+	interval := s.cfg.interval()
+	out.IntervalSeconds = int64(interval / time.Second)
 	if p.exists() {
 		out.BytesLeft = p.bytesLeft(s.size)
-	} else if s.cfg.Interval > 0 {
-		out.Next = s.state.nextPass(time.Now(), s.cfg.Interval, s.target.Faults())
+	} else if interval > 0 {
+		out.Next = s.state.nextPass(time.Now(), interval, s.target.Faults())
 	}
 	if s.stepErr != nil {
 		out.Error = s.stepErr.Error()
@@ -86,6 +90,7 @@ func describe(name, help string) *prometheus.Desc {
 var gauges = map[*prometheus.Desc]func(Status) int64{
 	describe("verified_timestamp_seconds", "Start of the last complete pass, or 0."): func(s Status) int64 { return max(s.LastBegan.Unix(), 0) },
 	describe("left_bytes", "Estimate of what the running pass has yet to read."):     func(s Status) int64 { return s.BytesLeft },
+	describe("interval_seconds", "Time between the starts of two passes, or 0."):     func(s Status) int64 { return s.IntervalSeconds },
 	describe("found", "Damage that was found during the last complete pass."):        func(s Status) int64 { return int64(s.LastFound) },
 	describe("problems", "Damage that is not repaired, and checks that failed."):     func(s Status) int64 { return int64(len(s.Problems)) },
 }

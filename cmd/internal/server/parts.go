@@ -233,7 +233,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 		Stores: objectd.Config{
 			CacheBytes: cacheMemory(c), ExtraCacheBytes: extraCache(c, availableMemory()),
 			OpenFiles: srv.StoreFiles, SegmentSize: rec.SegmentSize, MarkFeature: srv.Identity.MarkFeatureIn,
-			Scrub: scrub.Config{Interval: c.ScrubInterval, Checks: srv.fileChecks()},
+			Scrub: scrub.Config{Interval: c.ScrubInterval, Checks: srv.fileChecks()}, HardDiskScrubInterval: c.HardDiskScrubInterval,
 		},
 		Backend: cluster.Config{
 			HoldBudget: int64(c.BodyMemory), ReadBudget: int64(c.ResponseMemory), Logger: requestLog(srv.Log),

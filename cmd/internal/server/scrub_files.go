@@ -15,6 +15,9 @@ import (
 	"catena/objectd/scrub"
 )
 
+// hardDiskScrubInterval is longer than that of SSDs, because hard disks are rated for a few hundred TB a year.
+const hardDiskScrubInterval = 25 * 24 * time.Hour
+
 // verifyFilesEvery is the time between two runs of fileChecks on a node without stores, which has no scrub.
 const verifyFilesEvery = time.Hour
 

@@ -96,6 +96,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 	if l.IsSet("region") {
 		l.MinIORegion = l.Region
 	}
+	if !l.IsSet("scrub-interval") {
+		l.HardDiskScrubInterval = hardDiskScrubInterval
+	}
 	declared, err := readProvision(l.Config)
 	root, errRoot := rootkey.Load(l.RootKey)
 	if err := errors.Join(checkAddresses(l.Config), checkFiles(l.Config), err, errRoot); err != nil {

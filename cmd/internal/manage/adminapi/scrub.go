@@ -40,6 +40,7 @@ type Scrub struct {
 	Error            string    `json:"error,omitempty"`     // why the pass cannot continue. It keeps trying
 	Deadline         time.Time `json:"deadline,omitzero"`   // when the running background pass is due to end
 	Next             time.Time `json:"next,omitzero"`       // when the next pass is due
+	IntervalSeconds  int64     `json:"interval_seconds"`    // the time between the starts of two passes, or 0 if only requested ones run
 	LastBegan        time.Time `json:"last_began,omitzero"` // the start of the last complete pass. It has verified all data that the store had then
 	LastEnded        time.Time `json:"last_ended,omitzero"` // the end of that pass
 	LastBytes        int64     `json:"last_bytes"`          // what that pass has read

@@ -119,6 +119,8 @@ type Config struct {
 	QuarantineGrace time.Duration
 	// ScrubInterval is the time in which all data is read and verified once. 0 turns that off.
 	ScrubInterval time.Duration
+	// HardDiskScrubInterval is as in objectd.Config. It is not a setting.
+	HardDiskScrubInterval time.Duration
 	// UploadExpiry is the time without activity after which the cluster aborts a multipart upload, or 0 for never.
 	UploadExpiry OptionalDuration
 	// DefaultUploadExpiry becomes the default of a cluster that this start creates. It is not a setting.
@@ -302,7 +304,7 @@ func settings() []setting {
 		{name: "drain-timeout", usage: "at SIGTERM, maximum `time` to wait for requests in flight", value: func(c *Config) value { return (*duration)(&c.DrainTimeout) }},
 		{name: "release-grace", usage: "`time` to keep the data of deleted objects for readers in progress; longer reads extend it unless a disk is nearly full; without --listen, such a disk keeps only what is being read, for a minute at most", value: func(c *Config) value { return (*duration)(&c.ReleaseGrace) }},
 		{name: "quarantine-grace", usage: "`time` to keep copies that are no longer used, once their chain has all its members; a full store removes them at once", value: func(c *Config) value { return (*duration)(&c.QuarantineGrace) }},
-		{name: "scrub-interval", usage: "`time` in which each store reads and verifies all its data once; with 0, only \"catena scrub\" does that", value: func(c *Config) value { return (*duration)(&c.ScrubInterval) }},
+		{name: "scrub-interval", usage: "`time` in which each store reads and verifies all its data once; with 0, only \"catena scrub\" does that; unless it is set, a cluster that was created after 0.4 uses 600h for hard disks", value: func(c *Config) value { return (*duration)(&c.ScrubInterval) }},
 		{name: "upload-expiry", usage: "`time` without activity after which an unfinished multipart upload is aborted, or 0 for never; one gateway sets it for the whole cluster; the default is never, or 24h if the cluster was created with MinIO's keys", value: func(c *Config) value { return (*optionalDuration)(&c.UploadExpiry) }},
 		{name: "debug-lifecycle-day", usage: "for test suites only: `time` that counts as a day in lifecycle rules; a shorter one DELETES OBJECTS EARLY", value: func(c *Config) value { return (*duration)(&c.DebugLifecycleDay) }},
 		{name: "log-format", choices: []string{"auto", "text", "json"}, usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
