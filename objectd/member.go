@@ -101,6 +101,7 @@ type memberClient struct {
 	replicas *replicaSet
 	local    interface {
 		MemberAsker
+		OrderAsker
 		ListChunks(context.Context, chain.ChainID, chain.ReplicaID, chain.ChunkID, int) ([]data.Header, bool, error)
 	}
 }

@@ -28,7 +28,7 @@ var (
 	}
 	calls = []any{
 		Propose{}, Query{}, OpenChunk{}, WriteChunk{}, SealChunk{}, AbortChunk{}, CloneChunk{}, RemoveChunks{},
-		ProbeChain{}, ReadChunk{}, ListChunks{}, LostChunks{}, MemberRequest{}, CopyRequest{}, CheckDisks{}, PutChunk{},
+		ProbeChain{}, ReadChunk{}, ListChunks{}, LostChunks{}, MemberRequest{}, CopyRequest{}, CheckDisks{}, PutChunk{}, OrderRequest{},
 	}
 	asks = []any{
 		tablet.AskTime{}, tablet.AskBucket{}, tablet.AskObject{}, tablet.AskParts{}, tablet.AskPartList{},

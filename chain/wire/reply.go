@@ -19,6 +19,7 @@ type Reply struct {
 	Member  *MemberReply
 	Chunk   *data.Chunk
 	Disks   []DiskState
+	Order   *OrderReply
 }
 
 // EncodeReply encodes a reply. The payload is r.Bytes, uncopied.
@@ -48,6 +49,7 @@ func reply(v *codec.Visitor, r *Reply) {
 	codec.Optional(v, 6, &r.Member, memberReply)
 	codec.Optional(v, 7, &r.Chunk, chunk)
 	codec.List(v, 8, &r.Disks, diskState)
+	codec.Optional(v, 9, &r.Order, orderReply)
 }
 
 func refusal(v *codec.Visitor, r *chain.Refusal) {

@@ -14,7 +14,7 @@ type Request struct {
 	Call    Call
 }
 
-// Call is one of the types below, or of those in peers.go.
+// Call is one of the types below, or of those in peers.go and order.go.
 type Call interface{ isCall() }
 
 // Each call has the name and the arguments of a method of remote.Router.
@@ -144,6 +144,7 @@ func request(v *codec.Visitor, r *Request) {
 	codec.Case(v, 29, &r.Call, copyRequest)
 	codec.Case(v, 30, &r.Call, codec.NoFields[CheckDisks])
 	codec.Case(v, 31, &r.Call, putChunk)
+	codec.Case(v, 32, &r.Call, orderRequest)
 }
 
 func query(v *codec.Visitor, c *Query) { codec.Nested(v, 1, &c.Query, tablet.QuerySchema) }

@@ -131,6 +131,8 @@ func isComplete(call wire.Call, reply *wire.Reply) bool {
 		return reply.Result != nil
 	case wire.MemberRequest:
 		return reply.Member != nil
+	case wire.OrderRequest:
+		return reply.Order != nil
 	case wire.CopyRequest:
 		return reply.Chunk != nil
 	case wire.ReadChunk:

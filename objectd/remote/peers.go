@@ -45,6 +45,15 @@ func (r *Router) ReadCopy(ctx context.Context, at chain.StoreID, c chain.ChainID
 	return objectd.Copy{Chunk: *reply.Chunk, Bytes: reply.Bytes}, nil
 }
 
+// AskOrder implements objectd.OrderAsker.
+func (r *Router) AskOrder(ctx context.Context, at chain.StoreID, q wire.OrderRequest) (wire.OrderReply, []byte, error) {
+	reply, err := r.call(ctx, nodeRead, request(0, chain.ReplicaID{Store: at}, q), nil)
+	if err != nil {
+		return wire.OrderReply{}, nil, err
+	}
+	return *reply.Order, reply.Bytes, nil
+}
+
 // CheckDisks asks the node of a store which of its disks work.
 func (r *Router) CheckDisks(ctx context.Context, at chain.StoreID) ([]wire.DiskState, error) {
 	reply, err := r.call(ctx, nodeQuery, request(0, chain.ReplicaID{Store: at}, wire.CheckDisks{}), nil)

@@ -56,6 +56,9 @@ func (r *Router) handle(ctx context.Context, from transport.Peer, in transport.M
 	if q, ok := req.Call.(wire.CopyRequest); ok && q.Urgency > 0 {
 		out.Background = r.routes.Load().background(req.Chain, sched.Urgency(q.Urgency))
 	}
+	if q, ok := req.Call.(wire.OrderRequest); ok && len(q.Read) > 0 {
+		out.Background = r.routes.Load().background(q.Read[0].Chain, sched.Urgency(q.Urgency))
+	}
 	return out
 }
 
@@ -95,6 +98,9 @@ func (r *Router) serve(ctx context.Context, from chain.NodeID, req wire.Request)
 	case wire.CopyRequest:
 		found, err := n.ReadCopy(c, call)
 		return wire.Reply{Chunk: &found.Chunk, Bytes: found.Bytes}, err
+	case wire.OrderRequest:
+		order, b, err := n.AskOrder(ctx, id.Store, call)
+		return wire.Reply{Order: &order, Bytes: b}, err
 	case wire.CheckDisks:
 		reply.Disks = n.CheckDisks()
 	default:

@@ -59,7 +59,11 @@ type DiskOrder struct {
 //
 // The first Next reads all rows of these replicas, which ctx can interrupt.
 func (s *Store) InDiskOrder(ctx context.Context, replicas []Key, after []byte) *DiskOrder {
-	return s.inDiskOrder(ctx, s.SortConfig(), replicas, after)
+	cfg := s.SortConfig()
+	if cfg.Memory == 0 { // A store may sort for many others at once, each of which needs few of its replicas.
+		cfg.Memory = disksort.DefaultMemory / 8 * min(len(replicas), 8)
+	}
+	return s.inDiskOrder(ctx, cfg, replicas, after)
 }
 
 func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas []Key, after []byte) *DiskOrder {
@@ -102,13 +106,17 @@ func (s *Store) locate(key, value []byte) (l Located, ok bool, err error) {
 		if err != nil {
 			return l, false, err
 		}
-		b := c.blocks()
-		return Located{Key: k, Segment: c.extent.Inc, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}, true, nil
+		return c.located(k), true, nil
 	case subRows:
 		p, ok, err := parseRowPlace(value)
 		return Located{Key: k, Segment: p.Inc, Offset: p.Off, Size: p.N, Row: row, place: p}, ok, err
 	}
 	return l, false, nil
+}
+
+func (c *sealedChunk) located(k Key) Located {
+	b := c.blocks()
+	return Located{Key: k, Segment: c.extent.Inc, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}
 }
 
 // scanPlaces adds a record for each chunk and payload of the replicas: its position, and then its whole row.

@@ -15,6 +15,8 @@ const (
 	SeekCost = 1 << 20
 	// MaxTurn is the size of a turn, unless a cap is low.
 	MaxTurn = 4 << 20
+	// MaxBatch is the size of a turn with many chunks, which share one seek at the source, and their syncs at the target.
+	MaxBatch = 32 << 20
 	// minCost limits the number of small turns in a window.
 	minCost = chain.MaxFrame
 	// The turns in progress fill a window, so that reading, sending and writing overlap.
@@ -133,6 +135,15 @@ func (d *Disk) Read(stop <-chan struct{}, u Urgency, bytes int) (end func()) {
 	}
 	d.update(func() { t.hasBegun, t.usesDisk, t.progressed = true, true, d.updated })
 	return func() { d.remove(&d.out, func(o *turn) bool { return o == t }) }
+}
+
+// ReadDepth returns how many reads of MaxTurn a batch should have in progress. One keeps a disk moving forward. Beside clients,
+// the head moves anyway, and the batch needs a place in the queue for each part that it pays for.
+func (d *Disk) ReadDepth() int {
+	if d.clients.Load() > 0 {
+		return minWindow / MaxTurn
+	}
+	return 1
 }
 
 // Tick applies the current settings and urgencies. It must be called several times a second.
