@@ -209,6 +209,11 @@ func (d *Dir) createFile(g *File) error {
 	if err := d.allocate(f, d.Writable(g)); err != nil {
 		return errors.Join(err, f.Close())
 	}
+	// The first write to a block makes its sync commit the file system's journal. The next sync does that anyway, so those of the
+	// header's copies need not.
+	if _, err := f.WriteAt(make([]byte, HeaderBytes), 0); err != nil {
+		return errors.Join(err, f.Close())
+	}
 	if err := f.Sync(); err != nil {
 		return errors.Join(err, f.Close())
 	}

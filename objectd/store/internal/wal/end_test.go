@@ -216,7 +216,7 @@ func TestHeaderIsSyncedBeforeTheFirstBatch(t *testing.T) {
 	require.NoError(t, l.append("1"))
 	name := vfs.Join("seg", segment.Name(1))
 	require.Equal(t, []string{
-		"sync " + name + " 0+0", "syncdir seg 0+0", // preallocated
+		"write " + name + " 0+8192", "sync " + name + " 0+0", "syncdir seg 0+0", // preallocated, with zeros for the header
 		"write " + name + " 0+4096", "syncdata " + name + " 0+0", // two copies of the header
 		"write " + name + " 4096+4096", "syncdata " + name + " 0+0",
 		"write " + name + " 8192+4096", "syncdata " + name + " 0+0", // the batch

@@ -60,10 +60,12 @@ func (l *Log) writeItems() {
 		if !ok {
 			return
 		}
+		l.pace.beginPass()
 		for rest := items; len(rest) > 0; {
 			rest = l.writeGroup(rest)
 		}
 		clear(items)
+		l.pace.endPass(len(items))
 		spare = items
 	}
 }

@@ -1,6 +1,8 @@
 package wal
 
 import (
+	"time"
+
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 )
@@ -8,7 +10,7 @@ import (
 // Open prepares an existing log for Replay, or starts an empty one. It makes everything durable
 // that Replay will read.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{cfg: cfg, bulk: newQueue(), ready: newQueue()}
+	l := &Log{cfg: cfg, bulk: newQueue(), ready: newQueue(), pace: pace{began: time.Now()}}
 	l.supply.freed, l.supply.urgent = make(chan struct{}, 1), make(chan Item)
 	l.supply.spare = lastSegment
 	holds := cfg.Segments.DiskHolds()

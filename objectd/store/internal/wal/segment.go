@@ -21,6 +21,8 @@ type logSegment struct {
 	// end is the offset of the next batch. index holds the offsets of some batches.
 	end   int64
 	index []indexEntry
+	// zeroed is the offset up to which zeroAhead has written the file.
+	zeroed int64
 	// marked is set if the replay found the end mark.
 	marked bool
 	// afterMark is set if Open found that flag in the first batch.

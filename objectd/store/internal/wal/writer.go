@@ -33,6 +33,7 @@ type Log struct {
 	bulk, ready *queue
 	tail        tail
 	supply      supply
+	pace        pace
 	// written is the number of bytes written since Open, and copied the share of maintenance in it.
 	written, copied atomic.Int64
 	// calls measures the writes and syncs of the log. On a frozen file system, writes hang. Chunk syncs
@@ -238,7 +239,7 @@ func (l *Log) abandon() {
 
 // write writes the records of a group to the log and syncs them.
 func (l *Log) write(items []Item) error {
-	start := l.cfg.Now()
+	start, before := l.cfg.Now(), l.written.Load()
 	n := 0
 	for i := range items {
 		it := &items[i]
@@ -260,6 +261,9 @@ func (l *Log) write(items []Item) error {
 		return nil
 	}
 	if err := l.writeBatch(); err != nil {
+		return err
+	}
+	if err := l.zeroAhead(l.written.Load() - before); err != nil {
 		return err
 	}
 	if err := l.syncLog(); err != nil {
@@ -344,61 +348,15 @@ func (l *Log) syncLog() error {
 	if !t.dirty {
 		return nil
 	}
-	start := l.cfg.Now()
+	start, began := l.cfg.Now(), time.Now()
 	end := l.calls.Begin()
 	err := t.seg.SyncData()
 	end()
+	l.pace.noteSync(time.Since(began))
 	if err != nil {
 		return l.cfg.Failure.Fail("sync log", err)
 	}
 	l.cfg.Metrics.SyncSeconds.Observe(l.cfg.Now().Sub(start).Seconds())
 	t.dirty, t.synced = false, t.next-1
 	return nil
-}
-
-// syncChunks moves items from bulk to ready after syncing their chunks.
-func (l *Log) syncChunks() {
-	defer l.ready.close()
-	var spare []Item
-	for {
-		items, ok := l.bulk.take(spare)
-		if !ok {
-			return
-		}
-		l.awaitWrites(items)
-		err := l.cfg.Failure.Err()
-		synced := map[*segment.File]bool{}
-		for i := range items {
-			c := items[i].Chunk
-			if c != nil && err == nil && !synced[c.Segment] {
-				synced[c.Segment] = true
-				if serr := c.Segment.SyncData(); serr != nil {
-					err = l.cfg.Failure.Fail("sync chunks", serr)
-				}
-			}
-			if c != nil && err == nil && c.Cold {
-				c.Segment.Uncache(c.Off, c.N)
-			}
-			if err != nil && items[i].Err == nil {
-				items[i].Err = err
-			}
-			items[i].Chunk = nil
-		}
-		l.ready.put(items...)
-		clear(items)
-		spare = items
-	}
-}
-
-// awaitWrites waits until the chunks of the items are written, or the store fails. It waits for all of them before
-// the first sync, because that covers every chunk in its segment.
-func (l *Log) awaitWrites(items []Item) {
-	for i := range items {
-		if c := items[i].Chunk; c != nil && c.Written != nil {
-			select {
-			case <-c.Written:
-			case <-l.cfg.Failure.Done():
-			}
-		}
-	}
 }

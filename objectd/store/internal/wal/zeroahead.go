@@ -1,0 +1,26 @@
+package wal
+
+// A file system marks preallocated blocks as unwritten. The sync after the first write to one must therefore commit the journal
+// too, which costs a hard disk a second seek and a second flush. So the log writes zeros ahead of its end, and one commit of the
+// journal serves many groups. That writes these bytes twice, so it happens only for small groups on a slow disk.
+
+const (
+	// zeroStep takes a hard disk about as long as one flush. It saves at least seven.
+	zeroStep       = 1 << 20
+	maxZeroedGroup = zeroStep / 8
+)
+
+// zeroAhead writes zeros after a group of this size, if that has reached the end of the earlier ones. The group's sync covers them.
+func (l *Log) zeroAhead(groupBytes int64) error {
+	g, segs := l.tail.seg, l.cfg.Segments
+	// A file system that copies on write needs new blocks for the zeros, which a crowded disk cannot spare.
+	if g.end < g.zeroed || groupBytes > maxZeroedGroup || !l.pace.isSlow() || segs.IsCrowded() {
+		return nil
+	}
+	g.zeroed = min(g.end+zeroStep, segs.Writable(g.File))
+	defer l.calls.Begin()()
+	if _, err := g.WriteAt(make([]byte, g.zeroed-g.end), g.end); err != nil {
+		return l.cfg.Failure.Fail("write log", err)
+	}
+	return nil
+}
