@@ -11,11 +11,14 @@ unset "${!CATENA_@}" # settings for another server
 declare -A s3 admin store_admins pids keys
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/catena-bench.XXXXXX")
+# release runs after the processes have ended. A script that mounts something replaces it.
+release() { :; }
 clean_up() {
   local pid file
   trap '' HUP INT TERM
   for pid in $(jobs -p); do kill "$pid" 2>/dev/null || true; done
   wait
+  release
   for file in "$work"/*/first-port; do
     if [ -e "$file" ]; then CATENA_LOCAL_DIR=${file%/*} "$root/deploy/local/down" >/dev/null; fi
   done
