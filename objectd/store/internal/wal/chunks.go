@@ -36,7 +36,7 @@ func (l *Log) syncChunks() {
 
 // gather adds the items that arrive while the chunks wait for the log: see pace.
 func (l *Log) gather(items []Item) []Item {
-	for waited := time.Duration(0); waited < maxYield && l.pace.isLogsTurn(); waited += time.Millisecond {
+	for began := time.Now(); l.pace.isLogsTurn() && time.Since(began) < maxYield; {
 		if n := chunkBytes(items); n == 0 || n >= largeSync {
 			break
 		}
