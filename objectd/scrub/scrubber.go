@@ -125,6 +125,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 	if s.state.Pass.exists() {
 		s.save()
 	}
+	s.state.Pass.Cursor.Close()
 }
 
 // work does the next piece of work, or waits for one.
@@ -156,12 +157,14 @@ func (s *Scrubber) takeRequests() {
 	}
 	s.mu.Unlock()
 	if len(ids) > 0 {
+		s.state.Pass.Cursor.Close()
 		s.state.Pass = pass{Began: time.Now(), Requested: true, Faults: s.target.Faults()}
 		s.state.Stopped = false
 		s.stepBackoff = 0
 		s.rescheduleAndSave()
 	}
 	if p := &s.state.Pass; stop && p.Requested {
+		p.Cursor.Close() // the pass may end here
 		p.Requested = false
 		p.Deadline = time.Now().Add(s.cfg.interval())
 		s.state.Stopped = true
@@ -222,7 +225,12 @@ func (s *Scrubber) step(ctx context.Context) error {
 		}
 	})
 	p, began := &s.state.Pass, time.Now()
-	step, err := s.target.Verify(p.Cursor)
+	at := p.Cursor
+	at.Pace = func(n int64) error { return s.yield(ctx, n, 0) }
+	step, err := s.target.Verify(at)
+	if stopped := s.checkInterrupt(ctx); stopped != nil && err != nil {
+		return stopped
+	}
 	s.stepErr = err
 	if err != nil {
 		s.stepBackoff = min(max(2*s.stepBackoff, pollEvery), planEvery)

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain/data"
+	"catena/chain/tablet"
 	"catena/objectd/disksort"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
@@ -40,6 +41,8 @@ type Located struct {
 	// Mark is the argument with which InDiskOrder continues after this one, also after a restart.
 	Mark []byte
 
+	// rowKey is the complete key of its row.
+	rowKey []byte
 	// chunk is nil for a payload.
 	chunk *sealedChunk
 	place wal.Place
@@ -71,6 +74,19 @@ func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas [
 	return &DiskOrder{s: s, sorter: disksort.New(cfg, scan, after)}
 }
 
+// allInDiskOrder is InDiskOrder for all rows, also those that a split passes on meanwhile. pace may be nil: see Cursor.Pace.
+func (s *Store) allInDiskOrder(cfg disksort.Config, after []byte, pace func(bytes int64) error) *DiskOrder {
+	pause := func(bytes int64) error {
+		if err := s.usable(); err != nil || pace == nil || bytes == 0 {
+			return err
+		}
+		return pace(bytes)
+	}
+	keys := tablet.Span{From: []byte{keyReplica}, To: []byte{keyReplica + 1}}
+	scan := func(add func([]byte)) error { return s.scanPlacesIn(keys, func(Key) bool { return true }, add, pause) }
+	return &DiskOrder{s: s, sorter: disksort.New(cfg, scan, after)}
+}
+
 // SortConfig returns the configuration for a sort on this disk. Its scratch file leaves clients their headroom.
 func (s *Store) SortConfig() disksort.Config {
 	cfg := disksort.Config{Memory: s.cfg.SortBytes}
@@ -90,7 +106,7 @@ func (o *DiskOrder) Next() (Located, error) {
 	record = slices.Clone(record)
 	keyEnd := placeBytes + 2 + int(binary.BigEndian.Uint16(record[placeBytes:]))
 	l, _, err := o.s.locate(record[placeBytes+2:keyEnd], record[keyEnd:])
-	l.Mark = record
+	l.Mark, l.rowKey = record, record[placeBytes+2:keyEnd]
 	return l, err
 }
 
@@ -131,30 +147,52 @@ func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record 
 		}
 	}
 	slices.SortFunc(homes, Key.Compare)
+	for _, home := range slices.Compact(homes) {
+		keys := tablet.Span{From: replicaKey(home, subRows), To: replicaKey(home, subEnd)}
+		var stopped error
+		err := s.scanPlacesIn(keys, func(k Key) bool { return wanted[k] }, add, func(int64) error {
+			stopped = errors.Join(ctx.Err(), s.usable())
+			return stopped
+		})
+		if err != nil && stopped == nil {
+			return s.readError("list in disk order", home, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanPlacesIn is scanPlaces for a range of complete keys. Before each iterator, it calls pause with the size of the previous
+// one's rows.
+func (s *Store) scanPlacesIn(keys tablet.Span, isWanted func(Key) bool, add func(record []byte), pause func(bytes int64) error) (err error) {
 	var record []byte
+	var bytes int64
 	visit := func(key, value []byte) error {
+		bytes += int64(len(key) + len(value))
 		l, ok, err := s.locate(key, value)
-		if ok && wanted[l.Key] {
-			record = binary.BigEndian.AppendUint64(record[:0], l.Segment)
-			record = binary.BigEndian.AppendUint64(record, uint64(l.Offset))
+		if ok && isWanted(l.Key) {
+			record = appendPosition(record[:0], l.Segment, l.Offset)
 			record = binary.BigEndian.AppendUint16(record, uint16(len(key)))
 			record = append(append(record, key...), value...)
 			add(record)
 		}
 		return err
 	}
-	for _, home := range slices.Compact(homes) {
-		for from := replicaKey(home, subRows); from != nil; {
-			if err := errors.Join(ctx.Err(), s.usable()); err != nil {
-				return err
-			}
-			var err error
-			if from, err = s.rows.visitSome(from, replicaKey(home, subEnd), visit); err != nil {
-				return s.readError("list in disk order", home, err)
-			}
+	for from := keys.From; from != nil && err == nil; {
+		if err := pause(bytes); err != nil {
+			return err
 		}
+		bytes = 0
+		from, err = s.rows.visitSome(from, keys.To, visit)
 	}
-	return nil
+	return err
+}
+
+// appendPosition appends the beginning of a sorted record. As a mark, it precedes everything at that position.
+func appendPosition(b []byte, segment uint64, offset int64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, segment), uint64(offset))
 }
 
 // visitSome visits the first rows of a range. It returns the key at which the range continues, or nil at its end.

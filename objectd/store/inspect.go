@@ -192,7 +192,11 @@ func (in *inspection) scanRows(s *Store) (err error) {
 			return err
 		}
 	}
-	return s.eachPointer(s.rows, []byte{keyReplica}, func(key, v []byte, _ uint64, _ int64) (bool, error) { return true, in.checkRow(s, key, v) })
+	err = s.eachPointer(s.rows, []byte{keyReplica}, func(key, v []byte, _ uint64, _ int64) (bool, error) { return true, in.checkRow(s, key, v) })
+	if err != nil || !in.withContent {
+		return err
+	}
+	return s.screenAll(func(l *Located, isIntact bool) error { return in.checkContent(s, l, isIntact) })
 }
 
 // readPosition reads the replay position. It returns an error if the rows are stale.

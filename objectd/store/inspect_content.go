@@ -10,12 +10,13 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/disksort"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
 
-// checkRow verifies the chunk or payload of a row.
+// checkRow decodes a row. It verifies a chunk only as far as checkChunk does without withContent.
 func (in *inspection) checkRow(s *Store, key, v []byte) error {
 	k, sub, row, ok := parseReplicaKey(key)
 	if !ok { // skip quarantined copies, which may be damaged
@@ -23,7 +24,7 @@ func (in *inspection) checkRow(s *Store, key, v []byte) error {
 	}
 	if sub == subChunks {
 		c, _, _, err := parseChunkRow(v)
-		if err != nil {
+		if err != nil || in.withContent {
 			return err
 		}
 		return in.checkChunk(s, k, c)
@@ -31,12 +32,39 @@ func (in *inspection) checkRow(s *Store, key, v []byte) error {
 	if _, value, err := parseRowHead(v); err == nil {
 		in.buckets.Observe(row, value)
 	}
-	at, ok, err := parseRowPlace(v)
-	if err != nil || !ok || !in.withContent {
-		return err
+	return nil
+}
+
+// screenAll calls visit for the chunks and payloads of a closed store, in the order of the disk. isIntact is the result of
+// screen.clears.
+func (s *Store) screenAll(visit func(l *Located, isIntact bool) error) error {
+	s.replicas.indexShares()
+	// The store must not change, so there is no scratch file. More memory saves scans of the rows instead.
+	order := s.allInDiskOrder(disksort.Config{Memory: cmp.Or(s.cfg.SortBytes, 4*disksort.DefaultMemory)}, nil, nil)
+	defer order.Close()
+	sc := screen{segs: s.segs}
+	for {
+		l, err := order.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = visit(&l, sc.clears(&l))
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if !s.isPayloadIntact(at) {
-		in.contentFindings[string(key)] = payloadFinding(k, at.Slot, row)
+}
+
+// checkContent verifies a chunk or a payload, unless it is known to be intact.
+func (in *inspection) checkContent(s *Store, l *Located, isIntact bool) error {
+	switch {
+	case isIntact:
+	case l.chunk != nil:
+		return in.checkChunk(s, l.Key, l.chunk)
+	case !s.isPayloadIntact(l.place):
+		in.contentFindings[string(l.rowKey)] = payloadFinding(l.Key, l.place.Slot, l.Row)
 	}
 	return nil
 }

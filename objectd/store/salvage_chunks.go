@@ -8,7 +8,7 @@ import (
 // or unreadable block may be the last good copy.
 func (v *salvager) dropLostChunks() error {
 	kept := map[uint32]map[string]space.Extent{} // by slot and row key
-	err := v.eachChunk(func(key []byte, c *sealedChunk) error {
+	check := func(key []byte, c *sealedChunk) error {
 		blocks, err := v.s.countBlocks(c)
 		if err != nil {
 			return err
@@ -25,11 +25,24 @@ func (v *salvager) dropLostChunks() error {
 		}
 		kept[c.extent.Slot][string(key)] = c.extent
 		return nil
+	}
+	err := v.s.screenAll(func(l *Located, isIntact bool) error {
+		switch {
+		case l.chunk == nil:
+		case isIntact:
+			v.reportChunk(l.rowKey, l.chunk, blockCounts{})
+		default:
+			return check(l.rowKey, l.chunk)
+		}
+		return nil
 	})
+	if err == nil {
+		err = v.eachChunk(keyQuarantine, check)
+	}
 	if err != nil || len(kept) == 0 {
 		return err
 	}
-	return v.eachChunk(func(_ []byte, c *sealedChunk) error { return v.dropOverwritten(kept[c.extent.Slot], c.extent) })
+	return v.eachChunk(keyReplica, func(_ []byte, c *sealedChunk) error { return v.dropOverwritten(kept[c.extent.Slot], c.extent) })
 }
 
 // dropOverwritten deletes the damaged chunks that overlap another extent of their segment. The record that removed them is
@@ -58,9 +71,9 @@ func (v *salvager) reportChunk(key []byte, c *sealedChunk, blocks blockCounts) {
 	}
 }
 
-// eachChunk calls fn for each sealed or quarantined chunk, and then commits the batch.
-func (v *salvager) eachChunk(fn func(key []byte, c *sealedChunk) error) error {
-	err := v.s.eachPointer(v.s.rows, []byte{keyReplica}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
+// eachChunk calls fn for each sealed or quarantined chunk from a kind of key on, and then commits the batch.
+func (v *salvager) eachChunk(from byte, fn func(key []byte, c *sealedChunk) error) error {
+	err := v.s.eachPointer(v.s.rows, []byte{from}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
 		c, err := parseAnyChunk(key, value)
 		if c == nil || err != nil {
 			return true, err

@@ -21,22 +21,38 @@ const (
 	scrubStateFile = "scrub.state"
 )
 
-// Cursor is a position in a pass of Verify. The zero value is the beginning. It stays valid across restarts. Its fields are
-// exported only so that it can be saved as JSON.
+// Cursor is a position in a pass of Verify. The zero value is the beginning. It stays valid across restarts, and can be
+// saved as JSON. The caller must close the last cursor of a pass that it does not finish.
 type Cursor struct {
 	Phase uint `json:"phase"`
 	// Position is the replay position when the pass began. Later records may not be covered.
 	Position uint64 `json:"position,omitempty"`
-	// Key is the next row.
+	// Key is the next row for releases up to 0.4, which verify the contents by key. Each order ignores the other's progress.
 	Key []byte `json:"key,omitempty"`
 	// Next and Last bound the incarnations of segments, or the numbers of tables, that are left. Last is fixed when the phase
-	// begins, so that a pass ends however fast clients write. Offset is the next batch in segment Next.
+	// begins, so that a pass ends however fast clients write. Offset is where segment Next continues.
 	Next   uint64 `json:"next,omitempty"`
 	Last   uint64 `json:"last,omitempty"`
 	Offset int64  `json:"offset,omitempty"`
+	// LogNext and LogOffset are where the log continues. The phase of the contents passes them on as Next and Offset.
+	LogNext   uint64 `json:"log_next,omitempty"`
+	LogOffset int64  `json:"log_offset,omitempty"`
 
-	// intact holds shared blocks that this pass has verified.
-	intact map[blockRange]bool
+	// Pace, if set, is called while a step sorts the rows, which takes long, with the size of those that it has just read.
+	// It may wait, and its error ends the step.
+	Pace func(bytes int64) error `json:"-"`
+
+	// walk may be nil. steps counts the steps that have used it.
+	walk  *contentWalk
+	steps int
+}
+
+// Close releases the scratch file of a pass that does not continue now. The cursor stays valid.
+func (c *Cursor) Close() {
+	if c.walk != nil && c.walk.order != nil {
+		c.walk.order.Close()
+		*c.walk = contentWalk{}
+	}
 }
 
 // Step is the result of one call of Verify.
@@ -87,13 +103,16 @@ func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 		return Step{}, err
 	}
 	if !more {
-		v.Cursor = Cursor{Phase: at.Phase + 1, Position: at.Position}
+		v.Cursor = Cursor{Phase: at.Phase + 1, Position: at.Position, Next: v.Cursor.LogNext, Offset: v.Cursor.LogOffset}
 		v.Done = v.Cursor.Phase == uint(len(verifyPhases))
 	}
-	return v.Step, s.Failed()
+	if err = s.Failed(); err != nil {
+		v.Cursor.Close()
+	}
+	return v.Step, err
 }
 
-// EstimatePassBytes estimates the sum of Step.Bytes over a pass. Rows and payloads are read twice: in key order, and with their files.
+// EstimatePassBytes estimates the sum of Step.Bytes over a pass.
 func (s *Store) EstimatePassBytes() int64 {
 	if s.usable() != nil {
 		return 0
@@ -102,7 +121,7 @@ func (s *Store) EstimatePassBytes() int64 {
 	for _, g := range s.segs.ByKind(segment.Record) {
 		rowAndLogBytes += g.Length()
 	}
-	return s.space.Stats().Bytes + 2*max(rowAndLogBytes-s.log.Room(), 0)
+	return s.space.Stats().Bytes + max(rowAndLogBytes-s.log.Room(), 0)
 }
 
 func (v *verifier) verifyIdentity() (more bool, err error) {
@@ -158,20 +177,28 @@ func (v *verifier) verifyLog() (more bool, err error) {
 	if len(views) == 0 {
 		return false, nil
 	}
-	g, off := views[0], int64(segment.HeaderBytes)
-	if g.Inc == v.Cursor.Next {
-		off = max(off, v.Cursor.Offset)
-	}
-	next, more, damage := v.s.log.Verify(g, off, verifyBytes, v.s.completed.Load())
-	v.Bytes = next - off
-	v.Cursor.Next, v.Cursor.Offset = g.Inc, next
-	if !more {
-		v.Cursor.Next, v.Cursor.Offset = g.Inc+1, 0
-	}
+	g := views[0]
+	var damage error
+	v.Cursor.Next, v.Cursor.Offset, damage = v.verifyBatches(g, v.Cursor.Next, v.Cursor.Offset, verifyBytes)
 	if damage != nil && v.reportSegment(g, damage) {
 		return true, v.s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */)
 	}
 	return true, nil
+}
+
+// verifyBatches verifies about limit bytes of a record segment. inc and offset are a position in or before it. It returns the
+// next position, which after damage is in the next segment.
+func (v *verifier) verifyBatches(g *segment.File, inc uint64, offset, limit int64) (nextInc uint64, nextOffset int64, damage error) {
+	from := int64(segment.HeaderBytes)
+	if g.Inc == inc {
+		from = max(from, offset)
+	}
+	next, more, damage := v.s.log.Verify(g, from, limit, v.s.completed.Load())
+	v.Bytes += next - from
+	if !more {
+		return g.Inc + 1, 0, damage
+	}
+	return g.Inc, next, nil
 }
 
 // reportSegment counts and logs the damage of a segment. It reports whether the segment needs a repair: a read may also fail

@@ -118,7 +118,10 @@ func TestVerifyAndReadBackBypassTheCache(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		fault := vfs.NewFault(vfs.NewMem())
 		s := storeToVerify(t, fault)
-		fault.Fail(vfs.OpRead, func(op vfs.Op) bool { return op.Direct && (op.N == 100_000 || op.N == int64(len(verifiedPayload))) }, 0, true, vfs.ErrIO)
+		fault.Fail(vfs.OpRead, func(op vfs.Op) bool {
+			isFirstPiece := strings.Contains(op.Name, segDir) && op.Off == 0 && op.N > segment.HeaderBytes
+			return op.Direct && (isFirstPiece || op.N == 100_000 || op.N == int64(len(verifiedPayload)))
+		}, 0, true, vfs.ErrIO)
 		sum, err := verifyPass(s)
 		require.NoError(t, err)
 		require.Len(t, s.Damaged(), 1)
@@ -140,7 +143,8 @@ func TestVerifyReadsSharedBlocksOnce(t *testing.T) {
 		for i := range clones {
 			require.NoError(t, cloneChunk(t, s, headerOf(2+i, 100_000), 1, 0))
 		}
-		fault.Fail(vfs.OpRead, func(op vfs.Op) bool { return op.Direct && op.N == 100_000 }, 0, false, nil)
+		chunks := segmentPath(s, segment.Chunk)
+		fault.Fail(vfs.OpRead, func(op vfs.Op) bool { return op.Name == chunks && op.N > segment.HeaderBytes }, 0, false, nil)
 		_, err := verifyPass(s)
 		require.NoError(t, err)
 		require.Equal(t, 1, fault.Seen())

@@ -1,24 +1,26 @@
 package store
 
 import (
-	"errors"
+	"io"
+	"math"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"catena/objectd/store/internal/format"
-	"catena/objectd/store/internal/space"
+	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
-// This file has the phase of Verify that follows the rows to their chunks and payloads.
+// This file has the phase of Verify that follows the rows to their chunks and payloads, in the order of the disk.
+//
+// The payloads are in the log, so the phase also verifies the batches that it passes. It leaves them to the next phase from the
+// first one that seems damaged, because the repair of the log must not begin before that of the payloads.
 
 const (
-	// verifyPiece is the size of one read of a chunk, and so the most that a client's read waits behind.
+	// verifyPiece is the size of one read, and so the most that a client's read waits behind.
 	verifyPiece = 16 * format.SumBlock
-	// maxIntact bounds Cursor.intact. Beyond it, clones are read again.
-	maxIntact = 1 << 16
+	// verifyRows limits the rows of a step that need no read, such as those of clones.
+	verifyRows = 1 << 14
 )
 
 // DamagedPayload is a row whose payload is damaged on the disk.
@@ -32,49 +34,116 @@ type DamagedPayload struct {
 
 // blockRange is the part of an extent with the blocks of a chunk.
 type blockRange struct {
-	extent   space.Extent
 	from, to uint32
 }
 
 func (c *sealedChunk) blocks() blockRange {
 	end := c.offset + c.header.Size
-	return blockRange{c.extent, c.offset / format.SumBlock * format.SumBlock, min((end+format.SumBlock-1)/format.SumBlock*format.SumBlock, c.extent.N)}
+	return blockRange{c.offset / format.SumBlock * format.SumBlock, min((end+format.SumBlock-1)/format.SumBlock*format.SumBlock, c.extent.N)}
+}
+
+// contentWalk is what this phase keeps in memory between steps. Without it, a step sorts the rows again.
+type contentWalk struct {
+	// order is nil once the walk is closed.
+	order  *DiskOrder
+	screen screen
+	// steps is the Cursor.steps that the walk belongs to.
+	steps int
+	// next is the next chunk or payload, or nil if it is still in order. After the last one, it is the end of the log.
+	next           *Located
+	isAtEnd        bool
+	hasLogProblems bool
 }
 
 func (v *verifier) verifyContents() (more bool, err error) {
-	defer v.s.pins.unpin(v.s.pins.pin())
-	it, err := v.s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}})
-	if err != nil {
-		return false, err
+	c := &v.Cursor
+	if c.walk == nil || c.walk.order == nil || c.walk.steps != c.steps {
+		c.Close()
+		after := appendPosition(nil, c.Next, c.Offset)
+		c.walk = &contentWalk{order: v.s.allInDiskOrder(v.s.SortConfig(), after, c.Pace), screen: screen{segs: v.s.segs}}
 	}
-	for more = it.SeekGE(v.Cursor.Key); more && err == nil && v.Bytes < verifyBytes && v.reads < verifyReads; more = it.NextPrefix() {
-		v.Bytes += int64(len(it.Key()) + len(it.Value()))
-		switch k, sub, row, _ := v.s.replicas.parseOwnedKey(it.Key()); sub {
-		case subChunks:
-			err = v.verifyChunk(k, it.Value())
-		case subRows:
-			err = v.verifyPayload(k, row, it.Value())
-		}
+	c.steps++
+	c.walk.steps = c.steps
+	more = true
+	for n := 0; more && err == nil && n < verifyRows && v.Bytes < verifyBytes && v.reads < verifyReads; n++ {
+		more, err = v.verifyNext(c.walk)
 	}
-	if more {
-		v.Cursor.Key = slices.Clone(it.Key())
+	if !more || err != nil {
+		c.Close()
 	}
-	return more, errors.Join(err, it.Error(), it.Close())
+	return more, err
 }
 
-// verifyChunk verifies the chunk in a row. Damaged blocks are read for each clone, because each needs its own repair.
-func (v *verifier) verifyChunk(k Key, value []byte) error {
-	c, _, _, err := parseChunkRow(value)
-	if err != nil || !v.isNeeded(k) || v.Cursor.intact[c.blocks()] {
-		return err
-	}
-	v.reads++
-	v.Bytes += int64(c.header.Size)
-	if v.s.readChunkFromDisk(k, c) == nil && v.s.space.Refs(c.extent) > 1 {
-		if v.Cursor.intact == nil || len(v.Cursor.intact) == maxIntact {
-			v.Cursor.intact = map[blockRange]bool{}
+// verifyNext verifies the next chunk or payload, or else the batches before it.
+func (v *verifier) verifyNext(w *contentWalk) (more bool, err error) {
+	if w.next == nil {
+		l, err := w.order.Next()
+		if w.isAtEnd = err == io.EOF; w.isAtEnd {
+			l = Located{Segment: v.s.segs.Newest(), Offset: math.MaxInt64}
+		} else if err != nil {
+			return false, err
 		}
-		v.Cursor.intact[c.blocks()] = true
+		w.next = &l
+	}
+	l := w.next
+	if !w.hasLogProblems && v.screenLog(w, l) {
+		return true, nil
+	}
+	if w.isAtEnd {
+		return false, nil
+	}
+	w.next, v.Cursor.Next, v.Cursor.Offset = nil, l.Segment, l.Offset
+	if !v.isNeeded(l.Key) {
+		return true, nil
+	}
+	before := w.screen.chunkBytes
+	isIntact := w.screen.clears(l)
+	v.Bytes += w.screen.chunkBytes - before
+	if l.chunk == nil && w.hasLogProblems {
+		v.Bytes += int64(l.Size)
+	}
+	if isIntact {
+		return true, nil
+	}
+	return true, v.verifySuspect(l)
+}
+
+// screenLog verifies the next batches, and reports whether any are left that begin before l.
+func (v *verifier) screenLog(w *contentWalk, l *Located) bool {
+	c := &v.Cursor
+	if c.LogNext > l.Segment || c.LogNext == l.Segment && c.LogOffset > l.Offset {
+		return false
+	}
+	views := v.s.segs.Views(c.LogNext, l.Segment, 1, segment.Record)
+	if len(views) == 0 {
+		return false
+	}
+	g := w.screen.through(views[0])
+	next, offset, damage := v.verifyBatches(g, c.LogNext, c.LogOffset, 2*verifyPiece)
+	if w.hasLogProblems = damage != nil && v.s.segs.IsCurrent(g); !w.hasLogProblems {
+		c.LogNext, c.LogOffset = next, offset
+	}
+	return true
+}
+
+// verifySuspect reads what the screen has not cleared, as its row is now, and records damage. Each clone comes here, because
+// each needs its own repair.
+func (v *verifier) verifySuspect(was *Located) error {
+	s := v.s
+	defer s.pins.unpin(s.pins.pin())
+	v.reads++
+	var l Located
+	var exists bool
+	_, err := s.rows.row(was.rowKey, func(value []byte) (err error) { l, exists, err = s.locate(was.rowKey, value); return err })
+	switch {
+	case err != nil || !exists:
+		return err
+	case l.chunk != nil:
+		_ = s.readChunkFromDisk(l.Key, l.chunk) // Damaged lists it
+	case l.place == was.place || s.rows.wasCopiedDamaged(l.Key, l.Row): // compaction has verified what else it has moved
+		if cached, damage := s.readPayloadFromDisk(l.Key, l.Row, l.place); damage != nil {
+			v.DamagedPayloads = append(v.DamagedPayloads, DamagedPayload{Key: l.Key, Row: slices.Clone(l.Row), Cached: cached, Err: damage})
+		}
 	}
 	return nil
 }
@@ -87,19 +156,6 @@ func (s *Store) readChunkFromDisk(k Key, c *sealedChunk) error {
 		if err := s.readBlocks(k, c, b[:min(verifyPiece, r.to-from)], from, vfs.File.ReadDirect); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-func (v *verifier) verifyPayload(k Key, row, value []byte) error {
-	p, ok, err := parseRowPlace(value)
-	if err != nil || !ok || !v.isNeeded(k) {
-		return err
-	}
-	v.reads++
-	v.Bytes += int64(p.N)
-	if cached, damage := v.s.readPayloadFromDisk(k, row, p); damage != nil {
-		v.DamagedPayloads = append(v.DamagedPayloads, DamagedPayload{Key: k, Row: slices.Clone(row), Cached: cached, Err: damage})
 	}
 	return nil
 }
