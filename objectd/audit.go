@@ -57,6 +57,8 @@ type auditor struct {
 	lacksChunks atomic.Bool
 	// passedOnce is set once an audit was complete. Only run uses it.
 	passedOnce bool
+	// ordered is the member for which an orderedPass has reached its end, or nil. A further one would restore nothing.
+	ordered *dataReplica
 }
 
 // startAudit starts the audit of a chain's new epoch. The caller holds mapMu.

@@ -78,6 +78,8 @@ type disk struct {
 	// sched decides when copies use the disk, and copies measures how fast it receives them.
 	sched  sched.Disk
 	copies copies
+	// rebuilds has the positions that wait for shards in disk order.
+	rebuilds rebuildQueue
 	// lists has the lists in disk order that other stores have asked for.
 	lists sync.Map // of uint64 to *sortedList
 	// erasing has the requests of Node.Erase.

@@ -41,6 +41,8 @@ type shardPass struct {
 	// decoded and unrestored count successful and unsuccessful restores. Unlike auditPass.failed, unrestored includes shards that
 	// no object is known to need.
 	decoded, unrestored int
+	// released is closed when the position leaves its rebuildQueue.
+	released chan struct{}
 }
 
 // slowLock is a lock that may be held during pauses and calls. A goroutine that waits for a sync.Mutex would stop a simulated clock.
@@ -66,6 +68,7 @@ func (p *auditPass) checkShards() (int, error) {
 		return 0, errMemberDown
 	}
 	s := &shardPass{auditPass: p, member: member, mu: make(slowLock, 1), shared: map[string]*sharedShard{}}
+	s.restoreInOrder()
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
 		if err = s.checkPage(comparison); err == nil && !comparison.Done() && s.unrestored == 0 {
@@ -128,18 +131,31 @@ func (s *shardPass) restoreAbsent(h data.Header, holders []chain.ChainID) error 
 	}
 	s.lacksChunks.Store(true)
 	err := s.restoreShard(h)
+	if err == nil {
+		s.countDecoded()
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case err == nil:
-		s.decoded++
-		s.member.noteProgress()
-	case s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) == nil || s.hasLeft():
+	case s.hasEnded():
 		return errMemberDown
 	case !s.member.removals.has(h.ID) && !s.hasSettled(h, holders):
 		s.recordUnrestored(h, err)
 	}
 	return nil
+}
+
+func (s *shardPass) countDecoded() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.decoded++
+	s.member.noteProgress()
+}
+
+// hasEnded reports whether the member can take no more shards.
+func (s *shardPass) hasEnded() bool {
+	return s.background.Err() != nil || s.replicas.runningMember(s.chain, s.member.addr.replica) != s.member || s.hasLeft()
 }
 
 // hasLeft reports whether another member has taken the position.
@@ -194,26 +210,25 @@ func (s *shardPass) hasState(position chain.ChainID, h data.Header, want wire.Co
 // restoreShard creates a shard. If a sibling shares the bytes with a chunk that was already restored, it clones that chunk.
 // Decoding each clone would need more space than the lost disk used.
 func (s *shardPass) restoreShard(h data.Header) error {
-	content := sharedContent(s.config.Shard.Code, h, s.siblingsPendingLast(), func(id chain.ChainID) data.Chunk {
-		found, _ := s.finder.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
-		return found.Chunk
-	})
-	old := s.sharedShard(content)
+	old := s.sharedShard(s.contentOf(h))
 	old.Lock()
 	defer old.Unlock()
-	if from := old.id; from != (chain.ChunkID{}) {
-		clone := func(id uint64) data.Event {
-			return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from, Kept: s.kept()}
-		}
-		if s.create(h, clone) == nil {
-			return nil
-		}
+	if old.id != (chain.ChunkID{}) && s.clone(h, old.id) == nil {
+		return nil
 	}
 	err := s.decode(h)
 	if err == nil {
 		old.id = h.ID
 	}
 	return err
+}
+
+// contentOf returns the result of sharedContent for a chunk.
+func (s *shardPass) contentOf(h data.Header) string {
+	return sharedContent(s.config.Shard.Code, h, s.siblingsPendingLast(), func(id chain.ChainID) data.Chunk {
+		found, _ := s.finder.readSibling(id, wire.CopyRequest{Chunk: h.ID, NoBytes: true}, false)
+		return found.Chunk
+	})
 }
 
 func (s *shardPass) sharedShard(content string) *sharedShard {
@@ -291,21 +306,54 @@ func (s *shardPass) urgency() sched.Urgency {
 	return sched.LastCopy + sched.Urgency(max(spare, 0))
 }
 
+func (s *shardPass) isLastCopy() bool { return s.urgency() == sched.LastCopy }
+
 func (s *shardPass) write(h data.Header, b []byte) error {
-	s.member.rebuilt.Store(h.ID, true)
-	defer s.member.rebuilt.Delete(h.ID)
-	if err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h, Kept: s.kept()} }); err != nil {
+	if err := s.open(h); err != nil {
 		return err
 	}
-	defer s.member.box.Post(data.Abort{Chunk: h.ID}) // has no effect after the seal
+	defer s.close(h)
+	sums, err := s.fill(h, b)
+	if err != nil {
+		return err
+	}
+	return s.seal(h, sums)
+}
+
+// open reserves the next place on the disk for a shard. If it succeeds, the caller must call close.
+func (s *shardPass) open(h data.Header) error {
+	err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h, Kept: s.kept()} })
+	if err == nil {
+		s.member.rebuilt.Store(h.ID, true)
+	}
+	return err
+}
+
+// fill writes the bytes of an open shard, and returns their checksums.
+func (s *shardPass) fill(h data.Header, b []byte) (data.Sums, error) {
 	for off := 0; off < len(b); off += chain.MaxFrame {
 		frame := b[off:min(off+chain.MaxFrame, len(b))]
 		if err := s.ask(func(id uint64) data.Event { return data.Frame{ID: id, Chunk: h.ID, Offset: uint32(off), Bytes: frame} }); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	sums := store.Sums(b)
+	return store.Sums(b), nil
+}
+
+func (s *shardPass) seal(h data.Header, sums data.Sums) error {
 	return s.ask(func(id uint64) data.Event { return data.Seal{ID: id, Chunk: h.ID, Sums: sums} })
+}
+
+// close discards a shard, unless it is sealed.
+func (s *shardPass) close(h data.Header) {
+	s.member.box.Post(data.Abort{Chunk: h.ID})
+	s.member.rebuilt.Delete(h.ID)
+}
+
+func (s *shardPass) clone(h data.Header, from chain.ChunkID) error {
+	return s.create(h, func(id uint64) data.Event {
+		return data.Clone{ID: id, Epoch: s.epoch(), Header: h, Old: from, Kept: s.kept()}
+	})
 }
 
 // epoch returns the member's newest epoch. A shard never changes, so a pass can continue in a later one.

@@ -6,7 +6,7 @@ import (
 	"catena/chain"
 )
 
-// removalWatch records the chunks that a member removes while it compares a page with its siblings. The page still lists them, and
+// removalWatch records the chunks that a member removes while it works on a list of its siblings' shards. The list still has them, and
 // their bytes may have been read already, but the member must not restore them: nothing would remove them again.
 type removalWatch struct {
 	mu sync.Mutex
@@ -36,6 +36,12 @@ func (w *removalWatch) add(ids []chain.ChunkID) {
 	for _, id := range ids {
 		w.removed[id] = true
 	}
+}
+
+func (w *removalWatch) count() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.removed)
 }
 
 func (w *removalWatch) has(id chain.ChunkID) bool {

@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"catena/chain"
 	"catena/chain/data"
@@ -70,6 +71,8 @@ type copyFinder struct {
 	restoring restoring
 	// stripes counts the bytes that rebuilds are reading.
 	stripes *semaphore.Weighted
+	// passes counts the disks with an orderedPass.
+	passes atomic.Int32
 }
 
 // readCopy reads part of a chunk from any copy on the node's disks, also one in quarantine. Members repair

@@ -28,6 +28,8 @@ const (
 	patience = 5 * time.Second
 	// yieldsFor is how long Yields reports a wait.
 	yieldsFor = 3 * time.Second
+	// quietAfter is how long batches stay small after the work of a client.
+	quietAfter = 10 * time.Second
 )
 
 // Copier is a replica that is being filled. Its methods are called from any goroutine. They must not block, or call the Disk.
@@ -46,6 +48,9 @@ type turn struct {
 	isTablet bool
 	// bytes is what the copy still needs, until the turn begins. From then on it is the size of the turn.
 	bytes int
+	// limit is the largest size of the turn.
+	limit  int
+	isRead bool
 	// received counts the bytes of all turns of the copy.
 	received int64
 	// A turn that has begun uses the disk only once its bytes arrive. progressed is when it began, or last got bytes.
@@ -73,9 +78,10 @@ type Disk struct {
 	copies  int64
 	account account
 	// excess is the number of bytes by which the copies are ahead of the cap.
-	excess           float64
-	updated, yielded time.Time
-	timer            *time.Timer
+	excess float64
+	// served is when a client last used the disk while it had copies.
+	updated, yielded, served time.Time
+	timer                    *time.Timer
 }
 
 // Enter records that work of a client has begun. The caller must call Leave with the same cost, which is positive.
@@ -84,6 +90,7 @@ func (d *Disk) Enter(cost int) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.advance()
+		d.served = d.updated
 	}
 	d.clients.Add(int64(cost))
 }
@@ -92,8 +99,10 @@ func (d *Disk) Enter(cost int) {
 func (d *Disk) Leave(cost int) { d.Enter(-cost) }
 
 // Ask ends the previous turn of a copy onto this disk, if any, and requests the next one. left is what the copy still needs.
-func (d *Disk) Ask(of Copier, id uint64, left int) {
-	next := &turn{of: of, id: id, bytes: left}
+func (d *Disk) Ask(of Copier, id uint64, left int) { d.ask(of, id, left, MaxTurn) }
+
+func (d *Disk) ask(of Copier, id uint64, left, limit int) {
+	next := &turn{of: of, id: id, bytes: left, limit: limit}
 	next.urgency, next.isTablet = of.Rank()
 	d.update(func() {
 		if i := d.find(of, id); i >= 0 {
@@ -126,7 +135,7 @@ func (d *Disk) EndAll(of Copier) { d.remove(&d.in, func(t *turn) bool { return t
 // the other disk would take this one for silent. It also ends when stop is closed.
 func (d *Disk) Read(stop <-chan struct{}, u Urgency, bytes int) (end func()) {
 	w := NewWaiter(func() Urgency { return u })
-	t := &turn{of: w, urgency: u, bytes: bytes}
+	t := &turn{of: w, urgency: u, bytes: bytes, limit: MaxBatch, isRead: true}
 	d.update(func() { d.out = append(d.out, t) })
 	select {
 	case <-w.Turns:
@@ -135,6 +144,33 @@ func (d *Disk) Read(stop <-chan struct{}, u Urgency, bytes int) (end func()) {
 	}
 	d.update(func() { t.hasBegun, t.usesDisk, t.progressed = true, true, d.updated })
 	return func() { d.remove(&d.out, func(o *turn) bool { return o == t }) }
+}
+
+// Write waits for the turns to write a batch. ok is false if stop is closed first. The caller must call end once the batch is durable.
+func (d *Disk) Write(stop <-chan struct{}, urgency func() Urgency, bytes int) (end func(), ok bool) {
+	w := NewWaiter(urgency)
+	end = func() { d.EndAll(w) }
+	for bytes > 0 {
+		d.ask(w, 0, bytes, MaxBatch)
+		select {
+		case size := <-w.Turns:
+			d.Receive(w, 0, size)
+			bytes -= size
+		case <-stop:
+			return end, false
+		}
+	}
+	return end, true
+}
+
+// BatchSize returns the most that a batch should write. A client can wait behind two batches, so they are smaller beside clients.
+func (d *Disk) BatchSize() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.served) < quietAfter {
+		return maxWindow / 2
+	}
+	return MaxBatch
 }
 
 // ReadDepth returns how many reads of MaxTurn a batch should have in progress. One keeps a disk moving forward. Beside clients,
@@ -229,7 +265,7 @@ func (d *Disk) advance() {
 func (d *Disk) grant(turns []*turn, limit int64) {
 	for {
 		t, inWindow := d.next(turns)
-		if t == nil || inWindow >= d.account.window(d.clients.Load()) {
+		if t == nil || inWindow >= d.account.window(d.clients.Load()) || inWindow > 0 && d.readsAlone(t) {
 			return
 		}
 		switch {
@@ -242,10 +278,10 @@ func (d *Disk) grant(turns []*turn, limit int64) {
 			d.wakeAfter(time.Duration(d.excess / float64(limit) * float64(time.Second)))
 			return
 		case limit > 0: // a turn has whole frames, for at most a second
-			t.bytes = int(min(int64(t.bytes), MaxTurn, max(limit/chain.MaxFrame, 1)*chain.MaxFrame))
+			t.bytes = int(min(int64(t.bytes), int64(t.limit), max(limit/chain.MaxFrame, 1)*chain.MaxFrame))
 			d.excess += float64(t.bytes)
 		}
-		t.bytes, t.hasBegun, t.progressed = min(t.bytes, MaxTurn), true, d.updated
+		t.bytes, t.hasBegun, t.progressed = min(t.bytes, t.limit), true, d.updated
 		t.of.BeginTurn(t.id, t.bytes)
 	}
 }
@@ -266,10 +302,27 @@ func (d *Disk) next(turns []*turn) (first *turn, inWindow int64) {
 	}
 	for _, t := range turns {
 		if first != nil && t.hasBegun && !d.isStalled(t) && (t.usesDisk || t.urgency <= first.urgency) {
-			inWindow += t.cost()
+			inWindow += d.placeOf(t)
 		}
 	}
 	return first, inWindow
+}
+
+// readsAlone reports whether a turn is a read that no other may overlap. The head would move between them several times in each.
+// Beside clients it moves anyway, and copies need a place in the queue for their share.
+func (d *Disk) readsAlone(t *turn) bool {
+	return t.isRead && t.bytes >= SeekCost && d.clients.Load() == 0
+}
+
+// placeOf returns the part of its window that a turn takes. Two batches fit, so that one is written while the other is synced.
+func (d *Disk) placeOf(t *turn) int64 {
+	switch {
+	case d.readsAlone(t):
+		return maxWindow
+	case t.isRead:
+		return t.cost()
+	}
+	return min(t.cost(), minWindow/2)
 }
 
 func (d *Disk) wakeAfter(wait time.Duration) {
