@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,7 +81,11 @@ type Client struct {
 	end        context.CancelFunc
 	discards   discards
 	// late counts the late reads in progress. Stores that have some are asked last, so a disk that hangs holds up few reads.
-	late       storeCounts
+	late storeCounts
+	// running counts all reads in progress, and work sums those that have ended: see busyWork.
+	running, work storeCounts
+	// choosing is held from the choice of stores for a long read until it counts as running. So simultaneous reads get different disks.
+	choosing   sync.Mutex
 	whole      wholeReads
 	outages    outages
 	absences   absences

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,6 +20,12 @@ const (
 	checkEvery = 64
 	// lateAfter is how long a read may take before another replica is asked too.
 	lateAfter = time.Second
+	// A read that waits in the queue of a busy store is not late, because a second one would only add to the load. A store is busy if it
+	// does busyWork in lateAfter, which a sound hard disk does. Work is in bytes, and each read adds seekWork.
+	busyWork = 32 << 20
+	seekWork = 1 << 20
+	// maxBusyWait limits that wait, because the page cache may serve other reads while the disk hangs.
+	maxBusyWait = 3 * lateAfter
 )
 
 // storeCounts has a counter for each store.
@@ -107,12 +115,12 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 	if len(cfg.Serving) == 0 {
 		return nil, &chain.Refusal{Kind: chain.RefusedNotReady, Chain: r.e.Chain, Newest: cfg, Detail: "chain has no serving replica"}
 	}
-	r.order = r.c.readOrder(&cfg, r.e.Chunk)
-	r.results = make(chan readResult, 2*len(r.order))
+	r.results = make(chan readResult, 2*len(cfg.Serving))
+	r.askFirst(ctx, &cfg)
 	var last error
 	gone, failed, damaged := 0, 0, 0
 	var again <-chan time.Time
-	for r.ask(ctx); r.asked > 0; {
+	for r.asked > 0 {
 		select {
 		case <-again:
 			again = r.hedge(ctx)
@@ -142,6 +150,47 @@ func (r *reading) run(ctx context.Context) ([]byte, error) {
 	r.damaged = damaged > 0 && damaged+gone == len(cfg.Serving) && r.c.isNewest(&cfg)
 	r.unreadable = r.damaged || failed == len(cfg.Serving) && r.c.isNewest(&cfg)
 	return nil, r.c.confirmGone(ctx, cfg, gone, last)
+}
+
+// askFirst orders the replicas, and asks the first. A long read goes to the local store with the fewest reads, so that all disks work.
+func (r *reading) askFirst(ctx context.Context, cfg *chain.Config) {
+	r.order = r.c.readOrder(cfg, r.e.Chunk)
+	if r.size > maxLinkRead {
+		r.c.choosing.Lock()
+		defer r.c.choosing.Unlock()
+		slices.SortStableFunc(r.order, func(a, b chain.ReplicaID) int {
+			return cmp.Compare(r.c.longReadCost(a.Store), r.c.longReadCost(b.Store))
+		})
+	}
+	r.ask(ctx)
+}
+
+func (c *Client) longReadCost(store chain.StoreID) int64 {
+	switch {
+	case c.late.of(store).Load() > 0:
+		return math.MaxInt64
+	case !c.node.IsLocal(store):
+		return math.MaxInt64 - 1
+	}
+	return c.running.of(store).Load()
+}
+
+// IsLocal reports whether reads of an extent are expected to cross no link.
+func (c *Client) IsLocal(e tablet.Extent) bool {
+	m := c.node.Map()
+	if m == nil {
+		return false
+	}
+	if e.Code.IsZero() {
+		return slices.ContainsFunc(m.Chains[e.Chain].Serving, func(r chain.ReplicaID) bool { return c.node.IsLocal(r.Store) && c.late.of(r.Store).Load() == 0 })
+	}
+	for number := range chain.ChainID(e.Code.Width()) {
+		cfg := m.Chains[e.Chain+number]
+		if store := cfg.Tail().Store; m.IsLive(store) && !c.node.IsLocal(store) {
+			return false
+		}
+	}
+	return true
 }
 
 // hedge asks the next replica whose store has no late reads. If all stores are slow, more reads would
@@ -178,19 +227,42 @@ func (r *reading) ask(ctx context.Context) {
 // startRead reads the first bytes of an extent from a replica, in the background. It calls notify with the result, and also if the
 // read is late. The read outlives ctx, so that a silent store counts as late after another replica has served the caller.
 func (c *Client) startRead(ctx context.Context, from chain.ReplicaID, e tablet.Extent, b []byte, notify func(readResult)) {
+	running, work := c.running.of(from.Store), c.work.of(from.Store)
+	running.Add(1)
 	c.readers.Run(func() {
 		ctx := context.WithoutCancel(ctx)
-		late := c.late.of(from.Store)
+		late, before, ended := c.late.of(from.Store), work.Load(), make(chan struct{})
 		timer := time.AfterFunc(lateAfter, func() {
+			if endsWhileBusy(ended, work, before) {
+				return
+			}
 			late.Add(1)
+			defer late.Add(-1)
 			notify(readResult{late: true})
+			<-ended
 		})
 		err := c.node.ReadChunk(ctx, e.Chain, from, e.Chunk, b, e.Offset)
-		if !timer.Stop() {
-			late.Add(-1)
+		timer.Stop()
+		close(ended)
+		running.Add(-1)
+		if err == nil {
+			work.Add(seekWork + int64(len(b)))
 		}
 		notify(readResult{bytes: b, err: err})
 	})
+}
+
+// endsWhileBusy waits for a read that has taken lateAfter, as long as its store is busy. before is the store's work when the read began.
+func endsWhileBusy(ended <-chan struct{}, work *atomic.Int64, before int64) bool {
+	for waited := lateAfter; waited < maxBusyWait && work.Load()-before >= busyWork; waited += lateAfter {
+		before = work.Load()
+		select {
+		case <-ended:
+			return true
+		case <-time.After(lateAfter):
+		}
+	}
+	return false
 }
 
 // readOrder returns the Serving replicas in the order in which a read should ask them. A local replica

@@ -15,8 +15,8 @@ import (
 // included, because decoding takes far less CPU time than a link. All K disks work at once, and none reads a byte that is not needed.
 
 const (
-	// wholeStep is the most that one read asks of a store. A longer reply would hold up the other messages of its link.
-	wholeStep = 1 << 20
+	// maxLinkRead is the most that a whole read asks of another node at once. A longer reply would hold up the other messages of its link.
+	maxLinkRead = 1 << 20
 	// pauseWholeReadsFor is how long readers avoid large whole reads after a late one. These keep K times as many reads in
 	// flight, which on a slow link or an overloaded disk would make more of them late.
 	pauseWholeReadsFor = time.Minute
@@ -26,8 +26,6 @@ const (
 type wholeReads struct {
 	// flow admits the large ones as fast as they arrive, so that a slow link does not make them late.
 	flow *codedFlow
-	// running counts their reads in progress, for each store.
-	running storeCounts
 	// lastLate is nil until one of them was late.
 	lastLate atomic.Pointer[time.Time]
 }
@@ -60,7 +58,7 @@ func (c *Client) ReadWhole(ctx context.Context, e tablet.Extent, p []byte) ([]by
 		return nil, &chain.Refusal{Kind: chain.RefusedInvalid, Chain: e.Chain, Detail: "the buffer does not fit the data shards of chunk " + e.Chunk.String()}
 	}
 	endTurn := func() {}
-	if len(p) > wholeStep {
+	if len(p) > maxLinkRead {
 		endTurn = c.admitCoded(ctx, c.whole.flow, len(p))
 	}
 	defer endTurn()
@@ -70,21 +68,19 @@ func (c *Client) ReadWhole(ctx context.Context, e tablet.Extent, p []byte) ([]by
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	e.Offset = 0
-	m := c.node.Map()
-	numbers, ok := c.chooseShards(m, e)
-	if !ok {
+	w := wholeRead{c: c, m: c.node.Map(), e: e, p: p}
+	if !w.start(ctx) {
 		endTurn() // retries must not hold up the reads of other groups
 		return c.readCoded(ctx, e, p, 0)
 	}
-	w := wholeRead{c: c, m: m, e: e, p: p, numbers: numbers}
-	if err := w.run(ctx); err != nil {
+	if err := w.wait(ctx); err != nil {
 		return nil, err
 	}
 	endTurn()
 	if slices.ContainsFunc(w.parts, func(part wholePart) bool { return part.done < e.ShardSize }) {
 		return w.complete(ctx)
 	}
-	if err := erasure.DecodeInPlace(e.Code, p, numbers); err != nil {
+	if err := erasure.DecodeInPlace(e.Code, p, w.numbers); err != nil {
 		return nil, &chain.Refusal{Kind: chain.RefusedInvalid, Chain: e.Chain, Detail: err.Error()}
 	}
 	return p, nil
@@ -93,7 +89,8 @@ func (c *Client) ReadWhole(ctx context.Context, e tablet.Extent, p []byte) ([]by
 // chooseShards returns the shard to read for each data shard: itself, or a parity shard. It returns false if fewer than K positions are ready.
 //
 // The disks of a gateway that serves all clients would get more than their share of the reads. So a local parity shard replaces a
-// remote data shard only if its store is no busier. Where disks are the limit, their queues then stay even.
+// remote data shard only if its store is no busier. Where disks are the limit, their queues then stay even. For a large chunk, it also
+// replaces a local data shard whose store is busier, so that the next chunk of a stream comes from other disks.
 func (c *Client) chooseShards(m *chain.Map, e tablet.Extent) (numbers []int, ok bool) {
 	if m == nil {
 		return nil, false
@@ -102,20 +99,22 @@ func (c *Client) chooseShards(m *chain.Map, e tablet.Extent) (numbers []int, ok 
 		number int
 		load   int64
 	}
-	var remoteData, localParity, remoteParity []candidate
+	var localData, remoteData, localParity, remoteParity []candidate
 	var lacking []int
 	for number := range e.Code.Width() {
 		cfg := m.Chains[e.Chain+chain.ChainID(number)]
 		store := cfg.Tail().Store
 		isData, isLocal := number < int(e.Code.K), c.node.IsLocal(store)
-		shard := candidate{number: number, load: c.whole.running.of(store).Load()}
+		shard := candidate{number: number, load: c.running.of(store).Load()}
 		if isData {
 			numbers = append(numbers, number)
 		}
 		switch isReady := c.isReady(m, &cfg); {
 		case !isReady && isData:
 			lacking = append(lacking, number)
-		case !isReady, isData && isLocal:
+		case !isReady:
+		case isData && isLocal:
+			localData = append(localData, shard)
 		case isData:
 			remoteData = append(remoteData, shard)
 		case isLocal:
@@ -124,6 +123,12 @@ func (c *Client) chooseShards(m *chain.Map, e tablet.Extent) (numbers []int, ok 
 			remoteParity = append(remoteParity, shard)
 		}
 	}
+	// Among equals the choice is fixed, so that repeated reads find their shards in the page cache.
+	busiestFirst := func(a, b candidate) int { return int(b.load - a.load) }
+	isLarge := int(e.Code.K)*int(e.ShardSize) > maxLinkRead
+	if isLarge {
+		slices.SortStableFunc(localParity, func(a, b candidate) int { return busiestFirst(b, a) })
+	}
 	parity := slices.Concat(localParity, remoteParity)
 	if len(lacking) > len(parity) {
 		return nil, false
@@ -131,12 +136,14 @@ func (c *Client) chooseShards(m *chain.Map, e tablet.Extent) (numbers []int, ok 
 	for i, number := range lacking {
 		numbers[number] = parity[i].number
 	}
-	// The busiest are replaced first. Among equals the choice is fixed, so that repeated reads find their shards in the page cache.
-	slices.SortStableFunc(remoteData, func(a, b candidate) int { return int(b.load - a.load) })
+	slices.SortStableFunc(remoteData, busiestFirst)
+	slices.SortStableFunc(localData, busiestFirst)
 	for _, spare := range localParity[min(len(lacking), len(localParity)):] {
-		if len(remoteData) > 0 && spare.load <= remoteData[0].load {
-			numbers[remoteData[0].number] = spare.number
-			remoteData = remoteData[1:]
+		switch {
+		case len(remoteData) > 0 && spare.load <= remoteData[0].load:
+			numbers[remoteData[0].number], remoteData = spare.number, remoteData[1:]
+		case isLarge && len(localData) > 0 && spare.load < localData[0].load:
+			numbers[localData[0].number], localData = spare.number, localData[1:]
 		}
 	}
 	return numbers, true
@@ -150,7 +157,7 @@ type wholeRead struct {
 	p       []byte
 	numbers []int
 	parts   []wholePart
-	// results is buffered, so that a read that outlives run never blocks. Their numbers are those of parts.
+	// results is buffered, so that a read that outlives wait never blocks. Their numbers are those of parts.
 	results chan shardResult
 }
 
@@ -166,12 +173,24 @@ func (w *wholeRead) position(part int) chain.Config {
 	return w.m.Chains[w.e.Chain+chain.ChainID(w.numbers[part])]
 }
 
-// run reads until each part has ended. It fails only if ctx ends.
-func (w *wholeRead) run(ctx context.Context) error {
+// start chooses the shards, and asks for them. It returns false if too few positions are ready.
+func (w *wholeRead) start(ctx context.Context) (ok bool) {
+	if len(w.p) > maxLinkRead {
+		w.c.choosing.Lock()
+		defer w.c.choosing.Unlock()
+	}
+	if w.numbers, ok = w.c.chooseShards(w.m, w.e); !ok {
+		return false
+	}
 	w.parts, w.results = make([]wholePart, len(w.numbers)), make(chan shardResult, 3*len(w.numbers))
 	for j := range w.parts {
 		w.ask(ctx, j)
 	}
+	return true
+}
+
+// wait reads until each part has ended. It fails only if ctx ends.
+func (w *wholeRead) wait(ctx context.Context) error {
 	for slices.ContainsFunc(w.parts, func(part wholePart) bool { return !part.hasEnded }) {
 		select {
 		case n := <-w.results:
@@ -183,18 +202,15 @@ func (w *wholeRead) run(ctx context.Context) error {
 	return nil
 }
 
-// ask starts the next read of a part.
+// ask starts the next read of a part. A local shard takes one read, and so one seek.
 func (w *wholeRead) ask(ctx context.Context, j int) {
 	cfg, done, results := w.position(j), w.parts[j].done, w.results
-	b := w.memoryOf(j)[done:min(done+wholeStep, w.e.ShardSize)]
-	running := w.c.whole.running.of(cfg.Tail().Store)
-	running.Add(1)
-	w.c.startRead(ctx, cfg.Tail(), tablet.Extent{Chain: cfg.Chain, Chunk: w.e.Chunk, Offset: done}, b, func(n readResult) {
-		if !n.late {
-			running.Add(-1)
-		}
-		results <- shardResult{n, j}
-	})
+	b := w.memoryOf(j)[done:]
+	if !w.c.node.IsLocal(cfg.Tail().Store) {
+		b = b[:min(len(b), maxLinkRead)]
+	}
+	shard := tablet.Extent{Chain: cfg.Chain, Chunk: w.e.Chunk, Offset: done}
+	w.c.startRead(ctx, cfg.Tail(), shard, b, func(n readResult) { results <- shardResult{n, j} })
 }
 
 func (w *wholeRead) memoryOf(j int) []byte {
@@ -237,8 +253,8 @@ func (w *wholeRead) complete(ctx context.Context) ([]byte, error) {
 		}
 	}
 	for j := range w.parts {
-		for at, end := j*size+kept[j], (j+1)*size; at < end; at += wholeStep {
-			rest := p[at:min(at+wholeStep, end)]
+		for at, end := j*size+kept[j], (j+1)*size; at < end; at += maxLinkRead {
+			rest := p[at:min(at+maxLinkRead, end)]
 			b, err := w.c.readCoded(ctx, w.e, rest, uint32(at))
 			if err != nil {
 				return nil, err

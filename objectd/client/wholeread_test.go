@@ -39,7 +39,7 @@ func (h *hostNode) ReadChunk(ctx context.Context, c chain.ChainID, r chain.Repli
 }
 
 var wholeContent = sync.OnceValue(func() []byte {
-	b := make([]byte, 4*wholeStep+70_001)
+	b := make([]byte, 4*maxLinkRead+70_001)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b)
 	return b
 })
@@ -212,7 +212,7 @@ func TestAWholeReadEndsWithItsCaller(t *testing.T) {
 		require.Equal(t, lateAfter/2, time.Since(began))
 		time.Sleep(2 * lateAfter)
 		for _, s := range h.m.Stores {
-			require.Zero(t, h.c.whole.running.of(s.ID).Load())
+			require.Zero(t, h.c.running.of(s.ID).Load())
 		}
 	})
 }

@@ -130,9 +130,11 @@ func (o *OS) Usage(name string) (Usage, error) {
 type osFile struct {
 	f  *os.File
 	fs *OS
+	// readPace is the result of pace.
+	readPace *readPace
+	findPace sync.Once
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
 func (f *osFile) Close() error                             { return f.f.Close() }
 func (f *osFile) Truncate(size int64) error                { return f.f.Truncate(size) }

@@ -47,6 +47,21 @@ func (f *osFile) Uncache(off, n int64) {
 	}
 }
 
+// blocksRead returns how many blocks the calling thread has asked disks for.
+func blocksRead() int64 {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_THREAD, &usage) // the arguments are valid
+	return int64(usage.Inblock)                    //nolint:unconvert // the widths differ by platform
+}
+
+// request starts to read a range into the page cache. Linux cuts each such advice to the disk's largest transfer, which is seldom below a step.
+func (f *osFile) request(off, n int64) {
+	const step = 512 << 10
+	for end := off + n; off < end; off += step {
+		_ = unix.Fadvise(int(f.f.Fd()), off, min(step, end-off), unix.FADV_WILLNEED) // the read works without it
+	}
+}
+
 func (f *osFile) Preallocate(size int64) error {
 	piece := size
 	if f.isOnBtrfs() {

@@ -22,6 +22,12 @@ func (f *osFile) WriteDirect(bufs [][]byte, off int64) error { return writeEach(
 // WriteBack implements File. It does nothing.
 func (f *osFile) WriteBack(off, n int64) {}
 
+// blocksRead returns 0, so no disk counts as slow.
+func blocksRead() int64 { return 0 }
+
+// request does nothing.
+func (f *osFile) request(off, n int64) {}
+
 // Uncache implements File. It does nothing.
 func (f *osFile) Uncache(off, n int64) {}
 

@@ -80,7 +80,7 @@ type Config struct {
 	WriteTimeout time.Duration
 	// CommandTimeout is the timeout for a command or query, including retries; default 30 s.
 	CommandTimeout time.Duration
-	// ReadPiece is the number of bytes read at once for a fast client; default 1 MiB.
+	// ReadPiece is the number of bytes read at once for a fast client, while reads are quick; default 1 MiB.
 	ReadPiece int
 	// ReadBudget is the maximum number of bytes in such pieces, over all requests; default 128
 	// MiB. If there is no room, a client is served in pieces of 64 KiB.

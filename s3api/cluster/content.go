@@ -14,6 +14,8 @@ type content interface {
 	// read returns the next bytes, at least one and at most max. They are valid as long as mem,
 	// which has those that were not in memory. It must not be called at the end of the object.
 	read(ctx context.Context, max int64, mem *buffer) ([]byte, error)
+	// span returns how many bytes to read next, at most max. A read of that many returns them all. It does no I/O.
+	span(max int64) int64
 }
 
 // storedContent returns the stored bytes of a blob, starting at an offset.
@@ -30,6 +32,8 @@ type inlineContent struct{ left []byte }
 func inlineAt(b []byte, off int64) *inlineContent {
 	return &inlineContent{b[min(off, int64(len(b))):]}
 }
+
+func (p *inlineContent) span(max int64) int64 { return max }
 
 func (p *inlineContent) read(_ context.Context, max int64, _ *buffer) ([]byte, error) {
 	if len(p.left) == 0 {
@@ -51,12 +55,25 @@ type extentContent struct {
 	isCiphertext bool
 }
 
-func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
+// skipExtents removes the extents before the next byte. It returns false if none is left.
+func (p *extentContent) skipExtents() bool {
 	for len(p.extents) > 0 && p.skip >= int64(p.extents[0].Length) {
 		p.skip -= int64(p.extents[0].Length)
 		p.extents = p.extents[1:]
 	}
-	if len(p.extents) == 0 {
+	return len(p.extents) > 0
+}
+
+func (p *extentContent) span(max int64) int64 {
+	if !p.skipExtents() {
+		return max // the read fails
+	}
+	_, to := p.nextPiece(&p.extents[0], max)
+	return min(to-p.skip, max)
+}
+
+func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
+	if !p.skipExtents() {
 		return nil, io.ErrUnexpectedEOF
 	}
 	e := p.extents[0]
@@ -86,7 +103,7 @@ func (p *extentContent) nextPiece(e *tablet.Extent, limit int64) (from, to int64
 	if p.isCiphertext {
 		return max(p.skip-at%smallPiece, 0), p.skip + min(roundUp(at+limit, smallPiece)-at, left)
 	}
-	n := min(limit, left, int64(p.c.cfg.ReadPiece))
+	n := min(limit, left)
 	if rest := (at + n) % smallPiece; rest < n && n < left {
 		n -= rest // otherwise the store would read that block twice
 	}
@@ -95,7 +112,7 @@ func (p *extentContent) nextPiece(e *tablet.Extent, limit int64) (from, to int64
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// partContent reads the blobs of an object. Part rows that were not returned with the
+// partContent walks the blobs of an object. Part rows that were not returned with the
 // object are fetched in batches. So a short read costs little, even if the object has 10,000 parts.
 type partContent struct {
 	r   *request
@@ -105,7 +122,10 @@ type partContent struct {
 	// batch has the last fetched parts that may contain pos. The first one is at start.
 	batch []tablet.PartResult
 	start int64
-	cur   content // the rest of the current part; nil if there is none
+	// streams has those of the current part, once open has needed them.
+	streams []tablet.PartSize
+	// hasFailed is set by a reader once part has failed. It then plans nothing more.
+	hasFailed bool
 }
 
 // partsOf returns the content of an object, starting at an offset. An object that has a single blob appears as the part 0.
@@ -117,30 +137,35 @@ func partsOf(r *request, ref bucketRef, row *tablet.ObjectResult, off int64) *pa
 	return p
 }
 
-func (p *partContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
-	part, skip, err := p.part(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if p.cur == nil {
-		p.cur = p.open(part, skip)
-	}
-	b, err := p.cur.read(ctx, min(max, part.Part.Size-skip), mem)
-	p.advance(int64(len(b)))
-	return b, err
-}
-
-func (p *partContent) open(part *tablet.PartResult, skip int64) content {
+// open returns the content of the current part from pos on. part must have returned it. The result does not depend on p.
+func (p *partContent) open() content {
+	part, skip := &p.batch[0], p.pos-p.start
 	if part.Part.Layout.Ciphertext == nil {
 		return p.r.c.storedContent(part, skip)
 	}
-	return &decryptedContent{r: p.r, blob: part, streams: streamsOf(&part.Part, p.row.Parts), pos: skip}
+	if p.streams == nil {
+		p.streams = streamsOf(&part.Part, p.row.Parts)
+	}
+	return &decryptedContent{r: p.r, blob: part, streams: p.streams, pos: skip}
+}
+
+// extent returns the extent that has the byte at pos, or about there in ciphertext, and the offset of that byte in it. The extent is
+// zero in an inline part, and in one that has not been fetched.
+func (p *partContent) extent() (tablet.Extent, int64) {
+	var stored extentContent
+	if p.skipParts() {
+		stored.extents, stored.skip = p.batch[0].Extents, p.pos-p.start
+	}
+	if !stored.skipExtents() {
+		return tablet.Extent{}, 0
+	}
+	return stored.extents[0], stored.skip
 }
 
 // advance moves pos, at most to the end of the current part.
 func (p *partContent) advance(n int64) {
 	if p.pos += n; p.pos == p.start+p.batch[0].Part.Size {
-		p.cur = nil
+		p.streams = nil
 	}
 }
 

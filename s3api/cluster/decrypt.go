@@ -54,19 +54,40 @@ type decryptedContent struct {
 	start, pos int64
 }
 
-func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
+// skipStreams removes the streams before the next byte. It returns false if none is left.
+func (d *decryptedContent) skipStreams() bool {
 	for ; len(d.streams) > 0 && d.pos >= d.streams[0].Size; d.streams = d.streams[1:] {
 		d.start += tablet.EncryptedSize(d.streams[0].Size)
 		d.pos -= d.streams[0].Size
 	}
-	if len(d.streams) == 0 {
+	return len(d.streams) > 0
+}
+
+// span ends with the package that crosses the end of a chunk or shard. So a read waits for one disk, and the next read has another.
+func (d *decryptedContent) span(max int64) int64 {
+	if !d.skipStreams() {
+		return max // the read fails
+	}
+	from, to := packagesAt(d.pos, max, d.streams[0].Size)
+	stored := d.storedFrom(from).span(tablet.EncryptedSize(to - from))
+	to = min(to, from+roundUp(crypt.PlainSize(stored-1)+1, tablet.PackageSize))
+	return min(max, to-d.pos)
+}
+
+// storedFrom returns the ciphertext from a package of the current stream on.
+func (d *decryptedContent) storedFrom(off int64) content {
+	return d.r.c.storedContent(d.blob, d.start+tablet.EncryptedSize(off))
+}
+
+func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]byte, error) {
+	if !d.skipStreams() {
 		return nil, d.r.keyError(crypt.ErrNotAuthentic)
 	}
 	key, err := d.r.dataKey(d.streams[0])
 	if err != nil {
 		return nil, err
 	}
-	from, to := packagesAt(d.pos, max, d.streams[0].Size)
+	from, to := packagesAt(d.pos, d.pos%tablet.PackageSize+max, d.streams[0].Size)
 	plain, err := d.decrypt(ctx, key, from, to-from, mem)
 	if errors.Is(err, crypt.ErrNotAuthentic) {
 		return nil, d.r.keyError(err)
@@ -80,7 +101,7 @@ func (d *decryptedContent) read(ctx context.Context, max int64, mem *buffer) ([]
 
 // decrypt returns n bytes of whole packages, from an offset in the current stream.
 func (d *decryptedContent) decrypt(ctx context.Context, key *crypt.Key, from, n int64, mem *buffer) ([]byte, error) {
-	stored, scratch := d.r.c.storedContent(d.blob, d.start+tablet.EncryptedSize(from)), buffer{from: mem.from}
+	stored, scratch := d.storedFrom(from), buffer{from: mem.from}
 	defer scratch.release()
 	first, err := stored.read(ctx, tablet.EncryptedSize(n), &scratch)
 	if err != nil {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -128,12 +129,11 @@ func (o *object) probeDamaged(ctx context.Context, off, n int64) error {
 
 // probePlace reads and discards a range of a chunk.
 func (o *object) probePlace(ctx context.Context, p *Place, from, to int64) error {
-	rd := &reader{o: o, pos: p.Offset + from, left: to - from}
+	rd := &reader{o: o, ctx: ctx, pos: p.Offset + from, end: p.Offset + to, perMiB: math.MaxInt64} // as a slow client, it reads nothing ahead
 	rd.content = partsOf(o.req, o.ref, o.row, rd.pos)
-	for rd.left > 0 {
-		piece := rd.fetch(ctx, 0)
-		err := piece.err
-		if rd.release(&piece); err != nil {
+	defer rd.release(&rd.last)
+	for rd.pos < rd.end {
+		if err := rd.nextPiece(); err != nil {
 			return err
 		}
 	}

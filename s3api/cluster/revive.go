@@ -126,7 +126,7 @@ func (x *extentReader) Read(p []byte) (int, error) {
 	case len(p) == 0:
 		return 0, nil
 	}
-	b, err := x.content.read(x.ctx, int64(len(p)), &x.mem)
+	b, err := x.content.read(x.ctx, int64(min(len(p), x.r.c.cfg.ReadPiece)), &x.mem)
 	if err != nil {
 		return 0, x.r.readError(err)
 	}

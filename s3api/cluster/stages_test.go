@@ -102,8 +102,9 @@ func TestStages(t *testing.T) {
 		{"get chunks", read("chunks"), stage.Times{stage.IndexRead: 3 * ms, stage.DataRead: 20 * ms, stage.Send: 48 * ms}},
 		// The three chunks are cloned at the same time.
 		{"copy", clone(checksum.None), stage.Times{stage.IndexRead: 3 * ms, stage.DataWrite: 50 * ms, stage.IndexWrite: 20 * ms}},
+		// It takes the pieces without delay, so several are read at once.
 		{"copy that reads its source", clone(checksum.SHA256), stage.Times{
-			stage.IndexRead: 3 * ms, stage.DataRead: 60 * ms, stage.DataWrite: 50 * ms, stage.IndexWrite: 20 * ms}},
+			stage.IndexRead: 3 * ms, stage.DataRead: 15 * ms, stage.DataWrite: 50 * ms, stage.IndexWrite: 20 * ms}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

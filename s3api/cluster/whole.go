@@ -19,6 +19,7 @@ type WholeReader interface {
 
 // wholeChunk is a coded chunk that is read at once. The zero value stands for none.
 type wholeChunk struct {
+	reader WholeReader
 	extent tablet.Extent
 	// size is that of the data shards. The reader wants their bytes from from to to.
 	size, from, to int64
@@ -37,38 +38,27 @@ func (w wholeChunk) isWanted() bool {
 	return (w.size-wanted)*maxWaste < w.size || w.extent.Code.ShardSize(int(wanted)) == w.extent.ShardSize
 }
 
-// nextWhole returns the chunk at the current position, if the next left bytes include nearly all of it. It does no I/O.
+// nextWhole returns the chunk at the current position, if the next left bytes include nearly all of it. They must be in the current part.
 // Ciphertext is read in pieces, because its packages cross the ends of chunks.
 func (p *partContent) nextWhole(left int64) wholeChunk {
-	c := p.r.c
-	if c.whole == nil || !p.skipParts() {
+	e, skip := p.extent()
+	w := wholeChunk{reader: p.r.c.whole, extent: e, size: int64(e.Code.K) * int64(e.ShardSize), from: int64(e.Offset) + skip}
+	w.to = w.from + min(left, int64(e.Length)-skip)
+	if w.reader == nil || p.batch[0].Part.Layout.Ciphertext != nil || !w.isWanted() {
 		return wholeChunk{}
 	}
-	part, skip := &p.batch[0], p.pos-p.start
-	if part.Part.Layout.Ciphertext != nil || !p.row.Object.AgreesWith(&part.Part.Layout, p.start) {
-		return wholeChunk{}
-	}
-	left = min(left, part.Part.Size-skip)
-	for _, e := range part.Extents {
-		if skip >= int64(e.Length) {
-			skip -= int64(e.Length)
-			continue
-		}
-		w := wholeChunk{extent: e, size: int64(e.Code.K) * int64(e.ShardSize), from: int64(e.Offset) + skip}
-		w.to = w.from + min(left, int64(e.Length)-skip)
-		if w.isWanted() && (w.size <= int64(c.cfg.ReadPiece) || c.whole.PrefersWhole(e)) {
-			return w
-		}
-		break
-	}
-	return wholeChunk{}
+	return w
 }
 
-// readWhole is like read, for the result of nextWhole.
-func (p *partContent) readWhole(ctx context.Context, w wholeChunk, mem *buffer) ([]byte, error) {
+// piece returns the piece that reads the chunk.
+func (w wholeChunk) piece() *piece { return &piece{source: w, size: w.to - w.from, charged: w.size} }
+
+func (w wholeChunk) span(int64) int64 { return w.to - w.from }
+
+func (w wholeChunk) read(ctx context.Context, _ int64, mem *buffer) ([]byte, error) {
 	own := mem.take(int(w.size))
 	began := time.Now()
-	b, err := p.r.c.whole.ReadWhole(ctx, w.extent, own)
+	b, err := w.reader.ReadWhole(ctx, w.extent, own)
 	stage.Record(ctx, stage.DataRead, began)
 	if err != nil || &b[0] != &own[0] {
 		mem.abandon()
@@ -76,17 +66,5 @@ func (p *partContent) readWhole(ctx context.Context, w wholeChunk, mem *buffer) 
 	if err != nil {
 		return nil, err
 	}
-	p.cur = nil // it would continue at the old position
-	p.advance(w.to - w.from)
 	return b[w.from:w.to], nil
-}
-
-// chargeWhole charges a chunk that is larger than a piece to the budget, and reports whether there was room. It leaves a
-// piece for each open reader, so that whole chunks do not force others to small pieces. A prefetch also leaves half of the budget.
-func (c *Cluster) chargeWhole(size int64, isPrefetch bool) bool {
-	reserve := c.readers.Load() * int64(c.cfg.ReadPiece)
-	if isPrefetch {
-		reserve = max(reserve, c.cfg.ReadBudget/2)
-	}
-	return c.reads.takeAbove(size, reserve)
 }

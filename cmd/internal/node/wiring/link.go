@@ -11,6 +11,7 @@ import (
 	"catena/objectd"
 	"catena/objectd/client"
 	"catena/objectd/store"
+	"catena/objectd/vfs"
 	"catena/s3api/cluster"
 )
 
@@ -112,6 +113,11 @@ func causeOf(err error) error {
 
 // chunks adapts the client to cluster.Chunks.
 type chunks struct{ *client.Client }
+
+var _ cluster.LocalDisks = chunks{}
+
+// HasSlowDisk implements cluster.LocalDisks.
+func (chunks) HasSlowDisk() bool { return vfs.HasSlowDisk() }
 
 // Create implements cluster.Chunks.
 func (c chunks) Create(ctx context.Context, h data.Header, avoid []chain.ChainID) (cluster.ChunkWriter, error) {
