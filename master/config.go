@@ -60,6 +60,23 @@ type Timing struct {
 	StallAfter time.Duration
 }
 
+// Idle tracks whether the disks of a process may sleep. objectd/idle implements it. Its methods must not block.
+type Idle interface {
+	// Use records that the disks are needed.
+	Use()
+	// IsAwake returns false while the disks may sleep or are spinning up.
+	IsAwake() bool
+	// OnWake adds a function that must have run before the first write after a rest.
+	OnWake(func())
+}
+
+// alwaysAwake is the default of Config.Idle.
+type alwaysAwake struct{}
+
+func (alwaysAwake) Use()          {}
+func (alwaysAwake) IsAwake() bool { return true }
+func (alwaysAwake) OnWake(func()) {}
+
 // Config configures a Server.
 type Config struct {
 	// Cluster is the id of the cluster. A log of another cluster is refused. Required.
@@ -111,6 +128,8 @@ type Config struct {
 	// FilesShort reports whether calls are waiting for a free file descriptor. Disk
 	// calls that hang during that time do not kill a voter. Optional.
 	FilesShort func() bool
+	// Idle pauses the checks of the voters' disks and files while these may sleep. Optional.
+	Idle Idle
 	// OnVoters records the set of voters. It is called without locks held, once after
 	// the start and after each change of the set, and again after an error. It may
 	// block, because only catena_master_voters_missing depends on it. It is no longer
@@ -177,6 +196,9 @@ func (c Config) withDefaults() Config {
 	if c.Now == nil {
 		start := time.Now()
 		c.Now = func() chain.Instant { return chain.Instant(time.Since(start)) }
+	}
+	if c.Idle == nil {
+		c.Idle = alwaysAwake{}
 	}
 	if c.findMoves == nil {
 		c.findMoves = state.FindMoves

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"time"
 
 	"catena/chain"
@@ -35,6 +36,9 @@ func (l *localVoters) watchFiles(v *voter) {
 		case <-v.dead:
 			return
 		case <-ticks.After(checkFilesEvery):
+		}
+		if !l.cfg.Idle.IsAwake() {
+			continue
 		}
 		if err := l.checkFiles(v, &checks); err != nil {
 			v.log.Kill(err)
@@ -79,6 +83,19 @@ func (l *localVoters) restoreFiles(v *voter) error {
 	}
 	l.cfg.Logger.Warn("restored missing files of a master; check what changes its directory", "store", v.store.String())
 	return nil
+}
+
+// checkFilesAtWake restores the files that were lost during a rest.
+func (l *localVoters) checkFilesAtWake() {
+	var all sync.WaitGroup
+	for _, v := range l.live() {
+		all.Go(func() {
+			if err := l.checkFiles(v, &fileChecks{missed: restoreAfter}); err != nil {
+				v.log.Kill(err)
+			}
+		})
+	}
+	all.Wait()
 }
 
 // lastCheckWait is how long Close waits for the last check of the files.

@@ -103,6 +103,7 @@ func Start(cfg Config) (*Server, error) {
 		s.met.unregister()
 		return nil, err
 	}
+	s.cfg.Idle.OnWake(s.local.checkFilesAtWake)
 	s.tasks.Go(s.guard.run)
 	s.tasks.Go((&driver{s: s}).run)
 	go s.recorder.run(s.stopping)

@@ -39,16 +39,20 @@ func (s *Server) HasVoterHung(id chain.StoreID) bool {
 }
 
 // killStalled kills the voters whose disk hangs, if the others can go on without them. While calls are waiting
-// for a file descriptor, a call that does not return is not the disk's fault.
+// for a file descriptor or for a spin-up, a call that does not return is not the disk's fault.
 func (g *guard) killStalled() {
 	filesShort := g.s.cfg.FilesShort != nil && g.s.cfg.FilesShort()
 	live, probe := g.s.local.live(), false
 	for _, v := range live {
-		_, oldest := v.log.Calls()
+		started, oldest := v.log.Calls()
 		if v.accessError() != nil {
 			oldest = inaccessible
 		}
-		if filesShort {
+		if started != v.startedCalls || oldest != 0 {
+			v.startedCalls = started
+			g.s.cfg.Idle.Use()
+		}
+		if filesShort || !g.s.cfg.Idle.IsAwake() {
 			oldest = 0
 		}
 		ticks := v.oldestCall.observe(oldest)

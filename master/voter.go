@@ -33,6 +33,8 @@ type voter struct {
 	mu       sync.Mutex
 	// oldestCall tracks the disk call that has been running longest. Only guard uses it.
 	oldestCall stallCounter
+	// startedCalls is the number of disk calls at the last tick. Only guard uses it.
+	startedCalls int
 	// hangs is set while that call has lasted for hangTicks.
 	hangs atomic.Bool
 	// hungAlone is the part of oldestCall's ticks during which the other voters had a majority without this one.

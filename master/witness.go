@@ -66,7 +66,9 @@ func (l *localVoters) awaitListed(v *voter, e *raft.Log) bool {
 			return true
 		}
 		sleep(pause, v.dead)
-		waited += pause
+		if l.cfg.Idle.IsAwake() { // a disk that spins up is not late
+			waited += pause
+		}
 	}
 	return false
 }

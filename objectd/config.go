@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/idle"
 	"catena/objectd/scrub"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
@@ -140,6 +141,9 @@ type Config struct {
 	Logger          *slog.Logger
 	// Registerer may be nil.
 	Registerer prometheus.Registerer
+
+	// Idle pauses the checks of the disks while they may sleep, and wakes them together. If it is nil, they stay awake.
+	Idle *idle.Tracker
 
 	// Scrub configures the scrub of each store.
 	Scrub scrub.Config

@@ -313,6 +313,7 @@ func (n *Node) ReadChunk(ctx context.Context, c chain.ChainID, id chain.ReplicaI
 		return err
 	}
 	defer r.disk.leave()
+	n.cfg.Idle.Use() // a download can outlast idle.RestAfter
 	defer r.disk.sched.Leave(r.beginRead(len(p)))
 	err := r.readChunk(r.disk.st.ReadChunk, chunk, p, off)
 	switch {

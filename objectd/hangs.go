@@ -49,9 +49,10 @@ type hangWatch struct {
 	// remoteDisks is the last result of refreshRemoteDisks. probeDue is set when another node has asked for these disks.
 	probeDue    atomic.Bool
 	remoteDisks atomic.Pointer[map[chain.StoreID]bool]
-	// Only watchStalls uses the fields below.
-	stalls map[*disk]*stalls
-	logs   map[*disk]*hangLog
+	// Only watchStalls and watchRest use the fields below. resting replaces stalls while the disks may sleep.
+	resting map[*disk]*stalls
+	stalls  map[*disk]*stalls
+	logs    map[*disk]*hangLog
 	// log is that of the node. waits is set if it has logged that too few disks respond, and not yet that
 	// enough do again.
 	log   hangLog
@@ -61,6 +62,7 @@ type hangWatch struct {
 // watchStalls checks which disks hang, logs them, and gives up those that the others can spare.
 func (h *hangWatch) watchStalls() {
 	suspicious, longest := h.probeDue.Swap(false), 0
+	clear(h.resting)
 	for _, d := range h.disks() {
 		if d.failure() != nil {
 			continue
@@ -72,6 +74,9 @@ func (h *hangWatch) watchStalls() {
 		checks := max(hung, h.stalls[d].checkAccess(d))
 		d.hungFor.Store(int64(hung))
 		d.stalledFor.Store(int64(checks))
+		if checks > 1 { // a rest would hide the hang
+			h.cfg.Idle.Use()
+		}
 		suspicious = suspicious || checks%writeProbeEvery == hangChecks
 		longest = max(longest, checks)
 	}
@@ -268,6 +273,9 @@ func (d *disk) probeWrite() {
 	go func() {
 		defer d.leave()
 		defer d.end()
-		d.failIfGone(vfs.WriteFile(d.fs, d.dir, store.ProbeFile, nil))
+		d.writeProbeFile()
 	}()
 }
+
+// writeProbeFile must be enclosed by begin and end, which keep probeWrite from using the file at the same time.
+func (d *disk) writeProbeFile() { d.failIfGone(vfs.WriteFile(d.fs, d.dir, store.ProbeFile, nil)) }

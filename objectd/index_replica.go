@@ -218,8 +218,9 @@ func (r *indexReplica) propose(p proposal) {
 }
 
 // expireOps lets an idle head delete a batch of op rows. Releases before chain.FeatureSplit know no entries without an opID.
+// The rows are no reason to keep the disks from sleeping.
 func (r *indexReplica) expireOps() {
-	if r.ended.Load() || !r.machine.NeedsExpireOps(r.node.cfg.Clock.Now().WallMs) {
+	if r.ended.Load() || !r.node.cfg.Idle.IsBusy() || !r.machine.NeedsExpireOps(r.node.cfg.Clock.Now().WallMs) {
 		return
 	}
 	if cfg := r.config(); cfg.Position(r.addr.replica) == 0 && r.node.Map().Feature >= chain.FeatureSplit {

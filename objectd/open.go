@@ -48,12 +48,19 @@ func (n *Node) openDisks() error {
 // a directory in hash order, which takes about 2,000 seeks for the segments of 20 TB.
 const listingChecks = 90
 
+// bulkRead is the size from which a direct read shows that the disk is in use, as by a scrub. Smaller ones may be checks, and the
+// page cache may serve all other reads.
+const bulkRead = 64 << 10
+
 // openStore opens the store of a disk. It returns an error if the disk hangs and the others can go on without
 // it, because they wait for this one. A slow disk does not hang: Open may take minutes to replay a long log.
 func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Store, error) {
 	var beforeListing atomic.Int64 // the number of calls that had ended when the last listing began
 	beforeListing.Store(-1)
 	dc.FS = &vfs.Hook{FS: d.files, Calls: &d.calls, Before: func(op vfs.Op) error {
+		if op.Kind&vfs.OpMutating != 0 || op.Direct && op.N >= bulkRead {
+			n.cfg.Idle.Use()
+		}
 		if op.Kind == vfs.OpList {
 			ended, _ := d.calls.Ended()
 			beforeListing.Store(ended)
@@ -68,6 +75,7 @@ func (n *Node) openStore(d *disk, dc DiskConfig, cache *store.Cache) (*store.Sto
 	n.opening.Go(func() {
 		sc := n.cfg.storeConfig(dc, cache, func(err error) { n.diskFailed(d, err) })
 		sc.OnDamage = func(k store.Key, err error) { n.reportRowDamage(d, k, err) }
+		sc.Idle = n.cfg.Idle
 		sc.IsNeeded = func(k store.Key) bool { return n.isNeeded(d, k) }
 		st, err := store.Open(sc)
 		select {

@@ -73,6 +73,7 @@ func (s *stalls) check(d *disk) int {
 func (n *Node) watch() {
 	tick := ticks.Next(time.Second)
 	var peers peerSpeeds
+	n.cfg.Idle.OnWake(n.wakeDisks)
 	for {
 		select {
 		case <-n.stopped:
@@ -80,8 +81,12 @@ func (n *Node) watch() {
 		case <-tick:
 			tick = ticks.Next(time.Second)
 		}
-		n.watchSpeed(&peers)
 		n.load.check()
+		if !n.cfg.Idle.IsAwake() {
+			n.hangs.watchRest()
+			continue
+		}
+		n.watchSpeed(&peers)
 		if !n.isOverloaded() {
 			n.hangs.watchStalls()
 		}
@@ -103,22 +108,26 @@ func (n *Node) isOverloaded() bool {
 const probeEvery = 10 * time.Second
 
 // probe reads a small file from an idle disk, because nobody else would notice that the disk has
-// failed. It does nothing while calls are in flight. Otherwise its reads could hide from watch
+// failed. It does nothing while the server rests, or while calls are in flight. Its reads could then hide from watch
 // that the writes hang.
 func (n *Node) probe(d *disk) {
 	finished := int64(-1)
 	for n.pauseOn(d, probeEvery) && !d.hasFailed() {
 		now := d.finished.Load()
-		if now != finished || d.begun.Load() != now {
+		if now != finished || d.begun.Load() != now || !n.cfg.Idle.IsAwake() {
 			finished = now
 			continue
 		}
-		d.begin()
-		_, _, err := store.Identity(vfs.Uncached{FS: d.fs}, d.dir)
-		d.end()
+		d.probeRead()
 		finished = d.finished.Load()
-		d.failIfGone(err)
 	}
+}
+
+func (d *disk) probeRead() {
+	d.begin()
+	_, _, err := store.Identity(vfs.Uncached{FS: d.fs}, d.dir)
+	d.end()
+	d.failIfGone(err)
 }
 
 // failIfGone fails the store if the error means that its disk is lost. It reports whether that is so.

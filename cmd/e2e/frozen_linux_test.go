@@ -59,10 +59,10 @@ func TestStartWithAFrozenDisk(t *testing.T) {
 
 	srv, err = harness.Start(t.Context(), opts)
 	require.NoError(t, err, "%s", log)
-	require.Contains(t, log.String(), "the device fails: no response within 15s")
+	require.Contains(t, log.String(), "the device fails: no response within 35s")
 	out, err := operate(t, srv, "status", "--verbose")
 	require.NoError(t, err)
-	require.Contains(t, out, "no response within 15s")
+	require.Contains(t, out, "no response within 35s")
 	srv.Kill()
 
 	opts.Dirs = []string{disks[0].Mount, disks[2].Mount}

@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/idle"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -74,6 +75,8 @@ type Config struct {
 	Every time.Duration
 	// OrphansEvery is the interval between orphan scans. The default is 6 h.
 	OrphansEvery time.Duration
+	// Idle makes an orphan scan wait until the disks are in use anyway, and lets removals wait for their spin-up. It may be nil.
+	Idle *idle.Tracker
 	// Parallel is the number of concurrent commands or removals for each tablet. The default of 96 leaves half of its window to clients.
 	Parallel int
 	// Now defaults to time.Now. Random is the source of operation ids and defaults to crypto/rand.

@@ -37,7 +37,9 @@ func (w *Worker) scanPeriodically(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticks:
-			w.runScan(ctx, w.RemoveOrphans)
+			if w.cfg.Idle.AwaitBusy(ctx) == nil {
+				w.runScan(ctx, w.RemoveOrphans)
+			}
 		case <-w.rescans:
 			w.runScan(ctx, w.RemoveOrphans)
 			if w.cfg.InUse != nil {
@@ -174,7 +176,7 @@ func (w *Worker) removeOrphans(ctx context.Context, c chain.ChainID, object obje
 	if err != nil || len(res.Unreferenced) == 0 {
 		return 0, err
 	}
-	if err := w.cfg.Chunks.Remove(ctx, c, res.Unreferenced); err != nil {
+	if err := w.removeChunks(ctx, c, res.Unreferenced); err != nil {
 		return 0, err
 	}
 	for _, h := range group {

@@ -344,11 +344,18 @@ func (p *pass) removeEverywhere(ctx context.Context, byChain map[chain.ChainID][
 
 func (p *pass) removeFrom(ctx context.Context, c chain.ChainID, ids []chain.ChunkID) error {
 	for batch := range slices.Chunk(ids, maxRemove) {
-		if err := p.w.cfg.Chunks.Remove(ctx, c, batch); err != nil {
+		if err := p.w.removeChunks(ctx, c, batch); err != nil {
 			return fmt.Errorf("chain %d: %w", c, err)
 		}
 	}
 	return nil
+}
+
+func (w *Worker) removeChunks(ctx context.Context, c chain.ChainID, ids []chain.ChunkID) error {
+	if err := w.cfg.Idle.Await(ctx); err != nil {
+		return err
+	}
+	return w.cfg.Chunks.Remove(ctx, c, ids)
 }
 
 // abandonShardsAfter is how long a release row that is due waits for an absent position. A group can lack one for days, and each

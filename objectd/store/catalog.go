@@ -79,6 +79,9 @@ func (s *Store) releaseWithoutCatalog(cause error) error {
 func (s *Store) verifyUnreadHeaders(quit <-chan struct{}) {
 	v := verifier{s: s}
 	for more := s.segs.ReliesOnCatalog(); more && s.pause(time.Second, quit); {
+		if !s.cfg.Idle.IsAwake() { // all headers can take hours, which would keep the disk from sleeping
+			continue
+		}
 		var err error
 		more, err = v.verifyNextHeaders(headersPerSecond)
 		more = more || err != nil // the store fails if the cause lasts

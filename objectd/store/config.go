@@ -12,6 +12,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/idle"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -72,6 +73,8 @@ type Config struct {
 	OnDamage func(Key, error)
 	// IsNeeded reports whether the damaged chunks of a replica count in Stats and metrics. It must not block. If it is nil, all count.
 	IsNeeded func(Key) bool
+	// Idle pauses the checks of the files while the disk may sleep. It may be nil.
+	Idle *idle.Tracker
 	// Logger and Registerer may be nil. Metrics have the label store. The Logger should
 	// already carry the store's id: the store adds no such attribute.
 	Logger     *slog.Logger

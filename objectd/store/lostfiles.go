@@ -41,9 +41,14 @@ type fileChecks struct {
 // seconds on a slow disk.
 func (c *fileChecks) watch(quit <-chan struct{}) {
 	for c.s.pause(checkFilesEvery, quit) {
-		c.check(false)
+		if c.s.cfg.Idle.IsAwake() {
+			c.check(false)
+		}
 	}
 }
+
+// CheckFiles makes the next check of the files now, and acts on a loss at once. It must precede the first write after a rest.
+func (s *Store) CheckFiles() { s.fileChecks.check(true) }
 
 // check fails the store if a segment was removed, replaced or truncated. It writes the identity again if that is lost.
 // last is set if no other check follows.

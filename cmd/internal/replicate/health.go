@@ -28,7 +28,7 @@ func (c *copier) targetHealth() *remote.TargetHealth {
 // has given up data since, because the health is good again then. For a standby, the source's rounds do that.
 func (c *copier) recordHealth(ctx context.Context, p progress) (progress, error) {
 	h := c.targetHealth()
-	if h == nil || isShared(h, &p) {
+	if h == nil || isShared(h, &p, c.service.cfg.Disks != nil) {
 		return p, nil
 	}
 	isLost := false
@@ -46,14 +46,27 @@ func (c *copier) recordHealth(ctx context.Context, p progress) (progress, error)
 	return p, err
 }
 
-// isShared reports whether the progress has the same facts, with a recent time.
-func isShared(h *remote.TargetHealth, p *progress) bool {
+// isShared reports whether the progress has the same facts, with a recent time. A single gateway takes the time from its memory.
+func isShared(h *remote.TargetHealth, p *progress, isSingle bool) bool {
 	if h.Health == nil || p.TargetHealth == nil {
 		return h.Health == p.TargetHealth
 	}
 	facts := *h.Health
 	facts.Checked = p.TargetHealth.Checked
-	return isSameJSON(&facts, p.TargetHealth) && h.History == p.TargetHistory && time.Since(facts.Checked).Abs() < shareHealthEvery
+	return isSameJSON(&facts, p.TargetHealth) && h.History == p.TargetHistory && (isSingle || time.Since(facts.Checked).Abs() < shareHealthEvery)
+}
+
+// addUnsharedTimes adds the times of the last checks to a progress. A single gateway does not wake its disks to store them.
+func (c *copier) addUnsharedTimes(p *progress) {
+	if c.service.cfg.Disks == nil {
+		return
+	}
+	if h := c.targetHealth(); h != nil && isShared(h, p, true) {
+		p.TargetHealth = h.Health
+	}
+	if at := c.answeredAt(); at.After(p.CheckedAt) {
+		p.CheckedAt = at
+	}
 }
 
 // assessedReport is like report, without what the target's health contradicts.

@@ -118,6 +118,7 @@ func (s *Service) gather(ctx context.Context, bucket string) ([]facts, []cluster
 		if c := copiers[r.ID]; c != nil {
 			f.err = cmp.Or(f.err, c.err)
 			own = c.trouble()
+			c.addUnsharedTimes(&f.progress)
 			c.with(func() { f.progress.Copied.Add(c.copied) })
 		}
 		f.progress.Trouble = s.mergeTrouble(f.progress.Trouble, own)

@@ -22,6 +22,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
+	"catena/objectd/idle"
 	"catena/s3api/cluster"
 )
 
@@ -59,6 +60,8 @@ type Config struct {
 	CheckEvery time.Duration
 	// Idle applies to the stores of another make. The default is a check every 3 hours, and a comparison every week.
 	Idle Schedule
+	// Disks is set on a single server. Its gateway has nobody to share facts with, and leaves routine work until the disks are in use.
+	Disks *idle.Tracker
 	// Logger and Registerer may be nil.
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

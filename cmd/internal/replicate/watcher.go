@@ -342,7 +342,7 @@ func (w *watcher) isComparisonDue(p *progress, b *cluster.FeedBacklog) bool {
 	if p.Last.Started.Before(stoppedAt) && time.Now().After(stoppedAt) {
 		return true
 	}
-	return time.Since(p.Last.Finished) >= w.comparisonPause(p.Last.Keys)
+	return time.Since(p.Last.Finished) >= w.comparisonPause(p.Last.Keys) && w.service.cfg.Disks.IsBusy()
 }
 
 // share adds this gateway's counts and trouble to the progress.
@@ -358,7 +358,10 @@ func (w *watcher) share(ctx context.Context) {
 	own, isSending := w.trouble(), w.Bandwidth > 0 && w.link.streams.Limiter.IsBusy(w.sharedAt)
 	w.sharedAt = time.Now()
 	checkedAt := w.answeredAt()
-	if copied.Objects == 0 && !checkedAt.After(w.sharedCheck) && own == nil && w.shared == nil && !isSending {
+	isNews := copied.Objects > 0 || (own == nil) != (w.shared == nil) || isSending
+	// Other gateways need times that are recent, and a trouble that has not expired.
+	needsRenewal := checkedAt.After(w.sharedCheck) && s.cfg.Disks.IsBusy() || own != nil && s.cfg.Disks == nil
+	if !isNews && !needsRenewal {
 		return
 	}
 	_, err := s.changeProgress(ctx, w.ID, func(p *progress) error {

@@ -106,7 +106,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		}
 	}()
 	front = g.queues.Attach(front)
-	if g.http, err = edge.New(g.srv.API.Observe(g.srv.requireKeys(front))); err != nil {
+	if g.http, err = edge.New(g.srv.API.Observe(g.srv.requireKeys(g.srv.awaitDisks(front)))); err != nil {
 		return err
 	}
 	if err := g.startConsole(); err != nil {

@@ -222,7 +222,7 @@ func (srv *server) wiring() (wiring.Config, error) {
 	limits.SystemCopies = state.DefaultSystemCopies
 	limits.DataChains, limits.SplitBytes, limits.SplitRate = c.DataChains, int64(c.SplitSize), int64(c.SplitRate)
 	cfg := wiring.Config{
-		Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,
+		Idle: srv.idle, Clock: clock.System{}, QuarantineGrace: c.QuarantineGrace, Logger: srv.Log, Registerer: srv.Metrics,
 		Replaces: map[chain.StoreID]chain.StoreID{}, Missing: map[chain.StoreID]string{}, OnStoreFailed: srv.recordFailure, Secrets: srv.clusterSecrets,
 		DeviceOf: func(id chain.StoreID) string { return srv.dirs.get(id).device.number },
 		Masters: master.Config{

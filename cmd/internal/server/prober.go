@@ -6,11 +6,12 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"catena/objectd/idle"
 )
 
-// probeLimit is how long a disk may take to respond at the start. A running server uses the same
-// limit.
-const probeLimit = 15 * time.Second
+// probeLimit is how long a disk may take to respond at the start. It may have to spin up.
+const probeLimit = idle.SpinUp
 
 var errNoResponse = fmt.Errorf("no response within %s", probeLimit)
 

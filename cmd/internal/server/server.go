@@ -34,6 +34,7 @@ import (
 	"catena/cmd/internal/secrets/keyring"
 	"catena/cmd/internal/secrets/keys"
 	"catena/cmd/internal/secrets/rootkey"
+	"catena/objectd/idle"
 )
 
 // serverConfig has everything that addServer needs.
@@ -70,6 +71,8 @@ type serverConfig struct {
 	Readiness *readiness
 	// Shutdown stops the server like a signal, and records the reason.
 	Shutdown context.CancelCauseFunc
+	// idle is nil if the node has a network, and so keeps its disks awake.
+	idle *idle.Tracker
 }
 
 // Process is what a server gets from its process.
@@ -132,16 +135,23 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 	ctx, shutdown := context.WithCancelCause(ctx)
 	defer shutdown(nil)
 	ring := newRing(log, set, k, l.Config, root)
+	var disks *idle.Tracker
+	if !l.HasNetwork() {
+		disks = idle.New()
+	}
 	err = addParts(serverConfig{
 		Config: l.Config, StoreFiles: files.storeFiles, Identity: set, Keys: ring, RootKeys: root, Log: log, LogQueue: p.LogQueue, Group: group,
-		API: &operator.Operator{}, Provision: declared, Readiness: ready, Shutdown: shutdown, Terminal: p.Terminal,
+		API: &operator.Operator{}, Provision: declared, Readiness: ready, Shutdown: shutdown, Terminal: p.Terminal, idle: disks,
 	}, p.Metrics)
 	if err != nil {
 		return err
 	}
 	err = group.Run(ctx, rungroup.Options{
 		Signals: signals, DrainDelay: l.DrainDelay, DrainTimeout: l.DrainTimeout,
-		NotReady: ready.drain,
+		NotReady: func() {
+			ready.drain()
+			_ = disks.Await(context.Background()) // the stop writes to all disks, and its timeouts allow for no spin-up
+		},
 		Started: func() {
 			if err := set.RecordStart(); err != nil {
 				log.Warn("cannot record this start: a later one may not notice that directories were restored from older copies", "err", err)
@@ -229,6 +239,7 @@ func addTLS(cfg serverConfig) (*tls.Config, error) {
 	c, log, set := cfg.Config, cfg.Log, cfg.Identity
 	cert, key := c.TLSCert, c.TLSKey
 	var renew func() (tlsconf.Made, error)
+	var isAwake func() bool
 	if c.TLSSelfSigned {
 		s := tlsconf.SelfSigned{Dirs: set.Dirs(), Hosts: certHosts(c), Now: time.Now(), FS: set.FS()}
 		made, err := s.LoadOrMake()
@@ -238,7 +249,7 @@ func addTLS(cfg serverConfig) (*tls.Config, error) {
 		if made.NotRenewed != nil {
 			log.Warn("disks too full for a new self-signed certificate: using the old one, which may lack a host name or expire soon", "err", made.NotRenewed)
 		}
-		cert, key = made.CertFile, made.KeyFile
+		cert, key, isAwake = made.CertFile, made.KeyFile, cfg.idle.IsAwake
 		cfg.SelfSigned.Store(&made)
 		renew = func() (tlsconf.Made, error) {
 			s.Dirs, s.Now = set.Dirs(), time.Now()
@@ -253,7 +264,7 @@ func addTLS(cfg serverConfig) (*tls.Config, error) {
 	if cert == "" {
 		return nil, nil
 	}
-	files, err := tlsconf.Load(tlsconf.Config{CertFile: cert, KeyFile: key, Log: log, Renew: renew})
+	files, err := tlsconf.Load(tlsconf.Config{CertFile: cert, KeyFile: key, Log: log, Renew: renew, IsAwake: isAwake})
 	if err != nil {
 		return nil, err
 	}

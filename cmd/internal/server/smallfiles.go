@@ -13,6 +13,7 @@ import (
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/network"
 	"catena/cmd/internal/secrets/keys"
+	"catena/objectd/idle"
 )
 
 // A running server does not read the identity and the keys in its directories, so only the next start would miss them. It
@@ -59,6 +60,7 @@ func (srv *server) addDirWatchers() {
 					go srv.watchStore(w.ctx, s.ID)
 				}
 			}
+			srv.idle.OnWake(srv.checkSmallFilesAtWake)
 			w.smallFiles.Go(func() { srv.recordProgress(w.ctx.Done()) })
 			return nil
 		},
@@ -96,17 +98,30 @@ func (srv *server) watchSmallFiles(u datadir.Use) {
 }
 
 // recordProgressEvery is the time between two new generations. After a crash, a copy from the last such interval looks current.
+// These writes also keep each disk of a server in use from spinning down, even one that no request needs.
 const recordProgressEvery = time.Minute
+
+// isProgressDue reports whether to raise the generation, given the time since it was last raised. It rises once more after the
+// last use, and then rests: a copy from later on lacks nothing.
+func isProgressDue(disks *idle.Tracker, since time.Duration) bool {
+	wasUsed := disks.Unused() < since
+	return wasUsed && disks.IsAwake() && (since >= recordProgressEvery || !disks.IsBusy())
+}
 
 // recordProgress raises the generation of the identities, for the last time when stop is closed. It logs only the first
 // failure of a series.
 func (srv *server) recordProgress(stop <-chan struct{}) {
+	raisedAt := time.Now()
 	for failing, last := false, false; !last; {
 		select {
 		case <-stop:
 			last = true
-		case <-time.After(recordProgressEvery):
+		case <-ticks.After(time.Second):
+			if !isProgressDue(srv.idle, time.Since(raisedAt)) {
+				continue
+			}
 		}
+		raisedAt = time.Now()
 		err := srv.Identity.RecordProgress()
 		if err != nil && !failing {
 			srv.Log.Warn("cannot record progress: a later start may not notice that directories were restored from older copies", "err", err)
@@ -135,6 +150,9 @@ func (srv *server) watchSmallFile(id chain.StoreID, f smallFile, stop <-chan str
 		case <-stop:
 			last = true
 		case <-ticks.After(checkSmallFilesEvery):
+			if !srv.idle.IsAwake() {
+				continue
+			}
 		}
 		if !srv.Identity.IsLive(id) {
 			return
@@ -145,6 +163,21 @@ func (srv *server) watchSmallFile(id chain.StoreID, f smallFile, stop <-chan str
 			srv.restoreSmallFile(f, missed > 2)
 		}
 	}
+}
+
+// checkSmallFilesAtWake restores the files that were lost during a rest.
+func (srv *server) checkSmallFilesAtWake() {
+	var all sync.WaitGroup
+	for _, u := range srv.Identity.Plan().Use {
+		all.Go(func() {
+			for _, f := range srv.smallFiles(u) {
+				if srv.Identity.IsLive(u.Store) && f.isLost() {
+					srv.restoreSmallFile(f, false)
+				}
+			}
+		})
+	}
+	all.Wait()
 }
 
 // restoreSmallFile restores a file and logs that. It logs a failure only at the first attempt.

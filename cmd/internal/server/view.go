@@ -71,6 +71,7 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 		Awaited: m.awaited, Release: m.pendingRelease, HasLeader: srv.HasLeader(), MasterDiskFull: m.masterDiskFull,
 	}
 	v.DeadVoters, v.Coded, v.Keys = srv.deadVoters(), srv.Config.Coded, srv.keysView()
+	v.RestingSince = srv.idle.RestingSince()
 	v.Protections, v.CodedOff = srv.Config.Protections(), srv.Config.CodedOff
 	if srv.network != nil {
 		v.Unreachable = srv.network.Endpoint.Unreachable()

@@ -127,10 +127,12 @@ func (srv *server) reviewWitness() {
 	}
 	_, had := set.Listed()
 	if err := set.ReviewWitness(unsuitable); err != nil {
-		srv.Log.Warn("cannot update the witness; retrying every minute", "err", err)
+		srv.Log.Warn("cannot update the witness; will retry", "err", err)
 	}
 	why, _ := set.WitnessErrors()
 	switch _, has := set.Listed(); {
+	case has && why != nil:
+		srv.idle.Use() // the next review decides, and must not wait for the daily check
 	case has && !had:
 		srv.Log.Info("state directory is the witness: the server needs no majority of its disks", "dir", srv.Config.StateDir)
 	case had && !has && !errors.Is(why, datadir.ErrNeedsNoWitness):

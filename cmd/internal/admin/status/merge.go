@@ -27,6 +27,7 @@ func Merge(st *master.Status, views *ClusterView, m *chain.Map) adminapi.Status 
 	local, total := views.Nodes[views.Self], views.total()
 	out.Stores, out.Ignored = StoresOf(st, views, m), local.Ignored
 	out.Space, out.StateDirError = adminapi.Total(out.Stores), local.StateDirError
+	out.RestingSince = ToSecond(local.RestingSince)
 	if out.Releasing = releaseOf(total.Release); out.Releasing != nil {
 		for _, s := range out.Stores {
 			if s.Space != nil {

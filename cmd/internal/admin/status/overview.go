@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
@@ -89,6 +90,9 @@ func printOverview(b *strings.Builder, st adminapi.Status, verbose bool) {
 	}
 	if KnowsCluster(st) {
 		printDisks(b, st, verbose)
+	}
+	if !st.RestingSince.IsZero() {
+		fmt.Fprintf(b, "The server is idle and lets its disks sleep. It last checked them at %s.\n", MomentText(st.RestingSince, time.Now()))
 	}
 	if o.Room != nil {
 		printLines(b, "", phrase.Sentence(UsableText(*o.Room)))

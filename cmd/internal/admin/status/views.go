@@ -58,6 +58,8 @@ type NodeView struct {
 	Stores        map[chain.StoreID]StoreView
 	Ignored       []adminapi.IgnoredDir
 	StateDirError string
+	// RestingSince is that of adminapi.Status.
+	RestingSince time.Time `json:",omitzero"`
 	// Coded is its setting --coded.
 	Coded chain.Code `json:",omitzero"`
 	// CodedOff is set if that setting is off.

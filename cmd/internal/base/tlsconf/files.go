@@ -28,6 +28,8 @@ type Config struct {
 	// Renew returns the files to use from then on, with a new pair if the current one expires soon. Watch calls
 	// it in this case, and if it cannot read the current files. It is nil if the operator renews the files.
 	Renew func() (Made, error)
+	// IsAwake returns false while the disk of the files may sleep. Watch then reads them only after a signal. It may be nil.
+	IsAwake func() bool
 }
 
 // Files is a certificate that is reloaded when its files change. Only Watch uses the fields other than current.
@@ -144,6 +146,9 @@ func (f *Files) Watch(ctx context.Context, hup <-chan os.Signal) {
 		f.warnIfExpiring()
 		select {
 		case <-t.C:
+			if f.cfg.IsAwake != nil && !f.cfg.IsAwake() {
+				continue
+			}
 		case <-hup:
 		case <-ctx.Done():
 			return

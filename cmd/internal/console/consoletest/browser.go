@@ -31,10 +31,13 @@ type Page struct {
 }
 
 // Browser returns a Browser that is not signed in.
-func (s *Server) Browser(t testing.TB) *Browser {
+func (s *Server) Browser(t testing.TB) *Browser { return NewBrowser(t, s.URL) }
+
+// NewBrowser is like Server.Browser for the console at any address.
+func NewBrowser(t testing.TB, base string) *Browser {
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
-	return &Browser{Client: &http.Client{Jar: jar}, Base: s.URL, Header: http.Header{}, t: t}
+	return &Browser{Client: &http.Client{Jar: jar}, Base: base, Header: http.Header{}, t: t}
 }
 
 // SignIn returns a Browser that is signed in.

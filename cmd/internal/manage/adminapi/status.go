@@ -48,6 +48,8 @@ type Status struct {
 	Stores []Store `json:"stores"`
 	// Ignored has directories that the server was started with but does not use, except for those of absent stores.
 	Ignored []IgnoredDir `json:"ignored_dirs,omitempty"`
+	// RestingSince is set while a single server is idle and leaves its disks alone. It has last checked them then, except that they are mounted.
+	RestingSince time.Time `json:"resting_since,omitzero"`
 	// StateDirError is why the server could not write its state directory. A later start may then not notice disks that are not mounted, or older
 	// copies of directories.
 	StateDirError string        `json:"state_dir_error,omitempty"`

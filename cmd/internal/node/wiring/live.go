@@ -8,6 +8,7 @@ import (
 	"catena/chain/transport"
 	"catena/cmd/internal/events/live"
 	"catena/objectd/client"
+	"catena/objectd/idle"
 )
 
 const (
@@ -18,14 +19,17 @@ const (
 	writers = chain.RoleGateway | chain.RoleStore
 )
 
-// watchedIndex shows the answered commands of a client to listeners.
+// watchedIndex wakes the disks for the commands of a client, and shows the answered ones to listeners.
 type watchedIndex struct {
 	*client.Client
-	hub *live.Hub
+	hub  *live.Hub
+	idle *idle.Tracker
 }
 
 // Do implements cluster.Index and expiry.Index.
 func (x watchedIndex) Do(ctx context.Context, owner []byte, cmd tablet.Command) (tablet.Answer, error) {
+	_ = x.idle.Await(ctx) // the client knows what an ended context means for the command
+	defer x.idle.NoteChange(ctx)
 	a, err := x.Client.Do(ctx, owner, cmd)
 	if err == nil && x.hub.IsWatched() {
 		x.hub.NoteWrite(ctx, cmd, a)
@@ -33,7 +37,7 @@ func (x watchedIndex) Do(ctx context.Context, owner []byte, cmd tablet.Command) 
 	return a, err
 }
 
-func (s *System) watchedIndex() watchedIndex { return watchedIndex{s.Client, &s.Live} }
+func (s *System) watchedIndex() watchedIndex { return watchedIndex{s.Client, &s.Live, s.Idle} }
 
 // serveLive lets gateways follow the writes of this node.
 func (s *System) serveLive() {

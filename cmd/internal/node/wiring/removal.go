@@ -22,11 +22,11 @@ import (
 
 func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 	c := s.cfg.Removal
-	c.Index, c.Chunks, c.Lister, c.Tablets, c.DataChains = s.Client, s.Client, lister{s.replicas}, s.tablets, s.dataChains
+	c.Index, c.Chunks, c.Lister, c.Tablets, c.DataChains = s.watchedIndex(), s.Client, lister{s.replicas}, s.tablets, s.dataChains
 	if s.cfg.Network == nil { // inUse does not know the requests of other gateways
 		c.InUse, c.NearlyFull = inUse, s.Node.NearlyFull
 	}
-	c.NearlyFullChains, c.Leaving = s.Node.NearlyFullChains, s.leavingCodes
+	c.NearlyFullChains, c.Leaving, c.Idle = s.Node.NearlyFullChains, s.leavingCodes, s.Idle
 	c.Logger, c.Registry = s.cfg.Logger, s.cfg.Registerer
 	return gc.New(c)
 }
@@ -120,6 +120,9 @@ func (s *System) StartRemoval() {
 		workers.Go(func() { s.Leaver.Run(ctx) })
 		workers.Go(func() { s.marker.Run(ctx) })
 		workers.Go(func() { s.freeReleased(ctx) })
+		workers.Go(func() {
+			s.Idle.RunDailyCheck(ctx, func() time.Time { return time.UnixMilli(s.cfg.Clock.Now().WallMs) })
+		})
 	}
 	if s.Backend != nil {
 		workers.Go(func() { s.mendBuckets(ctx) })

@@ -22,6 +22,7 @@ import (
 	"catena/objectd/expiry"
 	"catena/objectd/fsck"
 	"catena/objectd/gc"
+	"catena/objectd/idle"
 	"catena/objectd/remote"
 	"catena/objectd/scrub"
 	"catena/s3api/cluster"
@@ -42,6 +43,8 @@ type Config struct {
 	// Network is nil if this process is the whole cluster.
 	Network  *Network
 	Recovery Recovery
+	// Idle lets the disks sleep. It must be nil with a Network, because the timeouts of other nodes allow for no spin-up.
+	Idle *idle.Tracker
 
 	// Admit and ConfirmReads are those of client.Config.
 	Admit        func(ctx context.Context, tablet uint64, weight int64) (end func(), err error)
@@ -99,6 +102,8 @@ type System struct {
 	Events *notify.Service
 	// Live has the events of this node for listeners.
 	Live live.Hub
+	// Idle is that of the Config.
+	Idle *idle.Tracker
 
 	// link and router reach the masters and the stores of other nodes. They are nil without a network.
 	link   *masterclient.Client
@@ -135,7 +140,7 @@ type replicas interface {
 
 // New returns a System. StartMasters, StartStores and StartRemoval must be called in this order, in every role.
 func New(cfg Config) *System {
-	return &System{cfg: cfg, stopRestore: func() {}, unsubscribe: func() {}, stopRemoval: func() {}}
+	return &System{Idle: cfg.Idle, cfg: cfg, stopRestore: func() {}, unsubscribe: func() {}, stopRemoval: func() {}}
 }
 
 // StartMasters opens the voters, connects to the masters of other nodes, and reports the missing stores.
@@ -161,6 +166,7 @@ func (s *System) masterConfig() master.Config {
 	c := s.cfg.Masters
 	c.Now = func() chain.Instant { return s.cfg.Clock.Now().Mono }
 	c.FormerGrace, c.Logger, c.Registerer = s.cfg.QuarantineGrace, s.cfg.Logger, s.cfg.Registerer
+	c.Idle = s.Idle
 	c.Stores, c.Recovery, c.Restoring = s.offers(), s.recovery(), s.cfg.Recovery.Backup != nil
 	if n := s.cfg.Network; n != nil {
 		c.Network = &master.Network{Endpoint: n.Endpoint, Self: s.self(), Shared: n.Shared, HasMap: n.Map != nil, HasCAKey: n.HasCAKey}
@@ -229,7 +235,7 @@ func (s *System) startNode(exchange *objectd.Switch) (err error) {
 		s.Offer(n, s.cfg.Replaces[n.ID])
 	}
 	c := s.cfg.Stores
-	c.Master, c.Clock, c.Switch = s, s.cfg.Clock, exchange
+	c.Master, c.Clock, c.Switch, c.Idle = s, s.cfg.Clock, exchange, s.Idle
 	c.FirstMap, c.CanReplace, c.AwaitCurrent = s.Map, s.canCommitWithout, s.link != nil
 	c.FullyReplicated = s.FullyReplicated
 	c.HasWitness = func() bool { return s.Masters != nil && s.Masters.HasWitness() }

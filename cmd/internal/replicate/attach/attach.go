@@ -16,6 +16,7 @@ import (
 // The configuration needs none of the fields that connect it to the cluster.
 func Start(sys *wiring.System, c replicate.Config) (_ *replicate.Service, stop func(), _ error) {
 	c.Backend, c.Registry, c.Allowed, c.Tablets = sys.Backend, sys.Registry, sys.ChangesAllowed, sys.ChangeTablets
+	c.Disks = sys.Idle
 	c.Feature = func() uint32 { return cmp.Or(sys.Map(), &chain.Map{}).Feature }
 	c.History = func() string {
 		var h pump.History

@@ -70,6 +70,8 @@ type Position struct {
 type Progress struct {
 	// After is the position for which the report is made. A standby with another one returns ErrBehind.
 	After Position `json:"after,omitzero"`
+	// IsRenewal means that the source has not changed since the report of After. The standby then stays at that position.
+	IsRenewal bool `json:"renewal,omitempty"`
 	// CompleteUpTo is read from the source's clock. It is zero until the first copy has ended.
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	// IsFinal means that the source accepts no more writes, and that all of them have arrived.
@@ -132,6 +134,8 @@ type Reply struct {
 	Writer writer.Record   `json:"writer,omitzero"`
 	// TakesTargets is set by OpProbe if all gateways of a standby accept targets in its catalog.
 	TakesTargets bool `json:"takes_targets,omitempty"`
+	// TakesRenewals is set by OpProbe if the standby knows Progress.IsRenewal. Release 0.4 counts such a report like any other.
+	TakesRenewals bool `json:"takes_renewals,omitempty"`
 	// OnlyCopies is set by OpProbe, and counts those that a standby keeps.
 	OnlyCopies int64 `json:"only_copies,omitempty"`
 	// Digests has the digest of each item in the standby's catalog.

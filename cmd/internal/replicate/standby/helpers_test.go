@@ -21,6 +21,7 @@ import (
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate"
+	"catena/objectd/idle"
 	"catena/s3api"
 	"catena/s3api/access"
 	"catena/s3api/cluster"
@@ -50,6 +51,8 @@ type site struct {
 	// feature is the feature level.
 	feature atomic.Uint32
 	memory  *clustertest.Memory
+	// commands counts those of its tablets.
+	commands atomic.Int64
 	// skew is how far the clock of its tablets is ahead.
 	skew atomic.Int64
 	// losses has the chains that were given up.
@@ -58,7 +61,10 @@ type site struct {
 	facts atomic.Pointer[adminapi.SiteHealth]
 }
 
-func newSite(t *testing.T, name string) *site {
+func newSite(t *testing.T, name string) *site { return newSiteWith(t, name, nil) }
+
+// newSiteWith returns a single server if disks is set.
+func newSiteWith(t *testing.T, name string, disks *idle.Tracker) *site {
 	s := &site{t: t, admin: iam.Key{ID: "admin-" + name, Secret: "secret-of-site-" + name}}
 	first := fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	allowed, secrets := func() bool { return true }, func() [][32]byte { return [][32]byte{{1}} }
@@ -68,6 +74,7 @@ func newSite(t *testing.T, name string) *site {
 	clock := func() time.Time { return time.Now().Add(time.Duration(s.skew.Load())) }
 	backend, memory := clustertest.NewBackend(clustertest.Config{Now: clock, Cuts: [][]byte{}}, func(c *cluster.Config) {
 		c.Feature, c.Losses = s.feature.Load, func() chain.Losses { return *s.losses.Load() }
+		c.Index = countingIndex{c.Index, disks, &s.commands}
 		c.Coding = func() chain.Coding {
 			return chain.Coding{Code: chain.DefaultCode, Codes: []chain.Code{chain.DefaultCode}}
 		}
@@ -83,7 +90,7 @@ func newSite(t *testing.T, name string) *site {
 	records := registry.New(registry.Config{Records: backend, Secrets: secrets, Allowed: allowed})
 	engine, err := replicate.New(replicate.Config{
 		Backend: backend, Registry: records, Allowed: allowed,
-		Tablets: memory.Tablets, DialPeer: Dialer(records), CheckEvery: 100 * time.Millisecond,
+		Tablets: memory.Tablets, DialPeer: Dialer(records), CheckEvery: 100 * time.Millisecond, Disks: disks,
 		Suspects: func(context.Context) []cluster.ObjectName {
 			_, names := backend.UnrepairedReads(100)
 			return names
@@ -93,7 +100,7 @@ func newSite(t *testing.T, name string) *site {
 	require.NoError(t, err)
 	s.Service = New(Config{
 		Backend: backend, Directory: directory, Authorizer: authorizer, Keyring: memory.Keys, Engine: engine, Secrets: secrets, Allowed: allowed,
-		Feature: s.feature.Load, Health: func(context.Context) adminapi.SiteHealth { return *s.facts.Load() },
+		Disks: disks, Feature: s.feature.Load, Health: func(context.Context) adminapi.SiteHealth { return *s.facts.Load() },
 		Site: name, FirstAccount: first, Admin: func() iam.Key { return s.admin }, IsLeader: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 	})
 	s.sender = &sender{Service: s.Service}

@@ -171,15 +171,19 @@ func (s *Service) trimHistory(ctx context.Context, horizon time.Time) error {
 	})
 }
 
-// replaceReport stores a progress report if it follows the stored one.
-func (s *Service) replaceReport(ctx context.Context, c *progressReport) error {
+// replaceReport stores a progress report if it follows or renews the stored one.
+func (s *Service) replaceReport(ctx context.Context, c *progressReport, isRenewal bool) error {
+	unsaved := cmp.Or(s.unsavedReport.Swap(nil), &progressReport{})
 	return s.received.Update(ctx, siteSpace, string(reportRecord), func(e *registry.Entry) (*registry.Entry, error) {
 		old, _ := decode[progressReport](e) // a damaged record counts as none
 		if old == nil || old.Pairing != c.Pairing {
 			old = &progressReport{}
 		}
-		if c.Number != old.Number+1 {
+		if isRenewal && c.Number != old.Number || !isRenewal && c.Number != old.Number+1 {
 			return nil, errOtherPosition()
+		}
+		if unsaved.Pairing == c.Pairing {
+			old = unsaved
 		}
 		c.Latest = maxTime(c.Received, old.Latest)
 		if c.copiedUpTo().IsZero() {
@@ -193,12 +197,16 @@ func (s *Service) replaceReport(ctx context.Context, c *progressReport) error {
 }
 
 // addReport records the newest progress report of the source.
-func (s *Service) addReport(ctx context.Context, c progressReport) error {
-	if err := s.replaceReport(ctx, &c); err != nil {
+func (s *Service) addReport(ctx context.Context, c progressReport, isRenewal bool) error {
+	if isRenewal && s.keepInMemory(ctx, c) {
+		return nil
+	}
+	if err := s.replaceReport(ctx, &c, isRenewal); err != nil {
 		return err
 	}
 	last := &s.lastReport
 	isNews := last.Pairing != c.Pairing || last.copiedUpTo().IsZero() || c.Received.Sub(last.Received) >= reportEvery
+	isNews = isNews || isRenewal && last.Number != c.Number // it may be the last entry for a long time
 	if c.copiedUpTo().IsZero() || !isNews {
 		return nil
 	}
@@ -220,7 +228,7 @@ func (s *Service) addReport(ctx context.Context, c progressReport) error {
 
 // reportAt returns the last progress report of a pairing that is known to have arrived by a time, or by now if that is zero. It is zero if there is none.
 func (s *Service) reportAt(ctx context.Context, in *inbound, t time.Time) (progressReport, error) {
-	c, err := reportRecord.read(ctx, s.own)
+	c, err := s.readReport(ctx)
 	if err == nil && c != nil && !t.IsZero() && maxTime(c.Received, c.Latest).After(t) {
 		c, err = s.earlierReport(ctx, t)
 	}

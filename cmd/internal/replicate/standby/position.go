@@ -12,6 +12,7 @@ import (
 	"catena/cmd/internal/replicate/health"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/replica"
+	"catena/objectd/idle"
 	"catena/s3api/objects"
 )
 
@@ -45,7 +46,7 @@ type positionCheck struct {
 	replica.Position
 	isSourceOlder, isStandbyOlder bool
 	health                        *adminapi.SiteHealth
-	takesTargets                  bool
+	takesTargets, takesRenewals   bool
 	onlyCopies                    int64
 }
 
@@ -61,6 +62,7 @@ func checkPosition(ctx context.Context, r *registry.Registry, client *replica.Cl
 	}
 	after, err := readConfirmed(ctx, r, pairing)
 	m := positionCheck{Position: reply.Position, health: reply.Health.Open(now()), takesTargets: reply.TakesTargets, onlyCopies: reply.OnlyCopies}
+	m.takesRenewals = reply.TakesRenewals
 	m.isStandbyOlder = before != nil && (m.Reports < before.Reports || m.History != before.History)
 	m.isSourceOlder = after != nil && m.Reports > after.Reports+1
 	return m, err
@@ -78,6 +80,7 @@ func (x *sender) align(ctx context.Context, out *outbound) (replica.Position, er
 		return m.Position, err
 	}
 	x.isUnpaired, x.standbyHealth, x.takesTargets, x.onlyCopies = false, m.health, m.takesTargets, m.onlyCopies
+	x.takesRenewals = m.takesRenewals
 	if m.Position != x.seen { // another gateway has had a turn, and may have applied another catalog
 		x.applied, x.seen = "", m.Position
 	}
@@ -122,6 +125,7 @@ func (x *sender) reportLoss(ctx context.Context, out *outbound) error {
 
 // confirm records a position, unless another gateway has recorded a later one.
 func (x *sender) confirm(ctx context.Context, out *outbound, p replica.Position) error {
+	ctx = idle.Bookkeeping(ctx)
 	next := &confirmed{Pairing: out.Pairing, Position: p}
 	old, err := readConfirmed(ctx, x.own, out.Pairing)
 	switch {
@@ -144,11 +148,11 @@ func (x *sender) confirm(ctx context.Context, out *outbound, p replica.Position)
 // sendReport sends the report that follows a position.
 func (x *sender) sendReport(ctx context.Context, out *outbound, at replica.Position, p replica.Progress) error {
 	p.After, p.Health = at, health.NewMessage(x.ownHealth(ctx), now())
-	if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: p}); err != nil {
+	if _, err := x.client.Call(ctx, replica.OpProgress, replica.Call{Progress: p}); err != nil || p.IsRenewal {
 		return err
 	}
 	at.Reports++
-	x.seen = at
+	x.seen, x.reportsDue = at, max(x.reportsDue-1, 0)
 	return x.confirm(ctx, out, at)
 }
 

@@ -251,7 +251,7 @@ func (c *call) probe(ctx context.Context) error {
 		return nil
 	}
 	c.reply.Health = health.NewMessage(c.ownHealth(ctx), now())
-	c.reply.TakesTargets = c.requireSwitchLevel() == nil
+	c.reply.TakesTargets, c.reply.TakesRenewals = c.requireSwitchLevel() == nil, true
 	c.reply.Position.History = c.history()
 	tally, err := tallyRecord.readIntact(ctx, c.own)
 	if err != nil {
@@ -356,7 +356,10 @@ func (c *call) progress(ctx context.Context) error {
 		IsHeld: p.IsHeld, OnlyCopies: p.OnlyCopies, Health: p.Health.Open(now()),
 	}
 	trimExceptions(next.Except)
-	if err := c.addReport(ctx, next); err != nil {
+	if p.IsRenewal {
+		next.Number = p.After.Reports
+	}
+	if err := c.addReport(ctx, next, p.IsRenewal); err != nil {
 		return err
 	}
 	if err := c.closeWindow(ctx, next.copiedUpTo()); err != nil {

@@ -52,9 +52,12 @@ type sender struct {
 	unfitSince    time.Time
 	// wentBack is when this site was found to have an older state than its standby. It may have no replication left to hold.
 	wentBack time.Time
-	// takesTargets and onlyCopies are from the last probe too.
-	takesTargets bool
-	onlyCopies   int64
+	// changes is the site's number of changes at the start of the last round, or nil. reportsDue counts the numbered reports that must follow it.
+	changes    *uint64
+	reportsDue int
+	// takesTargets, takesRenewals and onlyCopies are from the last probe too.
+	takesTargets, takesRenewals bool
+	onlyCopies                  int64
 	// isUnpaired is set once the reports have been withdrawn for a standby that lacks the key.
 	isUnpaired bool
 	// lastError keeps the log free of repetitions.
@@ -112,6 +115,7 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 		return false
 	}
 	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint, LeavesFailed: out.LeavesFailed}
+	hasChanged := x.noteChanges()
 	err = x.round(ctx, out, status)
 	if errors.Is(err, replica.ErrPromoted) {
 		x.cfg.Logger.Warn("the standby has been promoted, so this site becomes read-only", "standby", out.Endpoint)
@@ -132,9 +136,11 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 	if text != "" && text != x.lastError {
 		x.cfg.Logger.Warn("cannot bring the standby up to date", "standby", status.Endpoint, "err", err)
 	}
-	x.lastError = text
+	hasChanged, x.lastError = hasChanged || text != x.lastError, text
 	status.Checked = now()
-	if err := sentRecord.write(ctx, x.own, status); err != nil && ctx.Err() == nil {
+	if !hasChanged {
+		x.unsavedSent.Store(status)
+	} else if err := x.writeSent(ctx, status); err != nil && ctx.Err() == nil {
 		x.cfg.Logger.Warn("cannot record the state of the standby", "err", err)
 	}
 	return err == nil && status.State == adminapi.SiteHandingOver && (status.Failed == 0 || status.LeavesFailed) && len(status.Problems) == 0
@@ -142,7 +148,7 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 
 // lastConfirmed returns the time to show after a failed round. It never advances, because nothing is known of the standby now.
 func (x *sender) lastConfirmed(ctx context.Context, status *adminapi.SourceStatus) time.Time {
-	last, err := sentRecord.read(ctx, x.own)
+	last, err := x.readSent(ctx)
 	if err != nil || last == nil || last.Standby != status.Standby || status.NeedsPairing {
 		return time.Time{}
 	}
@@ -369,6 +375,7 @@ func (x *sender) sendItems(ctx context.Context, items catalog) error {
 		if len(items[name]) > maxItem {
 			return fmt.Errorf("the settings of %s are too large for a standby: they have %d bytes, want at most %d", name, len(items[name]), maxItem)
 		}
+		x.reportsDue = reportsAfterChange
 		batch[name], size = items[name], size+len(name)+len(items[name])
 		if size < maxBatch && i+1 < len(names) {
 			continue
@@ -408,12 +415,13 @@ func (x *sender) sendProgress(ctx context.Context, out *outbound, at replica.Pos
 		progress.OnlyCopies = tally.OnlyCopies
 	}
 	progress.IsFinal = progress.HasHandedOver && status.Pending+status.Failed == 0
+	progress.IsRenewal = x.takesRenewals && x.reportsDue == 0
 	if err := x.sendReport(ctx, out, at, progress); err != nil || !isDrained {
 		return err
 	}
 	// A command that sees the new state must also see what was left behind.
 	status.Checked = now()
-	if err := sentRecord.write(ctx, x.own, status); err != nil {
+	if err := x.writeSent(ctx, status); err != nil {
 		return err
 	}
 	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandedOver })

@@ -13,6 +13,7 @@ import (
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate"
+	"catena/objectd/idle"
 	"catena/s3api/access"
 	"catena/s3api/cluster"
 	"catena/s3api/iam"
@@ -21,7 +22,7 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Config has the parts of a gateway that a Service calls. All but Health, Events and Feature are required.
+// Config has the parts of a gateway that a Service calls. All but Health, Events, Feature and Disks are required.
 type Config struct {
 	Backend    *cluster.Cluster
 	Directory  *iam.Directory
@@ -43,7 +44,9 @@ type Config struct {
 	Health func(context.Context) adminapi.SiteHealth
 	// IsLeader reports whether this gateway does the background work. Two may do so for a short time.
 	IsLeader func() bool
-	Logger   *slog.Logger
+	// Disks is set on a single server, whose disks may sleep.
+	Disks  *idle.Tracker
+	Logger *slog.Logger
 }
 
 // Service is one gateway's part in a pair of sites. Any gateway answers for its cluster. Methods return an *adminapi.Refusal for a
@@ -63,6 +66,9 @@ type Service struct {
 	health   healthCache
 	// isTallyStale asks the sweeper of this gateway to count what is kept.
 	isTallyStale atomic.Bool
+	// unsavedSent and unsavedReport are newer than sentRecord and reportRecord, or nil.
+	unsavedSent   atomic.Pointer[adminapi.SourceStatus]
+	unsavedReport atomic.Pointer[progressReport]
 	// lastSweep has the monotonic time of this gateway's last sweep, or of its start.
 	lastSweep atomic.Pointer[time.Time]
 

@@ -114,7 +114,7 @@ func (s *Service) sourceStatus(ctx context.Context) (*adminapi.SourceStatus, err
 	if err != nil || out == nil {
 		return nil, err
 	}
-	st, err := sentRecord.read(ctx, s.own)
+	st, err := s.readSent(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ func (s *Service) runSweeper(ctx context.Context) {
 			}
 			nextCount = time.Now().Add(idleAfterCount * time.Since(began))
 		}
-		if !s.isLeader() {
+		if !s.isLeader() || !s.cfg.Disks.IsBusy() { // a sweep can wait for the daily check
 			continue
 		}
 		in, err := inboundRecord.read(ctx, s.own)

@@ -54,6 +54,8 @@ type Config struct {
 	Voters int
 	// Witness gives a machine outside a Fleet a witness.
 	Witness bool
+	// Rests lets a machine outside a Fleet leave its disks alone while it is idle, as a single server does.
+	Rests bool
 	// Receiver, if set, gets the events of the targets in package deliveries. Without it, gateways deliver none.
 	Receiver *deliveries.Receiver
 	// Site, if set, is a target for replication. Without it, gateways copy nothing.

@@ -30,7 +30,9 @@ type Disk struct {
 	slowReads atomic.Int64
 	// syncTime is the nanoseconds that each sync of a log takes.
 	syncTime atomic.Int64
-	out      bool // pulled out
+	// spindle, if set, sees each call first.
+	spindle atomic.Pointer[func(vfs.Op)]
+	out     bool // pulled out
 }
 
 // plug uses m as the disk's memory, connected to the power and a fault injector.
@@ -48,6 +50,9 @@ func (d *Disk) Freeze() (thaw func()) {
 
 // waitForThaw delays only some syncs and reads. Other calls can hold a mutex, which stops the clock of a bubble.
 func (d *Disk) waitForThaw(op vfs.Op) error {
+	if spindle := d.spindle.Load(); spindle != nil {
+		(*spindle)(op)
+	}
 	if op.Kind == vfs.OpRead && op.N >= data.BlockSize && strings.Contains(op.Name, "/seg/") {
 		time.Sleep(time.Duration(d.slowReads.Load()))
 	}

@@ -20,6 +20,7 @@ import (
 	"catena/objectd"
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
+	"catena/objectd/idle"
 	"catena/s3api/cluster"
 	"catena/s3api/conversion"
 )
@@ -118,6 +119,9 @@ func (p *Process) wiring() (wiring.Config, error) {
 	}
 	p.withRecord(func() { cfg.Masters.Recorded, cfg.Missing = slices.Clone(p.c.voters), maps.Clone(p.c.missing) })
 	cfg.Recovery = p.recovery()
+	if c.Rests {
+		cfg.Idle = idle.New()
+	}
 	if c.Witness {
 		p.withRecord(func() { cfg.Masters.Witness, cfg.Masters.LogFloor = witness{p}, p.c.logFloor })
 	}

@@ -23,6 +23,18 @@ func (l *FS) Usage() (used, available int64, err error) {
 // Written returns the kernel's count of the bytes written to the device, which includes the journal. It need not start at 0.
 func (l *FS) Written() (int64, error) {
 	const sectorsField, sectorSize = 6, 512
+	sectors, err := l.sumCounters(sectorsField)
+	return sectors * sectorSize, err
+}
+
+// Requests returns the kernel's count of the device's reads, writes and flushes. It need not start at 0.
+func (l *FS) Requests() (int64, error) {
+	const readsField, writesField, flushesField = 0, 4, 15
+	return l.sumCounters(readsField, writesField, flushesField)
+}
+
+// sumCounters returns the sum of some fields in the statistics of the device.
+func (l *FS) sumCounters(fields ...int) (sum int64, _ error) {
 	var st unix.Stat_t
 	if err := unix.Stat(l.Mount, &st); err != nil {
 		return 0, fmt.Errorf("loopfs: device of %s: %w", l.Mount, err)
@@ -31,8 +43,14 @@ func (l *FS) Written() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	sectors, err := strconv.ParseInt(strings.Fields(string(b))[sectorsField], 10, 64)
-	return sectors * sectorSize, err
+	for _, field := range fields {
+		n, err := strconv.ParseInt(strings.Fields(string(b))[field], 10, 64)
+		if err != nil {
+			return 0, err
+		}
+		sum += n
+	}
+	return sum, nil
 }
 
 // Exhaust takes all available blocks with a file. Closing the file frees them.
