@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// BusyFor exceeds the delay of the writes with which a store follows up a change. It must be short: the server records
-	// its generation afterwards, and a file system writes for up to 90 s more.
+	// BusyFor exceeds the intervals at which recurring work asks IsBusy. It must be short, because such work may write.
 	BusyFor = 15 * time.Second
 	// RestAfter is less than any timeout after which a disk should spin down.
 	RestAfter = time.Minute

@@ -30,8 +30,8 @@ func TestTheGenerationRisesAfterTheLastUseAndThenRests(t *testing.T) {
 			}
 			return at
 		}
-		require.Equal(t, []int{60, 120, 146}, raises(idle.New(), 130))
-		require.Equal(t, []int{60, 76}, raises(idle.New(), 60), "a use may follow the write of its second")
+		require.Equal(t, []int{60, 120, 141}, raises(idle.New(), 130))
+		require.Equal(t, []int{60, 71}, raises(idle.New(), 60), "a use may follow the write of its second")
 		require.Len(t, raises(nil, 0), 24*60)
 	})
 }

@@ -101,11 +101,14 @@ func (srv *server) watchSmallFiles(u datadir.Use) {
 // These writes also keep each disk of a server in use from spinning down, even one that no request needs.
 const recordProgressEvery = time.Minute
 
+// settleTime is how long after the last use the generation rises once more. It is short, because a file system then writes for up to 90 s.
+const settleTime = 10 * time.Second
+
 // isProgressDue reports whether to raise the generation, given the time since it was last raised. It rises once more after the
 // last use, and then rests: a copy from later on lacks nothing.
 func isProgressDue(disks *idle.Tracker, since time.Duration) bool {
 	wasUsed := disks.Unused() < since
-	return wasUsed && disks.IsAwake() && (since >= recordProgressEvery || !disks.IsBusy())
+	return wasUsed && disks.IsAwake() && (since >= recordProgressEvery || disks.Unused() >= settleTime)
 }
 
 // recordProgress raises the generation of the identities, for the last time when stop is closed. It logs only the first
