@@ -110,7 +110,7 @@ func openBusy(t *testing.T, d *journaledDisk) *Store {
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, CreateReplica(ix, chain.KindIndex), CreateReplica(dt, chain.KindData)))
-	for range 10 {
+	for range 20 {
 		require.NoError(t, appendState(s, 100))
 	}
 	d.take()
@@ -148,6 +148,21 @@ func TestOnlySmallGroupsOnSlowDisksAreWrittenTwice(t *testing.T) {
 			require.NoError(t, s.Close())
 		})
 	}
+}
+
+func TestOneShortSyncShowsThatADiskIsFast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newJournaledDisk(vfs.NewMem())
+		s := openBusy(t, d)
+		for i := range 100 {
+			d.mu.Lock()
+			d.isFast = i%10 == 0
+			d.mu.Unlock()
+			require.NoError(t, appendState(s, 63<<10))
+		}
+		require.EqualValues(t, 100*64<<10, d.take().WrittenBytes)
+		require.NoError(t, s.Close())
+	})
 }
 
 // upload does what a PUT with the code 2+2 does: it writes a shard to four stores, and then an entry to three.

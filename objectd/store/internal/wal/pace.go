@@ -15,10 +15,10 @@ import (
 // These waits are bounded, and only decide which items share a sync. The log never waits for chunks.
 
 const (
-	// slowSync is less than half a turn of a platter. A disk is slow if most of its recent syncs of the log took that long.
+	// A disk is slow while its last slowRun syncs of the log all took slowSync, which is less than half a turn of a platter.
+	// A fast disk has long syncs too while it or the processor is busy, but short ones between them.
 	slowSync = 3 * time.Millisecond
-	// slowScore is the number of slow syncs, less the fast ones, from which a disk is slow. The score is at most twice that.
-	slowScore = 8
+	slowRun  = 16
 	// groupPause is the pause of the log after a group of several items.
 	groupPause = 2 * time.Millisecond
 	// Chunks let the log commit yieldCommits times. They wait at most maxYield, and only until it has been idle for yieldIdle.
@@ -32,8 +32,8 @@ const (
 // pace decides when the syncs of a log begin.
 type pace struct {
 	began time.Time
-	// score is the number of slow syncs less the fast ones. Only the writer changes it.
-	score atomic.Int32
+	// slowSyncs counts the long syncs since the last short one.
+	slowSyncs atomic.Int64
 	// commits counts the passes of the writer since chunks were last synced.
 	commits atomic.Int32
 	// idleSince is when the writer last finished a pass, as a time since began. It is math.MaxInt64 while the writer has work.
@@ -43,13 +43,13 @@ type pace struct {
 // noteSync records the duration of a sync of the log.
 func (p *pace) noteSync(took time.Duration) {
 	if took >= slowSync {
-		p.score.Store(min(p.score.Load()+1, 2*slowScore))
+		p.slowSyncs.Add(1)
 	} else {
-		p.score.Store(max(p.score.Load()-1, 0))
+		p.slowSyncs.Store(0)
 	}
 }
 
-func (p *pace) isSlow() bool { return p.score.Load() >= slowScore }
+func (p *pace) isSlow() bool { return p.slowSyncs.Load() >= slowRun }
 
 // beginPass records that the writer has work.
 func (p *pace) beginPass() { p.idleSince.Store(math.MaxInt64) }

@@ -70,6 +70,8 @@ type tail struct {
 	// since. visible is the number of the last published record.
 	synced, visible uint64
 	dirty           bool
+	// hasZeros is set from zeroAhead until uncacheZeros.
+	hasZeros bool
 }
 
 // Start starts the writer. Finish must have been called.
@@ -358,5 +360,6 @@ func (l *Log) syncLog() error {
 	}
 	l.cfg.Metrics.SyncSeconds.Observe(l.cfg.Now().Sub(start).Seconds())
 	t.dirty, t.synced = false, t.next-1
+	l.uncacheZeros()
 	return nil
 }

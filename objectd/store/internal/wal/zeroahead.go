@@ -18,9 +18,19 @@ func (l *Log) zeroAhead(groupBytes int64) error {
 		return nil
 	}
 	g.zeroed = min(g.end+zeroStep, segs.Writable(g.File))
+	l.tail.hasZeros = true
 	defer l.calls.Begin()()
 	if _, err := g.WriteAt(make([]byte, g.zeroed-g.end), g.end); err != nil {
 		return l.cfg.Failure.Fail("write log", err)
 	}
 	return nil
+}
+
+// uncacheZeros drops zeros from the page cache once they are synced. Linux may keep them in large pages, and would count
+// a whole one as written for each small group.
+func (l *Log) uncacheZeros() {
+	if t := &l.tail; t.hasZeros {
+		t.seg.Uncache(t.seg.end, t.seg.zeroed-t.seg.end)
+		t.hasZeros = false
+	}
 }
