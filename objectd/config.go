@@ -163,6 +163,8 @@ type Config struct {
 
 	// yield is runtime.Gosched, except in tests.
 	yield func()
+	// sortBytes is store.Config.SortBytes. Only tests set it.
+	sortBytes int
 }
 
 func (c *Config) setDefaults() {
@@ -231,7 +233,7 @@ func (c *Config) Validate() error {
 func (c *Config) storeConfig(d DiskConfig, cache *store.Cache, onFail func(error)) store.Config {
 	return store.Config{
 		FS: d.FS, Dir: d.Dir, StoreID: d.ID, Refilled: d.Refilled, SegmentSize: c.SegmentSize, Cache: cache, OpenFiles: c.OpenFiles,
-		DecodeRows: tablet.DecodeRows, OnFail: onFail,
+		DecodeRows: tablet.DecodeRows, OnFail: onFail, SortBytes: c.sortBytes,
 		Logger: c.Logger.With("store", d.ID.String()), Registerer: c.Registerer,
 	}
 }

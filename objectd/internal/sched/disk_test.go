@@ -195,6 +195,53 @@ func TestMovesThatWaitForTheirSourceDelayNoRepair(t *testing.T) {
 	})
 }
 
+// Each reader moves its turn in small reads, as the kernel does.
+func TestTwoStreamsAlternateInWholeTurns(t *testing.T) {
+	onHardDisk(t, "source", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		var last, seeks atomic.Int64
+		stream := func(turn int) *atomic.Int64 {
+			return d.repeat(1, func() int {
+				defer d.Read(d.stop, repair, turn)()
+				for range turn / chain.MaxFrame {
+					if last.Swap(int64(turn)) != int64(turn) {
+						seeks.Add(1)
+					}
+					time.Sleep(2 * time.Millisecond)
+				}
+				return 1
+			})
+		}
+		batches, pages := stream(MaxBatch), stream(MaxTurn)
+		time.Sleep(10 * time.Second)
+		require.InDelta(t, batches.Load(), pages.Load(), 1)
+		require.InDelta(t, 2*batches.Load(), seeks.Load(), 3)
+	})
+}
+
+func TestAClientWaitsForAtMostTwoBatches(t *testing.T) {
+	onHardDisk(t, "target", chain.RepairSettings{}, func(t *testing.T, d *hardDisk) {
+		batches := d.repeat(2, func() int {
+			size := d.BatchSize()
+			end, _ := d.Write(d.stop, func() Urgency { return repair }, size)
+			defer end()
+			return d.use(size)
+		})
+		require.Greater(t, part(batches), 0.99)
+		for i := range 100 {
+			time.Sleep(time.Second)
+			began := time.Now()
+			d.Enter(SeekCost)
+			d.use(100)
+			d.Leave(SeekCost)
+			limit := duration(maxWindow / 2)
+			if i == 0 {
+				limit = duration(MaxBatch)
+			}
+			require.LessOrEqual(t, time.Since(began), 2*limit+duration(100))
+		}
+	})
+}
+
 func TestUrgencyOf(t *testing.T) {
 	require.Equal(t, repair, UrgencyOf(&chain.Config{Kind: chain.KindIndex, Factor: 4, MinAck: 2, Serving: make([]chain.ReplicaID, 3)}))
 	for members, want := range []Urgency{Blocked, LastCopy, 2, 3, Move, Move} {
