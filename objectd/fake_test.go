@@ -136,8 +136,8 @@ type host struct {
 	node       *Node
 }
 
-// delay has durations in nanoseconds.
-type delay struct{ sync, read, write atomic.Int64 }
+// delay has durations in nanoseconds. reads counts the delayed reads.
+type delay struct{ sync, read, write, reads atomic.Int64 }
 
 func (d *delay) wait(op vfs.Op) {
 	if !strings.Contains(op.Name, "/seg/") {
@@ -147,6 +147,7 @@ func (d *delay) wait(op vfs.Op) {
 		time.Sleep(time.Duration(n))
 	}
 	if n := d.read.Load(); n > 0 && op.Kind == vfs.OpRead {
+		d.reads.Add(1)
 		time.Sleep(time.Duration(n))
 	}
 	if n := d.write.Load(); n > 0 && op.Kind == vfs.OpWrite {

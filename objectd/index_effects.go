@@ -3,6 +3,7 @@ package objectd
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -17,6 +18,8 @@ const (
 	// pageRows and pageBytes limit a snapshot page, which should amortize a seek and a sync.
 	pageRows  = 8192
 	pageBytes = 4 << 20
+	// sweepAfter is far more than the payloads of a page take from a cache or an SSD, and a tenth of what their seeks take.
+	sweepAfter = 200 * time.Millisecond
 	// backlogBytes limits a read of missed entries. They share a connection with the writes of clients.
 	backlogBytes = 1 << 20
 )
@@ -67,7 +70,7 @@ func (r *indexReplica) do(effect index.Effect) {
 		}
 		write(r.countEntry(e.Entry, r.durable(e.Token)), store.Entry(r.key, e.Entry))
 	case index.PersistState:
-		r.pending[e.Token] = e.State.Config.Epoch
+		r.pending[e.Token], r.boot = e.State.Config.Epoch, e.State.Boot
 		r.updateConfig(e.State.Config) // it may come from a neighbour, while no map arrives
 		c := &e.State.Config
 		st.KeepBacklog(r.key, c.Position(r.addr.replica) >= 0 && (len(c.Serving) < int(c.Factor) || len(c.Syncing) > 0))
@@ -88,7 +91,9 @@ func (r *indexReplica) do(effect index.Effect) {
 	case index.Serve:
 		r.publish(e)
 	case index.ReadPage:
-		r.runInBackground(func() { r.readPage(e) })
+		q := r.pageQuery(e.From)
+		q.OmitFrom, q.Boot, q.PreviousBoot = e.OmitFrom, r.boot, r.previousBoot
+		r.runInBackground(func() { r.readPage(e.ID, q) })
 	case index.ReadEntries:
 		r.runInBackground(func() { r.readEntries(e) })
 	case index.InstallPage:
@@ -154,17 +159,28 @@ func (r *indexReplica) publish(s index.Serve) {
 	}
 }
 
+// pageQuery returns the query for a page. An SSD gains nothing from the order of its log, and would read the gaps in vain.
+func (r *indexReplica) pageQuery(from []byte) store.PageQuery {
+	urgency, _ := r.Rank()
+	q := store.PageQuery{From: from, MaxRows: pageRows, MaxBytes: pageBytes, Urgency: int(urgency), Turn: r.awaitRead}
+	m := r.node.Map()
+	isSSD := slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == r.disk.id && s.Class == chain.ClassSSD })
+	if m.Feature >= chain.FeatureDiskOrder && !isSSD {
+		q.SweepAfter = sweepAfter
+	}
+	return q
+}
+
 // readPage reads a snapshot page for a joiner. It runs in the background, because reading
 // megabytes from a slow disk takes time.
-func (r *indexReplica) readPage(e index.ReadPage) {
+func (r *indexReplica) readPage(id uint64, q store.PageQuery) {
 	var page index.Page
 	if r.retryRead(func() (err error) {
-		defer r.awaitRead(pageBytes)()
-		page, err = r.disk.st.ReadPageBefore(r.key, e.From, e.OmitFrom, pageRows, pageBytes)
+		page, err = r.pager.Read(q)
 		return err
 	}) {
 		r.replaceDamaged(&page)
-		r.box.Post(index.PageRead{ID: e.ID, Page: page})
+		r.box.Post(index.PageRead{ID: id, Page: page})
 	}
 }
 
@@ -194,6 +210,7 @@ func (r *indexReplica) installPage(e index.InstallPage) {
 		}
 	}
 	r.countCopied(p.bytes)
+	r.disk.copies.progressed.Store(true) // pages are empty while their source sorts
 	r.disk.st.InstallPage(r.key, e.Page, r.beginPiece(p))
 }
 

@@ -45,6 +45,10 @@ type indexReplica struct {
 	checked, checking bool
 	nextRow           []byte
 
+	// pager reads the pages for joiners. boot is the number of this start, and previousBoot that of the one before.
+	pager              *store.Pager
+	boot, previousBoot uint64
+
 	turns   joinTurns
 	verdict fsck.LastVerdict
 
@@ -68,7 +72,7 @@ type indexReply struct {
 }
 
 func newIndexReplica(n *Node, d *disk, rec store.Recovered) (*indexReplica, error) {
-	r := &indexReplica{actor: newActor(n, d, rec.Key)}
+	r := &indexReplica{actor: newActor(n, d, rec.Key), pager: d.st.NewPager(rec.Key)}
 	r.self = r
 	r.keys.Store(rec.Range)
 	r.found = index.Recovered{Applied: rec.Applied, Entries: rec.Entries, Retained: rec.Retained}
@@ -83,7 +87,7 @@ func newIndexReplica(n *Node, d *disk, rec store.Recovered) (*indexReplica, erro
 		if err != nil {
 			return nil, err
 		}
-		r.found.State = &st
+		r.found.State, r.previousBoot = &st, st.Boot
 		r.updateConfig(st.Config)
 		r.persisted.Store(&st.Config.Epoch)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -24,13 +25,14 @@ type tabletJoin struct {
 	epoch        uint64
 	objects, ops int
 	time         int64
+	feature      uint32
 	logged       bytes.Buffer
 }
 
 const joinObjectBytes, joinCap = 64 << 10, 1 << 20
 
 func newTabletJoin(t *testing.T, members ...chain.ReplicaID) *tabletJoin {
-	j := &tabletJoin{host: newHost(t, 3)}
+	j := &tabletJoin{host: newHost(t, 3), feature: chain.FeatureRepair}
 	j.segmentSize, j.log = 4<<20, slog.New(slog.NewTextHandler(&j.logged, nil))
 	j.start()
 	j.configure(members)
@@ -44,7 +46,7 @@ func (j *tabletJoin) configure(serving []chain.ReplicaID, syncing ...chain.Repli
 	c := m.Chains[indexChain]
 	c.Factor, c.Syncing = 3, syncing
 	m.Chains = map[chain.ChainID]chain.Config{indexChain: c}
-	m.Feature, m.Repair.Cap = chain.FeatureRepair, joinCap
+	m.Feature, m.Repair.Cap = j.feature, joinCap
 	j.node.SetMap(m)
 	j.time = order(j.t, j.node, on(0), byte(100+j.epoch)).Time
 }
@@ -124,6 +126,40 @@ func TestSnapshotEndsUnderWritesAboveItsCap(t *testing.T) {
 			assert.Greater(t, applied.Seq, uint64(40<<20/joinObjectBytes), "new entries wait for the last page")
 		})
 		j.joinUnderWrites(20<<20, 3*joinCap)
+		require.Equal(t, 1, j.countLogged("snapshot of a tablet begins"))
+	})
+}
+
+func TestJoinerGetsScatteredPayloadsInTheOrderOfTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const objects = 400
+		j := newTabletJoin(t, on(0), on(1))
+		for _, key := range rand.New(rand.NewPCG(1, 0)).Perm(objects) {
+			j.put(key)
+		}
+		source := j.replica(1).disk.st
+		require.NoError(t, source.Maintain())
+		j.feature = chain.FeatureDiskOrder
+		j.delay[1].read.Store(int64(80 * time.Millisecond))
+		j.configure([]chain.ReplicaID{on(0), on(1)}, on(2))
+		isSweeping := func() bool { return j.replica(2).copied.Load() > 8<<20 }
+		waitFor(t, time.Minute, isSweeping)
+		j.stop()
+		j.start()
+		j.configure([]chain.ReplicaID{on(0), on(1)}, on(2))
+		before, key := j.delay[1].reads.Load(), 0
+		waitFor(t, time.Minute, func() bool {
+			if key += 7; key < objects {
+				j.propose(key, &tablet.DeleteObject{})
+				j.put(key - 1)
+			}
+			return j.isReported(chain.ReportInSync)
+		})
+		require.Less(t, j.delay[1].reads.Load()-before, int64(objects/8))
+		require.Less(t, j.replica(2).copied.Load(), int64(objects*joinObjectBytes-4<<20), "the copy began again")
+		j.delay[1].read.Store(0)
+		synctest.Wait()
+		require.Equal(t, j.rows(1), j.rows(2))
 		require.Equal(t, 1, j.countLogged("snapshot of a tablet begins"))
 	})
 }

@@ -128,8 +128,10 @@ func (r *indexReplica) findDamaged() error {
 
 // eachPage calls visit for the rows of the replica, starting at from, page by page, until visit returns false.
 func (r *indexReplica) eachPage(from []byte, visit func(*index.Page) bool) error {
-	for {
-		page, err := r.disk.st.ReadPage(r.key, from, pageRows, pageBytes)
+	for pager := r.disk.st.NewPager(r.key); ; {
+		q := r.pageQuery(from)
+		q.Turn = func(int) func() { return func() {} } // clients may wait for a repair
+		page, err := pager.Read(q)
 		if err != nil || !visit(&page) || page.Next == nil {
 			return err
 		}

@@ -1,8 +1,10 @@
 package chaintest
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -244,6 +246,9 @@ func (p *indexProc) readPage(e index.ReadPage) {
 	c.w.After(c.w.Between(0, 3*chain.Millisecond), func() {
 		p.whenAwake(gen, func() {
 			page := p.visibleRows().page(from, c.opt.PageRows)
+			if c.opt.ownOrder {
+				page = p.pageInOwnOrder(from)
+			}
 			if c.w.Chance(0.5) {
 				page = p.omitNewRows(page, e.OmitFrom)
 			}
@@ -252,6 +257,24 @@ func (p *indexProc) readPage(e index.ReadPage) {
 			})
 		})
 	})
+}
+
+// pageInOwnOrder returns a page as a store's sweep does. It may be empty, and another source starts over after it.
+func (p *indexProc) pageInOwnOrder(from []byte) index.Page {
+	self := p.id.String() + " "
+	ranked, keys := rows{}, map[string]string{}
+	for key, value := range p.visibleRows() {
+		rank := fmt.Sprintf("%s%x", self, sha256.Sum256([]byte(self+key)))
+		ranked[rank], keys[rank] = value, key
+	}
+	if !strings.HasPrefix(string(from), self) {
+		from = nil
+	}
+	page := ranked.page(from, int(p.c.w.Between(0, 2*int64(p.c.opt.PageRows))))
+	for i := range page.Rows {
+		page.Rows[i].Key = []byte(keys[string(page.Rows[i].Key)])
+	}
+	return page
 }
 
 // omitNewRows removes the rows that ReadPage.OmitFrom allows to omit.

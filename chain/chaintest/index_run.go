@@ -27,6 +27,8 @@ type IndexOptions struct {
 	NoFaults bool
 	// busyJoins aims a run at writes during snapshots.
 	busyJoins bool
+	// ownOrder makes each source send its rows in an order of its own.
+	ownOrder bool
 	// lastCopies aims a run at chains that go on with one member.
 	lastCopies bool
 }
@@ -54,6 +56,7 @@ type indexShape struct {
 	Nodes, Factor, MinAck int
 	Keys, Clients, Tries  int
 	PageRows              int
+	ownOrder              bool   // see IndexOptions.ownOrder
 	SlowPages             int64  // longest additional delay of a page
 	Backlog               uint64 // number of entries that a disk keeps readable
 	Feature               uint32
@@ -144,6 +147,7 @@ func newIndexChain(seed uint64, o IndexOptions) *indexChain {
 	if o.Splits {
 		shape.setSplits()
 	}
+	shape.ownOrder = o.ownOrder
 	if o.busyJoins {
 		shape.setBusyJoins()
 	}

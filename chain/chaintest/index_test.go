@@ -55,6 +55,11 @@ func TestBusyJoinSeeds(t *testing.T) {
 	runSeeds(t, busyJoins, 0)
 }
 
+func TestOwnOrderSeeds(t *testing.T) {
+	longtest.Skip(t)
+	runSeeds(t, IndexOptions{busyJoins: true, ownOrder: true, Ops: 300}, 0)
+}
+
 func TestLastCopySeeds(t *testing.T) { runSeeds(t, IndexOptions{lastCopies: true}, 0) }
 
 // runSeeds runs the seeds of the flags. All kinds of faults below the given one must occur.

@@ -113,11 +113,12 @@ type Row struct {
 	Flaw   uint32
 }
 
-// Page is part of a snapshot, with rows in key order. Snapshots are fuzzy: pages are read at
+// Page is part of a snapshot, with rows in any order. Snapshots are fuzzy: pages are read at
 // different applied positions. All entries after the first page's position are replayed over them.
 type Page struct {
 	Rows []Row
-	// Next is the start key of the next page; nil for the last page.
+	// Next says where the next page starts; nil for the last page. It is opaque to this package. From it on, any source must
+	// return at least the rows that earlier pages lacked.
 	Next []byte
 }
 
@@ -133,7 +134,7 @@ type State struct {
 	// Installing is set while a snapshot is being installed into this incarnation. Until it is
 	// finished, the rows are unusable.
 	Installing bool
-	// SnapshotFrom is the start key of the next page, for resuming after a restart.
+	// SnapshotFrom is Page.Next of the last page, for resuming after a restart.
 	SnapshotFrom []byte
 	// SnapshotAt is the position at which the snapshot's first page was read. This incarnation's
 	// log continues from there. It is zero if no page was ever installed.

@@ -302,6 +302,12 @@ func (k *rowKey) tail(b []byte) bool {
 // they seldom change.
 func IsBucketRow(key []byte) bool { return len(key) > 0 && rowKind(key[0]) == kindBucket }
 
+// BodySpan returns the body rows whose owners are in [start, end). An empty end means no upper bound. Only these rows have payloads.
+func BodySpan(start, end []byte) Span {
+	from, to := span(kindBody, &chain.Tablet{}, start, end)
+	return Span{from, to}
+}
+
 // RowOwner returns the owner key (bucketID, user key) of a row. ok is false for op rows and the
 // range row, which have no owner. An unknown kind is an error.
 func RowOwner(row []byte) (owner []byte, ok bool, err error) {

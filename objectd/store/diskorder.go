@@ -55,6 +55,8 @@ type Located struct {
 type DiskOrder struct {
 	s      *Store
 	sorter *disksort.Sorter
+	// found is the number of chunks and payloads at the last scan of InDiskOrder.
+	found int
 }
 
 // InDiskOrder returns the chunks of the given data replicas, and the payloads that the given index replicas have in the log.
@@ -70,8 +72,12 @@ func (s *Store) InDiskOrder(ctx context.Context, replicas []Key, after []byte) *
 }
 
 func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas []Key, after []byte) *DiskOrder {
-	scan := func(add func([]byte)) error { return s.scanPlaces(ctx, replicas, add) }
-	return &DiskOrder{s: s, sorter: disksort.New(cfg, scan, after)}
+	o := &DiskOrder{s: s}
+	o.sorter = disksort.New(cfg, func(add func([]byte)) error {
+		o.found = 0
+		return s.scanPlaces(ctx, replicas, func(record []byte) { o.found++; add(record) })
+	}, after)
+	return o
 }
 
 // allInDiskOrder is InDiskOrder for all rows, also those that a split passes on meanwhile. pace may be nil: see Cursor.Pace.
@@ -147,15 +153,24 @@ func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record 
 		}
 	}
 	slices.SortFunc(homes, Key.Compare)
+	var spans []tablet.Span
 	for _, home := range slices.Compact(homes) {
-		keys := tablet.Span{From: replicaKey(home, subRows), To: replicaKey(home, subEnd)}
+		spans = append(spans, tablet.Span{From: replicaKey(home, subRows), To: replicaKey(home, subEnd)})
+	}
+	if len(replicas) == 1 { // the relatives of a tablet have most of the rows under their root
+		if r := s.replicas.get(replicas[0]); r != nil && r.share.Load() != nil {
+			sh := r.share.Load()
+			spans = []tablet.Span{sh.locate(r.key, tablet.BodySpan(sh.start, sh.end))}
+		}
+	}
+	for _, keys := range spans {
 		var stopped error
 		err := s.scanPlacesIn(keys, func(k Key) bool { return wanted[k] }, add, func(int64) error {
 			stopped = errors.Join(ctx.Err(), s.usable())
 			return stopped
 		})
 		if err != nil && stopped == nil {
-			return s.readError("list in disk order", home, err)
+			return s.readError("list in disk order", Key{}, err)
 		}
 		if err != nil {
 			return err

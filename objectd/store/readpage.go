@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"catena/chain/index"
 	"catena/objectd/store/internal/wal"
@@ -16,6 +18,8 @@ const (
 	regionBytes = 256 << 10
 	// pageReaders is the number of concurrent reads for a page.
 	pageReaders = 8
+	// denseRegions is the number of regions that a page of adjacent payloads may span.
+	denseRegions = 18
 )
 
 // ReadPage returns a page of a snapshot: committed rows of an index replica with their
@@ -29,17 +33,38 @@ func (s *Store) ReadPage(k Key, from []byte, maxRows, maxBytes int) (index.Page,
 // ReadPageBefore is like ReadPage. Unless rev is 0, it omits the rows that entries with at least this revision have written
 // since Open. They count towards maxRows, so a page may be empty without being the last.
 func (s *Store) ReadPageBefore(k Key, from []byte, rev uint64, maxRows, maxBytes int) (index.Page, error) {
-	r, err := s.Reader(k)
+	p := pageReader{s: s, key: k}
+	err := p.read(from, rev, maxRows, maxBytes)
+	return p.page, err
+}
+
+// pageReader collects the rows of a page, and then reads their payloads in the order of the log.
+type pageReader struct {
+	s   *Store
+	key Key
+	// wasSent selects payloads that the page omits. It may be nil.
+	wasSent func(row []byte, at logPosition) bool
+	// patience, unless it is 0, limits the time for scattered payloads. If it ends, hasGivenUp is set, and the page ends before them.
+	patience   time.Duration
+	hasGivenUp bool
+
+	page    index.Page
+	size    int
+	regions map[region][]rowPlace
+}
+
+func (p *pageReader) read(from []byte, rev uint64, maxRows, maxBytes int) error {
+	r, err := p.s.Reader(p.key)
 	if err != nil {
-		return index.Page{}, err
+		return err
 	}
-	p := pageReader{s: s, key: k, regions: map[region][]rowPlace{}}
+	p.regions = map[region][]rowPlace{}
 	err = r.scan(from, nil, func(key []byte, h rowHead, v []byte) (bool, error) {
 		if maxRows--; maxRows < 0 || p.size >= maxBytes && len(p.page.Rows) > 0 || len(p.regions) >= maxReads {
 			p.page.Next = slices.Clone(key)
 			return false, nil
 		}
-		if rev != 0 && h.rev >= rev && h.origin > s.maintenance.replayed { // a salvage may have written older rows
+		if rev != 0 && h.rev >= rev && h.origin > p.s.maintenance.replayed { // a salvage may have written older rows
 			return true, nil
 		}
 		return true, p.add(key, h, v)
@@ -47,16 +72,7 @@ func (s *Store) ReadPageBefore(k Key, from []byte, rev uint64, maxRows, maxBytes
 	if err == nil {
 		err = p.readPayloads()
 	}
-	return p.page, errors.Join(err, r.Close())
-}
-
-// pageReader collects the rows of a page, and then reads their payloads in the order of the log.
-type pageReader struct {
-	s       *Store
-	key     Key
-	page    index.Page
-	size    int
-	regions map[region][]rowPlace
+	return errors.Join(err, r.Close())
 }
 
 // region is the nth part of the segment with an incarnation.
@@ -78,7 +94,7 @@ func (p *pageReader) add(key []byte, h rowHead, v []byte) (err error) {
 		row.Value = slices.Clone(v)
 	case tagPlace:
 		at, err := parsePlace(v, h.inc)
-		if err != nil {
+		if err != nil || p.wasSent != nil && p.wasSent(key, logPosition{at.Inc, at.Off}) {
 			return err
 		}
 		in := region{at.Inc, at.Off / regionBytes}
@@ -96,15 +112,28 @@ func (p *pageReader) readPayloads() error {
 		return cmp.Or(cmp.Compare(a.inc, b.inc), cmp.Compare(a.n, b.n))
 	})
 	var readers sync.WaitGroup
+	var hasGivenUp atomic.Bool
+	began := time.Now()
 	for first := range min(pageReaders, len(order)) {
 		readers.Go(func() {
 			var buf []byte
 			for i := first; i < len(order); i += pageReaders {
+				if p.patience != 0 && len(order)-i > denseRegions && time.Since(began) > p.patience {
+					hasGivenUp.Store(true)
+					return
+				}
 				buf = p.readRegion(p.regions[order[i]], buf)
 			}
 		})
 	}
 	readers.Wait()
+	if p.hasGivenUp = hasGivenUp.Load(); p.hasGivenUp {
+		n := len(p.page.Rows)
+		for _, places := range p.regions {
+			n = min(n, places[0].row)
+		}
+		p.page.Rows, p.page.Next = p.page.Rows[:n], p.page.Rows[n].Key
+	}
 	return p.s.Failed()
 }
 

@@ -111,6 +111,7 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 	previous := r.cache.invalidate()
 	return s.rows.Commit(b, func() {
 		r.cache.advance(previous, entries)
+		s.sweep.noteChanges(r, entries)
 		r.mu.Lock()
 		r.applied = after
 		r.version.Add(1)

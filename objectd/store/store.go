@@ -55,6 +55,7 @@ type Store struct {
 	computed    computedSums
 	sizes       sizeTracker
 	erasures    erasures
+	sweep       sweep
 
 	damaged damage.Chunks
 	// damagedReads is not reset by repairs.
@@ -124,6 +125,7 @@ func newStore(cfg Config) *Store {
 	s.maintenance, s.fileChecks = newMaintenance(s), fileChecks{s: s}
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
 	s.free.init(s)
+	s.sweep.s = s
 	return s
 }
 
