@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/disksort"
 	"catena/objectd/fsck"
 )
 
@@ -24,8 +25,8 @@ func (n *Node) examine(ctx context.Context, q fsck.Request) (fsck.Reply, error) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.background, cancel)()
-	if q.Op == fsck.OpRecount {
-		return n.recount(ctx, q.Replica.Store)
+	if q.Op == fsck.OpRecount || q.Op == fsck.OpSweep {
+		return n.examineStore(ctx, &q)
 	}
 	r := n.replicas.lookup(address{q.Chain, q.Replica})
 	if r == nil {
@@ -102,8 +103,9 @@ func (r *indexReplica) checkExaminable(q *fsck.Request) error {
 	return r.checkServes(q.Epoch)
 }
 
-// recount runs store.Store.Recount. It does not wait for a disk that hangs.
-func (n *Node) recount(ctx context.Context, id chain.StoreID) (fsck.Reply, error) {
+// examineStore answers a request for a whole store. It does not wait for a disk that hangs.
+func (n *Node) examineStore(ctx context.Context, q *fsck.Request) (fsck.Reply, error) {
+	id := q.Replica.Store
 	d := n.disks()[id]
 	if d == nil || d.hasFailed() || !d.enter() {
 		return fsck.Reply{}, fmt.Errorf("store %s is not open", id)
@@ -113,7 +115,11 @@ func (n *Node) recount(ctx context.Context, id chain.StoreID) (fsck.Reply, error
 	go func() {
 		defer d.leave()
 		var err error
-		reply.Miscounts, err = d.st.Recount(ctx)
+		if q.Op == fsck.OpSweep {
+			reply, err = n.sweeper.Serve(ctx, d.st, q)
+		} else {
+			reply.Miscounts, err = d.st.Recount(ctx)
+		}
 		done <- err
 	}()
 	select {
@@ -124,4 +130,19 @@ func (n *Node) recount(ctx context.Context, id chain.StoreID) (fsck.Reply, error
 	case <-ctx.Done():
 		return fsck.Reply{}, ctx.Err()
 	}
+}
+
+// SortConfig returns the configuration for a sort on the open store with the most free space. Without any, it sorts in memory.
+func (n *Node) SortConfig() (cfg disksort.Config) {
+	most := int64(-1)
+	for _, d := range n.disks() {
+		if d.hasFailed() || !d.tryEnter() {
+			continue
+		}
+		if free := d.st.LastFree() - d.st.Headroom(); free > most {
+			cfg, most = d.st.SortConfig(), free
+		}
+		d.leave()
+	}
+	return cfg
 }

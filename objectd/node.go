@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport/workers"
+	"catena/objectd/fsck"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 
@@ -41,6 +42,7 @@ type Node struct {
 	audits   auditSet
 	hangs    hangWatch
 	load     clientLoad
+	sweeper  fsck.Sweeper
 }
 
 // Start opens the disks. Their replicas start with the first map (see SetMap). If a

@@ -26,6 +26,17 @@ func Signature(shard []byte) []byte {
 	return sum
 }
 
+// Shorten returns an eighth of a signature. It is linear too. No sum of its factors is zero, so a repeated error does not cancel.
+func Shorten(signature []byte) []byte {
+	var field reedsolomon.LowLevel
+	sum, factor := make([]byte, signatureSize/8), byte(1)
+	for slice := range slices.Chunk(signature, len(sum)) {
+		field.GalMulSliceXor(factor, slice, sum)
+		factor <<= 1
+	}
+	return sum
+}
+
 // Agree reports whether the shards or signatures of a chunk satisfy its code. It ignores nil entries, and any K shards agree.
 func Agree(code chain.Code, shards [][]byte) bool {
 	base, have := make([][]byte, len(shards)), 0

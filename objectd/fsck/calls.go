@@ -18,6 +18,8 @@ const (
 	retryTimeout = 20 * time.Second
 	// callTimeout is long, because one call may scan all rows of a store. Calls to a failed node or disk end earlier.
 	callTimeout = 5 * time.Minute
+	// sweepTimeout also covers a sort of all rows on a hard disk.
+	sweepTimeout = 3 * time.Hour
 	// briefRetryTimeout is how long a step is retried right after another one has timed out.
 	briefRetryTimeout = 100 * time.Millisecond
 	// restFactor is the length of a rest relative to its request, so a check that yields works a quarter of the time.
@@ -27,7 +29,11 @@ const (
 )
 
 func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	timeout := callTimeout
+	if q.Op == OpSweep {
+		timeout = sweepTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	q.Limit = c.cfg.PageSize
 	began := time.Now()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/objectd/disksort"
 )
 
 // Config configures a Checker.
@@ -24,6 +25,8 @@ type Config struct {
 	Yield bool
 	// PageSize is the number of rows or chunks in a request. The default and maximum is 1,000.
 	PageSize int
+	// Sort sorts the signatures of all shards. If they do not fit, the shards are read again in the order of the keys.
+	Sort disksort.Config
 	// Now defaults to time.Now.
 	Now func() time.Time
 }
@@ -48,6 +51,7 @@ type Checker struct {
 	skippedAt time.Time
 	// released has the missing chunks whose removal may be in progress.
 	released []reference
+	swept    swept
 
 	mu     sync.Mutex
 	report Report
@@ -67,6 +71,10 @@ func New(cfg Config) (*Checker, error) {
 
 // Run runs the check once. If ctx ends, the report lists the rest as unchecked.
 func (c *Checker) Run(ctx context.Context) Report {
+	if !c.cfg.Quick {
+		c.setPhase("reading the disks")
+		c.sweep(ctx)
+	}
 	c.setPhase("comparing the replicas of the index")
 	c.compareTablets(ctx)
 	c.setPhase("checking rows and their chunks")

@@ -2,6 +2,7 @@ package fsck
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,9 +20,7 @@ const orphanAge = tablet.StampAge*time.Millisecond + 12*time.Hour
 func (c *Checker) checkChunks(ctx context.Context, chainID chain.ChainID) {
 	chains := []chain.ChainID{chainID}
 	c.eachPage(ctx, chains, func(page []Copy) {
-		for rest := page; len(rest) > 0; {
-			rest = rest[c.checkCopies(ctx, chainID, rest):]
-		}
+		c.checkCopies(ctx, chainID, page)
 		c.checkOwners(ctx, chainID, chains, page)
 	})
 }
@@ -61,23 +60,22 @@ func (c *Checker) listChunks(ctx context.Context, chains []chain.ChainID, after 
 	return page[:min(len(page), c.cfg.PageSize)], more || len(page) > c.cfg.PageSize
 }
 
-// checkCopies checks the copies of as many listed chunks as one request may read, and returns their number.
-func (c *Checker) checkCopies(ctx context.Context, chainID chain.ChainID, listed []Copy) int {
-	n, size := 0, int64(0)
-	for ; n < len(listed) && (c.cfg.Quick || size < pageBytes); n++ {
-		size += int64(listed[n].Size)
+// checkCopies checks the copies of listed chunks.
+func (c *Checker) checkCopies(ctx context.Context, chainID chain.ChainID, listed []Copy) {
+	sets := c.copiesOf(ctx, chainID, chunksOf(listed), false)
+	for unread := slices.DeleteFunc(slices.Clone(listed), func(c Copy) bool { return !sets[c.ID].needsReading() }); len(unread) > 0; {
+		n := readable(unread, func(c Copy) uint32 { return c.Size })
+		maps.Copy(sets, c.copiesOf(ctx, chainID, chunksOf(unread[:n]), true))
+		unread = unread[n:]
 	}
-	chunks := chunksOf(listed[:n])
-	sets := c.copiesOf(ctx, chainID, chunks, !c.cfg.Quick)
-	for _, chunk := range chunks {
+	for _, chunk := range listed {
 		set := sets[chunk.ID]
 		if stores := set.storesWith(func(c Copy) bool { return c.Damaged }); len(stores) > 0 {
-			c.addChunk(DamagedChunk, chainID, chunk, stores, c.describeDamage(ctx, chunk))
+			c.addChunk(DamagedChunk, chainID, chunk.Chunk, stores, c.describeDamage(ctx, chunk.Chunk))
 		}
-		c.addChunk(AlteredChunk, chainID, chunk, set.altered(), "differs between the replicas")
+		c.addChunk(AlteredChunk, chainID, chunk.Chunk, set.altered(), "differs between the replicas")
+		c.update(func(r *Report) { r.Chunks, r.ChunkBytes = r.Chunks+1, r.ChunkBytes+int64(chunk.Size) })
 	}
-	c.update(func(r *Report) { r.Chunks, r.ChunkBytes = r.Chunks+int64(n), r.ChunkBytes+size })
-	return n
 }
 
 // awaitsRemoval ends the description of damage in a released chunk.

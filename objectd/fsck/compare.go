@@ -48,7 +48,11 @@ type comparison struct {
 
 func (c *Checker) compareTablets(ctx context.Context) {
 	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
-		p, err := c.comparePage(ctx, t, cfg, from, !c.cfg.Quick)
+		isUnswept := func(r chain.ReplicaID) bool { return !c.swept.hasMember(cfg.Chain, r) }
+		p, err := c.comparePage(ctx, t, cfg, from, !c.cfg.Quick && slices.ContainsFunc(cfg.Serving, isUnswept))
+		if err == nil && c.swept.hasSuspectRow(from, p.span.To) {
+			p, err = c.comparePage(ctx, t, cfg, from, true)
+		}
 		if err != nil {
 			return nil, err
 		}

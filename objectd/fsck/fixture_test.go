@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"catena/chain/tablet"
 	"catena/chain/tablet/tablettest"
 	"catena/objectd/bubbletest"
+	"catena/objectd/disktest"
 	"catena/objectd/store"
 	"catena/objectd/vfs"
 )
@@ -35,9 +37,11 @@ type fixture struct {
 	m        *chain.Map
 	tablet   *tablettest.Replica
 	disks    [3]*vfs.Mem
+	heads    [3]*disktest.Disk
 	stores   [3]*store.Store
+	sweeper  Sweeper
 	verdicts [3]LastVerdict
-	ops      byte
+	ops      uint16
 	// miscounts are added to the result of each store's Recount.
 	miscounts [3][]string
 	// before is called before each request, and may fail it.
@@ -66,8 +70,10 @@ func storeID(i int) chain.StoreID { return chain.StoreID{byte(i), 1} }
 
 func (f *fixture) open(i int) chain.ReplicaID {
 	f.disks[i] = vfs.NewMem()
+	f.heads[i] = disktest.New(f.disks[i])
+	f.heads[i].Ignore = func(op vfs.Op) bool { return op.Kind != vfs.OpRead || !strings.HasPrefix(op.Name, "/s/seg") }
 	st, err := store.Open(store.Config{
-		FS: f.disks[i], Dir: "/s", StoreID: storeID(i), SegmentSize: 256 << 10, DecodeRows: tablet.DecodeRows, Logger: slog.New(slog.DiscardHandler),
+		SortBytes: 400, FS: f.heads[i], Dir: "/s", StoreID: storeID(i), SegmentSize: 256 << 10, DecodeRows: tablet.DecodeRows, Logger: slog.New(slog.DiscardHandler),
 		RowPayloadBytes: []int{1, 1, objectSize}[i], // equal payloads must have equal sums wherever they are
 	})
 	require.NoError(f.t, err)
@@ -91,15 +97,19 @@ func (f *fixture) fill() {
 	f.install(f.rows(), 0, 1, 2)
 }
 
-func content(key string) []byte        { return bytes.Repeat([]byte(key), objectSize) }
-func chunkOf(key string) chain.ChunkID { return chain.ChunkID{Blob: chain.BlobID{key[0]}} }
+func content(key string) []byte { return bytes.Repeat([]byte(key), objectSize) }
+
+func chunkOf(key string) (id chain.ChunkID) {
+	copy(id.Blob[:], key)
+	return id
+}
 
 // do changes f.tablet without touching the stores.
 func (f *fixture) do(key string, a tablet.Action) {
 	f.ops++
 	now := f.tablet.Applied.Time
 	answer, err := f.tablet.Do(tablet.Command{
-		Op: chain.OpID{f.ops}, ObservedTime: now, Stamp: now, Tablet: 1, Generation: 1, Bucket: bucket, BucketGen: 1, Key: key, Action: a,
+		Op: chain.OpID{byte(f.ops), byte(f.ops >> 8)}, ObservedTime: now, Stamp: now, Tablet: 1, Generation: 1, Bucket: bucket, BucketGen: 1, Key: key, Action: a,
 	})
 	require.NoError(f.t, err)
 	require.Equal(f.t, tablet.StatusOK, answer.Status, answer.Detail)
@@ -190,6 +200,8 @@ func (f *fixture) Examine(ctx context.Context, q Request) (reply Reply, err erro
 		reply.Miscounts, err = st.Recount(ctx)
 		reply.Miscounts = append(reply.Miscounts, f.miscounts[q.Replica.Store[0]]...)
 		return reply, err
+	case q.Op == OpSweep:
+		return f.sweeper.Serve(ctx, st, &q)
 	case q.Op == OpVerdict:
 		return f.verdicts[q.Replica.Store[0]].Serve(&q), nil
 	case q.Op == OpEvict:

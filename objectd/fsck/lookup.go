@@ -15,6 +15,8 @@ type placedCopy struct {
 	store chain.StoreID
 	// isPending is set if its chain was pending before the request, and so may lack any chunk.
 	isPending bool
+	// needsReading is set if the check has to read its bytes, because no sweep has found them intact.
+	needsReading bool
 }
 
 // copySet has the answers of all Serving members about a chunk. It is empty if the chain is unchecked.
@@ -28,6 +30,18 @@ func (s copySet) storesWith(matches func(Copy) bool) (stores []chain.StoreID) {
 		}
 	}
 	return stores
+}
+
+func (s copySet) needsReading() bool {
+	return slices.ContainsFunc(s, func(c placedCopy) bool { return c.needsReading })
+}
+
+// readable returns the number of leading items whose bytes one request may read.
+func readable[T any](items []T, sizeOf func(T) uint32) (n int) {
+	for size := 0; n < len(items) && size < pageBytes; n++ {
+		size += int(sizeOf(items[n]))
+	}
+	return n
 }
 
 // copiesOf looks up chunks on all members of a data chain or a position. A retired one lacks them all.
@@ -49,7 +63,8 @@ func (c *Checker) copiesOf(ctx context.Context, chainID chain.ChainID, chunks []
 			for i, chunk := range page {
 				set := make(copySet, len(replies))
 				for j := range replies {
-					set[j] = placedCopy{replies[j].Copies[i], cfg.Serving[j].Store, m.Pending[chainID]}
+					found, isSwept := replies[j].Copies[i], c.swept.hasMember(chainID, cfg.Serving[j]) && !c.swept.chunks[chunk.ID]
+					set[j] = placedCopy{found, cfg.Serving[j].Store, m.Pending[chainID], !c.cfg.Quick && found.exists() && !isSwept}
 				}
 				sets[chunk.ID] = set
 			}

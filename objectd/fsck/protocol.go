@@ -37,6 +37,36 @@ type Request struct {
 	Shards bool `json:",omitempty"`
 	// Verdict, if set, makes OpVerdict replace that of the replica. Only its own node may set it.
 	Verdict *Verdict `json:",omitempty"`
+	// Sweep is required for OpSweep.
+	Sweep *Sweep `json:",omitempty"`
+}
+
+// Sweep reads the bytes of some replicas of a store by their position.
+type Sweep struct {
+	// ID is the same in all requests of a sweep. After is SweptPage.Next of the previous one.
+	ID       uint64
+	After    []byte
+	Replicas []SweptReplica
+}
+
+// SweptReplica is a replica in a Sweep. IsCoded asks for the signatures of its shards.
+type SweptReplica struct {
+	Key     store.Key
+	IsCoded bool
+}
+
+// SweptPage is a part of a Sweep. Bytes is what was read, and Next is nil at the end.
+type SweptPage struct {
+	Items []SweptItem
+	Bytes int64
+	Next  []byte
+}
+
+// SweptItem is an intact shard, with its erasure.Shorten signature. Without one, it is a damaged chunk, or a row with a damaged payload.
+type SweptItem struct {
+	Chain          chain.ChainID
+	Chunk          chain.ChunkID
+	Row, Signature []byte `json:",omitempty"`
 }
 
 // Op selects what a Request does.
@@ -51,6 +81,7 @@ const (
 	OpList    Op = "list"    // Copies, More
 	OpCopies  Op = "copies"  // Copies, one for each of Chunks
 	OpRecount Op = "recount" // Miscounts of the store of Replica
+	OpSweep   Op = "sweep"   // Swept, from the store of Replica
 	OpVerdict Op = "verdict" // Verdict, or nothing if the index replica has none
 	OpEvict   Op = "evict"   // nothing; the index replica stops and reports itself as diverged
 )
@@ -67,6 +98,7 @@ type Reply struct {
 	More      bool
 	Miscounts []string
 	Verdict   *Verdict
+	Swept     SweptPage `json:",omitzero"`
 	// Busy is set if clients are using the node.
 	Busy bool
 }

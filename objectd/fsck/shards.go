@@ -16,7 +16,7 @@ import (
 )
 
 // A coded chunk is judged as a whole, because the number of its intact shards decides whether it can be read. The argument of
-// references.go applies to each position. So its shards are also read in that phase: later, a missing one could still be in transit.
+// references.go applies to each position. So its shards are also looked up in that phase: later, a missing one could still be in transit.
 
 var errRebuilding = errors.New("the position is still being rebuilt")
 
@@ -34,9 +34,13 @@ func (c *Checker) checkStripes(ctx context.Context, stripes []*stripe) {
 	for _, s := range stripes {
 		byGroup[s.extent.Chain] = append(byGroup[s.extent.Chain], s)
 	}
-	for _, rest := range byGroup {
-		for len(rest) > 0 {
-			rest = rest[c.lookUpShards(ctx, rest):]
+	for _, group := range byGroup {
+		c.lookUpShards(ctx, group, false)
+		unread := slices.DeleteFunc(group, func(s *stripe) bool { return !slices.ContainsFunc(s.shards, copySet.needsReading) })
+		for len(unread) > 0 {
+			n := readable(unread, func(s *stripe) uint32 { return s.extent.ShardSize })
+			c.lookUpShards(ctx, unread[:n], true)
+			unread = unread[n:]
 		}
 	}
 	var faulty []*stripe
@@ -57,20 +61,18 @@ func (c *Checker) checkStripes(ctx context.Context, stripes []*stripe) {
 	}
 }
 
-// lookUpShards sets the shards of as many stripes of one group as a request may read, and returns their number.
-func (c *Checker) lookUpShards(ctx context.Context, stripes []*stripe) int {
+// lookUpShards sets the shards of some stripes of one group.
+func (c *Checker) lookUpShards(ctx context.Context, stripes []*stripe, verify bool) {
 	var chunks []Chunk
-	for size := 0; len(chunks) < len(stripes) && (c.cfg.Quick || size < pageBytes); {
-		s := stripes[len(chunks)]
-		chunks, size = append(chunks, Chunk{ID: s.ID}), size+int(s.extent.ShardSize)
+	for _, s := range stripes {
+		chunks, s.shards = append(chunks, Chunk{ID: s.ID}), nil
 	}
 	for _, position := range stripes[0].extent.Stored() {
-		sets := c.copiesOf(ctx, position.Chain, chunks, !c.cfg.Quick)
-		for _, s := range stripes[:len(chunks)] {
+		sets := c.copiesOf(ctx, position.Chain, chunks, verify)
+		for _, s := range stripes {
 			s.shards = append(s.shards, sets[s.ID])
 		}
 	}
-	return len(chunks)
 }
 
 // checkContents reports shards with valid checksums that do not fit their chunk. Shards never change, so it needs no confirmation.

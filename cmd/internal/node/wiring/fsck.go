@@ -10,12 +10,15 @@ import (
 	"catena/objectd/scrub"
 )
 
-// NewFsck returns a check of the whole cluster. It sets Cluster and Now of the configuration.
+// NewFsck returns a check of the whole cluster. It sets Cluster, Sort and Now of the configuration.
 func (s *System) NewFsck(cfg fsck.Config) (*fsck.Checker, error) {
 	if s.index.Load() == nil { // the scrub starts before s.replicas is set
 		return nil, errNoMap
 	}
 	cfg.Cluster, cfg.Now = s.replicas, func() time.Time { return time.UnixMilli(s.cfg.Clock.Now().WallMs) }
+	if s.Node != nil {
+		cfg.Sort = s.Node.SortConfig()
+	}
 	return fsck.New(cfg)
 }
 

@@ -1,0 +1,57 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"catena/objectd/store/internal/segment"
+)
+
+// ReadVerified returns the verified bytes of a chunk, from the disk, or those of a payload, which may come from the page cache.
+// It looks at the row only if that fails, because the bytes may have moved. It returns ErrGone if the row has no such bytes any more.
+//
+// It records no damage, so it starts no repair.
+func (s *Store) ReadVerified(l Located) ([]byte, error) {
+	defer s.pins.unpin(s.pins.pin())
+	if b, ok := s.readIntact(l); ok {
+		return b, nil
+	}
+	key := l.Mark[placeBytes+2:][:binary.BigEndian.Uint16(l.Mark[placeBytes:])]
+	var now Located
+	var exists bool
+	_, err := s.rows.row(key, func(value []byte) (err error) {
+		now, exists, err = s.locate(key, value)
+		return err
+	})
+	if err = errors.Join(s.usable(), err); err != nil {
+		return nil, s.readError("read", l.Key, err)
+	}
+	if !exists {
+		return nil, &Error{Kind: ErrGone, Op: "read", Key: l.Key, Chunk: l.Header.ID}
+	}
+	if b, ok := s.readIntact(now); ok {
+		return b, nil
+	}
+	return nil, &Error{Kind: ErrDamaged, Op: "read", Key: l.Key, Chunk: l.Header.ID}
+}
+
+// readIntact reads the bytes at the position of l, and reports whether they match its checksums.
+func (s *Store) readIntact(l Located) ([]byte, bool) {
+	slot, read := l.place.Slot, (*segment.File).ReadAt
+	if l.chunk != nil {
+		slot, read = l.chunk.extent.Slot, (*segment.File).ReadDirect
+	}
+	g, b := s.segs.Get(slot, l.Segment), make([]byte, l.Size)
+	if g == nil {
+		return nil, false
+	}
+	if _, err := read(g, b, l.Offset); err != nil && err != io.EOF {
+		return nil, false
+	}
+	if l.chunk == nil {
+		return b, l.place.Flaw(b) == 0
+	}
+	from := l.chunk.blocks().from
+	return b[l.chunk.offset-from:][:l.Header.Size], l.chunk.badBlock(b, from) < 0
+}
