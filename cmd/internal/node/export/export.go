@@ -21,6 +21,8 @@ type Config struct {
 	Prefix  string
 	// Versions includes older versions, delete markers, and what a standby has kept.
 	Versions bool
+	// SortBytes is the memory of a sort. It has a default.
+	SortBytes int
 	// Progress is called very often, in the goroutine of Run.
 	Progress func(Progress)
 }
@@ -42,6 +44,9 @@ type run struct {
 	progress Progress
 	// buckets has the selected buckets. It does not change once entries are recorded.
 	buckets []*stopped.Bucket
+	// bucketNames has the names of those that the listing has reached. wait adds a record to the versions that wait for their copy.
+	bucketNames []string
+	wait        func(record []byte)
 	// tally belongs to the folder's goroutine until Drain returns.
 	tally Report
 	gaps  []stopped.Gap
@@ -53,7 +58,7 @@ type run struct {
 // error: see Report.IsComplete.
 func Run(ctx context.Context, cfg Config) (_ Report, err error) {
 	r := &run{cfg: cfg}
-	if r.folder, err = folder.Open(folder.Config{Path: cfg.Folder, Protected: cfg.Source.Dirs, Recorded: r.count}); err != nil {
+	if r.folder, err = folder.Open(folder.Config{Path: cfg.Folder, Protected: cfg.Source.Dirs, SortBytes: cfg.SortBytes, Recorded: r.count}); err != nil {
 		return Report{}, err
 	}
 	defer r.folder.Close()
@@ -84,10 +89,8 @@ func (r *run) exportAll(ctx context.Context) (err error) {
 	if err := r.folder.Begin(); err != nil {
 		return err
 	}
-	for _, b := range r.buckets {
-		if err := r.exportBucket(ctx, b); err != nil {
-			return &Interrupted{err}
-		}
+	if err := r.exportBuckets(ctx); err != nil {
+		return &Interrupted{err}
 	}
 	if err := r.folder.Drain(); err != nil {
 		return &Interrupted{err}
@@ -177,6 +180,7 @@ func (r *run) exportBucket(ctx context.Context, b *stopped.Bucket) error {
 	if name == "" || !b.IsUnnamed { // otherwise an earlier run may have had the system tablet
 		name = b.Name
 	}
+	r.bucketNames = append(r.bucketNames, name)
 	hasObjects := r.source.HasPrefix(b, r.cfg.Prefix)
 	if hasObjects && name == b.ID.String() {
 		r.unnamed = append(r.unnamed, name)

@@ -85,14 +85,16 @@ func (k *keyExport) keep(e folder.Entry, isLatest bool) error {
 }
 
 func (k *keyExport) target(e *folder.Entry) folder.Target {
-	t := folder.Target{Bucket: k.bucketName, Key: k.key}
-	switch {
-	case !e.IsLatest:
+	t := k.plainTarget(e)
+	t.IsParent = e.IsLatest && !t.IsDirectory && k.hasChildren()
+	return t
+}
+
+// plainTarget is like target, but does not look for keys below this one.
+func (k *keyExport) plainTarget(e *folder.Entry) folder.Target {
+	t := folder.Target{Bucket: k.bucketName, Key: k.key, IsDirectory: e.IsLatest && e.Size == 0 && strings.HasSuffix(k.key, "/")}
+	if !e.IsLatest {
 		t.Version = e.Modified.Format("20060102T150405.000Z") + "_" + e.VersionID
-	case e.Size == 0 && strings.HasSuffix(k.key, "/"):
-		t.IsDirectory = true
-	default:
-		t.IsParent = k.hasChildren()
 	}
 	return t
 }
@@ -117,32 +119,42 @@ func (k *keyExport) exportVersion(ctx context.Context, v *stopped.Version) error
 		e.Status = folder.DeleteMarker
 		return k.folder.Record(e)
 	}
-	done := k.progress.Done
-	defer func() {
-		done.add(e.Size)
-		k.progress.Done = done
-		k.cfg.Progress(k.progress)
-	}()
 	isCopy := func(o folder.Entry) bool { return o.HasFile() && o.IsSameVersion(&e) }
 	if !e.IsLatest && !k.cfg.Versions || slices.ContainsFunc(k.moved, isCopy) {
+		k.advance(k.progress.Done, e.Size)
 		return nil
 	}
-	e.Metadata = metadataOf(k.source.Describe(ctx, v).Meta)
-	if i := slices.IndexFunc(k.earlier, isCopy); i >= 0 {
-		old := k.earlier[i]
-		k.earlier = slices.Delete(k.earlier, i, i+1)
-		old.Metadata, old.IsEarlier = e.Metadata, false
-		return k.keep(old, e.IsLatest)
+	i := slices.IndexFunc(k.earlier, isCopy)
+	var t folder.Target
+	if i < 0 {
+		if t = k.target(&e); !t.IsDirectory && k.postpone(v, &e, t) {
+			return nil
+		}
 	}
-	t := k.target(&e)
-	if t.IsDirectory {
+	e.Metadata = metadataOf(k.source.Describe(ctx, v).Meta)
+	if i < 0 && !t.IsDirectory {
+		return k.copy(ctx, v, e, t)
+	}
+	k.advance(k.progress.Done, e.Size)
+	if i < 0 {
 		e.IsResumed = slices.ContainsFunc(k.earlier, func(o folder.Entry) bool { return o.IsSameVersion(&e) })
 		return k.folder.MakeDir(e, t)
 	}
-	return k.copy(ctx, v, e, t)
+	old := k.earlier[i]
+	k.earlier = slices.Delete(k.earlier, i, i+1)
+	old.Metadata, old.IsEarlier = e.Metadata, false
+	return k.keep(old, e.IsLatest)
+}
+
+// advance shows that an object is done. before is the progress without it.
+func (r *run) advance(before Amount, size int64) {
+	before.add(size)
+	r.progress.Done = before
+	r.cfg.Progress(r.progress)
 }
 
 func (k *keyExport) copy(ctx context.Context, v *stopped.Version, e folder.Entry, t folder.Target) error {
+	defer k.advance(k.progress.Done, e.Size)
 	file, err := k.folder.Create()
 	if err != nil {
 		return err

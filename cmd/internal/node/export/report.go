@@ -81,7 +81,11 @@ func (t *Report) addExported(e *folder.Entry) {
 func (t *Report) addFailure(e *folder.Entry) {
 	t.Failed.add(e.Size)
 	if i := slices.IndexFunc(t.Failures, func(f Failures) bool { return f.Cause == e.Cause }); i >= 0 {
-		t.Failures[i].Count++
+		f := &t.Failures[i]
+		f.Count++
+		if e.Bucket == f.Bucket && e.Key < f.Key {
+			f.Key, f.Error = e.Key, e.Error
+		}
 		return
 	}
 	t.Failures = append(t.Failures, Failures{Cause: e.Cause, Count: 1, Bucket: e.Bucket, Key: e.Key, Error: e.Error})

@@ -67,6 +67,11 @@ func (f *Folder) openEarlier() (next int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	for _, n := range numbers {
+		if err := f.sortJournal(journalPath(n), nil); err != nil && !errors.Is(err, errForeign) {
+			return 0, err
+		}
+	}
 	next = slices.Max(append([]int{0}, numbers...)) + 1
 	if f.hasManifest {
 		if err := f.root.Rename(ManifestName, journalPath(next)); err != nil {

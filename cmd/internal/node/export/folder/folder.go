@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"catena/objectd/disksort"
 	"catena/objectd/vfs"
 )
 
@@ -26,7 +27,9 @@ type Config struct {
 	Path string
 	// Protected has directories in which nothing may be written.
 	Protected []string
-	// Recorded is called for each entry of the manifest, in order and in another goroutine.
+	// SortBytes is disksort.Config.Memory.
+	SortBytes int
+	// Recorded is called for each entry of the manifest, in another goroutine.
 	Recorded func(*Entry)
 }
 
@@ -35,6 +38,8 @@ type Folder struct {
 	path string
 	fs   vfs.FS
 	root *os.Root
+	// sortBytes is that of the Config.
+	sortBytes int
 	// dir is the locked folder, and open has the open journals.
 	dir  *os.File
 	open []*os.File
@@ -67,7 +72,7 @@ type pending struct {
 
 // Open locks a folder. Until Begin, only Scratch and Close may be called, and the manifest of an earlier run stays.
 func Open(cfg Config) (*Folder, error) {
-	f := &Folder{path: cfg.Path, fs: vfs.NewOS(), recorded: cfg.Recorded}
+	f := &Folder{path: cfg.Path, fs: vfs.NewOS(), sortBytes: cfg.SortBytes, recorded: cfg.Recorded}
 	for _, dir := range cfg.Protected {
 		if info, err := os.Stat(dir); err == nil { // nothing can be written to the others
 			f.placer.avoided = append(f.placer.avoided, info)
@@ -171,6 +176,11 @@ func (f *Folder) makeWorkDirs() error {
 
 // Scratch returns a directory for temporary files, whose names must not be numbers.
 func (f *Folder) Scratch() string { return filepath.Join(f.path, scratchName) }
+
+// SortConfig returns the configuration for a sort in the scratch directory.
+func (f *Folder) SortConfig() disksort.Config {
+	return disksort.Config{FS: f.fs, Dir: f.Scratch(), Memory: f.sortBytes}
+}
 
 // Record adds an entry to the manifest as it is. Like Add, Move and MakeDir, it may return before that is done, and returns the
 // error of an earlier call.
@@ -284,12 +294,10 @@ func (f *Folder) stop() {
 
 // Finish adds the last lines, and publishes the manifest once all names are durable. It requires Drain.
 func (f *Folder) Finish(lines []any) error {
-	for _, line := range lines {
-		if err := f.journal.writeLine(line); err != nil {
-			return err
-		}
+	if err := f.journal.buf.Flush(); err != nil {
+		return err
 	}
-	if err := errors.Join(f.journal.buf.Flush(), f.journal.file.Sync(), syncFileSystem(f.dir)); err != nil {
+	if err := errors.Join(f.sortJournal(f.journalName, lines), syncFileSystem(f.dir)); err != nil {
 		return err
 	}
 	if err := f.root.Rename(f.journalName, ManifestName); err != nil {

@@ -51,6 +51,9 @@ type journalReader struct {
 	buf *bufio.Reader
 	// head is the next entry, or nil at the end.
 	head *Entry
+	// line is that of head. isUnsorted makes advance accept any order.
+	line       []byte
+	isUnsorted bool
 }
 
 // newJournalReader reads the header and the first entry. A crash may have cut the journal anywhere.
@@ -77,8 +80,8 @@ func (r *journalReader) advance() error {
 		if err != nil {
 			return fmt.Errorf("read the manifest of an earlier run: %w", err)
 		}
-		if e := parseEntry(line); e != nil && (previous == nil || compareKeys(previous, e) <= 0) {
-			r.head = e
+		if e := parseEntry(line); e != nil && (previous == nil || r.isUnsorted || compareKeys(previous, e) <= 0) {
+			r.head, r.line = e, line
 		}
 	}
 	return nil

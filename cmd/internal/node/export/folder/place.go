@@ -29,7 +29,8 @@ type placer struct {
 	parents []element
 	paths   []string
 	// listings caches the sorted names in some directories.
-	listings map[string][]string
+	listings    map[string][]string
+	listedNames int
 }
 
 // errRefused means that the file system accepts no name for an object.
@@ -130,17 +131,18 @@ func (p *placer) isCopy(name string, existing fs.FileInfo, file string) bool {
 	return err == nil && info.Size() == existing.Size() && p.isSpelled(name) && p.hasSameBytes(name, file)
 }
 
-// maxListings bounds the cache of listings. It holds the directories of one path.
-const maxListings = 16
+// The cache of listings may hold maxListings directories, which covers one path, or maxListedNames.
+const maxListings, maxListedNames = 16, 2 << 20
 
 func (p *placer) isSpelled(name string) bool {
-	if len(p.listings) == 0 || len(p.listings) > maxListings {
-		p.listings = map[string][]string{}
+	if len(p.listings) == 0 || len(p.listings) > maxListings && p.listedNames > maxListedNames {
+		p.listings, p.listedNames = map[string][]string{}, 0
 	}
 	for ; name != "."; name = path.Dir(name) {
 		dir := path.Dir(name)
 		if _, ok := p.listings[dir]; !ok {
 			p.listings[dir] = p.list(dir)
+			p.listedNames += len(p.listings[dir])
 		}
 		if _, found := slices.BinarySearch(p.listings[dir], path.Base(name)); !found {
 			return false

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"catena/chain/tablet"
+	"catena/objectd/store"
 	"catena/s3api/cluster"
 	"catena/s3api/kms"
 )
@@ -32,6 +33,14 @@ func (a attempt) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, attemptKey{}, a)
 }
 
+// query asks the replica, with the rows that the version carries.
+func (a attempt) query(q tablet.Query) (tablet.Result, error) {
+	if a.replica != a.version.source {
+		return a.replica.query(q, nil, nil)
+	}
+	return a.replica.queryThrough(q, nil, nil, func(rd *store.Reader) tablet.Reader { return replayer{rd, a.version.carried} })
+}
+
 // bucketName returns the name by which the backend knows the bucket.
 func (a attempt) bucketName() string { return a.version.span.bucket.String() }
 
@@ -55,7 +64,7 @@ func (x rowReader) Query(ctx context.Context, _ []byte, q tablet.Query) (tablet.
 	case q.Bucket.IsZero():
 		return x.system.query(q, nil, nil)
 	}
-	res, err := a.replica.query(q, nil, nil)
+	res, err := a.query(q)
 	if res.Object != nil && !a.version.is(&res.Object.Object) { // the id of the null version repeats
 		return tablet.Result{Status: tablet.NotFound}, err
 	}

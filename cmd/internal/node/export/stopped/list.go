@@ -21,6 +21,13 @@ type Version struct {
 	position string
 	source   *replica
 	span     *span
+	// carried has rows of source, if the version is from a bookmark.
+	carried []carriedRow
+}
+
+// query returns the query for the row of the version.
+func (v *Version) query(withBytes bool) tablet.Query {
+	return tablet.Query{Bucket: v.span.bucket, Key: v.Key, Ask: tablet.AskObject{Version: v.Row.VersionID, Bytes: withBytes}}
 }
 
 // compareVersions orders by key, and then the newest first.

@@ -87,9 +87,11 @@ func (s *Set) Copy(ctx context.Context, v *Version, to Sink) (checksum.Value, er
 
 // replicas returns the replicas that may have the version, first the one that has listed it.
 func (v *Version) replicas() []*replica {
-	others := slices.DeleteFunc(slices.Concat(v.span.complete, v.span.partial, v.span.givenUp), func(r *replica) bool { return r == v.source })
+	others := slices.DeleteFunc(v.span.replicas(), func(r *replica) bool { return r == v.source })
 	return append([]*replica{v.source}, others...)
 }
+
+func (sp *span) replicas() []*replica { return slices.Concat(sp.complete, sp.partial, sp.givenUp) }
 
 // row returns the replica's row of the version, or nil.
 func (a attempt) row() *tablet.Object {
@@ -97,7 +99,7 @@ func (a attempt) row() *tablet.Object {
 	if a.replica == v.source {
 		return v.Row
 	}
-	res, _ := a.replica.query(tablet.Query{Bucket: v.span.bucket, Key: v.Key, Ask: tablet.AskObject{Version: v.Row.VersionID}}, nil, nil)
+	res, _ := a.query(v.query(false))
 	if res.Object == nil || !v.is(&res.Object.Object) { // also after an error
 		return nil
 	}

@@ -151,6 +151,11 @@ func (r *replica) covers(owner []byte) bool {
 
 // query answers a query from the rows between two owner keys. Both may be empty.
 func (r *replica) query(q tablet.Query, start, end []byte) (tablet.Result, error) {
+	return r.queryThrough(q, start, end, func(rd *store.Reader) tablet.Reader { return rd })
+}
+
+// queryThrough is like query, with a wrapper around the rows.
+func (r *replica) queryThrough(q tablet.Query, start, end []byte, wrap func(*store.Reader) tablet.Reader) (tablet.Result, error) {
 	rd, err := r.dir.Reader(r.Key)
 	if err != nil {
 		return tablet.Result{}, err
@@ -158,5 +163,5 @@ func (r *replica) query(q tablet.Query, start, end []byte) (tablet.Result, error
 	defer rd.Close()
 	q.Tablet, q.Generation = 1, 1
 	keys := chain.Tablet{ID: q.Tablet, Generation: q.Generation, Start: start, End: end}
-	return tablet.Run(&q, tablet.View{Tablet: keys, Applied: r.Last, AnyBucket: true}, rd)
+	return tablet.Run(&q, tablet.View{Tablet: keys, Applied: r.Last, AnyBucket: true}, wrap(rd))
 }

@@ -1,6 +1,7 @@
 package stopped
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ import (
 type Config struct {
 	// Dirs has the data directories.
 	Dirs []string
+	// FS has their stores. The default is that of the operating system.
+	FS vfs.FS
 	// Scratch is an existing directory for the indexes that have to be rebuilt.
 	Scratch string
 	// Roots and CustomerKeys decrypt objects. Both may be empty.
@@ -164,7 +167,7 @@ func (s *Set) readIdentities(dirs []string) error {
 }
 
 func (s *Set) openStore(dir, scratch string) error {
-	cfg := store.Config{FS: vfs.NewOS(), Dir: filepath.Join(dir, datadir.StoreFolder), DecodeRows: tablet.DecodeRows, Cache: s.cache, OpenFiles: store.MinOpenFiles}
+	cfg := store.Config{FS: cmp.Or[vfs.FS](s.cfg.FS, vfs.NewOS()), Dir: filepath.Join(dir, datadir.StoreFolder), DecodeRows: tablet.DecodeRows, Cache: s.cache, OpenFiles: store.MinOpenFiles}
 	if _, err := cfg.FS.Stat(cfg.Dir); err != nil {
 		return fmt.Errorf("no store: %w", err)
 	}
