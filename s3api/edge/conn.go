@@ -346,7 +346,7 @@ func (c *conn) send(piece []byte) (int, error) {
 	}
 	began := c.srv.clock()
 	c.pace.begin(waitWrite, began)
-	n, err := c.raw.Write(piece)
+	n, err := c.writeRaw(piece)
 	c.endWait(stage.Send, began)
 	c.pace.transferred(n)
 	c.unchecked += n

@@ -54,6 +54,7 @@ type handshakeConn struct {
 	turns   *budget
 	waiting context.Context // ends when the connection is evicted during its handshake
 	turn    *claim          // held while crypto/tls processes input
+	batch   []byte          // nil unless conn.writeRaw collects records
 }
 
 // Read implements net.Conn.
@@ -75,6 +76,9 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 // Write implements net.Conn. Nobody has a turn while waiting for a client. If crypto/tls responds to a message, it may
 // have more input to process.
 func (c *handshakeConn) Write(p []byte) (int, error) {
+	if c.batch != nil {
+		return c.collect(p)
+	}
 	responds := c.turn != nil && c.turns == c.srv.arrivals
 	c.endTurn()
 	n, err := c.Conn.Write(p)
