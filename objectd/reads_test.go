@@ -85,3 +85,14 @@ func TestScrubNoticesTheReadsOfClients(t *testing.T) {
 		})
 	})
 }
+
+func TestOnlyHardDisksOfNewClustersHaveTheLongerScrubInterval(t *testing.T) {
+	view := &Node{nodeView: &nodeView{}}
+	view.cfg.Scrub.Interval, view.cfg.HardDiskScrubInterval = time.Hour, 2*time.Hour
+	stores := []chain.Store{{ID: disk1(0)}, {ID: disk1(1), Class: chain.ClassSSD}}
+	view.cmap.Store(&chain.Map{Feature: chain.FeatureDiskOrder, Stores: stores})
+	require.Equal(t, time.Hour, view.scrubInterval(disk1(0)), "an upgraded cluster")
+	view.cmap.Store(&chain.Map{Feature: chain.FeatureDiskOrder, FirstFeature: chain.FeatureDiskOrder, Stores: stores})
+	require.Equal(t, 2*time.Hour, view.scrubInterval(disk1(0)))
+	require.Equal(t, time.Hour, view.scrubInterval(disk1(1)))
+}

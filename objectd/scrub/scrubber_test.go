@@ -94,14 +94,14 @@ func TestPassRunsInOneBurstOnceClientsLeaveAndThenTouchesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{}
 		f.busy.Store(true)
-		s, _ := start(t, Config{Interval: 600 * time.Hour}, f)
+		s, _ := start(t, Config{Interval: 30 * time.Hour}, f)
 		advance(firstDelay + time.Minute)
 		require.EqualValues(t, 1, f.steps.Load())
 		f.busy.Store(false)
 		advance(pollEvery)
 		require.False(t, s.Status().LastEnded.IsZero())
 		calls := f.calls.Load()
-		advance(599 * time.Hour)
+		advance(29 * time.Hour)
 		require.Equal(t, calls, f.calls.Load())
 		advance(time.Hour)
 		require.EqualValues(t, 2*passSteps, f.steps.Load())
@@ -109,8 +109,8 @@ func TestPassRunsInOneBurstOnceClientsLeaveAndThenTouchesNothing(t *testing.T) {
 }
 
 func TestStoresWithOneIntervalFallIntoStep(t *testing.T) {
-	const interval = 100 * time.Hour
-	for _, offset := range []time.Duration{3 * time.Hour, 50 * time.Hour, 90 * time.Hour} {
+	const interval = 10 * time.Hour
+	for _, offset := range []time.Duration{time.Hour, 5 * time.Hour, 9 * time.Hour} {
 		runCase(t, offset.String(), func(t *testing.T) {
 			var all atomic.Pointer[[]*Scrubber]
 			all.Store(new([]*Scrubber))
@@ -124,7 +124,7 @@ func TestStoresWithOneIntervalFallIntoStep(t *testing.T) {
 			first, f := add(interval)
 			advance(offset)
 			second, _ := add(interval)
-			advance(2 * interval)
+			advance(3 * interval)
 			require.WithinDuration(t, first.Status().LastBegan, second.Status().LastBegan, planEvery)
 			f.steps.Store(0)
 			advance(3 * interval)

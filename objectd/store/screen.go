@@ -11,7 +11,7 @@ import (
 )
 
 // screenPieces is the number of reads that a screen keeps. They cover the part of the log that a pass verifies ahead of its payloads.
-const screenPieces = 8
+const screenPieces = 4
 
 // screen verifies chunks and payloads in the order of the disk, with one large direct read for many of them. It holds no pin
 // and looks up no row. So it can only clear them: what it does not clear may have been removed or moved, or lie near an

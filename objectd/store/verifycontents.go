@@ -18,7 +18,7 @@ import (
 
 const (
 	// verifyPiece is the size of one read, and so the most that a client's read waits behind.
-	verifyPiece = 16 * format.SumBlock
+	verifyPiece = 32 * format.SumBlock
 	// verifyRows limits the rows of a step that need no read, such as those of clones.
 	verifyRows = 1 << 14
 )
@@ -119,7 +119,7 @@ func (v *verifier) screenLog(w *contentWalk, l *Located) bool {
 		return false
 	}
 	g := w.screen.through(views[0])
-	next, offset, damage := v.verifyBatches(g, c.LogNext, c.LogOffset, 2*verifyPiece)
+	next, offset, damage := v.verifyBatches(g, c.LogNext, c.LogOffset, verifyPiece)
 	if w.hasLogProblems = damage != nil && v.s.segs.IsCurrent(g); !w.hasLogProblems {
 		c.LogNext, c.LogOffset = next, offset
 	}
