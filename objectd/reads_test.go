@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"catena/chain"
 	"catena/objectd/bubbletest"
 	"catena/objectd/vfs"
 
@@ -87,7 +88,7 @@ func TestScrubNoticesTheReadsOfClients(t *testing.T) {
 }
 
 func TestOnlyHardDisksOfNewClustersHaveTheLongerScrubInterval(t *testing.T) {
-	view := &Node{nodeView: &nodeView{}}
+	view := &Node{}
 	view.cfg.Scrub.Interval, view.cfg.HardDiskScrubInterval = time.Hour, 2*time.Hour
 	stores := []chain.Store{{ID: disk1(0)}, {ID: disk1(1), Class: chain.ClassSSD}}
 	view.cmap.Store(&chain.Map{Feature: chain.FeatureDiskOrder, Stores: stores})

@@ -124,7 +124,7 @@ func TestStoresWithOneIntervalFallIntoStep(t *testing.T) {
 			first, f := add(interval)
 			advance(offset)
 			second, _ := add(interval)
-			advance(3 * interval)
+			advance(3*interval + 30*time.Minute)
 			require.WithinDuration(t, first.Status().LastBegan, second.Status().LastBegan, planEvery)
 			f.steps.Store(0)
 			advance(3 * interval)
