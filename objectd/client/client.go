@@ -96,6 +96,7 @@ type Client struct {
 	writeTargets atomic.Pointer[writeTargets]
 	locality     locality
 	codedFlow    *codedFlow
+	shardTurns   shardTurns
 	// usualWrite is the moving average of the nanoseconds that successful changes of data chains take.
 	usualWrite atomic.Int64
 	// readers runs the reads from replicas.

@@ -110,6 +110,11 @@ func (c *Client) writeShard(ctx context.Context, cfg chain.Config, h data.Header
 		release() // the call includes two syncs, for which others must not wait
 		return c.put(ctx, cfg, h, shard)
 	}
+	endTurn := func() {}
+	if to := cfg.Head().Store; len(shard) >= longShard && c.node.IsLocal(to) {
+		endTurn = c.shardTurns.await(ctx, to)
+	}
+	defer endTurn()
 	w, err := c.open(ctx, cfg, h)
 	if err != nil {
 		return err
@@ -122,6 +127,7 @@ func (c *Client) writeShard(ctx context.Context, cfg chain.Config, h data.Header
 			return err
 		}
 	}
+	endTurn()
 	noteArrival()
 	_, err = w.Seal(ctx)
 	return err
