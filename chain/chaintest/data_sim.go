@@ -69,7 +69,7 @@ func (o *DataOptions) setDefaults() {
 	}
 	if o.Replica.TickEvery == 0 {
 		o.Replica = data.Config{
-			MaxOpen: 16, ChunkInflight: 512, ReplicaInflight: 4096, MaxBacklog: 24, PageSize: 4, Copies: 2, MaxReads: 3, Paced: true,
+			MaxOpen: 16, ChunkInflight: 512, ReplicaInflight: 4096, MaxBacklog: 24, PageSize: 4, Copies: 2, MaxReads: 3, Paced: true, MinOrdered: 3,
 			AbandonAfter: 500 * chain.Millisecond, FinishWithin: 300 * chain.Millisecond, ResendAfter: 20 * chain.Millisecond,
 			ReportEvery: 50 * chain.Millisecond, UnreachableAfter: 150 * chain.Millisecond, TickEvery: 10 * chain.Millisecond,
 		}

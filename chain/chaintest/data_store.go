@@ -94,6 +94,8 @@ func (s *ChunkStore) Do(effect data.Effect) {
 		s.append(dataRecord{token: e.Token, quarantined: e.Chunks})
 	case data.List:
 		s.hooks.After(s.w.Between(0, chain.Millisecond), s.List(e))
+	case data.ListInDiskOrder:
+		s.hooks.After(s.w.Between(0, chain.Millisecond), s.listInDiskOrder(e))
 	case data.ReadChunk:
 		s.hooks.After(s.w.Between(0, 2*chain.Millisecond), s.read(e))
 	}
@@ -258,6 +260,20 @@ func (s *ChunkStore) List(e data.List) data.Listed {
 	}
 	slices.SortFunc(all, func(a, b data.Chunk) int { return a.Header.ID.Compare(b.Header.ID) })
 	return data.Listed{ID: e.ID, Chunks: all[:min(len(all), e.Max)], More: len(all) > e.Max}
+}
+
+// listInDiskOrder returns the next page of a pass. A pass has all chunks that were ever sealed, so that many of them are out of
+// date. Some passes end early.
+func (s *ChunkStore) listInDiskOrder(e data.ListInDiskOrder) data.Listed {
+	records := s.disk.Records()
+	page := data.Listed{ID: e.ID, Reached: min(e.From, uint64(len(records)))}
+	for size := int(s.w.Between(0, 8)); int(page.Reached) < len(records) && len(page.Chunks) < size; page.Reached++ {
+		if c := records[page.Reached].seal; c != nil {
+			page.Chunks = append(page.Chunks, c.info)
+		}
+	}
+	page.More = int(page.Reached) < len(records) && !s.w.Chance(0.05)
+	return page
 }
 
 func (s *ChunkStore) read(e data.ReadChunk) data.ChunkRead {

@@ -46,6 +46,8 @@ type State struct {
 	// SyncDone reports that the scan is complete.
 	SyncedTo chain.ChunkID
 	SyncDone bool
+	// PassedTo is the position on the disk of Feed.Source at which an unfinished pass continues. It is only a hint.
+	PassedTo uint64
 	// Lost are the chunks that this replica lacks because no member could read them, ordered by id.
 	Lost []Header
 }
@@ -169,11 +171,13 @@ type (
 		Token uint64
 		Err   error
 	}
-	// Listed is the response to List.
+	// Listed is the response to List and ListInDiskOrder.
 	Listed struct {
 		ID     uint64
 		Chunks []Chunk
 		More   bool
+		// Reached is the position on the disk from which a pass would continue. Only the driver knows its unit.
+		Reached uint64
 	}
 	// ChunkRead is the response to ReadChunk, with the chunk as sealed and its verified bytes from Offset on. They
 	// may cover more than was requested. If the chunk does not exist, Err is a *chain.Refusal with RefusedGone. Any
@@ -275,6 +279,15 @@ type (
 		After chain.ChunkID
 		Max   int
 	}
+	// ListInDiskOrder requests the next chunks of a pass over the disk, for this replica's joiner. The first request begins the pass.
+	// Listed is the response. It may omit any chunk, and have chunks that no longer exist.
+	ListInDiskOrder struct {
+		ID uint64
+		// From is 0, or the Reached of an earlier pass.
+		From uint64
+		// Removing has the chunks whose removal is not durable yet.
+		Removing []chain.ChunkID
+	}
 	// ReadChunk requests the verified bytes of a sealed chunk in the range that Span returns, or only the chunk's description. If the
 	// chunk is Lost, a copy that belongs to no member is also acceptable.
 	ReadChunk struct {
@@ -330,3 +343,5 @@ func (Send) isEffect()          {}
 func (Reply) isEffect()         {}
 func (Report) isEffect()        {}
 func (Stop) isEffect()          {}
+
+func (ListInDiskOrder) isEffect() {}

@@ -41,6 +41,7 @@ func MarshalState(s *State) []byte {
 	for i := range s.Lost {
 		e.Raw(8, marshalHeader(&s.Lost[i]))
 	}
+	e.Uint(9, s.PassedTo)
 	return e.B
 }
 
@@ -85,6 +86,8 @@ func UnmarshalState(b []byte) (s State, err error) {
 			err := f.Fields(func(f codec.Field) error { return decodeHeader(&h, f) })
 			s.Lost = append(s.Lost, h)
 			return err
+		case 9:
+			return f.Uint(&s.PassedTo)
 		}
 		return nil
 	})

@@ -52,6 +52,9 @@ type Config struct {
 	Copies int
 	// Paced makes the copies of a joiner's scan wait for turns: see AskTurn.
 	Paced bool
+	// MinOrdered is the number of absent chunks from which a joiner asks for them in the order of its source's disk. With 0, it
+	// never does.
+	MinOrdered int
 	// MaxReads limits the chunks that a replica reads concurrently for its neighbours. Default 40.
 	MaxReads int
 	// MaxBacklog limits the changes that a source keeps for a joiner until it confirms them. Beyond
@@ -105,6 +108,7 @@ func (c *Config) Validate() error {
 		{"AbandonAfter", c.AbandonAfter}, {"FinishWithin", c.FinishWithin}, {"ResendAfter", c.ResendAfter},
 		{"ReportEvery", c.ReportEvery}, {"KeepAliveAfter", c.KeepAliveAfter}, {"UnreachableAfter", c.UnreachableAfter}, {"TickEvery", c.TickEvery},
 		{"PageSize", int64(c.PageSize)}, {"Copies", int64(c.Copies)}, {"MaxReads", int64(c.MaxReads)}, {"MaxBacklog", int64(c.MaxBacklog)},
+		{"MinOrdered", int64(c.MinOrdered)},
 	} {
 		if f.value < 0 {
 			bad("%s is %d, want at least 0", f.name, f.value)

@@ -27,6 +27,8 @@ type chunkCopy struct {
 	// page, backlog and review name what waits for the copy. clones are operations that need it.
 	page, backlog, review bool
 	clones                []*op
+	// isOrdered is set if the page is that of a pass.
+	isOrdered bool
 	// failures counts the responses without bytes because the source's copy is damaged. Unless this is a
 	// repair, it counts only those of sources that cannot repair their copy.
 	failures int
@@ -132,8 +134,12 @@ func (r *Replica) startCopies() {
 // smallCopies is how many copies of small chunks count as one of Config.Copies. Together they share a sync.
 const smallCopies = 8
 
-// weight returns a number from 1 to smallCopies, which is that of a chunk of 4 MiB. Only a scan copies many chunks.
+// weight returns a number up to smallCopies, which is that of a chunk of 4 MiB. Only a scan copies many chunks. A pass does not
+// wait for their syncs.
 func (c *chunkCopy) weight() int {
+	if c.isOrdered && c.state == copySealing {
+		return 0
+	}
 	if !c.page {
 		return smallCopies
 	}
@@ -187,7 +193,7 @@ func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
 		r.fetch(c)
 	case ev.Existing != nil && sameChunk(ev.Existing, &c.want):
 		r.endCopy(c, true)
-	case ev.Existing != nil && (r.isJoiner() || c.cloned):
+	case ev.Existing != nil && (r.isJoiner() && !c.isOptional() || c.cloned):
 		// The store has a different chunk with this id. The source's takes precedence.
 		c.state, c.repair = copyQuarantining, false
 		r.quarantine([]chain.ChunkID{c.want.Header.ID})
@@ -266,6 +272,10 @@ func (r *Replica) copyComputed(c *chunkCopy, sums Sums) {
 	r.emit(PersistSeal{Token: r.nextToken(), Header: c.want.Header, Sums: c.want.Sums})
 	c.token = r.token
 	r.await(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+	if c.isOrdered {
+		r.startCopies()
+		r.checkPage()
+	}
 }
 
 // quarantineSynced continues the copies that waited for a quarantine.
@@ -331,6 +341,10 @@ func (r *Replica) forgetCopy(c *chunkCopy) {
 // attempt makes the source read its damaged copy.
 func (r *Replica) retryCopy(c *chunkCopy) {
 	r.release(c)
+	if c.isOptional() {
+		r.endCopy(c, false)
+		return
+	}
 	c.state, c.got = copyWaiting, 0
 	c.useOther = c.repair && !c.useOther
 	c.retryAt = r.now.Add(5 * r.cfg.ResendAfter * int64(1+min(max(c.failures-maxFailures, 0), 60)))

@@ -20,6 +20,7 @@ type join struct {
 	comparedAll bool
 	// reportedAt is when reportJoining last ran.
 	reportedAt chain.Instant
+	order      order
 	scan
 }
 
@@ -53,6 +54,9 @@ func (r *Replica) handleFeed(m MsgFeed) {
 		r.review.scanStarted, r.review.scanComplete = true, false
 		r.mayHaveRemoved = r.mayHaveRemoved || r.state.Feed != FeedID{}
 		clear(r.shares) // the scan adds what it needs
+		if m.Feed.Source != r.state.Feed.Source {
+			r.state.PassedTo = 0
+		}
 		r.state.Feed, r.state.SyncedTo, r.state.SyncDone = m.Feed, chain.ChunkID{}, false
 		r.persistState(waitOther)
 	}
@@ -68,6 +72,10 @@ func (r *Replica) startPage() { r.startScan(&r.join.scan, r.state.SyncedTo) }
 
 // handlePage compares the two lists in the range that they share.
 func (r *Replica) handlePage(m MsgPage) {
+	if r.join.isOrdered {
+		r.handleOrderedPage(m)
+		return
+	}
 	listed := len(r.join.local)
 	theirs, ours, ok := r.join.matchPage(m)
 	if !ok {
@@ -79,6 +87,7 @@ func (r *Replica) handlePage(m MsgPage) {
 	have := byID(ours)
 	unlisted := r.unlisted(&r.join.scan, &m, have)
 	r.forgetDeleted(theirs, unlisted)
+	r.countAbsent(theirs, func(c *Chunk) bool { return have[c.Header.ID] == nil && !unlisted[c.Header.ID] })
 	r.compare(theirs, ours, have, unlisted)
 	r.startCopies()
 	r.checkPage()
@@ -98,6 +107,9 @@ func (r *Replica) compare(theirs, ours []Chunk, have map[chain.ChunkID]*Chunk, p
 			continue
 		}
 		if pending[id] || r.byChunk[id] != nil {
+			continue
+		}
+		if own == nil && r.join.order.isDue {
 			continue
 		}
 		// If there is a different chunk with this id here, the copy quarantines it.
@@ -127,18 +139,24 @@ func (r *Replica) quarantine(ids []chain.ChunkID) {
 // checkPage continues with the next page once all chunks of this one are here.
 func (r *Replica) checkPage() {
 	j := &r.join
-	if j.phase != scanCopy || j.left > 0 || !r.isJoiner() {
-		return
-	}
-	if j.last {
+	switch {
+	case !r.isJoiner():
+	case j.isOrdered:
+		r.checkPass()
+	case j.phase != scanCopy || j.left > 0:
+	case j.order.isDue && j.comparedAll:
+		r.startPass()
+	case j.order.isDue:
+		r.startScan(&j.scan, j.limit)
+	case j.last:
 		j.phase = scanEnd
 		r.state.SyncDone = true
 		r.persistState(waitDone)
-		return
+	default:
+		r.state.SyncedTo = j.limit
+		r.persistState(waitOther)
+		r.startPage()
 	}
-	r.state.SyncedTo = j.limit
-	r.persistState(waitOther)
-	r.startPage()
 }
 
 // scanDone reports to the source that everything it listed is durable here.
@@ -152,7 +170,7 @@ func (r *Replica) scanDone() {
 // isCompared reports whether the joiner's copy of a chunk, if it has one, was compared with the
 // source's in this feed.
 func (r *Replica) isCompared(id chain.ChunkID) bool {
-	return r.state.SyncDone || id.Compare(r.state.SyncedTo) <= 0
+	return r.state.SyncDone || id.Compare(r.state.SyncedTo) <= 0 || r.join.order.hasBegun && r.copies[id] == nil
 }
 
 // handleBacklog handles chunks that were not sent as operations, and removals that did not reach

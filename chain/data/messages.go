@@ -132,6 +132,10 @@ type (
 		Req   uint64
 		After chain.ChunkID
 		Max   int
+		// InDiskOrder requests the next page of a pass over the receiver's disk instead. From is the joiner's State.PassedTo.
+		// An older release ignores both.
+		InDiskOrder bool
+		From        uint64
 	}
 	// MsgPage is the response to MsgList. Pending lists chunks that were being written when the
 	// list was read, and Lost those that the sender lacks although they may exist. The page says
@@ -142,6 +146,9 @@ type (
 		More    bool
 		Pending []chain.ChunkID
 		Lost    []Header
+		// InDiskOrder is set on the page of a pass, which may be empty although more follow. Reached is Listed.Reached.
+		InDiskOrder bool
+		Reached     uint64
 	}
 	// MsgFetch requests a chunk's bytes from From up to Until, or only its description. An Until of 0 means the
 	// end. A source may send more.

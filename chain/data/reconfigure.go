@@ -14,7 +14,7 @@ func (r *Replica) configure(c chain.Config) {
 	r.state.Config = c
 	r.state.CommitPath = chain.ReplicaID{}
 	if !c.IsSyncing(r.self) {
-		r.state.Feed, r.state.SyncedTo, r.state.SyncDone = FeedID{}, chain.ChunkID{}, false
+		r.state.Feed, r.state.SyncedTo, r.state.SyncDone, r.state.PassedTo = FeedID{}, chain.ChunkID{}, false, 0
 	}
 	r.persistState(waitState)
 }

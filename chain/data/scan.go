@@ -21,6 +21,8 @@ type scan struct {
 	limit chain.ChunkID
 	last  bool
 	left  int
+	// isOrdered is set if the page belongs to a pass: see order.go.
+	isOrdered bool
 }
 
 type scanPhase uint8
@@ -48,7 +50,11 @@ func (r *Replica) onLocalPage(s *scan, source *link, ev Listed) {
 
 func (r *Replica) askPage(s *scan, source *link) {
 	s.askedAt = r.now
-	r.datagram(source, MsgList{Req: s.req, After: s.after, Max: r.cfg.PageSize})
+	m := MsgList{Req: s.req, After: s.after, Max: r.cfg.PageSize}
+	if s.isOrdered {
+		m.InDiskOrder, m.From = true, r.state.PassedTo
+	}
+	r.datagram(source, m)
 }
 
 // tickScan repeats the request for a page that did not arrive.

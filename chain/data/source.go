@@ -21,6 +21,8 @@ type listing struct {
 	// them. lost holds those that this replica lacked then.
 	pending []chain.ChunkID
 	lost    []Header
+	// isOrdered is set for the page of a pass.
+	isOrdered bool
 }
 
 type reading struct {
@@ -73,6 +75,11 @@ func (r *Replica) listFor(l *link, m MsgList) {
 		}
 	}
 	r.reqs++
+	if m.InDiskOrder {
+		r.source.lists[r.reqs] = listing{to: l, req: m.Req, isOrdered: true}
+		r.emit(ListInDiskOrder{ID: r.reqs, From: m.From, Removing: slices.SortedFunc(maps.Keys(r.removing), chain.ChunkID.Compare)})
+		return
+	}
 	r.source.lists[r.reqs] = listing{to: l, req: m.Req, pending: r.pendingChunks(), lost: r.lostChunks()}
 	r.emit(List{ID: r.reqs, After: m.After, Max: min(m.Max, maxPage)})
 }
@@ -113,7 +120,9 @@ func (r *Replica) onListed(ev Listed) {
 	for i := range ev.Chunks {
 		r.name(&ev.Chunks[i])
 	}
-	r.respond(q.to, q.req, MsgPage{Req: q.req, Chunks: ev.Chunks, More: ev.More, Pending: q.pending, Lost: q.lost})
+	r.respond(q.to, q.req, MsgPage{
+		Req: q.req, Chunks: ev.Chunks, More: ev.More, Pending: q.pending, Lost: q.lost, InDiskOrder: q.isOrdered, Reached: ev.Reached,
+	})
 }
 
 func (r *Replica) readFor(l *link, m MsgFetch) {

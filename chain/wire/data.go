@@ -124,6 +124,8 @@ func msgList(v *codec.Visitor, m *data.MsgList) {
 	codec.Uint(v, 1, &m.Req)
 	codec.Nested(v, 2, &m.After, codec.ChunkID)
 	codec.Int(v, 3, &m.Max)
+	v.Bool(4, &m.InDiskOrder)
+	codec.Uint(v, 5, &m.From)
 }
 
 func msgPage(v *codec.Visitor, m *data.MsgPage) {
@@ -132,6 +134,8 @@ func msgPage(v *codec.Visitor, m *data.MsgPage) {
 	v.Bool(3, &m.More)
 	codec.List(v, 4, &m.Pending, codec.ChunkID)
 	codec.List(v, 5, &m.Lost, header)
+	v.Bool(6, &m.InDiskOrder)
+	codec.Uint(v, 7, &m.Reached)
 }
 
 func msgFetch(v *codec.Visitor, m *data.MsgFetch) {
