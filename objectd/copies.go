@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"catena/chain"
+	"catena/chain/data"
 )
 
 // A lost disk's replicas are copied to other disks, which can take hours. The node reports what its replicas
@@ -45,6 +46,8 @@ type copies struct {
 	// Only the disk's ticker uses meter. rate is its result for other goroutines.
 	meter rateMeter
 	rate  atomic.Pointer[CopyRate]
+	// passes serve the joiners on other disks.
+	passes passes
 }
 
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
@@ -114,6 +117,13 @@ func (r *dataReplica) noteProgress() {
 	if isFilling(r) {
 		r.disk.copies.progressed.Store(true)
 	}
+}
+
+// isPageOfPass reports whether an event brings a page from a pass. These arrive even while the source sorts its chunks.
+func isPageOfPass(ev data.Deliver) bool {
+	datagram, _ := ev.Env.Msg.(data.Datagram)
+	page, _ := datagram.Body.(data.MsgPage)
+	return page.InDiskOrder
 }
 
 // countCopied counts bytes that were copied from another member. Repairs do not count.

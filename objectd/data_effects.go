@@ -47,12 +47,16 @@ func (r *dataReplica) do(effect data.Effect) {
 		r.local = append(r.local, data.Cloned{Token: e.Token, Err: r.asRefusal(err)})
 	case data.PersistRemove:
 		r.removals.add(e.Chunks)
+		r.disk.copies.passes.noteRemoval(r, e.Chunks)
 		st.Append(r.durable(e.Token), store.Remove(r.key, e.Chunks))
 	case data.Quarantine:
 		st.Quarantine(r.key, e.Chunks, "joining: chunk is missing or different on the source", r.durable(e.Token))
 	case data.List:
 		r.noteProgress()
+		r.disk.copies.passes.leave(r) // A joiner that scans has given up its pass, and so has this replica if it is one now.
 		r.runInBackground(func() { r.list(e) })
+	case data.ListInDiskOrder:
+		r.listInDiskOrder(e)
 	case data.ReadChunk:
 		r.runInBackground(func() { r.read(e) })
 	case data.Send:
@@ -129,6 +133,13 @@ func (r *dataReplica) list(e data.List) {
 }
 
 func (r *dataReplica) read(e data.ReadChunk) {
+	if e.Paced && !e.NoBytes {
+		if c, b := r.disk.copies.passes.read(r, e.Chunk); b != nil {
+			from, until := e.Span(c.Header.Size)
+			r.box.Post(data.ChunkRead{ID: e.ID, Chunk: c, Offset: from, Bytes: b[from:until]})
+			return
+		}
+	}
 	info, err := r.disk.st.Chunk(r.key, e.Chunk)
 	var b []byte
 	var offset uint32
