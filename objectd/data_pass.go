@@ -156,7 +156,10 @@ func (ps *passes) read(r *dataReplica, id chain.ChunkID) (c data.Chunk, b []byte
 	if !isOffered {
 		return c, nil
 	}
-	return w.chunks[i], w.load(p)[i]
+	if w.load(p); w.reads[i].Err != nil {
+		return c, nil
+	}
+	return w.chunks[i], w.reads[i].Bytes
 }
 
 // joiner returns the replica that this one fills, or the zero value.

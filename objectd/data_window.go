@@ -3,7 +3,6 @@ package objectd
 import (
 	"catena/chain"
 	"catena/chain/data"
-	"catena/objectd/internal/sched"
 	"catena/objectd/store"
 )
 
@@ -12,8 +11,8 @@ const windowBytes, windowChunks = 16 << 20, 256
 
 // window is a part of a pass: chunks that follow each other on the disk.
 type window struct {
-	// places and chunks have the same order, and index has the positions in them. They do not change once the window is offered.
-	places []store.Located
+	// The slices have the same order, and index has the positions in them. They do not grow once the window is offered.
+	reads  []*store.ChunkRead
 	chunks []data.Chunk
 	owners []*passMember
 	index  map[offeredChunk]int
@@ -22,9 +21,9 @@ type window struct {
 	reached uint64
 	// isWanted is set once a joiner has fetched a chunk. passes.mu guards it.
 	isWanted bool
-	// loading holds a token while contents is used.
+	// loading holds a token while isLoaded is used.
 	loading  chan struct{}
-	contents [][]byte
+	isLoaded bool
 }
 
 type offeredChunk struct {
@@ -41,11 +40,11 @@ func (w *window) isFull() bool { return w.bytes >= windowBytes || len(w.chunks) 
 // add adds the next chunk of the disk. Of those that share their bytes, it takes one. The joiner's scan clones the others from it.
 func (w *window) add(m *passMember, l store.Located) {
 	c, ok := m.source.disk.st.DescribeLocated(l)
-	if last := len(w.places) - 1; !ok || last >= 0 && w.places[last].Segment == l.Segment && w.places[last].Offset == l.Offset {
+	if last := len(w.reads) - 1; !ok || last >= 0 && w.reads[last].Segment == l.Segment && w.reads[last].Offset == l.Offset {
 		return
 	}
 	w.index[offeredChunk{m, l.Header.ID}] = len(w.chunks)
-	w.places, w.chunks, w.owners = append(w.places, l), append(w.chunks, c), append(w.owners, m)
+	w.reads, w.chunks, w.owners = append(w.reads, &store.ChunkRead{Located: l}), append(w.chunks, c), append(w.owners, m)
 	w.bytes, w.reached = w.bytes+int(l.Size), l.Segment
 }
 
@@ -60,21 +59,17 @@ func (w *window) pageOf(m *passMember) data.Listed {
 	return page
 }
 
-// load returns the bytes of the chunks, with nil for those that failed. The first call reads them, in turns.
-func (w *window) load(p *pass) [][]byte {
+// load reads the chunks, unless an earlier call has.
+func (w *window) load(p *pass) {
 	w.loading <- struct{}{}
 	defer func() { <-w.loading }()
-	for len(w.contents) < len(w.places) {
-		run, bytes := w.places[len(w.contents):], 0
-		for i, l := range run {
-			if bytes += int(l.Size); bytes >= sched.MaxTurn {
-				run = run[:i+1]
-				break
-			}
-		}
-		end := p.disk.sched.Read(p.node.stop, p.urgency, bytes)
-		w.contents = append(w.contents, p.disk.st.ReadRun(run)...)
-		end()
+	if w.isLoaded || len(w.reads) == 0 {
+		return
 	}
-	return w.contents
+	defer p.disk.sched.Read(p.node.stop, p.urgency, w.bytes)()
+	for _, read := range w.reads {
+		read.Bytes = make([]byte, read.Header.Size)
+	}
+	p.disk.st.ReadChunks(w.reads, p.disk.sched.ReadDepth())
+	w.isLoaded = true
 }

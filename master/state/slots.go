@@ -22,24 +22,33 @@ func (c *chainView) repairRank() rank {
 // copies are the copies in which a store takes part, including planned ones.
 type copies struct {
 	// in has the joiners that take a slot on the store, and out those that it fills.
-	in, out []rank
+	in, out []slot
 	// backlog is the number of bytes that the store has yet to read and write. It includes the reads for repairs that have not begun.
 	backlog int64
 }
 
+// slot is the part that a joiner has in the limits of a store. A whole one weighs passJoiners.
+type slot struct {
+	rank
+	weight int
+}
+
 const (
+	// passJoiners is how many joiners of chains with chunks count as one. A store serves them all in one pass over its disk, and
+	// each further pass would take as long again. Before chain.FeatureDiskOrder, each of them seeks for itself.
+	passJoiners = 16
 	// backlogUnit is about two minutes of a hard disk. Smaller differences between backlogs do not affect placement.
 	backlogUnit = 16 << 30
 	// maxCatchUp is the most that a returning member may lack to join without a slot. A turn would take longer than its copy.
 	maxCatchUp = 64 << 20
 )
 
-// countUpTo returns how many of the copies are at least as urgent as r.
-func countUpTo(all []rank, r rank) (n int) {
+// countUpTo returns how many whole slots the copies take that are at least as urgent as r.
+func countUpTo(all []slot, r rank) (n int) {
 	for _, o := range all {
-		n += oneIf(o <= r)
+		n += o.weight * oneIf(o.rank <= r)
 	}
-	return n
+	return n / passJoiners
 }
 
 func (p *planner) isBusyTarget(s *storeView, r rank) bool {
@@ -85,7 +94,11 @@ func (p *planner) countJoiner(c *chainView, joiner chain.ReplicaID, isMove bool)
 		r = moveRank
 	}
 	if p.needsSlot(c, joiner, r) {
-		to.in, from.out = append(to.in, r), append(from.out, r)
+		taken := slot{r, passJoiners}
+		if c.Config.Kind.HasChunks() && p.st.Feature >= chain.FeatureDiskOrder {
+			taken.weight = 1
+		}
+		to.in, from.out = append(to.in, taken), append(from.out, taken)
 	}
 	to.backlog += p.leftToCopy(c, joiner)
 }

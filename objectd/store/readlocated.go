@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/objectd/vfs"
 )
 
@@ -33,6 +34,15 @@ func (s *Store) Locate(k Key, id chain.ChunkID) (Located, error) {
 		return Located{}, err
 	}
 	return c.located(k), nil
+}
+
+// DescribeLocated returns a chunk as List would, without a look at its row. It returns false for a payload, and for a clone of a
+// part of another chunk, whose checksums the row may lack.
+func (s *Store) DescribeLocated(l Located) (data.Chunk, bool) {
+	if l.chunk == nil || l.Header.Size != l.chunk.extent.N {
+		return data.Chunk{}, false
+	}
+	return s.describe(l.chunk, l.chunk.sums), true
 }
 
 // ReadChunks reads chunks in the order of the disk, without their rows and without the page cache. It may succeed for a chunk
