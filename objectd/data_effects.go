@@ -90,6 +90,8 @@ func (r *dataReplica) seal(e data.PersistSeal) {
 	id, seal, done := e.Header.ID, r.disk.st.SealCold, r.durable(e.Token)
 	if cfg := r.config(); cfg.Reader(id) == r.addr.replica {
 		seal = r.disk.st.Seal
+	} else if r.core.TurnOf(id) != 0 {
+		seal = r.disk.st.SealCopy
 	}
 	if r.isFromClient(id) {
 		done = r.countWrite(int(e.Header.Size), done)

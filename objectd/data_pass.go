@@ -28,8 +28,8 @@ const (
 	passPatience, maxPassIdle = 10 * time.Second, 5 * time.Minute
 	// workForDelay is how many times longer a pass works than it has sorted or waited in vain, before it admits more joiners.
 	workForDelay = 8
-	// maxWatched limits the removals that a pass remembers for a chain. Beyond it, the chain needs a new sort.
-	maxWatched = 1 << 16
+	// maxPassRemovals limits the removals that a pass remembers for a chain. Beyond it, the chain needs a new sort.
+	maxPassRemovals = 1 << 16
 )
 
 // passes has the passes over a disk. The zero value is ready to use.
@@ -126,7 +126,7 @@ func (ps *passes) noteRemoval(r *dataReplica, ids []chain.ChunkID) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if m := ps.members[r]; m != nil {
-		if m.watch(ids); len(m.removed) > maxWatched {
+		if m.watch(ids); len(m.removed) > maxPassRemovals {
 			delete(ps.members, r)
 		}
 	}

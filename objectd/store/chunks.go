@@ -120,20 +120,25 @@ func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte,
 // Seal makes a completely written chunk durable. It calls done as Append does. The chunk can
 // then be read and listed.
 func (s *Store) Seal(k Key, h data.Header, sums data.Sums, done func(error)) {
-	s.seal(k, h, sums, false, done)
+	s.seal(k, h, sums, wal.Chunk{}, done)
 }
 
 // SealCold is like Seal, for a chunk that is usually read from another replica. Its content
 // leaves the page cache, so that the cache has room for content that is read here. Chunks that were
 // written directly are in the cache of no replica.
 func (s *Store) SealCold(k Key, h data.Header, sums data.Sums, done func(error)) {
-	s.seal(k, h, sums, true, done)
+	s.seal(k, h, sums, wal.Chunk{Cold: true}, done)
 }
 
-func (s *Store) seal(k Key, h data.Header, sums data.Sums, cold bool, done func(error)) {
+// SealCopy is like SealCold, for a chunk that no client waits for. A hard disk lets it wait for others, to share their sync.
+func (s *Store) SealCopy(k Key, h data.Header, sums data.Sums, done func(error)) {
+	s.seal(k, h, sums, wal.Chunk{Cold: true, IsCopy: true}, done)
+}
+
+func (s *Store) seal(k Key, h data.Header, sums data.Sums, flags wal.Chunk, done func(error)) {
 	recs, chunk, err := s.sealRecord(k, h, sums)
 	if chunk != nil {
-		chunk.Cold = cold
+		chunk.Cold, chunk.IsCopy = flags.Cold, flags.IsCopy
 	}
 	s.put(wal.Item{Done: done, Err: err, Bulk: true, Chunk: chunk}, recs)
 }

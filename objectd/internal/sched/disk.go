@@ -321,6 +321,8 @@ func (d *Disk) placeOf(t *turn) int64 {
 		return maxWindow
 	case t.isRead:
 		return t.cost()
+	case t.limit == MaxTurn && !t.isTablet && d.clients.Load() == 0 && d.updated.Sub(d.served) >= quietAfter:
+		return int64(max(t.bytes, minCost/4)) / 2 // The store syncs the chunks of a joiner in batches too.
 	}
 	return min(t.cost(), minWindow/2)
 }

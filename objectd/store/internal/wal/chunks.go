@@ -16,7 +16,7 @@ func (l *Log) syncChunks() {
 		if !ok {
 			return
 		}
-		items = l.gather(items)
+		items = l.gather(l.gatherCopies(items))
 		l.awaitWrites(items)
 		err := l.syncContent(items)
 		for i := range items {
@@ -42,6 +42,25 @@ func (l *Log) gather(items []Item) []Item {
 		}
 		time.Sleep(time.Millisecond)
 		items = append(items, l.bulk.poll()...)
+	}
+	return items
+}
+
+// A repair's chunks arrive in bursts. On a slow disk, they wait for each other until copySync bytes have come, or none for copyGap.
+const copySync, copyGap, maxCopyWait = 16 << 20, 30 * time.Millisecond, 300 * time.Millisecond
+
+// gatherCopies adds the items that arrive while copies wait for more of them. The chunk of a client ends the wait.
+func (l *Log) gatherCopies(items []Item) []Item {
+	isAwaited := func(it Item) bool { return it.Chunk != nil && !it.Chunk.IsCopy }
+	began := time.Now()
+	for last := began; l.pace.isSlow() && time.Since(last) < copyGap && time.Since(began) < maxCopyWait; {
+		if n := chunkBytes(items); n == 0 || n >= copySync || slices.ContainsFunc(items, isAwaited) {
+			break
+		}
+		time.Sleep(time.Millisecond)
+		if more := l.bulk.poll(); len(more) > 0 {
+			items, last = append(items, more...), time.Now()
+		}
 	}
 	return items
 }

@@ -40,6 +40,8 @@ type Chunk struct {
 	Off, N  int64
 	// Cold is set if the content should leave the page cache once it is durable.
 	Cold bool
+	// IsCopy is set if no client waits for the chunk.
+	IsCopy bool
 	// Written is closed when the writes of the content have ended. It is nil if they have ended already. A write
 	// that fails must fail the store first.
 	Written <-chan struct{}
