@@ -29,6 +29,8 @@ type passRig struct {
 	written []passChunk
 	bytes   int64
 	rng     *rand.Rand
+	// memory is that of each sort.
+	memory int
 }
 
 type passChunk struct {
@@ -41,7 +43,7 @@ const passChains = 8
 // newPassRig returns a rig with data chains that lack a copy, or with the first positions of groups of the default code.
 func newPassRig(t *testing.T, kind chain.Kind, sortBytes int) *passRig {
 	g := &passRig{host: newHost(t, 3), rng: rand.New(rand.NewPCG(1, 2))}
-	g.segmentSize, g.sortBytes = 32<<20, sortBytes
+	g.segmentSize, g.memory = 32<<20, sortBytes
 	for i := range g.disks {
 		counter := disktest.New(&vfs.Hook{FS: g.mems[i], Before: func(op vfs.Op) error { g.delay[i].wait(op); return nil }})
 		counter.Ignore = func(op vfs.Op) bool { return strings.Contains(op.Name, "/sort") } // the page cache has these few bytes
@@ -62,6 +64,15 @@ func newPassRig(t *testing.T, kind chain.Kind, sortBytes int) *passRig {
 		g.delay[i].sync.Store(int64(10 * time.Millisecond))
 	}
 	return g
+}
+
+func (g *passRig) start() {
+	g.master = newFakeMaster()
+	cfg := g.config()
+	cfg.sortBytes = g.memory
+	n, err := Start(cfg)
+	require.NoError(g.t, err)
+	g.node = n
 }
 
 // configure gives chains a new epoch.
@@ -242,10 +253,8 @@ func TestRemovalsAndClonesDuringAPass(t *testing.T) {
 		g.awaitSync(g.chains...)
 		source, target := g.store(0).Stats(), g.store(1).Stats()
 		require.EqualValues(t, 512+120-removed, target.Chunks)
-		require.Equal(t, source.Live, target.Live, "clones share their bytes")
-		quarantined, err := g.store(1).Quarantined()
-		require.NoError(t, err)
-		require.Empty(t, quarantined)
+		require.Equal(t, source.ChunkBytes, target.ChunkBytes, "clones share their bytes")
+		require.Zero(t, target.Quarantined)
 	})
 }
 

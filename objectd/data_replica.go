@@ -74,7 +74,7 @@ func newDataReplica(n *Node, d *disk, rec store.Recovered) (*dataReplica, error)
 	}
 	core, err := data.New(data.Config{
 		Self: r.addr.replica, Chain: r.addr.chain, Recovered: recovered, TickEvery: int64(n.cfg.TickEvery),
-		AbandonAfter: int64(abandonAfter), KeepAliveAfter: int64(keepAliveAfter), Paced: true,
+		AbandonAfter: int64(abandonAfter), KeepAliveAfter: int64(keepAliveAfter), Paced: true, MinOrdered: minOrdered,
 	})
 	if err != nil {
 		return nil, err
@@ -132,6 +132,11 @@ func (r *dataReplica) dispatch(item any) {
 		it <- r.core.Status()
 	case data.Tick:
 		r.ticking.Store(false)
+		r.step(it)
+	case data.Deliver:
+		if isPageOfPass(it) {
+			r.noteProgress()
+		}
 		r.step(it)
 	case data.Durable:
 		r.markDurable(it.Token)

@@ -346,6 +346,7 @@ func TestUrgentCopiesDoNotWaitForSlots(t *testing.T) {
 	for name, occupy := range map[string]func(*fleet){"moves": (*fleet).drainHost, "repairs": func(f *fleet) { f.breakDisk(0) }} {
 		f := newFleet(t, 120, chain.Code{})
 		f.obs.Limits.JoinsPerSource, f.obs.Limits.JoinsPerTarget = 1, 1
+		f.st.Feature = chain.FeatureDiskOrder - 1 // From that level on, the data chains of this fleet fill no slot.
 		occupy(f)
 		for f.settle(); f.copyFor(modelTick); {
 			f.settle()
