@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func newPassRig(t *testing.T, kind chain.Kind, sortBytes int) *passRig {
 	g := &passRig{host: newHost(t, 3), rng: rand.New(rand.NewPCG(1, 2))}
 	g.segmentSize, g.memory = 32<<20, sortBytes
 	for i := range g.disks {
-		counter := disktest.New(&vfs.Hook{FS: g.mems[i], Before: func(op vfs.Op) error { g.delay[i].wait(op); return nil }})
+		counter := disktest.New(&vfs.Hook{FS: g.mems[i], Before: slowSyncs()})
 		counter.Ignore = func(op vfs.Op) bool { return strings.Contains(op.Name, "/sort") } // the page cache has these few bytes
 		g.counters, g.disks[i] = append(g.counters, counter), vfs.NewFault(counter)
 	}
@@ -60,10 +61,22 @@ func newPassRig(t *testing.T, kind chain.Kind, sortBytes int) *passRig {
 	g.start()
 	g.configure(g.chains, on(0))
 	time.Sleep(time.Second)
-	for i := range g.delay {
-		g.delay[i].sync.Store(int64(10 * time.Millisecond))
-	}
 	return g
+}
+
+// slowSyncs returns a hook that delays the syncs of segments. It spares those of headers, for which others wait on a mutex. That
+// would stop the clock.
+func slowSyncs() func(vfs.Op) error {
+	var isHeader sync.Map
+	return func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/seg/") {
+			isHeader.Store(op.Name, op.Off < 8<<10)
+		}
+		if last, _ := isHeader.Load(op.Name); op.Kind == vfs.OpSyncData && last == false {
+			time.Sleep(10 * time.Millisecond)
+		}
+		return nil
+	}
 }
 
 func (g *passRig) start() {

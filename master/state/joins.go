@@ -58,7 +58,7 @@ func (p *planner) joinTo(c *chainView) {
 	if s == nil || a != nil && p.graceLeft(c, a, c.joiner(s.ID)) > 0 {
 		return
 	}
-	if !isBusy && !p.isBusyTarget(s, r) || !p.needsSlot(c, c.joiner(s.ID), r) {
+	if !isBusy && !p.isBusyTarget(s, r) && !p.wouldCrowd(c, s, r) || !p.needsSlot(c, c.joiner(s.ID), r) {
 		p.planJoin(c, s, Leaver{}, why)
 	}
 }

@@ -59,6 +59,17 @@ func (p *planner) isBusySource(s *storeView, r rank) bool {
 	return countUpTo(s.copies.out, r) >= p.obs.Limits.JoinsPerSource
 }
 
+// wouldCrowd reports whether a joiner must wait, because it may not fit beside those that its store has. The joiners of a pass end
+// together, so none of them would end.
+func (p *planner) wouldCrowd(c *chainView, s *storeView, r rank) bool {
+	joiners := 0
+	for _, o := range s.copies.in {
+		joiners += oneIf(o.rank <= r)
+	}
+	fits := s.health.Free == 0 || s.room.left()-p.spaceFor(c, c.joiner(s.ID)) > MinFreeAfterCopy
+	return !fits && joiners >= p.obs.Limits.JoinsPerTarget
+}
+
 // needsSlot reports whether the limits apply to a joiner. All chains of a full store may have one at once, because removals
 // free its space only in those.
 func (p *planner) needsSlot(c *chainView, joiner chain.ReplicaID, r rank) bool {
