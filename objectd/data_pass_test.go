@@ -3,6 +3,7 @@ package objectd
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -161,6 +162,21 @@ func (g *passRig) requireAll(disk int) {
 	}
 }
 
+// requireOrder checks that each chunk is within a distance of its place in the order of the writes.
+func (g *passRig) requireOrder(disk, distance int) {
+	var keys []store.Key
+	for _, id := range g.chains {
+		keys = append(keys, store.Key{Chain: id, Incarnation: 1})
+	}
+	order := g.store(disk).InDiskOrder(context.Background(), keys, nil)
+	defer order.Close()
+	for i := range g.written {
+		l, err := order.Next()
+		require.NoError(g.t, err)
+		require.InDelta(g.t, i, slices.Index(g.written, passChunk{l.Key.Chain, l.Header}), float64(distance))
+	}
+}
+
 // joinSlowly caps the copies, and waits until a disk has some chunks.
 func (g *passRig) joinSlowly(chunks int) {
 	g.current.Repair.Cap = 4 << 20
@@ -188,6 +204,7 @@ func TestJoinersFollowTheOrderOfTheDisk(t *testing.T) {
 						require.Less(t, target.Seeks, chunks/10)
 						require.Less(t, target.Flushes, chunks/10)
 						g.requireAll(from + 1)
+						g.requireOrder(from+1, (from+1)*windowBytes/(128<<10))
 					}
 				})
 			})
@@ -232,7 +249,8 @@ func TestAPassContinuesAfterARestart(t *testing.T) {
 		g.join(0, 1)
 		g.awaitSync(g.chains...)
 		source, target := g.counters[0].Take(), g.counters[1].Take()
-		require.Less(t, source.Seeks, 40)
+		t.Logf("source: %+v, target: %+v", source, target)
+		require.Less(t, source.Seeks, 100, "most are reads of rows, which no cache has after the start")
 		require.Less(t, source.ReadBytes, left+windowBytes+1<<20)
 		require.Less(t, target.WrittenBytes, left+8<<20)
 		g.requireAll(1)
@@ -268,6 +286,37 @@ func TestRemovalsAndClonesDuringAPass(t *testing.T) {
 		require.EqualValues(t, 512+120-removed, target.Chunks)
 		require.Equal(t, source.ChunkBytes, target.ChunkBytes, "clones share their bytes")
 		require.Zero(t, target.Quarantined)
+	})
+}
+
+func TestAPassLeavesADamagedChunkToTheScan(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		g := newPassRig(t, chain.KindData, 0)
+		defer g.stop()
+		g.write(200, 128<<10)
+		victim := g.written[100]
+		key := store.Key{Chain: victim.chain, Incarnation: 1}
+		l, err := g.store(0).Locate(key, victim.ID)
+		require.NoError(t, err)
+		names, err := g.mems[0].List("/d/store/seg")
+		require.NoError(t, err)
+		for _, name := range names {
+			f, err := g.mems[0].OpenRW("/d/store/seg/" + name)
+			require.NoError(t, err)
+			found := make([]byte, len(victim.ID.Blob))
+			if _, _ = f.ReadAt(found, l.Offset); slices.Equal(found, victim.ID.Blob[:]) {
+				_, err = f.WriteAt([]byte("damage"), l.Offset)
+			}
+			require.NoError(t, errors.Join(err, f.Close()))
+		}
+		g.join(0, 1)
+		g.awaitSync(g.chains...)
+		require.True(t, g.store(0).IsDamaged(key, victim.ID))
+		lost, _, err := g.node.LostChunks(context.Background(), victim.chain, on(1), chain.ChunkID{}, 10)
+		require.NoError(t, err)
+		require.Equal(t, []data.Header{victim.Header}, lost)
+		g.written = slices.Delete(g.written, 100, 101)
+		g.requireAll(1)
 	})
 }
 

@@ -210,7 +210,7 @@ func (p *planner) noCandidate(c *Chain, down []chain.ReplicaID) string {
 		return "its last member, from which a new one would be filled, cannot serve"
 	}
 	if s := p.candidate(c, down); s != nil {
-		return fmt.Sprintf("waiting for other chains to be filled: at most %d at a time to one store and %d from one store", p.obs.Limits.JoinsPerTarget, p.obs.Limits.JoinsPerSource)
+		return "waiting for other chains to be filled: a store fills, and is the source of, only a limited number at a time"
 	}
 	if p.awaitsMaintenance(c) {
 		return waitsForMaintenance

@@ -342,6 +342,21 @@ func TestTheWeakestGroupIsRebuiltFirst(t *testing.T) {
 	require.Equal(t, 4, p.completeSiblings(f.st.Chain(first.Change.Chain)))
 }
 
+// One pass over a disk serves all its chains, and a second one would take as long again.
+func TestTheChainsOfADrainedDiskMoveTogether(t *testing.T) {
+	for _, code := range layouts {
+		f := newFleet(t, 120, code)
+		f.execute(Command{Intent: &SetIntent{Stores: []chain.StoreID{diskID(0)}, Intent: chain.IntentDrain}})
+		f.settle()
+		moving := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.Leaver.Store == diskID(0) })
+		waiting := f.st.chainsWhere(func(c *Chain) bool {
+			return c.Config.Kind.HasChunks() && c.HasMember(diskID(0)) && len(c.Config.Syncing) == 0
+		})
+		require.NotEmpty(t, moving)
+		require.Empty(t, waiting)
+	}
+}
+
 func TestUrgentCopiesDoNotWaitForSlots(t *testing.T) {
 	for name, occupy := range map[string]func(*fleet){"moves": (*fleet).drainHost, "repairs": func(f *fleet) { f.breakDisk(0) }} {
 		f := newFleet(t, 120, chain.Code{})

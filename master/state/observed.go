@@ -96,7 +96,7 @@ type Offer struct {
 // Limits are the planner's limits. Durations are in nanoseconds.
 type Limits struct {
 	// JoinsPerTarget is the number of joiners that can be filled on one store at a time,
-	// JoinsPerSource the number that one store can fill. Less urgent joiners do not count: see slots.go.
+	// JoinsPerSource the number that one store can fill. Less urgent joiners do not count, and those with chunks count less: see slots.go.
 	JoinsPerTarget, JoinsPerSource int
 	// ReplaceAfter is how long to wait for an absent store before its replicas are created
 	// elsewhere. The planner does not wait for a broken one.
