@@ -57,7 +57,7 @@ type auditor struct {
 	lacksChunks atomic.Bool
 	// passedOnce is set once an audit was complete. Only run uses it.
 	passedOnce bool
-	// ordered is the member for which an orderedPass has reached its end, or nil. A further one would restore nothing.
+	// ordered is a member that an orderedPass has left with a large gap, or nil. Each further attempt would restart the pass of others.
 	ordered *dataReplica
 }
 

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"catena/chain"
 	"catena/chain/wire"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // OrderAsker calls Node.AskOrder on the node of a store. If Peers do not implement it, repairs from other nodes go by id.
@@ -59,29 +62,44 @@ func (o *diskOrder) next(ctx context.Context) ([]wire.OrderedChunk, error) {
 
 // read returns the bytes of each chunk, or nil if the store cannot read it. The store may return a chunk that was removed since
 // the sort. The chunks may have sched.MaxBatch bytes, and one chunk more.
-func (o *diskOrder) read(ctx context.Context, chunks []wire.OrderedChunk, urgency uint8) (contents [][]byte, err error) {
-	for len(chunks) > 0 {
-		n := len(chunks)
-		for !o.members.IsLocal(o.at) && n > 1 && totalSize(chunks[:n]) > chain.MaxChunk { // a message has no room for more
-			n /= 2
-		}
-		reply, b, err := o.ask(ctx, rebuildTimeout, wire.OrderRequest{Read: chunks[:n], Urgency: urgency})
-		if err != nil {
-			return nil, err
-		}
-		if len(b) != totalSize(chunks[:n]) {
-			return nil, errBadOrderReply
-		}
-		for i, c := range chunks[:n] {
-			content := b[:c.Header.Size]
-			if b = b[c.Header.Size:]; len(reply.Failed) > 0 && reply.Failed[0] == i {
-				content, reply.Failed = nil, reply.Failed[1:]
-			}
-			contents = append(contents, content)
-		}
-		chunks = chunks[n:]
+func (o *diskOrder) read(ctx context.Context, chunks []wire.OrderedChunk, urgency uint8) ([][]byte, error) {
+	contents := make([][]byte, len(chunks))
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(2) // The disk reads one part while the link carries the previous one.
+	for from, to := 0, 0; from < len(chunks); from = to {
+		to = from + o.countForCall(chunks[from:])
+		part, into := chunks[from:to], contents[from:to]
+		calls.Go(func() error { return o.readPart(ctx, part, urgency, into) })
 	}
-	return contents, nil
+	return contents, calls.Wait()
+}
+
+// countForCall returns how many of the first chunks one call can read. A message between nodes has room for chain.MaxChunk.
+func (o *diskOrder) countForCall(chunks []wire.OrderedChunk) int {
+	bytes := 0
+	for n, c := range chunks {
+		if bytes += int(c.Header.Size); n > 0 && bytes > chain.MaxChunk && !o.members.IsLocal(o.at) {
+			return n
+		}
+	}
+	return len(chunks)
+}
+
+func (o *diskOrder) readPart(ctx context.Context, chunks []wire.OrderedChunk, urgency uint8, into [][]byte) error {
+	reply, b, err := o.ask(ctx, rebuildTimeout, wire.OrderRequest{Read: chunks, Urgency: urgency})
+	if err != nil {
+		return err
+	}
+	if len(b) != totalSize(chunks) {
+		return errBadOrderReply
+	}
+	for i, c := range chunks {
+		if !slices.Contains(reply.Failed, i) {
+			into[i] = b[:c.Header.Size]
+		}
+		b = b[c.Header.Size:]
+	}
+	return nil
 }
 
 // close frees the memory and the scratch file of the sort.

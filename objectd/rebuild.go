@@ -297,7 +297,10 @@ func (s *shardPass) decode(h data.Header) error {
 		d.sched.Receive(w, 0, size)
 		s.member.countCopied(size)
 	}
-	return s.write(h, b)
+	if err := s.place(h, b); err != nil {
+		return err
+	}
+	return s.seal(h, store.Sums(b))
 }
 
 // urgency ranks the rebuild. A group with only K complete positions cannot lose another one.
@@ -308,39 +311,24 @@ func (s *shardPass) urgency() sched.Urgency {
 
 func (s *shardPass) isLastCopy() bool { return s.urgency() == sched.LastCopy }
 
-func (s *shardPass) write(h data.Header, b []byte) error {
-	if err := s.open(h); err != nil {
+// place writes a shard at the next place on the disk. If it succeeds, the caller must call seal.
+func (s *shardPass) place(h data.Header, b []byte) error {
+	if err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h, Kept: s.kept()} }); err != nil {
 		return err
 	}
-	defer s.close(h)
-	sums, err := s.fill(h, b)
-	if err != nil {
-		return err
-	}
-	return s.seal(h, sums)
-}
-
-// open reserves the next place on the disk for a shard. If it succeeds, the caller must call close.
-func (s *shardPass) open(h data.Header) error {
-	err := s.create(h, func(id uint64) data.Event { return data.Open{ID: id, Epoch: s.epoch(), Header: h, Kept: s.kept()} })
-	if err == nil {
-		s.member.rebuilt.Store(h.ID, true)
-	}
-	return err
-}
-
-// fill writes the bytes of an open shard, and returns their checksums.
-func (s *shardPass) fill(h data.Header, b []byte) (data.Sums, error) {
+	s.member.rebuilt.Store(h.ID, true)
 	for off := 0; off < len(b); off += chain.MaxFrame {
 		frame := b[off:min(off+chain.MaxFrame, len(b))]
 		if err := s.ask(func(id uint64) data.Event { return data.Frame{ID: id, Chunk: h.ID, Offset: uint32(off), Bytes: frame} }); err != nil {
-			return nil, err
+			s.close(h)
+			return err
 		}
 	}
-	return store.Sums(b), nil
+	return nil
 }
 
 func (s *shardPass) seal(h data.Header, sums data.Sums) error {
+	defer s.close(h)
 	return s.ask(func(id uint64) data.Event { return data.Seal{ID: id, Chunk: h.ID, Sums: sums} })
 }
 

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/data"
 	"catena/chain/wire"
 	"catena/objectd/erasure"
 	"catena/objectd/internal/sched"
+	"catena/objectd/store"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -40,7 +42,7 @@ type shardBatch struct {
 }
 
 // batchSteps has channels that are closed once the shards of a batch have their places, and once they are durable.
-type batchSteps struct{ opened, written chan struct{} }
+type batchSteps struct{ placed, written chan struct{} }
 
 // restore begins to restore shards. Unless isLast is set, it returns the last ones, which do not fill a batch.
 func (p *orderedPass) restore(shards []listedShard, isLast bool) (rest []listedShard, err error) {
@@ -124,7 +126,7 @@ func (p *orderedPass) read(b *shardBatch) error {
 		for i, content := range contents {
 			*into[l][i] = content
 		}
-		if len(contents) >= maxDecoding && !slices.ContainsFunc(contents, func(b []byte) bool { return b != nil }) {
+		if err == nil && len(contents) >= maxDecoding && !slices.ContainsFunc(contents, func(b []byte) bool { return b != nil }) {
 			return errUnreadable
 		}
 		return err
@@ -138,64 +140,61 @@ func (p *orderedPass) beginWrite(b *shardBatch) {
 	steps := p.last
 	p.writes.Go(func() error {
 		defer close(steps.written)
-		contents := p.decode(b)
-		<-previous.opened
-		p.write(b, contents, steps.opened)
+		shards := p.decode(b)
+		<-previous.placed
+		p.write(shards, b.bytes, steps.placed)
 		<-previous.written // The original of a clone may be in an earlier batch.
 		p.clone(b.clones)
 		return nil
 	})
 }
 
-// decode returns the content of each shard, or nil if its stripe is incomplete. It frees the stripes.
-func (p *orderedPass) decode(b *shardBatch) [][]byte {
+// decodedShard is a shard with its content.
+type decodedShard struct {
+	listedShard
+	bytes []byte
+	sums  data.Sums
+}
+
+// decode returns the shards whose stripes are complete. It frees the stripes.
+func (p *orderedPass) decode(b *shardBatch) []decodedShard {
 	defer p.finder.stripes.Release(int64(b.stripeBytes))
-	contents := make([][]byte, len(b.shards))
+	decoded := make([]decodedShard, len(b.shards))
 	var decoding sync.WaitGroup
 	for i, shard := range b.shards {
 		decoding.Go(func() {
-			own, content := shard.of.config.Shard, make([]byte, shard.header.Size)
-			if erasure.Decode(own.Code, b.stripes[i], int(own.Number), content) == nil {
-				contents[i] = content
+			own, bytes := shard.of.config.Shard, make([]byte, shard.header.Size)
+			if erasure.Decode(own.Code, b.stripes[i], int(own.Number), bytes) == nil {
+				decoded[i] = decodedShard{shard, bytes, store.Sums(bytes)}
 			}
 		})
 	}
 	decoding.Wait()
 	b.stripes = nil
-	return contents
+	return slices.DeleteFunc(decoded, func(d decodedShard) bool { return d.bytes == nil })
 }
 
-// write returns when the shards are durable, or have failed.
-func (p *orderedPass) write(b *shardBatch, contents [][]byte, opened chan struct{}) {
-	end, ok := p.disk.sched.Write(p.stop, p.urgency, b.bytes)
+// write writes the shards one after the other, closes placed, and then seals them.
+func (p *orderedPass) write(shards []decodedShard, bytes int, placed chan struct{}) {
+	end, ok := p.disk.sched.Write(p.stop, p.urgency, bytes)
 	defer end()
-	var filling, sealing sync.WaitGroup
-	filling.Add(1)
-	for i, shard := range b.shards {
-		if !ok || contents[i] == nil {
+	var seals sync.WaitGroup
+	defer seals.Wait()
+	defer close(placed)
+	if !ok {
+		return
+	}
+	for _, shard := range shards {
+		if err := shard.of.place(shard.header, shard.bytes); err != nil {
+			p.note(shard.of, err)
 			continue
 		}
-		s, h := shard.of, shard.header
-		if err := s.open(h); err != nil {
-			p.note(shard, err)
-			continue
-		}
-		filling.Add(1)
-		sealing.Go(func() {
-			defer s.close(h)
-			sums, err := s.fill(h, contents[i])
-			filling.Done()
-			filling.Wait()
-			if err == nil {
-				s.member.countCopied(len(contents[i]))
-				err = s.seal(h, sums)
-			}
-			p.note(shard, err)
+		shard.of.member.countCopied(len(shard.bytes))
+		seals.Go(func() {
+			<-placed
+			p.note(shard.of, shard.of.seal(shard.header, shard.sums))
 		})
 	}
-	close(opened)
-	filling.Done()
-	sealing.Wait()
 }
 
 // clone creates the shards that K siblings share with their originals.
@@ -205,7 +204,7 @@ func (p *orderedPass) clone(shards []listedShard) {
 	for _, shard := range shards {
 		cloning.Go(func() error {
 			if s, content := shard.of, shard.of.contentOf(shard.header); content != "" && content == s.contentOf(*shard.original) {
-				p.note(shard, s.clone(shard.header, shard.original.ID))
+				p.note(s, s.clone(shard.header, shard.original.ID))
 			}
 			return nil
 		})
@@ -214,10 +213,10 @@ func (p *orderedPass) clone(shards []listedShard) {
 }
 
 // note records the result for a shard. The comparison tries a failed one again, and reports it.
-func (p *orderedPass) note(shard listedShard, err error) {
+func (p *orderedPass) note(of *shardPass, err error) {
 	if err == nil {
 		p.hasRestored.Store(true)
-		shard.of.countDecoded()
+		of.countDecoded()
 	} else if chain.IsRefusal(err, chain.RefusedFull) {
 		p.isFull.Store(true)
 	}

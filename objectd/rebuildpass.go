@@ -39,8 +39,6 @@ type orderedPass struct {
 	// sources has K siblings for each position. The first one provides the order.
 	sources map[*shardPass][]shardSource
 	lists   map[chain.StoreID]*sourceList
-	// failures counts the failed calls to each store, also those of earlier passes.
-	failures map[chain.StoreID]int
 
 	// batchBytes is the size of the next batch, and lastRead is when the previous one was read.
 	batchBytes int
@@ -69,18 +67,20 @@ type listedShard struct {
 	original *data.Header
 }
 
-// newOrderedPass chooses the sources. It leaves out the positions that have too few, or lack too little.
+// newOrderedPass chooses the sources. It leaves out the positions that have too few, or lack too little. failures counts
+// the earlier passes that each store has ended.
 func newOrderedPass(audits *auditSet, d *disk, positions []*shardPass, failures map[chain.StoreID]int) *orderedPass {
 	p := &orderedPass{
 		auditSet: audits, disk: d, sources: map[*shardPass][]shardSource{}, lists: map[chain.StoreID]*sourceList{},
-		failures: failures, batchBytes: sched.SeekCost,
+		batchBytes: sched.SeekCost,
 	}
 	none := make(chan struct{})
 	close(none)
 	p.last = batchSteps{none, none}
 	uses := map[chain.StoreID]int{}
 	for _, s := range positions {
-		if sources := s.sources(); s.lacksMany(sources) {
+		isBroken := func(source shardSource) bool { return failures[source.member.Store] >= maxFailedPasses }
+		if sources := slices.DeleteFunc(s.sources(), isBroken); s.lacksMany(sources) {
 			p.positions, p.sources[s] = append(p.positions, s), sources
 			for _, source := range sources {
 				uses[source.member.Store]++
@@ -170,7 +170,7 @@ func (p *orderedPass) check() error {
 	return nil
 }
 
-// onEach makes a call for each list in parallel, and notes which stores have failed.
+// onEach makes a call for each list in parallel. Its error is a *memberError, which names only the store.
 func (p *orderedPass) onEach(lists []*sourceList, call func(context.Context, *sourceList) error) error {
 	calls, ctx := errgroup.WithContext(p.background)
 	for _, l := range lists {
@@ -181,11 +181,7 @@ func (p *orderedPass) onEach(lists []*sourceList, call func(context.Context, *so
 			return nil
 		})
 	}
-	err := calls.Wait()
-	if failed, ok := errors.AsType[*memberError](err); ok && !errors.Is(err, errPassOutdated) {
-		p.failures[failed.member.Store]++
-	}
-	return err
+	return calls.Wait()
 }
 
 // fill gets the next page of a list, and waits for the sort if necessary. The page is empty at the end.

@@ -20,7 +20,7 @@ const (
 	orderedGap = 32
 	// gatherFor is how long a pass waits for the other pending positions of its disk. Each later one makes it start again.
 	gatherFor = 2 * time.Second
-	// maxFailedPasses is how many passes in a row may fail without a restored shard, before their positions go on by id.
+	// maxFailedPasses is how many passes a store may end without a restored shard, before it is no longer a source.
 	maxFailedPasses = 3
 )
 
@@ -58,6 +58,9 @@ func (s *shardPass) restoreInOrder() {
 	}
 	q.mu.Unlock()
 	<-s.released
+	if s.lacksMany(s.sources()) {
+		s.ordered = s.member
+	}
 }
 
 // sources returns the complete siblings whose stores can list in disk order.
@@ -87,7 +90,7 @@ func (q *rebuildQueue) run(audits *auditSet, d *disk) {
 	audits.finder.passes.Add(1)
 	defer audits.finder.passes.Add(-1)
 	failures := map[chain.StoreID]int{}
-	for failed := 0; ; {
+	for {
 		q.gather(audits, d)
 		positions := q.mostUrgent()
 		if len(positions) == 0 {
@@ -95,14 +98,14 @@ func (q *rebuildQueue) run(audits *auditSet, d *disk) {
 		}
 		p := newOrderedPass(audits, d, positions, failures)
 		err := p.run()
-		if failed++; p.hasRestored.Load() || errors.Is(err, errPassOutdated) {
-			failed = 0
+		if p.hasRestored.Load() {
+			clear(failures)
+		}
+		if failed, ok := errors.AsType[*memberError](err); ok && !errors.Is(err, errPassOutdated) {
+			failures[failed.member.Store]++
 		}
 		for _, s := range positions {
-			if err == nil && p.sources[s] != nil {
-				s.ordered = s.member
-			}
-			if err == nil || failed >= maxFailedPasses || p.sources[s] == nil || s.hasEnded() {
+			if err == nil || p.sources[s] == nil || s.hasEnded() {
 				q.release(s)
 			}
 		}
