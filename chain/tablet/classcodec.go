@@ -170,14 +170,17 @@ func askUnconvertedSchema(v *codec.Visitor, a *AskUnconverted) {
 }
 
 func unconvertedResultSchema(v *codec.Visitor, r *UnconvertedResult) {
-	codec.List(v, 1, &r.Versions, namedVersionSchema)
+	codec.List(v, 1, &r.Versions, NamedVersionSchema)
 	v.Bytes(2, &r.Next)
 }
 
-func namedVersionSchema(v *codec.Visitor, n *NamedVersion) {
+// NamedVersionSchema is the codec.Schema of a NamedVersion.
+func NamedVersionSchema(v *codec.Visitor, n *NamedVersion) {
 	v.String(1, &n.Key)
 	v.String(2, &n.VersionID)
 	codec.Uint(v, 3, &n.Rev)
 	codec.Uint(v, 4, &n.Kept.Rev)
 	codec.Uint(v, 5, &n.Kept.Updates)
+	codec.Int(v, 6, &n.Size)
+	codec.Int(v, 7, &n.Written)
 }

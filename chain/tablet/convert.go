@@ -293,6 +293,9 @@ type NamedVersion struct {
 	Rev            uint64
 	// Kept is zero unless the version is in a kept row. Only conversions name one, and that needs chain.FeatureLayouts.
 	Kept KeptID `json:",omitzero"`
+	// Size and Written are those of the version, and its time of writing in milliseconds. Only AskUnconverted sets them, and an older
+	// release does not. They are hints for the order of the work.
+	Size, Written int64 `json:",omitempty"`
 }
 
 // namedVersion identifies the version in a row of a kind.
@@ -328,7 +331,9 @@ func (x *queryRun) unconverted(a AskUnconverted) {
 			o, badValue := decObject(value)
 			x.fail(badKey, badValue)
 			left.take(k.key)
-			out.Versions = append(out.Versions, namedVersion(k.kind, k.key, o))
+			v := namedVersion(k.kind, k.key, o)
+			v.Size, v.Written = o.Size, max(o.Modified, o.Trace.Arrived)
+			out.Versions = append(out.Versions, v)
 		}
 		if steps.spend() || left.items <= 0 || left.bytes <= 0 {
 			out.Next = append(bytes.Clone(row), 0)

@@ -188,7 +188,7 @@ func TestScanFindsCurrentAndNoncurrentVersions(t *testing.T) {
 	}
 	put := func(key string, a *PutObject) NamedVersion {
 		ans := w.send(key, a)
-		return NamedVersion{Key: key, VersionID: ans.VersionID, Rev: ans.Rev}
+		return NamedVersion{Key: key, VersionID: ans.VersionID, Rev: ans.Rev, Size: a.Object.Size, Written: ans.Modified}
 	}
 	w.send("", &CountUsage{})
 	locked := wanting(chunked(1, 1))

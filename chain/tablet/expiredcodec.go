@@ -28,7 +28,7 @@ func expiredResultSchema(v *codec.Visitor, r *ExpiredResult) {
 	codec.Int(v, 4, &r.Locked)
 	v.Bool(5, &r.More)
 	codec.Nested(v, 6, &r.Next, expiryCursorSchema)
-	codec.List(v, 7, &r.Transitions, namedVersionSchema)
+	codec.List(v, 7, &r.Transitions, NamedVersionSchema)
 }
 
 func expiredUploadSchema(v *codec.Visitor, u *ExpiredUpload) {

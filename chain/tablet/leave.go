@@ -221,7 +221,7 @@ func codeUsersResultSchema(v *codec.Visitor, r *CodeUsersResult) {
 	codec.List(v, 1, &r.Users, func(v *codec.Visitor, u *CodeUser) {
 		codec.Uint(v, 1, &u.Kind)
 		v.ID(2, &u.Bucket)
-		codec.Nested(v, 3, &u.NamedVersion, namedVersionSchema)
+		codec.Nested(v, 3, &u.NamedVersion, NamedVersionSchema)
 		codec.Int(v, 4, &u.Size)
 		codec.Int(v, 5, &u.Time)
 	})

@@ -1,6 +1,7 @@
 package erasure
 
 import (
+	"bytes"
 	"hash/crc32"
 	"math/rand/v2"
 	"slices"
@@ -49,4 +50,23 @@ func TestSignaturesRevealAWrongShard(t *testing.T) {
 
 func TestSignatureNeverChanges(t *testing.T) {
 	require.EqualValues(t, 0x48073ac, crc32.ChecksumIEEE(Signature(randomShards(t, chain.DefaultCode)[0])))
+}
+
+func TestShortSignaturesShowARepeatedError(t *testing.T) {
+	code := chain.Code{K: 2, M: 2}
+	shards, err := Encode(code, bytes.Repeat([]byte("content"), 2000), func(size int) []byte { return make([]byte, size) })
+	require.NoError(t, err)
+	short := make([][]byte, len(shards))
+	for i, shard := range shards {
+		short[i] = Shorten(Signature(shard))
+	}
+	require.True(t, Agree(code, short))
+	for eighths := 1; eighths < 256; eighths++ {
+		wrong := Signature(shards[1])
+		for i := range 8 {
+			wrong[i*signatureSize/8] ^= byte(eighths >> i & 1)
+		}
+		short[1] = Shorten(wrong)
+		require.False(t, Agree(code, short))
+	}
 }

@@ -1,10 +1,12 @@
 package conversion
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -30,6 +32,9 @@ type Config struct {
 	Every time.Duration
 	// BytesPerSecond limits what the worker reads. The default is 32 MiB.
 	BytesPerSecond int64
+	// Sort calls scan, perhaps several times, and visits the records that it adds in the order of their bytes. It stops at the first
+	// error. The default holds all records in memory.
+	Sort func(scan func(add func(record []byte)) error, visit func(record []byte) error) error
 	// Logger and Registry may be nil.
 	Logger   *slog.Logger
 	Registry prometheus.Registerer
@@ -38,10 +43,23 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.Every = cmp.Or(c.Every, 3*time.Second)
 	c.BytesPerSecond = cmp.Or(c.BytesPerSecond, defaultRate)
+	if c.Sort == nil {
+		c.Sort = sortInMemory
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	return c
+}
+
+func sortInMemory(scan func(add func([]byte)) error, visit func([]byte) error) error {
+	var records [][]byte
+	err := scan(func(record []byte) { records = append(records, bytes.Clone(record)) })
+	slices.SortFunc(records, bytes.Compare)
+	for ; err == nil && len(records) > 0; records = records[1:] {
+		err = visit(records[0])
+	}
+	return err
 }
 
 // Validate returns all errors in the configuration, joined.

@@ -1,6 +1,8 @@
 package conversion
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,21 +29,23 @@ type Shortage struct {
 
 func (s *Shortage) lack() int64 { return s.Needed - s.Free }
 
-// Room decides whether the stores have space for a conversion, and on which chains. Only one goroutine may call Admit.
+// Room decides whether the stores have space for a conversion, and on which chains. It is safe for concurrent use.
 type Room struct {
 	// Map returns the newest map, and Disks the state of the disks that respond.
 	Map   func() *chain.Map
 	Disks func() []wire.DiskState
 
-	// targets has the disks of each group of code that takes chunks, or of each such data chain. taken is what was admitted since
-	// measuredAt. It counts for each disk, because any may get it.
-	targets    map[chain.ChainID][]wire.DiskState
-	code       chain.Code
+	// admitting guards the next fields. It is held during a measurement, which may take long.
+	admitting lock
+	once      sync.Once
+	// targets has the disks of each group that takes chunks, and of each such data chain, by their code. taken is what was admitted
+	// since measuredAt. It counts for each disk, because any may get it.
+	targets    map[chain.Code]map[chain.ChainID][]wire.DiskState
 	measuredAt time.Time
 	taken      int64
 
 	mu        sync.Mutex
-	crowded   []chain.ChainID
+	crowded   map[chain.Code][]chain.ChainID
 	shortage  Shortage
 	refusedAt time.Time
 }
@@ -49,13 +53,16 @@ type Room struct {
 // Admit implements cluster.Config.AdmitRewrite. A blob begins only if, on some target, its share, rounded up to a multiple of the headroom, leaves
 // the headroom free. Stores take their space in whole segments, so it could otherwise be admitted and given up without end.
 func (r *Room) Admit(code chain.Code, size int64, isFirst bool) error {
-	if code != r.code || time.Since(r.measuredAt) >= measureEvery {
-		r.measure(code)
+	r.once.Do(func() { r.admitting = make(lock, 1) })
+	r.admitting.acquire()
+	defer r.admitting.release()
+	if time.Since(r.measuredAt) >= measureEvery {
+		r.measure()
 	}
 	share := size / max(int64(code.K), 1)
-	crowded, least := r.findCrowded(func(headroom int64) int64 { return (2 + max(share-1, 0)/headroom) * headroom })
+	crowded, least := r.findCrowded(code, func(headroom int64) int64 { return (2 + max(share-1, 0)/headroom) * headroom })
 	if least != nil && !isFirst { // a blob that has begun goes on down to the headroom
-		crowded, least = r.findCrowded(func(headroom int64) int64 { return headroom })
+		crowded, least = r.findCrowded(code, func(headroom int64) int64 { return headroom })
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +70,10 @@ func (r *Room) Admit(code chain.Code, size int64, isFirst bool) error {
 		r.shortage, r.refusedAt = *least, time.Now()
 		return cluster.ErrNoRoom
 	}
-	r.crowded, r.refusedAt = crowded, time.Time{}
+	if r.crowded == nil {
+		r.crowded = map[chain.Code][]chain.ChainID{}
+	}
+	r.crowded[code], r.refusedAt = crowded, time.Time{}
 	if !isFirst {
 		r.taken += share
 	}
@@ -72,8 +82,8 @@ func (r *Room) Admit(code chain.Code, size int64, isFirst bool) error {
 
 // findCrowded returns the targets with a disk that has less than is needed. If there are no others, it also returns the worst
 // disk of the target that lacks least.
-func (r *Room) findCrowded(needed func(headroom int64) int64) (crowded []chain.ChainID, least *Shortage) {
-	for id, disks := range r.targets {
+func (r *Room) findCrowded(code chain.Code, needed func(headroom int64) int64) (crowded []chain.ChainID, least *Shortage) {
+	for id, disks := range r.targets[code] {
 		var worst Shortage
 		for _, d := range disks {
 			if s := (Shortage{Store: d.Store, Free: max(d.Free-r.taken, 0), Needed: needed(d.Headroom)}); s.lack() > worst.lack() {
@@ -88,47 +98,51 @@ func (r *Room) findCrowded(needed func(headroom int64) int64) (crowded []chain.C
 			least = new(worst)
 		}
 	}
-	if len(crowded) < len(r.targets) {
+	if len(crowded) < len(r.targets[code]) {
 		return crowded, nil
 	}
 	return crowded, least
 }
 
-// measure finds the targets of a code. It leaves out the disks of older releases, which report no headroom.
-func (r *Room) measure(code chain.Code) {
+// measure finds the targets of all codes. It leaves out the disks of older releases, which report no headroom.
+func (r *Room) measure() {
 	m, disks := r.Map(), map[chain.StoreID]wire.DiskState{}
 	for _, d := range r.Disks() {
 		disks[d.Store] = d
 	}
-	r.targets = map[chain.ChainID][]wire.DiskState{}
+	r.targets = map[chain.Code]map[chain.ChainID][]wire.DiskState{}
 	for id, c := range m.Chains {
+		code := c.Shard.Code
 		chains, takesChunks := []chain.Config{c}, c.Kind == chain.KindData && c.Writable() && !m.Pending[id]
 		if !code.IsZero() {
 			chains, takesChunks = m.Positions(id)
 		}
-		if !takesChunks || c.Shard.Code != code {
+		if !takesChunks {
 			continue
 		}
-		r.targets[id] = nil
+		if r.targets[code] == nil {
+			r.targets[code] = map[chain.ChainID][]wire.DiskState{}
+		}
+		r.targets[code][id] = nil
 		for _, c := range chains {
 			for _, member := range c.Serving {
 				if d := disks[member.Store]; d.Headroom > 0 {
-					r.targets[id] = append(r.targets[id], d)
+					r.targets[code][id] = append(r.targets[code][id], d)
 				}
 			}
 		}
 	}
-	r.code, r.measuredAt, r.taken = code, time.Now(), 0
+	r.measuredAt, r.taken = time.Now(), 0
 }
 
-// Crowded returns the groups or data chains that must not get the chunks which were admitted last. It is safe for concurrent use.
+// Crowded returns the groups or data chains that must not get the chunks which were admitted last in their code.
 func (r *Room) Crowded() []chain.ChainID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.crowded
+	return slices.Concat(slices.Collect(maps.Values(r.crowded))...)
 }
 
-// Shortage returns what conversions wait for, or nil. It is safe for concurrent use.
+// Shortage returns what conversions wait for, or nil.
 func (r *Room) Shortage() *Shortage {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -15,25 +17,20 @@ import (
 	"catena/s3api/objects"
 )
 
-// Worker converts versions, one at a time. Except for Counts and Failures, its methods are not safe for concurrent use.
+// Worker converts versions. Counts and Failures are safe for concurrent use.
 type Worker struct {
 	cfg Config
-	// cursors has the position of each unfinished scan.
-	cursors map[scanID][]byte
-	// queues maps each bucket to the unconverted versions that its scans have found. No queue is empty.
-	queues map[string][]tablet.NamedVersion
-	// lastServed maps each owner to its most recently served bucket.
-	lastServed map[string]string
-	// backoffs has the versions whose last conversion failed. failures is the published form of those that failed again.
-	failures atomic.Pointer[[]Failure]
-	backoffs map[versionID]backoff
-	pacer    pacer
-	counters counters
-}
+	// backlogs maps each bucket to the pass that covers it. It belongs to the goroutine of Run.
+	backlogs map[string]*backlog
+	// turn belongs to the backlog that may start conversions, and scanning to the one that may query or rest.
+	turn, scanning lock
+	inFlight       *semaphore.Weighted
+	pacer          pacer
+	counters       counters
 
-// scanID identifies the part of a bucket that is in one tablet.
-type scanID struct {
-	bucket, firstKey string
+	mu sync.Mutex
+	// backoffs has the versions whose last conversion failed.
+	backoffs map[versionID]backoff
 }
 
 type versionID struct {
@@ -45,7 +42,7 @@ type backoff struct {
 	pause time.Duration
 	until time.Time
 	err   error
-	// seenAt is when a scan has last found the version.
+	// seenAt is when a pass has last met the version.
 	seenAt time.Time
 }
 
@@ -76,7 +73,8 @@ func New(cfg Config) (*Worker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	w := &Worker{cfg: cfg.withDefaults(), backoffs: map[versionID]backoff{}}
+	w := &Worker{cfg: cfg.withDefaults(), backoffs: map[versionID]backoff{}, backlogs: map[string]*backlog{}}
+	w.turn, w.scanning, w.inFlight = make(lock, 1), make(lock, 1), semaphore.NewWeighted(maxInFlight)
 	w.pacer.bytesPerSecond = w.cfg.BytesPerSecond
 	if cfg.Registry != nil {
 		w.counters.register(cfg.Registry)
@@ -86,32 +84,36 @@ func New(cfg Config) (*Worker, error) {
 
 // Run works until ctx ends. It logs errors and retries the work later.
 func (w *Worker) Run(ctx context.Context) {
+	var passes sync.WaitGroup
+	defer passes.Wait()
 	for rest := w.cfg.Every; sleep(ctx, rest) == nil; {
-		if rest = min(restFactor*w.round(ctx), maxRest); len(w.cursors)+len(w.queues) == 0 {
-			rest = max(rest, w.cfg.Every)
+		began := time.Now()
+		for _, b := range w.findBacklogs(ctx) {
+			passes.Go(func() { b.run(ctx) })
 		}
+		rest = max(w.cfg.Every, min(restFactor*time.Since(began), maxRest))
 	}
 }
 
-// Failures returns the first versions that have failed more than once, and that a recent scan has still found.
-func (w *Worker) Failures() []Failure { return *cmp.Or(w.failures.Load(), new([]Failure)) }
-
-// publishFailures ends a round. A version that it has not met may be gone, unless the scan of its bucket is unfinished.
-func (w *Worker) publishFailures(roundBegan time.Time) {
-	isUnfinished := map[string]bool{}
-	for s := range w.cursors {
-		isUnfinished[s.bucket] = true
-	}
-	var all []Failure
+// Failures returns the first versions that have failed more than once, and that the last pass has still found.
+func (w *Worker) Failures() (all []Failure) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for v, b := range w.backoffs {
-		if b.pause > w.cfg.Every && (isUnfinished[v.bucket] || w.queues[v.bucket] != nil || !b.seenAt.Before(roundBegan)) {
+		if b.pause > w.cfg.Every {
 			all = append(all, Failure{Bucket: v.bucket, Key: v.Key, Version: v.VersionID, IsKept: v.Kept != tablet.KeptID{}, Error: b.err.Error()})
 		}
 	}
 	slices.SortFunc(all, func(a, b Failure) int {
 		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
 	})
-	w.failures.Store(new(all[:min(len(all), maxFailures)]))
+	return all[:min(len(all), maxFailures)]
+}
+
+func (w *Worker) forgetFailures(isGone func(v versionID, seenAt time.Time) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.backoffs, func(v versionID, b backoff) bool { return isGone(v, b.seenAt) })
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
@@ -124,109 +126,82 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// round runs one turn for each owner, so that neither a large backlog nor many buckets starve the others. It returns the time that it
-// has spent on scans.
-func (w *Worker) round(ctx context.Context) (scanned time.Duration) {
-	defer w.publishFailures(time.Now())
-	cursors, queues, tablets := w.cursors, w.queues, w.cfg.Tablets()
-	if w.cursors, w.queues = map[scanID][]byte{}, map[string][]tablet.NamedVersion{}; len(tablets) == 0 {
-		return 0
+// findBacklogs returns new passes for the buckets that have work and no pass. The buckets of an owner share one. Those whose
+// versions fit in a page share another, so that they do not wait for the end of a long pass.
+func (w *Worker) findBacklogs(ctx context.Context) (found []*backlog) {
+	maps.DeleteFunc(w.backlogs, func(_ string, b *backlog) bool { return b.isDone.Load() })
+	defer w.forgetFailures(func(v versionID, _ time.Time) bool { return w.backlogs[v.bucket] == nil })
+	tablets := w.cfg.Tablets()
+	if len(tablets) == 0 {
+		return nil
 	}
-	maps.DeleteFunc(w.backoffs, func(_ versionID, b backoff) bool { return time.Since(b.until) > maxBackoff })
-	buckets, err := w.cfg.Backend.AllBuckets(ctx)
+	all, err := w.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
 		w.fail(ctx, err)
-		return 0
+		return nil
 	}
-	began := time.Now()
+	free, turns, isLong := maps.Clone(all), map[string]lock{}, map[string]bool{}
+	for name, b := range w.backlogs {
+		delete(free, name)
+		turns[b.buckets[name].Owner] = b.ownersTurn
+	}
+	w.scan(ctx, tablets, free, func(bucket string, page tablet.UnconvertedResult) bool {
+		if len(page.Versions) > 0 || page.Next != nil {
+			isLong[bucket] = isLong[bucket] || page.Next != nil
+		}
+		return false
+	})
+	type group struct {
+		owner  string
+		isLong bool
+	}
+	groups := map[group]*backlog{}
+	for _, name := range slices.Sorted(maps.Keys(isLong)) {
+		g := group{all[name].Owner, isLong[name]}
+		if turns[g.owner] == nil {
+			turns[g.owner] = make(lock, 1)
+		}
+		if groups[g] == nil {
+			groups[g] = &backlog{w: w, buckets: map[string]tablet.Record{}, tablets: tablets, ownersTurn: turns[g.owner]}
+			found = append(found, groups[g])
+		}
+		groups[g].buckets[name], w.backlogs[name] = all[name], groups[g]
+	}
+	return found
+}
+
+// scan visits the pages of the waiting versions of each bucket in each tablet. visit reports whether it wants the next one of these.
+func (w *Worker) scan(ctx context.Context, tablets []chain.Tablet, buckets map[string]tablet.Record, visit func(string, tablet.UnconvertedResult) bool) {
+	names := slices.Sorted(maps.Keys(buckets))
+nextTablet:
 	for _, t := range tablets {
-		w.scanTablet(ctx, scansOf(&t, buckets), cursors, queues)
-	}
-	scanned = time.Since(began)
-	waiting, served := map[string][]string{}, map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
-		waiting[buckets[name].Owner] = append(waiting[buckets[name].Owner], name)
-	}
-	for _, owner := range slices.Sorted(maps.Keys(waiting)) {
-		served[owner] = w.takeTurn(ctx, waiting[owner], w.lastServed[owner])
-	}
-	w.lastServed = served
-	return scanned
-}
-
-// scansOf returns the parts of buckets that a tablet owns, ordered by name.
-func scansOf(t *chain.Tablet, buckets map[string]tablet.Record) (scans []scanID) {
-	for _, name := range slices.Sorted(maps.Keys(buckets)) {
-		if key, ok := t.FirstKeyOf(buckets[name].ID); ok {
-			scans = append(scans, scanID{name, key})
-		}
-	}
-	return scans
-}
-
-// scanTablet queues the next page of each scan of a tablet. The old cursors and queues are from the previous round. A bucket that still
-// has queued versions is not scanned, and keeps its queue and cursor. So a queue holds at most one page for each tablet.
-func (w *Worker) scanTablet(ctx context.Context, scans []scanID, oldCursors map[scanID][]byte, oldQueues map[string][]tablet.NamedVersion) {
-	for _, s := range scans {
-		if left := oldQueues[s.bucket]; left != nil {
-			w.queues[s.bucket] = left
-			if oldCursors[s] != nil {
-				w.cursors[s] = oldCursors[s]
+		for _, name := range names {
+			firstKey, more := t.FirstKeyOf(buckets[name].ID)
+			for from := []byte(nil); more && ctx.Err() == nil; {
+				page, err := w.cfg.Backend.Unconverted(ctx, name, firstKey, from)
+				if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+					w.fail(ctx, err)
+				}
+				if objects.KindOf(err) == objects.KindUnavailable {
+					continue nextTablet // each other bucket would wait for a timeout too
+				}
+				from, more = page.Next, visit(name, page) && page.Next != nil
 			}
-			continue
 		}
-		page, err := w.cfg.Backend.Unconverted(ctx, s.bucket, s.firstKey, oldCursors[s])
-		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
-			w.fail(ctx, err)
-		}
-		if objects.KindOf(err) == objects.KindUnavailable || ctx.Err() != nil {
-			return // each other bucket would wait for a timeout too
-		}
-		if len(page.Versions) > 0 {
-			w.queues[s.bucket] = append(w.queues[s.bucket], page.Versions...)
-		}
-		if page.Next != nil {
-			w.cursors[s] = page.Next
-		}
-	}
-}
-
-// takeTurn serves buckets, which must be sorted, for turnTime. It begins after last, wraps around, and returns the bucket that it has served last.
-func (w *Worker) takeTurn(ctx context.Context, buckets []string, last string) string {
-	first, found := slices.BinarySearch(buckets, last)
-	if found {
-		first++
-	}
-	deadline := time.Now().Add(turnTime)
-	for i := 0; i < len(buckets) && time.Now().Before(deadline); i++ {
-		last = buckets[(first+i)%len(buckets)]
-		w.serve(ctx, last, deadline)
-	}
-	return last
-}
-
-// serve converts the queued versions of a bucket until the deadline.
-func (w *Worker) serve(ctx context.Context, bucket string, deadline time.Time) {
-	left := w.queues[bucket]
-	for len(left) > 0 && time.Now().Before(deadline) && ctx.Err() == nil {
-		if !w.step(ctx, versionID{bucket, left[0]}) {
-			left = left[1:]
-		}
-	}
-	if w.queues[bucket] = left; len(left) == 0 {
-		delete(w.queues, bucket)
 	}
 }
 
 // step converts the next blob of a version, unless the version has failed recently. It reports whether another step should follow.
 func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
+	w.mu.Lock()
 	last := w.backoffs[v]
+	w.mu.Unlock()
+	var next backoff
+	defer func() { w.setBackoff(v, next) }()
 	if time.Now().Before(last.until) {
-		last.seenAt = time.Now()
-		w.backoffs[v] = last
+		next = last
 		return false
 	}
-	delete(w.backoffs, v)
 	switch done, err := w.convertBlob(ctx, v); {
 	case err == nil && !done:
 		return true
@@ -238,10 +213,20 @@ func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 		_ = sleep(ctx, w.cfg.Every) // the caller checks ctx. A smaller version may fit, and a later scan finds this one again
 	case !errors.Is(err, cluster.ErrNoGroup):
 		pause := min(max(2*last.pause, w.cfg.Every), maxBackoff)
-		w.backoffs[v] = backoff{pause: pause, until: time.Now().Add(pause), err: err, seenAt: time.Now()}
+		next = backoff{pause: pause, until: time.Now().Add(pause), err: err}
 		w.fail(ctx, err)
 	}
 	return false
+}
+
+// setBackoff removes the backoff of a version unless b has an error.
+func (w *Worker) setBackoff(v versionID, b backoff) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.backoffs, v)
+	if b.seenAt = time.Now(); b.err != nil {
+		w.backoffs[v] = b
+	}
 }
 
 // convertBlob calls Backend.Convert within the rate limit.

@@ -94,7 +94,7 @@ type endlessBackend struct {
 	// smallBuckets is the number of small buckets. Their owner is "".
 	smallBuckets int
 	bigOwner     string
-	// big and small count the converted blobs. A page of a small bucket has ten versions of one blob.
+	// big and small count the converted blobs. A small bucket has one page, with ten versions of one blob.
 	big, small atomic.Int64
 }
 
@@ -106,9 +106,14 @@ func (b *endlessBackend) AllBuckets(context.Context) (map[string]tablet.Record, 
 	return buckets, nil
 }
 
-func (b *endlessBackend) Unconverted(_ context.Context, bucket, _ string, _ []byte) (tablet.UnconvertedResult, error) {
-	n := cmp.Or(map[string]int64{"big": b.pageSize}[bucket], 10)
-	return tablet.UnconvertedResult{Versions: make([]tablet.NamedVersion, n), Next: []byte{1}}, nil
+func (b *endlessBackend) Unconverted(_ context.Context, bucket, _ string, from []byte) (page tablet.UnconvertedResult, err error) {
+	for i := range cmp.Or(map[string]int64{"big": b.pageSize}[bucket], 10) {
+		page.Versions = append(page.Versions, tablet.NamedVersion{Key: fmt.Sprint(len(from), i)})
+	}
+	if bucket == "big" && len(from) < 50 {
+		page.Next = make([]byte, len(from)+1)
+	}
+	return page, nil
 }
 
 func (b *endlessBackend) Convert(_ context.Context, bucket string, _ tablet.NamedVersion, pace func(int) error) (bool, error) {

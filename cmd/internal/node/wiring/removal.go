@@ -14,6 +14,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/tablet"
 	"catena/objectd/client"
+	"catena/objectd/disksort"
 	"catena/objectd/expiry"
 	"catena/objectd/gc"
 	"catena/s3api/cluster"
@@ -64,6 +65,11 @@ func (s *System) newConversion(inUse *cluster.InUse) (*conversion.Worker, error)
 	s.Leaver = s.newLeaver(backend)
 	c := s.cfg.Conversion
 	c.Backend, c.Logger, c.Registry = backend, s.cfg.Logger, s.cfg.Registerer
+	c.Sort = func(scan func(func([]byte)) error, visit func([]byte) error) error {
+		cfg := s.Node.SortConfig()
+		cfg.Memory = disksort.DefaultMemory / 4 // each owner may have a sort
+		return disksort.Each(cfg, scan, visit)
+	}
 	c.Tablets = func() []chain.Tablet {
 		if !s.Coding().IsEnabled() {
 			return nil
