@@ -104,6 +104,8 @@ type meter struct {
 	isCopying bool
 	// began is when the first byte was written.
 	began, shownAt time.Time
+	// skipped is what was done by then.
+	skipped export.Amount
 }
 
 // showEvery limits the updates of a terminal.
@@ -114,7 +116,7 @@ func (m *meter) showOpening(dir string) { m.progress.Show("reading the index of 
 func (m *meter) show(p export.Progress) {
 	now := time.Now()
 	if p.Written == 0 {
-		m.began = now
+		m.began, m.skipped = now, p.Done
 	}
 	if !p.IsCounting && !m.isCopying { // the first line of the copy appears at once, because it has the totals
 		m.progress.Clear()
@@ -131,7 +133,7 @@ func (m *meter) show(p export.Progress) {
 	text := fmt.Sprintf("%d of %d objects, %s of %s", p.Done.Objects, p.Total.Objects, phrase.FormatSize(p.Done.Bytes), phrase.FormatSize(p.Total.Bytes))
 	if seconds := now.Sub(m.began).Seconds(); seconds > 1 && p.Written > 0 {
 		rate := float64(p.Written) / seconds
-		left := int64(float64(p.Total.Bytes-p.Done.Bytes) / rate)
+		left := int64(seconds * (effort(p.Total) - effort(p.Done)) / max(effort(p.Done)-effort(m.skipped), 1))
 		text += fmt.Sprintf(", %s/s, about %s left", phrase.FormatSize(int64(rate)), phrase.AboutTime(left))
 	}
 	m.progress.ShowBar(min(effort(p.Done)/max(effort(p.Total), 1), 1), text)
