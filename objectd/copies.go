@@ -27,6 +27,8 @@ const (
 type CopyRate struct {
 	// Bytes is 0 if the disk has not copied for long enough since the start.
 	Bytes int64
+	// TabletBytes is the part of Bytes that goes to tablets.
+	TabletBytes int64 `json:",omitempty"`
 	// Current is set if Bytes is the rate of the copies in progress. Otherwise it is that of earlier ones.
 	Current bool
 	// Tentative is set if there were fewer than steadyChecks checks.
@@ -39,13 +41,13 @@ type CopyRate struct {
 
 // copies measures how fast the joiners of a disk are filled.
 type copies struct {
-	// bytes counts what they have copied since the start.
-	bytes atomic.Int64
-	// progressed is set if they have compared or cloned chunks since the last check.
+	// bytes counts what they have copied since the start, and tabletBytes the part of tablets.
+	bytes, tabletBytes atomic.Int64
+	// progressed is set if they have compared, sorted or cloned chunks since the last check.
 	progressed atomic.Bool
-	// Only the disk's ticker uses meter. rate is its result for other goroutines.
-	meter rateMeter
-	rate  atomic.Pointer[CopyRate]
+	// Only the disk's ticker uses the meters. doubled counts tablets twice, over the same seconds. rate is the result for other goroutines.
+	meter, doubled rateMeter
+	rate           atomic.Pointer[CopyRate]
 	// passes serve the joiners on other disks.
 	passes passes
 }
@@ -53,10 +55,12 @@ type copies struct {
 // checkCopies updates the rate, once a second. all has the replicas of the disk.
 func (d *disk) checkCopies(all []replica) {
 	c := &d.copies
-	if c.progressed.Swap(false) {
-		c.meter.stalled = 0
+	bytes, hasJoiners := c.bytes.Load(), slices.ContainsFunc(all, isFilling)
+	if c.progressed.Swap(false) && bytes == c.meter.total {
+		hasJoiners = false // A second of sorting is no stall, and says nothing about the rate afterwards.
 	}
-	rate := c.meter.add(c.bytes.Load(), slices.ContainsFunc(all, isFilling))
+	rate := c.meter.add(bytes, hasJoiners)
+	rate.TabletBytes = max(c.doubled.add(bytes+c.tabletBytes.Load(), hasJoiners).Bytes-rate.Bytes, 0)
 	rate.Yields = d.sched.Yields()
 	c.rate.Store(&rate)
 }
@@ -131,6 +135,9 @@ func (a *actor) countCopied(bytes int) {
 	if c := a.config(); c.IsSyncing(a.addr.replica) || a.isRebuilding() {
 		a.copied.Add(int64(bytes))
 		a.disk.copies.bytes.Add(int64(bytes))
+		if c.Kind == chain.KindIndex {
+			a.disk.copies.tabletBytes.Add(int64(bytes))
+		}
 	}
 }
 

@@ -56,6 +56,23 @@ func TestAJoinerThatOnlyComparesHasNotStalled(t *testing.T) {
 	require.False(t, d.copies.rate.Load().Stalled)
 }
 
+func TestASortDoesNotLowerTheRate(t *testing.T) {
+	d := &disk{}
+	r := &dataReplica{actor: actor{disk: d}}
+	r.updateConfig(chain.Config{Syncing: []chain.ReplicaID{r.addr.replica}})
+	for range rateChecks {
+		d.copies.bytes.Add(1000)
+		d.copies.tabletBytes.Add(300)
+		d.checkCopies([]replica{r})
+	}
+	for range 2 * maxIdleChecks {
+		r.noteProgress()
+		d.checkCopies([]replica{r})
+		rate := d.copies.rate.Load()
+		require.Equal(t, CopyRate{Bytes: 1000, TabletBytes: 300, Current: rate.Current}, *rate)
+	}
+}
+
 // Only what a joiner copies from others counts, in index and data chains.
 func TestCopiedBytesOfJoinersAreCounted(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {

@@ -35,6 +35,8 @@ type codedHost struct {
 	rowReads []atomic.Int64
 	// beforeRead, if set, runs before each read of a segment.
 	beforeRead atomic.Pointer[func(disk int)]
+	// pages counts the requests for pages of other nodes.
+	pages atomic.Int64
 	// sortedAt is when the sorts of other nodes end.
 	sortedAt  time.Time
 	sortBytes int
@@ -170,6 +172,9 @@ func (h *codedHost) CheckDisks(_ context.Context, at chain.StoreID) ([]wire.Disk
 func (h *codedHost) AskOrder(ctx context.Context, at chain.StoreID, q wire.OrderRequest) (wire.OrderReply, []byte, error) {
 	if len(q.Read) > 1 && totalSize(q.Read) > chain.MaxChunk {
 		h.Error("the reply does not fit in a message")
+	}
+	if q.Max > 0 {
+		h.pages.Add(1)
 	}
 	if q.Max > 0 && time.Now().Before(h.sortedAt) {
 		time.Sleep(orderWait)
@@ -444,7 +449,7 @@ func TestARebuildKeepsItsOrderWhenASourceFails(t *testing.T) {
 
 func TestASmallGapSortsNothing(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		h := newCodedHost(t, twoPlusTwo, 4, 1)
+		h := newCodedHost(t, twoPlusTwo, 4, 4)
 		h.put(800)
 		k := h.chunks[0]
 		h.eachPosition(k.group, func(n *Node, c chain.Config) {
@@ -454,12 +459,9 @@ func TestASmallGapSortsNothing(t *testing.T) {
 		})
 		h.stop()
 		h.fence(0, 0)
-		h.startWith(func(disk int) {
-			for range h.nodes[0].disks()[disk1(disk)].lists.Range {
-				t.Error("a source has sorted its shards")
-			}
-		})
+		h.start()
 		h.finish()
+		require.Zero(t, h.pages.Load())
 	})
 }
 
@@ -481,5 +483,34 @@ func TestAnOrderedRebuildClonesWhatItsSourcesShare(t *testing.T) {
 			read += w.ReadBytes
 		}
 		require.InEpsilon(t, 2*originals*testShard, read, 0.05)
+	})
+}
+
+// The estimate of the status divides what is left by this rate.
+func TestTheRateOfARebuildPredictsItsEnd(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newCodedHost(t, twoPlusTwo, 4, 4)
+		h.put(1600)
+		h.replace(0)
+		h.sortedAt = time.Now().Add(2 * maxIdleChecks * time.Second)
+		h.startWith(func(int) { time.Sleep(700 * time.Millisecond) })
+		var ends []time.Time
+		for left := int64(1); left > 0; time.Sleep(time.Second) {
+			report := h.nodes[0].CopyReport()
+			left = int64(len(h.chunks) * testShard)
+			for _, r := range report.Replicas {
+				left -= r.Bytes
+			}
+			rate := report.Rates[disk1(0)]
+			require.False(t, rate.Stalled, "a sort is no stall")
+			if rate.Current && !rate.Tentative {
+				ends = append(ends, time.Now().Add(time.Duration(left*int64(time.Second)/rate.Bytes)))
+			}
+		}
+		require.Greater(t, len(ends), 10)
+		for _, end := range ends {
+			require.WithinDuration(t, time.Now(), end, time.Since(h.sortedAt)/5)
+		}
+		h.finish()
 	})
 }

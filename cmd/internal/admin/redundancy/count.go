@@ -22,7 +22,8 @@ type Cluster struct {
 	// isChainDown has the chains that are down. Their stores may work, but have lost the replicas.
 	isChainDown map[chain.ChainID]bool
 	contents    map[replicaKey]objectd.Contents
-	rates       map[chain.StoreID]objectd.CopyRate
+	// rates has Bytes that are weighted by tabletCost.
+	rates map[chain.StoreID]objectd.CopyRate
 	// cap is chain.RepairSettings.Cap.
 	cap int64
 }
@@ -55,7 +56,10 @@ func New(st *master.Status, m *chain.Map, reports []objectd.CopyReport) *Cluster
 		c.isDown[st.Stores[i].ID] = !st.Stores[i].Alive
 	}
 	for _, r := range reports {
-		maps.Copy(c.rates, r.Rates)
+		for id, rate := range r.Rates {
+			rate.Bytes += rate.TabletBytes * (c.tabletCost() - 1)
+			c.rates[id] = rate
+		}
 		for _, has := range r.Replicas {
 			c.contents[replicaKey{has.Chain, has.Replica}] = has
 		}

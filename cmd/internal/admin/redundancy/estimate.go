@@ -27,7 +27,11 @@ const (
 )
 
 // assumedRate is the rate of one store, in bytes per second. It suits a hard disk or a gigabit link.
-const assumedRate = 80 << 20
+const assumedRate = 100 << 20
+
+// tabletCost is how many bytes of chunks a hard disk copies in the time of one byte of a tablet. Tablets go first, so without this
+// weight, their rate would be applied to all chunks that follow.
+const tabletCost = 3
 
 // Estimate is how long some moves take. It is zero if there are none.
 type Estimate struct {
@@ -73,11 +77,16 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	if len(moves) == 0 {
 		return e
 	}
+	// left, work and the rates are weighted by tabletCost.
+	var work int64
 	left, waits := map[chain.StoreID]int64{}, map[chain.StoreID]int64{}
 	for _, m := range moves {
 		bytes := c.bytesLeft(m)
 		waits[m.To] = max(waits[m.To], m.WaitSeconds)
-		left[m.To], e.Bytes = left[m.To]+bytes, e.Bytes+bytes
+		if e.Bytes += bytes; m.Kind == chain.KindIndex {
+			bytes *= c.tabletCost()
+		}
+		left[m.To], work = left[m.To]+bytes, work+bytes
 	}
 	usual := c.usualRate(left)
 	e.Basis, e.Yields = usual.basis, usual.yields
@@ -98,7 +107,7 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 	}
 	seconds := longest
 	if !e.Yields && c.cap == 0 {
-		seconds = math.Sqrt(longest * float64(e.Bytes) / together)
+		seconds = math.Sqrt(longest * float64(work) / together)
 	}
 	// Rounding up allows for the changes of members after the last copy, which take about half a second.
 	e.Seconds = max(int64(math.Ceil(max(seconds, afterWait))), 1)
@@ -106,6 +115,14 @@ func (c *Cluster) concurrent(moves []state.Move) (e Estimate) {
 		e.Rate = int64(float64(e.Bytes) / seconds)
 	}
 	return e
+}
+
+// tabletCost returns the weight of a tablet's bytes. A cap treats all bytes alike.
+func (c *Cluster) tabletCost() int64 {
+	if c.cap > 0 {
+		return 1
+	}
+	return tabletCost
 }
 
 // isRebuild reports whether a move decodes the shards of a position.

@@ -115,6 +115,23 @@ func TestEstimate(t *testing.T) {
 	}
 }
 
+// A hard disk copies its tablets at a quarter or half of the rate of its shards. They go first, or get half of its time.
+func TestEstimateOfSmallAndLargeObjects(t *testing.T) {
+	const tablets, shards, shardRate = 1000e6, 10_000e6, 120e6
+	moves := []state.Move{
+		{Chain: 8, Kind: chain.KindIndex, To: replica(4).Store, Bytes: tablets},
+		{Chain: 9, Kind: chain.KindCoded, To: replica(4).Store, Bytes: shards},
+	}
+	for _, tabletRate := range []float64{shardRate / 4, shardRate / 2} {
+		for _, part := range []float64{1, 0.5, 0} {
+			rate := objectd.CopyRate{Bytes: int64(part*tabletRate + (1-part)*shardRate), TabletBytes: int64(part * tabletRate), Current: true}
+			e := scene{rates: map[byte]objectd.CopyRate{4: rate}}.cluster().Estimate(moves)
+			require.InEpsilon(t, tablets/tabletRate+shards/shardRate, e.Seconds, 0.3, "%+v", rate)
+			require.EqualValues(t, tablets+shards, e.Bytes)
+		}
+	}
+}
+
 // Regression: the estimate assumed that a new disk is filled while the others repair.
 func TestMovesWaitForRepairs(t *testing.T) {
 	rate := objectd.CopyRate{Bytes: 100, Current: true, Yields: true}

@@ -18,7 +18,7 @@ type Copies struct {
 	BytesLeft int64 `json:"bytes_left"`       // the approximate number of bytes left to copy
 	Rate      int64 `json:"bytes_per_second"` // the expected average rate
 	// Basis is `measured` (the observed rate of the running copies); `measuring` (the rate has not settled yet, so the time is unreliable);
-	// `earlier` (the rate of the last copies); `assumed` (80 MiB/s for each store that receives copies); `stalled` (a store has received nothing
+	// `earlier` (the rate of the last copies); `assumed` (100 MiB/s for each store that receives copies); `stalled` (a store has received nothing
 	// for 30 seconds).
 	Basis string `json:"basis"`
 	// Yields reports whether copies have recently waited for clients. The estimate assumes that the current load continues.
