@@ -37,6 +37,8 @@ const (
 	// passJoiners is how many joiners of chains with chunks count as one. A store serves them all in one pass over its disk, and
 	// each further pass would take as long again. Before chain.FeatureDiskOrder, each of them seeks for itself.
 	passJoiners = 16
+	// passTablets is the same for large tablets on hard disks. They are fewer, and each joiner holds pages in memory.
+	passTablets = 4
 	// backlogUnit is about two minutes of a hard disk. Smaller differences between backlogs do not affect placement.
 	backlogUnit = 16 << 30
 	// maxCatchUp is the most that a returning member may lack to join without a slot. A turn would take longer than its copy.
@@ -106,8 +108,12 @@ func (p *planner) countJoiner(c *chainView, joiner chain.ReplicaID, isMove bool)
 	}
 	if p.needsSlot(c, joiner, r) {
 		taken := slot{r, passJoiners}
-		if c.Config.Kind.HasChunks() && p.st.Feature >= chain.FeatureDiskOrder {
+		switch {
+		case p.st.Feature < chain.FeatureDiskOrder:
+		case c.Config.Kind.HasChunks():
 			taken.weight = 1
+		case c.estimate >= p.largeTabletBytes() && c.source().Class != chain.ClassSSD:
+			taken.weight = passJoiners / passTablets
 		}
 		to.in, from.out = append(to.in, taken), append(from.out, taken)
 	}

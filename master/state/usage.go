@@ -58,7 +58,7 @@ func (p *planner) measureUsage() {
 			dataBytes, dataCount = dataBytes+c.weight.size, dataCount+1
 		}
 	}
-	dataBase, largeFrom := max(dataBytes/max(dataCount, 1)/8, minDataBase), cmp.Or(p.obs.Limits.SplitBytes/4, minIndexBase)
+	dataBase, largeFrom := max(dataBytes/max(dataCount, 1)/8, minDataBase), p.largeTabletBytes()
 	for i := range p.chains {
 		c, w := &p.chains[i], &p.chains[i].weight
 		switch {
@@ -168,3 +168,6 @@ func sumOfKinds(n [weightKinds]int64) (sum int64) {
 	}
 	return sum
 }
+
+// largeTabletBytes returns the size from which on a tablet counts as large.
+func (p *planner) largeTabletBytes() int64 { return cmp.Or(p.obs.Limits.SplitBytes/4, minIndexBase) }
