@@ -42,6 +42,8 @@ type maintenance struct {
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
 	seen   uint64
 	seenAt time.Time
+	// lastCompleted belongs to isFallingIdle.
+	lastCompleted uint64
 	// released counts the backlogs that compaction no longer has to spare.
 	released atomic.Uint64
 	// settling is the last result of updateSettling, and grown the growth of the log until then. Only run uses grown.
@@ -134,6 +136,7 @@ func (m *maintenance) run() {
 			due.images = true
 			due.flush = unmeasured && m.s.sizes.drops.Load() > 0 || m.s.space.CanReclaim()
 			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.hasFewRows()
+			mayScan = m.isFallingIdle() && (m.hasFewRows() || m.scanPauseElapsed()) || mayScan
 			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
 			due.scan = (m.hasFewRows() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
@@ -160,6 +163,14 @@ func (m *maintenance) measure() {
 // are pending at first, and a flush helps only after their chains have applied them.
 func (m *maintenance) canShortenReplay() bool {
 	return m.s.floor.Load() <= m.replayed && m.s.replayPosition() > m.replayed
+}
+
+// isFallingIdle reports whether the log of a disk that may sleep has not grown since the last call. The next periodic scan then comes
+// early, because its writes would delay the sleep.
+func (m *maintenance) isFallingIdle() bool {
+	before := m.lastCompleted
+	m.lastCompleted = m.s.completed.Load()
+	return m.s.cfg.Idle != nil && m.lastCompleted == before
 }
 
 func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < m.s.cfg.fewRows }

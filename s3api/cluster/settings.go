@@ -72,6 +72,9 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 				continue
 			}
 		}
+		if r.c.buckets.isPublished(rec) { // the source of a replica repeats its settings all the time, and must not wake the disks
+			return nil
+		}
 		// The tablets are updated even if the record is unchanged, because an earlier attempt may have stopped halfway.
 		return r.publish(ctx, rec)
 	}

@@ -132,7 +132,23 @@ func (srv *server) recordProgress(stop <-chan struct{}) {
 		failing = err != nil
 		if !last {
 			srv.reviewWitness()
+			srv.flushJournals()
 		}
+	}
+}
+
+// flushJournals follows the last generation before a rest. XFS frees the files that were replaced in the background, and would write
+// for 30 s longer unless another sync follows that.
+func (srv *server) flushJournals() {
+	if srv.idle.Unused() < settleTime {
+		return
+	}
+	for _, u := range srv.Identity.Plan().Use {
+		time.AfterFunc(time.Second, func() {
+			if srv.Identity.IsLive(u.Store) && srv.Identity.Intact(u.Store) == nil {
+				_ = datadir.Touch(u.Path) // the checks of the store find a disk that fails
+			}
+		})
 	}
 }
 

@@ -53,6 +53,7 @@ func TestIdleSitesAdvanceTheirClaimWithoutAWrite(t *testing.T) {
 	a.sendUntil(func() bool { // comparisons follow the pairing for some time
 		commands, began := a.commands.Load()+b.commands.Load(), time.Now()
 		for range 3 {
+			a.sender.appliedAt = time.Time{} // as after reapplyEvery
 			b.awaitCopy(a)
 		}
 		isCurrent := a.status().Source.CompleteUpTo.After(began) && b.status().Standby.LastContact.After(began)

@@ -356,6 +356,9 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, fou
 
 // recordExposed records an access key of the admin credentials, before another site gets its secret.
 func (x *sender) recordExposed(ctx context.Context, accessKey string) error {
+	if keys, err := exposedRecord.read(ctx, x.own); err != nil || keys != nil && slices.Contains(*keys, accessKey) {
+		return err
+	}
 	_, err := exposedRecord.update(ctx, x.own, func(keys *[]string) (*[]string, error) {
 		if keys == nil {
 			keys = new([]string)

@@ -25,8 +25,8 @@ import (
 
 const (
 	sleepAfter, spinUp = 2 * time.Minute, 30 * time.Second
-	// lastWriteWithin leaves a file system 90 s of the two minutes for its own writes.
-	lastWriteWithin = 30 * time.Second
+	// lastWriteWithin leaves 10 s of the two minutes for the last generation, and 90 s for the file system's own writes.
+	lastWriteWithin = 20 * time.Second
 )
 
 // spindle is a disk that spins down. The page cache has every file that is open, unless isCold is set.
@@ -203,7 +203,7 @@ func TestAnIdleServerLeavesItsDisksAlone(t *testing.T) {
 		x.ask(4*time.Minute, 5*time.Second)
 		require.Empty(x, x.takeCalls())
 		for _, s := range x.spindles {
-			s.with(func() { require.Less(x, s.writtenAt.Sub(worked), lastWriteWithin+idle.BusyFor) })
+			s.with(func() { require.Less(x, s.writtenAt.Sub(worked), lastWriteWithin) })
 		}
 	})
 }
