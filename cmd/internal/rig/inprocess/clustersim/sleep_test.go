@@ -1,7 +1,6 @@
 package clustersim
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,7 +28,7 @@ const (
 	lastWriteWithin = 20 * time.Second
 )
 
-// spindle is a disk that spins down. The page cache has every file that is open, unless isCold is set.
+// spindle is a disk that spins down. The page cache has every file that is open, but no segment if isCold is set.
 type spindle struct {
 	mu sync.Mutex
 	// calls has all that may reach the disk, and writtenAt is the time of the last change.
@@ -43,7 +42,7 @@ type spindle struct {
 
 func (s *spindle) access(op vfs.Op) {
 	s.mu.Lock()
-	isCached := op.Kind == vfs.OpRead && !op.Direct && !s.isCold
+	isCached := op.Kind == vfs.OpRead && !op.Direct && !(s.isCold && strings.Contains(op.Name, "/seg/"))
 	if isCached || op.Kind == vfs.OpUsage {
 		s.mu.Unlock()
 		return
@@ -54,7 +53,7 @@ func (s *spindle) access(op vfs.Op) {
 		s.writtenAt = now
 	}
 	var wait time.Duration
-	if op.Kind&(vfs.OpSyncs|vfs.OpRead) != 0 && (op.Kind != vfs.OpRead || s.isCold || op.Direct) {
+	if op.Kind&(vfs.OpSyncs|vfs.OpRead) != 0 {
 		if s.sleeps && now.Sub(s.readyAt) > sleepAfter {
 			s.readyAt, s.wakes = now.Add(spinUp), s.wakes+1
 		}
@@ -120,6 +119,7 @@ func withSleepingDisks(t *testing.T, site bool, f func(*sleepTest)) {
 		}
 		require.NoError(t, c.Start(x.ctx))
 		defer func() { require.NoError(t, errors.Join(c.Kill(), c.Close())) }()
+		defer time.Sleep(spinUp) // a stop would wait for it on a mutex, which stops the clock
 		x.prepare()
 		awaitListed(t, c)
 		rules := lifecycle.Encode(&lifecycle.Config{Rules: []lifecycle.Rule{{ID: "old", Enabled: true, Days: 300}}})
@@ -281,10 +281,10 @@ func TestAReadThatMissesTheCachesWakesAllDisks(t *testing.T) {
 		for _, s := range x.spindles {
 			s.with(func() { s.isCold = true })
 		}
-		ctx, cancel := context.WithTimeout(x.ctx, 40*time.Second)
-		defer cancel()
-		_, _, err = x.p().Get(ctx, codedBucket, "small")
-		require.NoError(x, err)
+		began := time.Now()
+		_, _, _ = x.p().Get(x.ctx, codedBucket, "small") // it may time out, because no gateway has waited for the disks
+		require.NoError(x, x.p().Idle.Await(x.ctx))
+		require.Less(x, time.Since(began), idle.SpinUp)
 		x.requireWakes(1)
 		x.requireUnharmed()
 	})

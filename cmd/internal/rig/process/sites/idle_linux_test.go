@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -44,6 +45,8 @@ func newIdleSite(t *testing.T, name string, disks int) *idleSite {
 		disk, err := create(t.Context(), root, fmt.Sprint("disk", i), 2<<30)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, disk.Unmount(context.Background())) })
+		_, err = harness.Output(exec.Command("mount", "-o", "remount,noatime", disk.Mount)) // as the manual says
+		require.NoError(t, err)
 		s.disks, o.Dirs = append(s.disks, disk), append(o.Dirs, filepath.Join(disk.Mount, "data"))
 	}
 	s.site = launchSite(t, name, o)
@@ -143,6 +146,7 @@ func TestIdleSitesLeaveTheirDisksAlone(t *testing.T) {
 			for _, s := range sites {
 				s.ask()
 			}
+			t.Log(time.Now().Format(time.TimeOnly), a.accesses(), b.accesses(), c.accesses())
 		}
 	}
 	askFor(quietAfter)
