@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,10 @@ type passRig struct {
 	rng     *rand.Rand
 	// memory is that of each sort.
 	memory int
+	// limit is the cap of copies in the next map.
+	limit int64
+	// sortReads counts the reads of the sorts' scratch files. Each takes sortDelay.
+	sortReads, sortDelay atomic.Int64
 }
 
 type passChunk struct {
@@ -48,7 +53,7 @@ func newPassRig(t *testing.T, kind chain.Kind, sortBytes int) *passRig {
 	g.segmentSize, g.memory = 32<<20, sortBytes
 	for i := range g.disks {
 		counter := disktest.New(&vfs.Hook{FS: g.mems[i], Before: slowSyncs()})
-		counter.Ignore = func(op vfs.Op) bool { return strings.Contains(op.Name, "/sort") } // the page cache has these few bytes
+		counter.Ignore = g.isSorting // the page cache has these few bytes
 		g.counters, g.disks[i] = append(g.counters, counter), vfs.NewFault(counter)
 	}
 	g.current = &chain.Map{Chains: map[chain.ChainID]chain.Config{}}
@@ -80,6 +85,15 @@ func slowSyncs() func(vfs.Op) error {
 	}
 }
 
+func (g *passRig) isSorting(op vfs.Op) bool {
+	isScratch := strings.Contains(op.Name, "/sort")
+	if isScratch && op.Kind == vfs.OpRead {
+		g.sortReads.Add(1)
+		time.Sleep(time.Duration(g.sortDelay.Load()))
+	}
+	return isScratch
+}
+
 func (g *passRig) start() {
 	g.master = newFakeMaster()
 	cfg := g.config()
@@ -92,6 +106,7 @@ func (g *passRig) start() {
 // configure gives chains a new epoch.
 func (g *passRig) configure(chains []chain.ChainID, member chain.ReplicaID, joiners ...chain.ReplicaID) {
 	m := *g.current
+	m.Repair.Cap = g.limit
 	m.Version, m.Chains = m.Version+1, map[chain.ChainID]chain.Config{}
 	for id, c := range g.current.Chains {
 		if slices.Contains(chains, id) {
@@ -179,7 +194,7 @@ func (g *passRig) requireOrder(disk, distance int) {
 
 // joinSlowly caps the copies, and waits until a disk has some chunks.
 func (g *passRig) joinSlowly(chunks int) {
-	g.current.Repair.Cap = 4 << 20
+	g.limit = 4 << 20
 	g.join(0, 1)
 	waitFor(g.t, time.Minute, func() bool { return int(g.store(1).Stats().Chunks) >= chunks })
 }
@@ -222,17 +237,11 @@ func TestAJoinerThatLacksLittleCausesNoPass(t *testing.T) {
 		g.configure(g.chains, on(0))
 		time.Sleep(time.Second)
 		g.write(40, 1000)
-		sorts := 0
-		g.counters[0].Ignore = func(op vfs.Op) bool {
-			if strings.Contains(op.Name, "/sort") {
-				sorts++
-			}
-			return true
-		}
+		require.Positive(t, g.sortReads.Swap(0))
 		g.join(0, 1)
 		g.awaitSync(g.chains...)
 		g.requireAll(1)
-		require.Zero(t, sorts)
+		require.Zero(t, g.sortReads.Load())
 	})
 }
 
@@ -244,7 +253,7 @@ func TestAPassContinuesAfterARestart(t *testing.T) {
 		g.joinSlowly(500)
 		g.stop()
 		g.start()
-		g.current.Repair.Cap = 0
+		g.limit = 0
 		left := g.bytes - int64(g.store(1).Stats().Chunks)*128<<10
 		g.join(0, 1)
 		g.awaitSync(g.chains...)
@@ -325,7 +334,7 @@ func TestAHungJoinerDoesNotStopTheOthersOfItsPass(t *testing.T) {
 		g := newPassRig(t, chain.KindData, 0)
 		defer g.stop()
 		g.write(512, 128<<10)
-		g.current.Repair.Cap = 4 << 20
+		g.limit = 4 << 20
 		g.configure(g.chains[:4], on(0), on(1))
 		g.configure(g.chains[4:], on(0), on(2))
 		waitFor(t, time.Minute, func() bool { return g.store(2).Stats().Chunks > 0 })
@@ -347,12 +356,7 @@ func TestAJoinerHasNotStalledWhileItsSourceSorts(t *testing.T) {
 		g := newPassRig(t, chain.KindData, 1000)
 		defer g.stop()
 		g.write(200, 1000)
-		g.counters[0].Ignore = func(op vfs.Op) bool {
-			if op.Kind == vfs.OpRead && strings.Contains(op.Name, "/sort") {
-				time.Sleep(2 * time.Second)
-			}
-			return true
-		}
+		g.sortDelay.Store(int64(2 * time.Second))
 		g.join(0, 1)
 		time.Sleep((maxIdleChecks + 5) * time.Second)
 		require.Zero(t, g.store(1).Stats().Chunks)
