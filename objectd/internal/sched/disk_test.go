@@ -180,7 +180,7 @@ func TestSilentSourceStopsOnlyItsOwnCopies(t *testing.T) {
 		}
 		time.Sleep(patience)
 		require.Greater(t, part(d.writes(Move)), 0.99)
-		require.Len(t, silent.Turns, minWindow/MaxTurn)
+		require.Len(t, silent.Turns, 2*minWindow/MaxTurn, "the window of a disk without clients")
 	})
 }
 
