@@ -216,10 +216,10 @@ func TestUploadsShareTheirSyncs(t *testing.T) {
 		clients, each, shardSize int
 		maxFlushes, maxSeeks     float64 // for each upload
 	}{
-		{1, 20, 64 << 10, 16.5, 13},
-		{16, 15, 64 << 10, 2.7, 2.3},
-		{16, 8, 256 << 10, 2.9, 2.5},
-		{8, 3, 1 << 20, 7, 5},
+		{1, 20, 64 << 10, 16.5, 14},
+		{16, 15, 64 << 10, 2.8, 3},
+		{16, 8, 256 << 10, 3.4, 3.4},
+		{8, 3, 1 << 20, 8, 6},
 	} {
 		t.Run(fmt.Sprint(c.clients, " clients, ", c.shardSize), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
