@@ -20,7 +20,11 @@ const (
 	fastDiskRate = 300 << 20
 	// A disk is slow while its long reads are slowLag behind that rate. maxLag limits how long it stays so once they are fast.
 	slowLag = 20 * time.Millisecond
-	maxLag  = 100 * time.Millisecond
+	maxLag  = 60 * time.Millisecond
+	// maxLagStep limits what one read adds, so that a pause of the process does not make a disk slow.
+	maxLagStep = 10 * time.Millisecond
+	// cachedReadRate is the rate at which cached reads reduce the lag. They say little about the disk.
+	cachedReadRate = 4 * fastDiskRate
 )
 
 // readPace tracks whether the long reads of a disk are slow. The zero value is a fast disk.
@@ -54,11 +58,12 @@ func (p *readPace) isSlow() bool {
 func (p *readPace) record(began time.Time, n int, wasCached bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var took time.Duration
+	step := -time.Duration(n) * time.Second / cachedReadRate
 	if now := time.Now(); !wasCached {
-		took, p.lastEnd = min(now.Sub(began), now.Sub(p.lastEnd)), now
+		took := min(now.Sub(began), now.Sub(p.lastEnd))
+		step, p.lastEnd = min(took-time.Duration(n)*time.Second/fastDiskRate, maxLagStep), now
 	}
-	p.lag = min(max(p.lag+took-time.Duration(n)*time.Second/fastDiskRate, 0), maxLag)
+	p.lag = min(max(p.lag+step, 0), maxLag)
 }
 
 // pace returns the readPace of the file's disk.

@@ -25,9 +25,10 @@ func TestOnlyADiskThatDeliversLittleIsSlow(t *testing.T) {
 		}
 		require.False(t, read(100, 2*time.Millisecond, false), "a long queue")
 		require.False(t, read(100, time.Second, true), "busy processors")
-		require.True(t, read(2, 19*time.Millisecond, false), "a hard disk")
-		require.True(t, read(1, time.Minute, false))
-		require.False(t, read(30, 0, true), "one hang is soon forgotten")
+		require.False(t, read(1, time.Minute, false), "a pause")
+		require.True(t, read(100, 19*time.Millisecond, false), "a hard disk")
+		require.True(t, read(10, 0, true), "some objects are hot")
+		require.False(t, read(50, 0, true), "all objects are hot")
 	})
 }
 
