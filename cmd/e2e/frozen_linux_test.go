@@ -54,7 +54,7 @@ func TestStartWithAFrozenDisk(t *testing.T) {
 	// A process that hangs on the disk ends only when it is thawed, even if the test waits for it.
 	thaw := func() { _ = disks[1].Thaw(context.Background()) }
 	t.Cleanup(thaw)
-	defer time.AfterFunc(time.Minute, thaw).Stop()
+	defer time.AfterFunc(2*time.Minute, thaw).Stop()
 	require.NoError(t, disks[1].Freeze(t.Context()))
 
 	srv, err = harness.Start(t.Context(), opts)

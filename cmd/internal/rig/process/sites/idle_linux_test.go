@@ -45,7 +45,8 @@ func newIdleSite(t *testing.T, name string, disks int) *idleSite {
 		disk, err := create(t.Context(), root, fmt.Sprint("disk", i), 2<<30)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, disk.Unmount(context.Background())) })
-		_, err = harness.Output(exec.Command("mount", "-o", "remount,noatime", disk.Mount)) // as the manual says
+		options := []string{"remount,noatime", "remount,noatime,noinit_itable"}[i%2] // a new ext4 writes its inode tables in the background
+		_, err = harness.Output(exec.Command("mount", "-o", options, disk.Mount))
 		require.NoError(t, err)
 		s.disks, o.Dirs = append(s.disks, disk), append(o.Dirs, filepath.Join(disk.Mount, "data"))
 	}
