@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -86,12 +87,15 @@ func writeUnsealed(t *testing.T, s *Store, n, size int) (seal func(done func(err
 // power cut.
 func TestRestartWritesAgainWhatAFailedSyncLost(t *testing.T) {
 	mem := vfs.NewMem()
-	failing := false
-	s := open(t, lossy(mem, func(vfs.Op) bool { return failing }))
+	var failing atomic.Bool
+	s := open(t, lossy(mem, func(op vfs.Op) bool { return failing.Load() && filepath.Ext(op.Name) == ".seg" }))
 	require.NoError(t, appendAll(s, CreateReplica(ix, chain.KindIndex)))
 	commit(t, s, ix, entryOf(1, putRow("a", "1"), nil))
-	failing = true
-	require.ErrorIs(t, appendAll(s, Entry(ix, entryOf(2, putRow("b", "2"), nil))), ErrFailed)
+	s.maintenance.mu.Lock() // a sync of maintenance would fail the store before the entry is written
+	failing.Store(true)
+	err := appendAll(s, Entry(ix, entryOf(2, putRow("b", "2"), nil)))
+	s.maintenance.mu.Unlock()
+	require.ErrorIs(t, err, ErrFailed)
 	require.ErrorIs(t, s.Close(), ErrFailed)
 
 	running := mem.RestartClone()
