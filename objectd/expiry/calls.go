@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain/tablet"
+	"catena/objectd/idle"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 type sender struct {
 	index  Index
 	random io.Reader
+	// disks may be nil.
+	disks *idle.Tracker
 }
 
 // query sends a query. The status RefusedInvalid becomes an error.
@@ -36,6 +39,9 @@ func (s sender) query(ctx context.Context, q tablet.Query) (tablet.Result, error
 // command sends a command. The status RefusedInvalid becomes an error, and so does an unknown outcome. That is safe because
 // all commands of a worker can be repeated.
 func (s sender) command(ctx context.Context, cmd tablet.Command) (tablet.Answer, error) {
+	if err := s.disks.Await(ctx); err != nil { // a spin-up takes longer than callTimeout
+		return tablet.Answer{}, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if _, err := io.ReadFull(s.random, cmd.Op[:]); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/objectd/idle"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -47,6 +48,8 @@ type Config struct {
 	// Now defaults to time.Now. Random is the source of operation ids and defaults to crypto/rand.
 	Now    func() time.Time
 	Random io.Reader
+	// Idle wakes the disks for a pass or a command. It may be nil.
+	Idle *idle.Tracker
 	// Logger and Registry may be nil.
 	Logger   *slog.Logger
 	Registry prometheus.Registerer

@@ -31,7 +31,7 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	w := &Worker{sender: sender{index: cfg.Index, random: cfg.Random}, cfg: cfg, day: lifecycle.Day(cfg.Day.Milliseconds())}
+	w := &Worker{sender: sender{index: cfg.Index, random: cfg.Random, disks: cfg.Idle}, cfg: cfg, day: lifecycle.Day(cfg.Day.Milliseconds())}
 	if cfg.Registry != nil {
 		w.register(cfg.Registry)
 	}
@@ -50,7 +50,7 @@ func (w *Worker) Run(ctx context.Context) {
 		errs := []error{w.poll(ctx, false)}
 		next = time.Now().Add(w.cfg.Every)
 		sweepErr := w.sweepUploads(ctx)
-		for len(w.queue) > 0 && time.Now().Before(next) && ctx.Err() == nil {
+		for len(w.queue) > 0 && time.Now().Before(next) && w.disks.Await(ctx) == nil && ctx.Err() == nil {
 			began := time.Now()
 			errs = append(errs, w.turn(ctx))
 			sleep(ctx, min(restFactor*time.Since(began), maxRest))

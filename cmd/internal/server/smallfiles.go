@@ -137,10 +137,10 @@ func (srv *server) recordProgress(stop <-chan struct{}) {
 	}
 }
 
-// flushJournals follows the last generation before a rest. XFS frees the files that were replaced in the background, and would write
+// flushJournals follows a generation, which may be the last before a rest. XFS frees the files that were replaced in the background, and would write
 // for 30 s longer unless another sync follows that.
 func (srv *server) flushJournals() {
-	if srv.idle.Unused() < settleTime {
+	if srv.idle == nil {
 		return
 	}
 	for _, u := range srv.Identity.Plan().Use {

@@ -34,6 +34,7 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 
 func (s *System) newExpiry() (*expiry.Worker, error) {
 	c := s.cfg.Expiry
+	c.Idle = s.Idle
 	c.Index, c.Coding, c.Logger, c.Registry = s.watchedIndex(), s.Coding, s.cfg.Logger, s.cfg.Registerer
 	c.Tablets = func() []chain.Tablet {
 		if !s.VersionsAllowed() { // the tails of an older release do not know the queries

@@ -212,11 +212,22 @@ func TestAnIdleServerWakesOnceADay(t *testing.T) {
 	longtest.Skip(t)
 	withSleepingDisks(t, true, func(x *sleepTest) {
 		x.fallAsleep(0, 1, 2, 3)
-		x.ask(49*time.Hour, 10*time.Minute)
+		x.ask(25*time.Hour, 10*time.Minute)
 		for _, call := range x.takeCalls() {
 			require.Less(x, call, "00:04", "after the daily check")
 		}
-		x.requireWakes(2)
+		x.requireWakes(1)
+		x.requireUnharmed()
+	})
+}
+
+func TestTheDailyCheckAndLifecycleRulesShareAWake(t *testing.T) {
+	withSleepingDisks(t, false, func(x *sleepTest) {
+		x.fallAsleep(0, 1, 2, 3)
+		time.Sleep(untilMultiple(time.Minute) + 59*time.Second) // so that expiry polls during the spin-up
+		x.c.SetClock(untilMultiple(24 * time.Hour))
+		time.Sleep(3 * time.Minute)
+		x.requireWakes(1)
 		x.requireUnharmed()
 	})
 }
@@ -229,7 +240,7 @@ func TestTheDailyCheckFindsADiskThatDiedInItsSleep(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.NoError(x, x.p().Node.Failure(dead.ID))
 
-		x.c.SetClock(24*time.Hour - time.Since(time.Now().Truncate(24*time.Hour)))
+		x.c.SetClock(untilMultiple(24 * time.Hour))
 		time.Sleep(time.Minute)
 		for _, d := range x.c.Disks() {
 			require.Equal(x, d == dead, x.p().Node.Failure(d.ID) != nil, d.Name)

@@ -27,10 +27,11 @@ func (l *FS) Written() (int64, error) {
 	return sectors * sectorSize, err
 }
 
-// Requests returns the kernel's count of the device's reads, writes and flushes. It need not start at 0.
-func (l *FS) Requests() (int64, error) {
-	const readsField, writesField, flushesField = 0, 4, 15
-	return l.sumCounters(readsField, writesField, flushesField)
+// Sectors returns the kernel's count of the sectors that the device has read or written. It need not start at 0. It leaves out
+// flushes, which any sync(2) on the machine causes.
+func (l *FS) Sectors() (int64, error) {
+	const readField, writtenField = 2, 6
+	return l.sumCounters(readField, writtenField)
 }
 
 // sumCounters returns the sum of some fields in the statistics of the device.

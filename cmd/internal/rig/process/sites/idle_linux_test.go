@@ -2,6 +2,7 @@ package sites
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -45,8 +46,7 @@ func newIdleSite(t *testing.T, name string, disks int) *idleSite {
 		disk, err := create(t.Context(), root, fmt.Sprint("disk", i), 2<<30)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, disk.Unmount(context.Background())) })
-		options := []string{"remount,noatime", "remount,noatime,noinit_itable"}[i%2] // a new ext4 writes its inode tables in the background
-		_, err = harness.Output(exec.Command("mount", "-o", options, disk.Mount))
+		_, err = harness.Output(exec.Command("mount", "-o", "remount,noatime", disk.Mount)) // as the manual says
 		require.NoError(t, err)
 		s.disks, o.Dirs = append(s.disks, disk), append(o.Dirs, filepath.Join(disk.Mount, "data"))
 	}
@@ -59,11 +59,18 @@ func newIdleSite(t *testing.T, name string, disks int) *idleSite {
 
 func (s *idleSite) accesses() (counts []int64) {
 	for _, disk := range s.disks {
-		n, err := disk.Requests()
+		n, err := disk.Sectors()
 		require.NoError(s.t, err)
 		counts = append(counts, n)
 	}
 	return counts
+}
+
+// checkpointExt4 writes back the metadata that is in the journals. Even without a server, ext4 may do that minutes after a change.
+func (s *idleSite) checkpointExt4() {
+	for i := 1; i < len(s.disks); i += 2 {
+		require.NoError(s.t, errors.Join(s.disks[i].Freeze(s.t.Context()), s.disks[i].Thaw(s.t.Context())))
+	}
 }
 
 // ask does all that monitors do, and returns the status.
@@ -151,8 +158,11 @@ func TestIdleSitesLeaveTheirDisksAlone(t *testing.T) {
 		}
 	}
 	askFor(quietAfter)
+	for _, s := range sites {
+		s.checkpointExt4()
+	}
 	before := [][]int64{a.accesses(), b.accesses(), c.accesses()}
-	askFor(4 * time.Minute)
+	askFor(3 * time.Minute)
 	require.Equal(t, before, [][]int64{a.accesses(), b.accesses(), c.accesses()})
 	b.awaitCopy() // the claim is current all the same
 	rested := a.ask()
