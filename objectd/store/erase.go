@@ -55,7 +55,8 @@ const (
 
 // Erase returns nil once no file of the store has the bytes of a row, payload or chunk that was deleted or replaced before the
 // call, even after a crash. That includes the deletes of entries that are durable but still pending. Erase rewrites the
-// whole log and all rows, and uses the disk for about a quarter of the time.
+// whole log and all rows, and uses the disk for about a quarter of the time. Only a running sort keeps the keys, positions and
+// checksums that it has listed, until it ends. So nothing that sorts in sortDir may put content or metadata into its records.
 //
 // It waits for disk space, for earlier readers and for pending entries: see EraseProgress. It returns an error only if ctx ends,
 // or if the store fails or begins to close.

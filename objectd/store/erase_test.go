@@ -218,6 +218,32 @@ func TestEraseLeavesDeletedBytesInNoFile(t *testing.T) {
 	}
 }
 
+func TestRunningSortKeepsNoErasedBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		e := newErasable(t, mem, 1)
+		defer e.s.Close()
+		for _, size := range []int{20, 64, 65, 3000, 40_000} {
+			e.put(fmt.Sprint(size), e.body(size, true))
+			e.write(e.body(size, true))()
+		}
+		cfg := e.s.SortConfig()
+		cfg.Memory = 1
+		order := e.s.allInDiskOrder(cfg, nil, nil)
+		defer order.Close()
+		_, err := order.Next()
+		require.NoError(t, err)
+		for key := range e.rows {
+			e.delete(key)
+		}
+		e.remove(slices.Sorted(maps.Keys(e.chunks))...)
+
+		require.NoError(t, e.s.Erase(t.Context()))
+		require.True(t, e.s.hasFiles(cfg.Dir))
+		requireNoSecret(t, mem)
+	})
+}
+
 func TestErasureKeepsFewExtentsInMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newErasable(t, vfs.NewMem(), 1)
