@@ -118,11 +118,17 @@ func (s *Store) readChunkWith(k Key, id chain.ChunkID, p []byte, off uint32, rea
 
 // HasChunk reports whether a replica has a sealed chunk. It reads none of its content.
 func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
-	_, err := s.sealedChunk("has chunk", k, id)
+	_, err := s.replica("has chunk", k, chain.KindData)
 	if errors.Is(err, ErrGone) {
 		return false, nil
+	} else if err != nil {
+		return false, err
 	}
-	return err == nil, err
+	c, err := s.rows.unlikelyChunkAt(chunkRowKey(k, id))
+	if err != nil {
+		return false, s.readError("has chunk", k, err)
+	}
+	return c != nil, nil
 }
 
 // FindChunk returns a chunk of any replica of a chain on this store, or an intact copy in quarantine.

@@ -38,7 +38,7 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 	if h.Size == 0 || h.Size > chain.MaxChunk || format.Align(int64(h.Size)) > s.cfg.SegmentSize-segment.HeaderBytes {
 		return bad(ErrInvalid, "chunk is empty or too large")
 	}
-	c, err := s.rows.chunkAt(chunkRowKey(k, h.ID))
+	c, err := s.rows.unlikelyChunkAt(chunkRowKey(k, h.ID))
 	if err != nil {
 		return s.readError("reserve", k, err)
 	}
@@ -59,7 +59,7 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// A chunk stays open until its row exists. So one that was sealed since the first look is found now.
-	again, err := s.rows.chunkAt(chunkRowKey(k, h.ID))
+	again, err := s.rows.unlikelyChunkAt(chunkRowKey(k, h.ID))
 	if err != nil || r.open[h.ID] != nil || r.cloning[h.ID] || r.dropped || again != nil && (c == nil || again.extent != c.extent) {
 		oc.Abandon()
 		return bad(ErrInvalid, "chunk is already open, or was just sealed")
@@ -202,7 +202,7 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	if h.Size == 0 || uint64(offset)+uint64(h.Size) > uint64(c.header.Size) || h.ID == old || r.open[h.ID] != nil || r.cloning[h.ID] {
 		return bad(ErrInvalid, h.ID, "range is outside the old chunk, or the id is in use")
 	}
-	n, err := s.rows.chunkAt(chunkRowKey(k, h.ID))
+	n, err := s.rows.unlikelyChunkAt(chunkRowKey(k, h.ID))
 	if err != nil {
 		return s.readError("clone", k, err)
 	}

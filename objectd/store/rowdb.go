@@ -52,6 +52,19 @@ func (db *rowDB) chunkAt(key []byte) (*sealedChunk, error) {
 	return c, err
 }
 
+// unlikelyChunkAt is like chunkAt, for a chunk that is probably absent. Get ignores the Bloom filters of the last level, which has
+// most rows. It would read a block there, and on a full hard disk that is a seek for each new chunk.
+func (db *rowDB) unlikelyChunkAt(key []byte) (c *sealedChunk, err error) {
+	it, err := db.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	if err != nil {
+		return nil, err
+	}
+	if it.SeekPrefixGE(key) { // the prefix is the whole key
+		c, _, _, err = parseChunkRow(it.Value())
+	}
+	return c, errors.Join(err, it.Close())
+}
+
 // isReplaced reports whether a chunk was removed or repaired since its row was read. A slow disk may
 // return an error long after that.
 func (db *rowDB) isReplaced(k Key, c *sealedChunk) bool {
