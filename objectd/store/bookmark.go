@@ -1,21 +1,10 @@
 package store
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"catena/chain"
 )
-
-// logPosition is an offset in the record segment with an incarnation.
-type logPosition struct {
-	Segment uint64
-	Offset  int64
-}
-
-func (p logPosition) compare(o logPosition) int {
-	return cmp.Or(cmp.Compare(p.Segment, o.Segment), cmp.Compare(p.Offset, o.Offset))
-}
 
 // bookmark says where a snapshot continues. It is the Next of a page, which the joiner stores and sends back without reading it.
 //
@@ -35,7 +24,7 @@ type bookmarkHead struct {
 	Incarnation, Boot, Record uint64
 	// Page counts the pages since the sweep began, so that an empty page has a new bookmark too.
 	Page uint64
-	Sent logPosition
+	Sent Spot
 	// Until is the incarnation of the last segment of the sweep, or 0 after the sweep.
 	Until uint64
 }

@@ -136,6 +136,12 @@ func (s *Store) locate(key, value []byte) (l Located, ok bool, err error) {
 	return l, false, nil
 }
 
+// locateAgain is like locate, for the row that a result of DiskOrder.Next has now.
+func (s *Store) locateAgain(was *Located) (l Located, ok bool, err error) {
+	_, err = s.rows.row(was.rowKey, func(value []byte) (err error) { l, ok, err = s.locate(was.rowKey, value); return err })
+	return l, ok, err
+}
+
 func (c *sealedChunk) located(k Key) Located {
 	b := c.blocks()
 	return Located{Key: k, Segment: c.extent.Inc, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}

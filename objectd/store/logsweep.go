@@ -64,7 +64,7 @@ type feed struct {
 	query   PageQuery
 	askedAt time.Time
 	// at is the position of the first payload that is not read yet. queue has those before it that the pager has yet to take.
-	at     logPosition
+	at     Spot
 	queue  []sweptPayload
 	queued int
 	// changed has the hashes of the body rows that entries have changed since the feed began. A row that is not among them is
@@ -86,7 +86,7 @@ type sweptPayload struct {
 
 var rowSeed = maphash.MakeSeed()
 
-func (l *Located) position() logPosition { return logPosition{l.Segment, l.Offset} }
+func (l *Located) position() Spot { return Spot{l.Segment, l.Offset} }
 
 func notify(ch chan struct{}) {
 	select {
@@ -190,7 +190,7 @@ func (f *feed) noteChanges(entries []Committed) {
 type taken struct {
 	payloads []sweptPayload
 	// sent is the position of the first payload that is left.
-	sent logPosition
+	sent Spot
 	// isLast is set if the remaining payloads follow by key, and isOutdated if they need a new feed.
 	isLast, isOutdated bool
 	err                error
@@ -294,7 +294,7 @@ func (w *sweep) removeUnused() (left int) {
 
 // plan returns the position of the next step, the feeds that it serves, and the turn that it needs. The others also wait for a
 // feed that is being listed, because it would have to read the same segments again.
-func (w *sweep) plan() (from logPosition, feeds []*feed, turn func(int) func()) {
+func (w *sweep) plan() (from Spot, feeds []*feed, turn func(int) func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	feeds = slices.DeleteFunc(slices.Clone(w.feeds), func(f *feed) bool { return f.hasEnded || f.hasLeft || f.queued >= 2*w.pageBytes(f) })
@@ -308,12 +308,12 @@ func (w *sweep) plan() (from logPosition, feeds []*feed, turn func(int) func()) 
 	return first.at, slices.DeleteFunc(feeds, func(f *feed) bool { return !f.isListed || !isInStep(f.at, first.at) }), first.query.Turn
 }
 
-func isInStep(p, from logPosition) bool {
+func isInStep(p, from Spot) bool {
 	return p.Segment == from.Segment && p.Offset >= from.Offset && p.Offset < from.Offset+stepBytes
 }
 
 // step reads the payloads that the feeds have in one part of a segment.
-func (w *sweep) step(from logPosition, feeds []*feed, turn func(int) func()) {
+func (w *sweep) step(from Spot, feeds []*feed, turn func(int) func()) {
 	var all []sweptPayload
 	errs := make([]error, len(feeds))
 	for i, f := range feeds {

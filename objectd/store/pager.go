@@ -100,7 +100,7 @@ func (p *Pager) readByKey(rep *replica, m *bookmark, q PageQuery) ([]index.Row, 
 	var until uint64
 	if m.hasHead() {
 		covers := coveredBySweep(rep)
-		r.wasSent = func(row []byte, at logPosition) bool { return at.compare(m.Sent) < 0 && covers(row) }
+		r.wasSent = func(row []byte, at Spot) bool { return at.compare(m.Sent) < 0 && covers(row) }
 	} else if q.SweepAfter != 0 {
 		// No replay changes the rows of these segments, and none of their entries is pending.
 		if ended := p.s.log.Ended(p.s.floor.Load()); len(ended) > 0 {

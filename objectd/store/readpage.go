@@ -43,7 +43,7 @@ type pageReader struct {
 	s   *Store
 	key Key
 	// wasSent selects payloads that the page omits. It may be nil.
-	wasSent func(row []byte, at logPosition) bool
+	wasSent func(row []byte, at Spot) bool
 	// patience, unless it is 0, limits the time for scattered payloads. If it ends, hasGivenUp is set, and the page ends before them.
 	patience   time.Duration
 	hasGivenUp bool
@@ -94,7 +94,7 @@ func (p *pageReader) add(key []byte, h rowHead, v []byte) (err error) {
 		row.Value = slices.Clone(v)
 	case tagPlace:
 		at, err := parsePlace(v, h.inc)
-		if err != nil || p.wasSent != nil && p.wasSent(key, logPosition{at.Inc, at.Off}) {
+		if err != nil || p.wasSent != nil && p.wasSent(key, Spot{at.Inc, at.Off}) {
 			return err
 		}
 		in := region{at.Inc, at.Off / regionBytes}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"errors"
 	"io"
 
@@ -17,13 +16,7 @@ func (s *Store) ReadVerified(l Located) ([]byte, error) {
 	if b, ok := s.readIntact(l); ok {
 		return b, nil
 	}
-	key := l.Mark[placeBytes+2:][:binary.BigEndian.Uint16(l.Mark[placeBytes:])]
-	var now Located
-	var exists bool
-	_, err := s.rows.row(key, func(value []byte) (err error) {
-		now, exists, err = s.locate(key, value)
-		return err
-	})
+	now, exists, err := s.locateAgain(&l)
 	if err = errors.Join(s.usable(), err); err != nil {
 		return nil, s.readError("read", l.Key, err)
 	}

@@ -1,15 +1,20 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"catena/chain"
 )
 
-// Spot is where bytes begin on a disk: the incarnation of their segment, and their offset in it.
+// Spot is where bytes begin on a disk: the incarnation of their segment, and their offset in it. A bookmark stores its fields.
 type Spot struct {
 	Segment uint64
 	Offset  int64
+}
+
+func (p Spot) compare(o Spot) int {
+	return cmp.Or(cmp.Compare(p.Segment, o.Segment), cmp.Compare(p.Offset, o.Offset))
 }
 
 // LocatePayload returns where the payload of a row is, and a reference with which PayloadAt needs no row. The reference is nil if there

@@ -132,9 +132,7 @@ func (v *verifier) verifySuspect(was *Located) error {
 	s := v.s
 	defer s.pins.unpin(s.pins.pin())
 	v.reads++
-	var l Located
-	var exists bool
-	_, err := s.rows.row(was.rowKey, func(value []byte) (err error) { l, exists, err = s.locate(was.rowKey, value); return err })
+	l, exists, err := s.locateAgain(was)
 	switch {
 	case err != nil || !exists:
 		return err
