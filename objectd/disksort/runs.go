@@ -133,8 +133,11 @@ func (w *runWriter) write(size int64) (err error) {
 	return nil
 }
 
-// merge returns a merger of all runs. The newest one stays in memory.
+// merge returns a merger of all runs. If there are several, the newest one leaves its memory to their buffers, unless it cannot be written.
 func (w *runWriter) merge() *merger {
+	if w.file != nil && w.spill() {
+		w.content, w.spans = nil, nil
+	}
 	w.sort()
 	m := &merger{file: w.file, behind: []*run{{read: w.takeFirst}}}
 	var start int64

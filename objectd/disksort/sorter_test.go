@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -102,6 +103,24 @@ func TestScansGrowOnlyWithWhatDoesNotFit(t *testing.T) {
 		require.Equal(t, in.sorted(), drain(t, New(cfg, in.scan, nil)))
 		require.LessOrEqual(t, in.scans, c.maxScans, "room for %d runs", c.room)
 	}
+}
+
+// A paused scrub keeps its merge for weeks, on each disk.
+func TestAMergeKeepsOnlyTheMemoryOfOneRun(t *testing.T) {
+	const memory = 2 << 20
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	in := newInput(rand.New(rand.NewPCG(4, 0)), 3*memory/32)
+	before := heap()
+	s := New(Config{FS: vfs.NewOS(), Dir: t.TempDir(), Memory: memory}, in.scan, nil)
+	defer s.Close()
+	_, err := s.Next()
+	require.NoError(t, err)
+	require.Less(t, heap()-before, int64(memory*5/4))
 }
 
 func TestADamagedScratchFileChangesNoRecord(t *testing.T) {
