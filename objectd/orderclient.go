@@ -20,7 +20,7 @@ type OrderAsker interface {
 }
 
 // diskOrder lists the chunks of some replicas of one store, on any node, in the order of its disk. orderserver.go has the other side.
-// Every call fails if the store runs release 0.4. Only read may be called concurrently.
+// Every call fails if the store runs release 0.4. Only read and keepAlive may be called concurrently.
 type diskOrder struct {
 	members  *memberClient
 	at       chain.StoreID
@@ -43,6 +43,19 @@ func (o *diskOrder) count(ctx context.Context) ([]int64, error) {
 		err = errBadOrderReply
 	}
 	return reply.Total, err
+}
+
+// keepAlive keeps the store from dropping the list until ctx ends. A caller with several lists needs that while it waits for the
+// sort of one. Otherwise each could expire during the next sort of another, after only one page.
+func (o *diskOrder) keepAlive(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(orderLife / 4):
+			_, _ = o.count(ctx) // next notices a failed store
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // next returns the next page, or io.EOF. While the store sorts, it returns an empty page about once a second. It may be called

@@ -71,6 +71,7 @@ func (n *Node) AskOrder(ctx context.Context, at chain.StoreID, q wire.OrderReque
 	case q.Max > 0:
 		reply, err = n.listOf(d, keys, q).nextPage(ctx)
 	default:
+		d.list(q.List) // keeps it alive
 		contents := d.st.Contents()
 		for _, k := range keys {
 			reply.Total = append(reply.Total, contents[k].Chunks)

@@ -136,8 +136,11 @@ func (p *orderedPass) run() error {
 		s.member.removals.begin()
 		defer s.member.removals.end()
 	}
+	ctx, cancel := context.WithCancel(p.background)
+	defer cancel()
 	for _, l := range p.lists {
 		defer l.close()
+		p.auditing.Go(func() { l.keepAlive(ctx) })
 	}
 	p.writes.SetLimit(batchesInFlight)
 	defer p.writes.Wait()

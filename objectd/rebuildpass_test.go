@@ -352,6 +352,24 @@ func TestTheSourcesOfARebuildLookUpNoRows(t *testing.T) {
 	})
 }
 
+// If the list expired, the other one would expire during its new sort, and so on for each page.
+func TestAListOutlastsTheSortOfAnotherSource(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newCodedHost(t, twoPlusTwo, 4, 2)
+		h.put(160)
+		h.replace(0)
+		h.sortedAt = time.Now().Add(orderLife + time.Minute)
+		h.start()
+		time.Sleep(time.Until(h.sortedAt) - time.Second)
+		lists := 0
+		for range h.nodes[0].disks()[disk1(2)].lists.Range {
+			lists++
+		}
+		require.Equal(t, 1, lists)
+		h.finish()
+	})
+}
+
 func TestARebuildFollowsTheDisksOfWiderClusters(t *testing.T) {
 	for _, c := range []struct {
 		code         chain.Code
