@@ -16,10 +16,10 @@ import (
 const (
 	// retryTimeout is how long a step is retried. It covers a failover or a split.
 	retryTimeout = 20 * time.Second
-	// callTimeout is long, because one call may scan all rows of a store. Calls to a failed node or disk end earlier.
+	// callTimeout is long, because one call may scan a whole tablet. Calls to a failed node or disk end earlier.
 	callTimeout = 5 * time.Minute
-	// sweepTimeout also covers a sort of all rows on a hard disk.
-	sweepTimeout = 3 * time.Hour
+	// storeTimeout covers a count or a sort of all rows on a hard disk.
+	storeTimeout = 3 * time.Hour
 	// briefRetryTimeout is how long a step is retried right after another one has timed out.
 	briefRetryTimeout = 100 * time.Millisecond
 	// restFactor is the length of a rest relative to its request, so a check that yields works a quarter of the time.
@@ -30,8 +30,8 @@ const (
 
 func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
 	timeout := callTimeout
-	if q.Op == OpSweep {
-		timeout = sweepTimeout
+	if q.Op == OpSweep || q.Op == OpRecount {
+		timeout = storeTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -99,11 +99,14 @@ func poll(ctx context.Context, limit time.Duration, isDone func() bool) bool {
 
 // retry repeats a step with the newest map, and reports whether it has succeeded. Otherwise its subject is listed as unchecked.
 func (c *Checker) retry(ctx context.Context, subject string, step func(*chain.Map) error) bool {
-	if c.skipped[subject] {
+	c.mu.Lock()
+	isSkipped, skippedAt := c.skipped[subject], c.skippedAt
+	c.mu.Unlock()
+	if isSkipped {
 		return false
 	}
 	limit := retryTimeout
-	if time.Since(c.skippedAt) < limit { // an outage usually affects many chains, and one wait covers them all
+	if time.Since(skippedAt) < limit { // an outage usually affects many chains, and one wait covers them all
 		limit = briefRetryTimeout
 	}
 	err := ctx.Err()
@@ -114,9 +117,10 @@ func (c *Checker) retry(ctx context.Context, subject string, step func(*chain.Ma
 }
 
 func (c *Checker) skip(subject string, why error) {
-	c.skipped[subject] = true
-	c.skippedAt = time.Now()
-	c.update(func(r *Report) { r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: %v", subject, why)) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.skipped[subject], c.skippedAt = true, time.Now()
+	c.report.Unchecked = append(c.report.Unchecked, fmt.Sprintf("%s: %v", subject, why))
 }
 
 // uncheckedError returns an error that lists what was skipped, or nil.

@@ -47,7 +47,7 @@ type Checker struct {
 	cfg Config
 	// skipped has the chains and stores that have not answered. They are not asked again.
 	skipped map[string]bool
-	// skippedAt is when the last one was added.
+	// skippedAt is when the last one was added. mu guards both while several chains are asked at once.
 	skippedAt time.Time
 	// released has the missing chunks whose removal may be in progress.
 	released []reference

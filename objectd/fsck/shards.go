@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"catena/chain"
 	"catena/chain/data"
@@ -61,18 +62,24 @@ func (c *Checker) checkStripes(ctx context.Context, stripes []*stripe) {
 	}
 }
 
-// lookUpShards sets the shards of some stripes of one group.
+// lookUpShards sets the shards of some stripes of one group. It asks all positions at once, because on a full hard disk each row
+// costs a seek.
 func (c *Checker) lookUpShards(ctx context.Context, stripes []*stripe, verify bool) {
 	var chunks []Chunk
+	positions := stripes[0].extent.Stored()
 	for _, s := range stripes {
-		chunks, s.shards = append(chunks, Chunk{ID: s.ID}), nil
+		chunks, s.shards = append(chunks, Chunk{ID: s.ID}), make([]copySet, len(positions))
 	}
-	for _, position := range stripes[0].extent.Stored() {
-		sets := c.copiesOf(ctx, position.Chain, chunks, verify)
-		for _, s := range stripes {
-			s.shards = append(s.shards, sets[s.ID])
-		}
+	var lookups sync.WaitGroup
+	for i, position := range positions {
+		lookups.Go(func() {
+			sets := c.copiesOf(ctx, position.Chain, chunks, verify)
+			for _, s := range stripes {
+				s.shards[i] = sets[s.ID]
+			}
+		})
 	}
+	lookups.Wait()
 }
 
 // checkContents reports shards with valid checksums that do not fit their chunk. Shards never change, so it needs no confirmation.

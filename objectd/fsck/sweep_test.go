@@ -160,3 +160,22 @@ func TestAnAbsentPositionLeavesTheOthersInOrder(t *testing.T) {
 		require.LessOrEqual(f.t, seeks, f.segments())
 	})
 }
+
+func TestThePositionsOfAGroupLookUpTheirRowsAtOnce(t *testing.T) {
+	withGroup(t, func(f *fixture) {
+		var running atomic.Int64
+		var haveMet atomic.Bool
+		f.before = func(q Request) error {
+			if q.Op == OpCopies && q.Shards {
+				if running.Add(1) == int64(groupCode.Width()) {
+					haveMet.Store(true)
+				}
+				time.Sleep(time.Second)
+				running.Add(-1)
+			}
+			return nil
+		}
+		require.Empty(f.t, f.check(0, twoDays).Run(f.t.Context()).Unchecked)
+		require.True(f.t, haveMet.Load())
+	})
+}
