@@ -71,6 +71,7 @@ func (p *auditPass) checkShards() (int, error) {
 	s.restoreInOrder()
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
 	for err == nil && !comparison.Done() {
+		s.restoreInOrder() // Sources may have started since. Going on by id could take days.
 		if err = s.checkPage(comparison); err == nil && !comparison.Done() && s.unrestored == 0 {
 			member.noteProgress()
 		}

@@ -41,7 +41,9 @@ type codedHost struct {
 	sortedAt  time.Time
 	sortBytes int
 	// isOld makes the nodes refuse calls for the order of another node's disk.
-	isOld  bool
+	isOld bool
+	// late has the positions that refuse such calls, until another node asks whether they are fenced.
+	late   sync.Map
 	rnd    *rand.Rand
 	chunks []codedChunk
 }
@@ -146,7 +148,13 @@ func (h *codedHost) publish() {
 	h.m.Version++
 	m := *h.m
 	m.Chains, m.Pending, m.Stores = maps.Clone(m.Chains), maps.Clone(m.Pending), slices.Clone(m.Stores)
-	for _, n := range h.nodes {
+	// A rebuild that begins before its sources run would restore its first page by id, and here that is all.
+	rebuilds := map[*Node]int{}
+	for id := range m.Pending {
+		c := m.Chains[id]
+		rebuilds[h.nodeOf(c.Head().Store)]++
+	}
+	for _, n := range slices.SortedFunc(slices.Values(h.nodes), func(a, b *Node) int { return rebuilds[a] - rebuilds[b] }) {
 		n.SetMap(&m)
 	}
 }
@@ -158,6 +166,9 @@ func (h *codedHost) ListChunks(ctx context.Context, c chain.ChainID, r chain.Rep
 }
 
 func (h *codedHost) AskMember(ctx context.Context, c chain.ChainID, r chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
+	if q.Review {
+		h.late.Delete(c)
+	}
 	return h.nodeOf(r.Store).AskMember(ctx, c, r, q)
 }
 
@@ -170,6 +181,9 @@ func (h *codedHost) CheckDisks(_ context.Context, at chain.StoreID) ([]wire.Disk
 }
 
 func (h *codedHost) AskOrder(ctx context.Context, at chain.StoreID, q wire.OrderRequest) (wire.OrderReply, []byte, error) {
+	if _, isLate := h.late.Load(q.Replicas[0].Chain); isLate {
+		return wire.OrderReply{}, nil, errBadOrderRequest
+	}
 	if len(q.Read) > 1 && totalSize(q.Read) > chain.MaxChunk {
 		h.Error("the reply does not fit in a message")
 	}
@@ -393,6 +407,19 @@ func TestARebuildAvoidsADiskThatAnOldReleaseHasScrambled(t *testing.T) {
 		require.Greater(t, h.rebuild(0)[1].Seeks, len(h.chunks)/4, "it goes by id")
 		h.isOld = false
 		h.requireOrdered(h.rebuild(3), 15)
+	})
+}
+
+func TestARebuildFollowsTheDisksOfSourcesThatStartLate(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		h := newCodedHost(t, twoPlusTwo, 4, 4)
+		h.put(1600)
+		h.replace(0)
+		for id := range h.m.Chains {
+			h.late.Store(id, true)
+		}
+		h.start()
+		h.requireOrdered(h.finish(), 15)
 	})
 }
 
