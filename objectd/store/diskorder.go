@@ -94,11 +94,13 @@ func (s *Store) allInDiskOrder(cfg disksort.Config, after []byte, pace func(byte
 }
 
 // SortConfig returns the configuration for a sort on this disk. Its scratch file leaves clients their headroom.
+// A fuller disk still gives it half of what is free, because a sort without a file would scan the rows hundreds of times.
 func (s *Store) SortConfig() disksort.Config {
 	cfg := disksort.Config{Memory: s.cfg.SortBytes}
 	if !s.cfg.readOnly {
 		cfg.FS, cfg.Dir = s.cfg.FS, vfs.Join(s.cfg.Dir, sortDir)
-		cfg.HasRoom = func(bytes int64) bool { return s.free.read(0)-bytes > s.Headroom() }
+		kept := max(min(s.Headroom(), s.LastFree()/2), s.cfg.SegmentSize)
+		cfg.HasRoom = func(bytes int64) bool { return s.free.read(0)-bytes > kept }
 	}
 	return cfg
 }

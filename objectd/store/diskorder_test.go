@@ -54,3 +54,18 @@ func TestDiskOrderIsTheOrderOfWritingAndContinuesAtAnyMark(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
+
+func TestASortGetsHalfOfWhatANearlyFullDiskHasLeft(t *testing.T) {
+	fs := vfs.NewMem()
+	fs.SetCapacity(20 * MinSegmentSize)
+	s := open(t, fs)
+	defer s.Close()
+	other, err := fs.Create("other")
+	require.NoError(t, err)
+	require.NoError(t, other.Preallocate(s.free.read(0)-3*MinSegmentSize))
+	free := s.free.read(0)
+	require.Less(t, free, s.Headroom())
+	hasRoom := s.SortConfig().HasRoom
+	require.True(t, hasRoom(free/4))
+	require.False(t, hasRoom(free*3/4))
+}
