@@ -164,6 +164,25 @@ func TestJoinerGetsScatteredPayloadsInTheOrderOfTheLog(t *testing.T) {
 	})
 }
 
+func TestInspectKeepsTheOrderOfKeysOnASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newTabletJoin(t, on(0), on(1))
+		for _, key := range rand.New(rand.NewPCG(1, 0)).Perm(400) {
+			j.put(key)
+		}
+		require.NoError(t, j.replica(1).disk.st.Maintain())
+		j.feature = chain.FeatureDiskOrder
+		j.configure([]chain.ReplicaID{on(0), on(1)})
+		j.delay[1].read.Store(int64(80 * time.Millisecond))
+		var names []string
+		_, err := j.node.Inspect(indexChain, on(1), func(it Item) bool { names = append(names, it.Name); return true })
+		j.delay[1].read.Store(0)
+		require.NoError(t, err)
+		require.Len(t, names, len(j.rows(0)))
+		require.True(t, slices.IsSorted(names))
+	})
+}
+
 func TestReturningMemberCopiesOnlyWhatItMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newTabletJoin(t, on(0), on(1), on(2))

@@ -2,7 +2,6 @@ package objectd
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -41,24 +40,25 @@ func (r *indexReplica) inspect(visit func(Item) bool) (index.Applied, error) {
 	if err != nil {
 		return applied, err
 	}
-	var damage error
-	err = r.eachPage(nil, func(page *index.Page) bool {
+	for from := []byte(nil); ; {
+		page, err := r.disk.st.ReadPage(r.key, from, pageRows, pageBytes) // a Pager may leave the order of the keys
+		if err != nil {
+			return applied, err
+		}
 		for i := range page.Rows {
 			row := &page.Rows[i]
-			if damage = row.Damage; damage != nil {
-				return false
-			}
 			h := xxhash.New()
 			_, _ = h.Write(row.Value) // never fails
 			_, _ = h.Write([]byte{0})
 			_, _ = h.Write(row.Payload)
-			if !visit(Item{Name: string(row.Key), Sum: h.Sum64()}) {
-				return false
+			if row.Damage != nil || !visit(Item{Name: string(row.Key), Sum: h.Sum64()}) {
+				return applied, row.Damage
 			}
 		}
-		return true
-	})
-	return applied, errors.Join(err, damage)
+		if from = page.Next; from == nil {
+			return applied, nil
+		}
+	}
 }
 
 func (r *dataReplica) inspect(visit func(Item) bool) error {
