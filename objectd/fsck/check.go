@@ -25,7 +25,7 @@ type Config struct {
 	Yield bool
 	// PageSize is the number of rows or chunks in a request. The default and maximum is 1,000.
 	PageSize int
-	// Sort sorts the signatures of all shards. If they do not fit, the shards are read again in the order of the keys.
+	// Sort sorts the signatures of all shards, and then the extents of all rows. If they do not fit, each costs a hard disk a seek.
 	Sort disksort.Config
 	// Now defaults to time.Now.
 	Now func() time.Time
@@ -78,17 +78,18 @@ func (c *Checker) Run(ctx context.Context) Report {
 	c.setPhase("comparing the replicas of the index")
 	c.compareTablets(ctx)
 	c.setPhase("checking rows and their chunks")
-	c.checkRows(ctx)
+	extents := c.checkRows(ctx)
 	c.setPhase("checking chunks")
 	m := c.cfg.Cluster.Map()
 	for _, id := range slices.Sorted(maps.Keys(m.Chains)) {
 		switch cfg := m.Chains[id]; {
 		case cfg.Kind == chain.KindData && !m.Pending[id]:
-			c.checkChunks(ctx, id)
+			c.checkChunks(ctx, id, extents)
 		case cfg.Kind == chain.KindCoded && cfg.Shard.Number == 0:
-			c.checkGroup(ctx, m, &cfg)
+			c.checkGroup(ctx, m, &cfg, extents)
 		}
 	}
+	extents.sorter.Close()
 	c.setPhase("checking the counts of stores")
 	for _, s := range c.cfg.Cluster.Map().Stores {
 		c.recount(ctx, &s)

@@ -17,11 +17,11 @@ import (
 // scan removes them after tablet.StampAge, and has had two turns by this age.
 const orphanAge = tablet.StampAge*time.Millisecond + 12*time.Hour
 
-func (c *Checker) checkChunks(ctx context.Context, chainID chain.ChainID) {
+func (c *Checker) checkChunks(ctx context.Context, chainID chain.ChainID, extents *sortedExtents) {
 	chains := []chain.ChainID{chainID}
 	c.eachPage(ctx, chains, func(page []Copy) {
 		c.checkCopies(ctx, chainID, page)
-		c.checkOwners(ctx, chainID, chains, page)
+		c.checkOwners(ctx, chainID, chains, page, extents)
 	})
 }
 
@@ -110,7 +110,9 @@ func (s copySet) altered() []chain.StoreID {
 }
 
 // checkOwners reports the listed chunks without a row. chainID is a data chain or a group, and holders are its chains.
-func (c *Checker) checkOwners(ctx context.Context, chainID chain.ChainID, holders []chain.ChainID, listed []Copy) {
+// It asks the tablets only about chunks that the sorted extents lack.
+func (c *Checker) checkOwners(ctx context.Context, chainID chain.ChainID, holders []chain.ChainID, listed []Copy, extents *sortedExtents) {
+	listed = slices.DeleteFunc(listed, func(c Copy) bool { return extents.wasClaimed(chainID, c.Chunk) })
 	claims := c.claimsOf(ctx, chunksOf(listed))
 	unclaimed := slices.DeleteFunc(listed, func(c Copy) bool {
 		claim, isKnown := claims[c.key()]

@@ -10,6 +10,7 @@
 //	check.go       the counts of each store match its rows
 //
 // Before them, the stores read all bytes in the order of their disks (sweep.go, sweeper.go). The phases read only what that leaves in doubt.
+// Rows and chunks are compared in the order of the chunk ids (extents.go), so that no object costs a seek.
 //
 // Reconcile is the first phase for the scrub. Only Reconcile modifies state: it replaces a member that all others contradict.
 // verdict.go lets the stores of a chain share one comparison.

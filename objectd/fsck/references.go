@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -12,7 +13,8 @@ import (
 )
 
 // Every member has a chunk before a row names it, and keeps it until a release row covers it. So a chunk is missing if a row named it
-// before the look-up, and its claim is still live afterwards.
+// before the look-up, and its claim is still live afterwards. That holds however old the row is, so the look-ups can wait for the sort
+// of extents.go.
 
 const (
 	// removalTime is how long a release row may outlive its chunks. If the tail fails during a removal, its successor first
@@ -39,41 +41,76 @@ func (r *reference) missing() []chain.StoreID {
 	return r.copies.storesWith(func(c Copy) bool { return !c.exists() })
 }
 
-func (c *Checker) checkRows(ctx context.Context) {
-	samples := map[chain.BucketID][]byte{}
+// checkRows checks all rows, and then the chunks that they name. It returns the claims of these rows. The caller must close their sorter.
+func (c *Checker) checkRows(ctx context.Context) *sortedExtents {
+	extents := &sortedExtents{sorter: sortOnce(c.cfg.Sort, func(add func([]byte)) { c.auditRows(ctx, add) })}
+	extents.advance()
+	var last []byte
+	for ctx.Err() == nil {
+		records := extents.takeReferences(c.cfg.PageSize)
+		if len(records) == 0 {
+			break
+		}
+		c.checkExtents(ctx, records)
+		last = records[len(records)-1]
+	}
+	if extents.err != nil && extents.err != io.EOF {
+		c.checkExtentsByKey(ctx, last)
+	}
+	return extents
+}
+
+// eachAuditPage visits the audit of all tablets by their tails.
+func (c *Checker) eachAuditPage(ctx context.Context, visit func(*chain.Config, *tablet.AuditPage)) {
 	c.walk(ctx, cursor{}, func(t *chain.Tablet, cfg *chain.Config, from []byte) ([]byte, error) {
 		reply, err := c.ask(ctx, cfg, cfg.Tail(), Request{Op: OpAudit, Tablet: *t, Rows: tablet.Span{From: from}})
-		if err != nil {
-			return nil, err
+		if err == nil {
+			visit(cfg, &reply.Audit)
 		}
-		page := &reply.Audit
+		return reply.Audit.Next, err
+	})
+}
+
+// auditRows reports the rows that contradict each other, and adds the records of all extents.
+func (c *Checker) auditRows(ctx context.Context, add func([]byte)) {
+	samples := map[chain.BucketID][]byte{}
+	c.eachAuditPage(ctx, func(cfg *chain.Config, page *tablet.AuditPage) {
 		for _, d := range page.Defects {
-			c.add(rowFinding(Kind(d.Kind), t.Chain, d.Row, d.Detail, cfg.Tail()))
+			c.add(rowFinding(Kind(d.Kind), cfg.Chain, d.Row, d.Detail, cfg.Tail()))
 		}
 		c.update(func(r *Report) { r.Usage.Add(page.Usage) })
 		for _, row := range page.Buckets {
 			samples[bucketOf(row)] = row
 		}
-		refs, stripes := referencesOf(page)
-		c.checkStripes(ctx, stripes)
-		c.checkReferences(ctx, refs)
-		return page.Next, nil
+		for _, row := range page.References {
+			for _, e := range row.Extents {
+				add(encodeReference(row.Owner, e))
+				add(encodeClaim(e.Chain, Chunk{e.Chunk, row.Owner}))
+			}
+		}
 	})
 	c.checkBuckets(ctx, samples)
 }
 
-// referencesOf returns the replicated and the coded extents in a page.
-func referencesOf(page *tablet.AuditPage) (refs []reference, stripes []*stripe) {
-	for _, row := range page.References {
-		for _, e := range row.Extents {
-			if chunk := (Chunk{e.Chunk, row.Owner}); e.Code.IsZero() {
-				refs = append(refs, reference{Chunk: chunk, chain: e.Chain, end: e.Offset + e.Length})
-			} else {
-				stripes = append(stripes, &stripe{Chunk: chunk, extent: e})
+// checkExtentsByKey reads the rows again after the sort has failed. It checks the references that follow a record, which may be nil.
+func (c *Checker) checkExtentsByKey(ctx context.Context, after []byte) {
+	c.eachAuditPage(ctx, func(_ *chain.Config, page *tablet.AuditPage) {
+		var records [][]byte
+		for _, row := range page.References {
+			for _, e := range row.Extents {
+				if record := encodeReference(row.Owner, e); bytes.Compare(record, after) > 0 {
+					records = append(records, record)
+				}
 			}
 		}
-	}
-	return refs, stripes
+		c.checkExtents(ctx, records)
+	})
+}
+
+func (c *Checker) checkExtents(ctx context.Context, records [][]byte) {
+	refs, stripes := parseReferences(records)
+	c.checkStripes(ctx, stripes)
+	c.checkReferences(ctx, refs)
 }
 
 func (c *Checker) checkReferences(ctx context.Context, refs []reference) {

@@ -62,8 +62,7 @@ func (c *Checker) checkStripes(ctx context.Context, stripes []*stripe) {
 	}
 }
 
-// lookUpShards sets the shards of some stripes of one group. It asks all positions at once, because on a full hard disk each row
-// costs a seek.
+// lookUpShards sets the shards of some stripes of one group. It asks all positions at once, so that their disks work together.
 func (c *Checker) lookUpShards(ctx context.Context, stripes []*stripe, verify bool) {
 	var chunks []Chunk
 	positions := stripes[0].extent.Stored()
@@ -204,7 +203,7 @@ func (s *stripe) countLost() (worst, unchecked int) {
 }
 
 // checkGroup counts the chunks of a coding group, and looks for orphans. A pending position has only chunks that others have.
-func (c *Checker) checkGroup(ctx context.Context, m *chain.Map, first *chain.Config) {
+func (c *Checker) checkGroup(ctx context.Context, m *chain.Map, first *chain.Config, extents *sortedExtents) {
 	positions := slices.DeleteFunc(append([]chain.ChainID{first.Chain}, first.Siblings()...), func(id chain.ChainID) bool { return m.Pending[id] })
 	c.eachPage(ctx, positions, func(page []Copy) {
 		c.update(func(r *Report) {
@@ -212,6 +211,6 @@ func (c *Checker) checkGroup(ctx context.Context, m *chain.Map, first *chain.Con
 				r.Chunks, r.ChunkBytes = r.Chunks+1, r.ChunkBytes+int64(shard.Size)*int64(first.Shard.Code.K)
 			}
 		})
-		c.checkOwners(ctx, first.Chain, positions, page)
+		c.checkOwners(ctx, first.Chain, positions, page, extents)
 	})
 }

@@ -3,7 +3,6 @@ package fsck
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +31,6 @@ const (
 	// maxSuspects limits the suspects in memory. A chain with further ones counts as not swept.
 	maxSuspects = 100_000
 )
-
-var errSweptTwice = errors.New("no room to sort the signatures")
 
 // member is a replica of a chain.
 type member struct {
@@ -79,15 +76,7 @@ func (s *swept) suspect(it SweptItem) {
 func (c *Checker) sweep(ctx context.Context) {
 	s, m := &c.swept, c.cfg.Cluster.Map()
 	s.members, s.unswept, s.chunks = map[member]bool{}, map[chain.ChainID]bool{}, map[chain.ChunkID]bool{}
-	hasSwept := false
-	signatures := disksort.New(c.cfg.Sort, func(add func([]byte)) error {
-		if hasSwept {
-			return errSweptTwice
-		}
-		hasSwept = true
-		c.sweepStores(ctx, m, add)
-		return nil
-	}, nil)
+	signatures := sortOnce(c.cfg.Sort, func(add func([]byte)) { c.sweepStores(ctx, m, add) })
 	defer signatures.Close()
 	if s.checkParity(ctx, m, signatures) != nil {
 		for id, cfg := range m.Chains {
@@ -133,9 +122,7 @@ func (c *Checker) sweepStore(ctx context.Context, m *chain.Map, on chain.StoreID
 	return err
 }
 
-// A record of a signature has the group and the id of the chunk, the number of the shard, and the signature.
-const chunkBytes = 8 + len(chain.BlobID{}) + 4
-
+// addSwept adds a record for each signature: the group and the id of the chunk, the number of the shard, and the signature.
 func (c *Checker) addSwept(m *chain.Map, page *SweptPage, add func([]byte)) {
 	s := &c.swept
 	s.mu.Lock()
@@ -146,8 +133,7 @@ func (c *Checker) addSwept(m *chain.Map, page *SweptPage, add func([]byte)) {
 			continue
 		}
 		number := m.Chains[it.Chain].Shard.Number
-		record := append(binary.BigEndian.AppendUint64(nil, uint64(it.Chain-chain.ChainID(number))), it.Chunk.Blob[:]...)
-		record = append(binary.BigEndian.AppendUint32(record, it.Chunk.Ordinal), number)
+		record := append(appendChunk(nil, it.Chain-chain.ChainID(number), it.Chunk), number)
 		add(append(record, it.Signature...))
 	}
 	s.bytes += page.Bytes
@@ -159,7 +145,7 @@ func (s *swept) checkParity(ctx context.Context, m *chain.Map, signatures *disks
 	record, err := signatures.Next()
 	for err == nil && ctx.Err() == nil {
 		key := bytes.Clone(record[:chunkBytes])
-		group := chain.ChainID(binary.BigEndian.Uint64(key))
+		group, id := parseChunk(key)
 		code := m.Chains[group+chain.ChainID(record[chunkBytes])].Shard.Code
 		shards, differs := make([][]byte, code.Width()), false
 		for ; err == nil && bytes.HasPrefix(record, key); record, err = signatures.Next() {
@@ -170,7 +156,6 @@ func (s *swept) checkParity(ctx context.Context, m *chain.Map, signatures *disks
 		if !differs && erasure.Agree(code, shards) {
 			continue
 		}
-		id := chain.ChunkID{Blob: chain.BlobID(key[8:]), Ordinal: binary.BigEndian.Uint32(key[chunkBytes-4:])}
 		s.suspect(SweptItem{Chain: group, Chunk: id})
 	}
 	if err == io.EOF {
