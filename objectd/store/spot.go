@@ -3,8 +3,11 @@ package store
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"catena/chain"
+	"catena/chain/data"
+	"catena/objectd/vfs"
 )
 
 // Spot is where bytes begin on a disk: the incarnation of their segment, and their offset in it. A bookmark stores its fields.
@@ -37,12 +40,26 @@ func (r *Reader) PayloadAt(key, ref []byte) ([]byte, error) {
 	return b, err
 }
 
-// LocateChunk returns where a copy of a chain's chunk is. It ignores those in quarantine.
-func (r *ReadOnly) LocateChunk(on chain.ChainID, id chain.ChunkID) (at Spot, ok bool) {
-	for _, k := range r.data[on] {
+// LocateChunk returns where the copy of a chain's chunk is that ReadChunk tries first, and a reference with which ReadChunkAt needs
+// no row. The reference is nil if there is no copy, or only one in quarantine.
+func (r *ReadOnly) LocateChunk(on chain.ChainID, id chain.ChunkID) (at Spot, ref []byte) {
+	for _, k := range slices.Backward(r.data[on]) {
 		if c, err := r.s.sealedChunk("locate", k, id); err == nil {
-			return Spot{c.extent.Inc, c.extent.Off + int64(c.offset)}, true
+			c.header = data.Header{ID: id, Size: c.header.Size} // the object's key may be long
+			return Spot{c.extent.Inc, c.extent.Off + int64(c.offset)}, appendChunk(nil, c)
 		}
 	}
-	return at, false
+	return at, nil
+}
+
+// ReadChunkAt is like ReadChunk, for the one copy of a reference from LocateChunk. Its errors name no replica.
+func (r *ReadOnly) ReadChunkAt(ref, p []byte, off uint32) error {
+	c, err := decodeChunk(ref)
+	if err != nil {
+		return err
+	}
+	if uint64(off)+uint64(len(p)) > uint64(c.header.Size) {
+		return &Error{Kind: ErrInvalid, Op: "read chunk", Chunk: c.header.ID, Detail: "range is outside the chunk"}
+	}
+	return r.s.readChunk(Key{}, c, p, off, vfs.File.ReadAt)
 }

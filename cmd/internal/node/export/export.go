@@ -44,9 +44,9 @@ type run struct {
 	progress Progress
 	// buckets has the selected buckets. It does not change once entries are recorded.
 	buckets []*stopped.Bucket
-	// bucketNames has the names of those that the listing has reached. wait adds a record to the versions that wait for their copy.
+	// bucketNames has the names of those that the listing has reached. wait adds a version to those that wait for their copy.
 	bucketNames []string
-	wait        func(record []byte)
+	wait        stopped.Postpone
 	// tally belongs to the folder's goroutine until Drain returns.
 	tally Report
 	gaps  []stopped.Gap

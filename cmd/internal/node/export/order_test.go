@@ -3,6 +3,7 @@ package export
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -10,8 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
@@ -29,8 +33,7 @@ import (
 )
 
 const (
-	objectsOfEachKind = 60
-	objectSize        = 8192
+	objectSize = 8192
 	// Position i of the group is on disk i. All disks have the tablet, and the last two the data chain.
 	tabletChain, dataChain, group chain.ChainID = 1, 2, 3
 )
@@ -47,9 +50,15 @@ type source struct {
 	dirs   []string
 	stores []*store.Store
 	keys   []string
+	// cacheBytes is that of an export.
+	cacheBytes int64
+	// failing has the segments that cannot be read once the directories are open. It may be empty.
+	failing string
 }
 
-func contentOf(key string) []byte { return bytes.Repeat([]byte(key), objectSize)[:objectSize] }
+func contentOf(key string) []byte {
+	return bytes.Repeat([]byte(key), objectSize/len(key)+1)[:objectSize]
+}
 
 func (s *source) wait(start func(done func(error))) {
 	done := make(chan error, 1)
@@ -73,14 +82,20 @@ func (s *source) writeChunk(disk int, on chain.ChainID, key string, id chain.Chu
 
 // put writes the chunks of an object, and returns its command.
 func (s *source) put(n int, key string) *tablet.PutObject {
-	id, content := chain.ChunkID{Blob: chain.BlobID{byte(n), 1}}, contentOf(key)
+	id, content := chain.ChunkID{Blob: chain.BlobID(md5.Sum([]byte(key)))}, contentOf(key)
 	e := tablet.Extent{Chain: dataChain, Chunk: id, Length: objectSize}
 	switch n % 3 {
 	case 0:
 		return &tablet.PutObject{Object: tablet.Object{Size: objectSize, Layout: tablet.Layout{Kind: tablet.LayoutInline, Blob: id.Blob}}, Bytes: content}
-	case 1:
-		s.writeChunk(1, dataChain, key, id, content)
-		s.writeChunk(2, dataChain, key, id, content)
+	case 1: // two chunks, whose ids are not in the order of the object
+		var extents []tablet.Extent
+		for i, half := range [][]byte{content[:objectSize/2], content[objectSize/2:]} {
+			e.Chunk.Ordinal, e.Length = uint32(1-i), objectSize/2
+			s.writeChunk(1, dataChain, key, e.Chunk, half)
+			s.writeChunk(2, dataChain, key, e.Chunk, half)
+			extents = append(extents, e)
+		}
+		return &tablet.PutObject{Object: tablet.Object{Size: objectSize, Layout: tablet.Layout{Kind: tablet.LayoutExtents, Extents: extents}}}
 	case 2:
 		e.Chain, e.Code, e.ShardSize = group, testCode, objectSize/2
 		shards, err := erasure.Encode(testCode, content, func(size int) []byte { return make([]byte, size) })
@@ -92,7 +107,8 @@ func (s *source) put(n int, key string) *tablet.PutObject {
 	return &tablet.PutObject{Object: tablet.Object{Size: objectSize, Layout: tablet.Layout{Kind: tablet.LayoutExtents, Extents: []tablet.Extent{e}}}}
 }
 
-func newSource(t *testing.T) *source {
+// newSource returns a source whose keys end in a suffix.
+func newSource(t *testing.T, objects int, suffix string) *source {
 	s, root := &source{t: t, fs: vfs.NewMem()}, t.TempDir()
 	for disk := range 3 {
 		s.dirs = append(s.dirs, filepath.Join(root, fmt.Sprint("disk", disk)))
@@ -106,18 +122,18 @@ func newSource(t *testing.T) *source {
 		s.append(disk, store.CreateReplica(replicaOf(dataChain), chain.KindData))
 		s.append(disk, store.CreateReplica(replicaOf(group+chain.ChainID(disk)), chain.KindData))
 	}
-	rows, ops := tablettest.NewReplica(chain.Tablet{ID: 1, Chain: tabletChain, Generation: 1}, 1e12), byte(0)
+	rows, ops := tablettest.NewReplica(chain.Tablet{ID: 1, Chain: tabletChain, Generation: 1}, 1e12), 0
 	do := func(key string, a tablet.Action) {
 		ops++
 		now := rows.Applied.Time
-		answer, err := rows.Do(tablet.Command{Op: chain.OpID{ops}, ObservedTime: now, Stamp: now, Tablet: 1, Generation: 1, Bucket: testBucket, BucketGen: 1, Key: key, Action: a})
+		answer, err := rows.Do(tablet.Command{Op: chain.OpID{byte(ops), byte(ops >> 8)}, ObservedTime: now, Stamp: now, Tablet: 1, Generation: 1, Bucket: testBucket, BucketGen: 1, Key: key, Action: a})
 		require.NoError(t, err)
 		require.Equal(t, tablet.StatusOK, answer.Status, answer.Detail)
 	}
 	do("", &tablet.SetBucket{Row: tablet.BucketRow{Generation: 1}})
 	random := rand.New(rand.NewPCG(1, 2))
-	for n, i := range random.Perm(3 * objectsOfEachKind) {
-		s.keys = append(s.keys, fmt.Sprintf("%d/%03d", i%7, i))
+	for n, i := range random.Perm(objects) {
+		s.keys = append(s.keys, fmt.Sprintf("%d/%03d%s", i%7, i, suffix))
 		do(s.keys[n], s.put(n, s.keys[n]))
 	}
 	var all []index.Row
@@ -139,25 +155,51 @@ func newSource(t *testing.T) *source {
 	return s
 }
 
-// export calls progress during the copies, and returns the seeks that those have cost in the segments of all disks.
-func (s *source) export(ctx context.Context, to string, progress func(Progress)) (_ Report, seeks int, err error) {
-	fs, isCopying := vfs.FS(s.fs), false
-	var disks []*disktest.Disk
-	for _, dir := range s.dirs {
-		d := disktest.New(fs)
-		d.Ignore = func(op vfs.Op) bool {
-			return !isCopying || !strings.HasPrefix(op.Name, filepath.Join(dir, datadir.StoreFolder, "seg"))
+// cost is the work of all disks after they were opened.
+type cost struct {
+	// segmentSeeks ignores the tables, and seeks does not.
+	segmentSeeks, seeks int
+	// lateTableReads counts those after the first byte was copied.
+	lateTableReads int
+}
+
+func (s *source) export(ctx context.Context, to string, progress func(Progress)) (_ Report, c cost, err error) {
+	var isOpen, isCopying atomic.Bool
+	var lateTableReads atomic.Int64
+	fs := vfs.FS(&vfs.Hook{FS: s.fs, Before: func(op vfs.Op) error {
+		if isCopying.Load() && op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".sst") {
+			lateTableReads.Add(1)
 		}
-		fs, disks = d, append(disks, d)
+		if isOpen.Load() && s.failing != "" && strings.HasPrefix(op.Name, s.failing) {
+			return syscall.EIO
+		}
+		return nil
+	}})
+	watch := func(prefix string) *disktest.Disk {
+		d := disktest.New(fs)
+		d.Ignore = func(op vfs.Op) bool { return !isOpen.Load() || !strings.HasPrefix(op.Name, prefix) }
+		fs = d
+		return d
+	}
+	var segments, disks []*disktest.Disk
+	for _, dir := range s.dirs {
+		segments, disks = append(segments, watch(filepath.Join(dir, datadir.StoreFolder, "seg"))), append(disks, watch(dir))
 	}
 	report, err := Run(ctx, Config{
-		Source: stopped.Config{Dirs: s.dirs, FS: fs, Opening: func(string) {}}, Folder: to, SortBytes: 400, // one or two versions
-		Progress: func(p Progress) { isCopying = true; progress(p) },
+		Source: stopped.Config{Dirs: s.dirs, FS: fs, CacheBytes: s.cacheBytes, Opening: func(string) {}}, Folder: to,
+		SortBytes: 400, // one or two versions
+		Progress: func(p Progress) {
+			isOpen.Store(true)
+			isCopying.Store(p.Written > 0)
+			progress(p)
+		},
 	})
-	for _, d := range disks {
-		seeks += d.Take().Seeks
+	for i := range disks {
+		c.segmentSeeks += segments[i].Take().Seeks
+		c.seeks += disks[i].Take().Seeks
 	}
-	return report, seeks, err
+	c.lateTableReads = int(lateTableReads.Load())
+	return report, c, err
 }
 
 func (s *source) requireExported(to string) {
@@ -173,16 +215,45 @@ func (s *source) requireExported(to string) {
 }
 
 func TestAnExportFollowsTheDisks(t *testing.T) {
-	s, to := newSource(t), t.TempDir()
-	report, seeks, err := s.export(t.Context(), to, func(Progress) {})
+	s, to := newSource(t, 180, ""), t.TempDir()
+	report, c, err := s.export(t.Context(), to, func(Progress) {})
 	require.NoError(t, err)
 	require.EqualValues(t, len(s.keys), report.Exported.Objects)
-	require.Less(t, seeks, 8, "a pass for each kind on each disk")
+	require.Less(t, c.segmentSeeks, 8, "a pass for each kind on each disk")
 	s.requireExported(to)
 }
 
+// The long keys make the rows of the chunks several times as large as the cache.
+func TestSeeksDoNotGrowWithRowsThatFitNoCache(t *testing.T) {
+	const memTableBytes, blockBytes = 768 << 10, 512 << 10 // Pebble takes the former from the cache for each idle store
+	for _, objects := range []int{600, 2400} {
+		s := newSource(t, objects, strings.Repeat("x", 240))
+		for _, s.dirs = range [][]string{s.dirs, s.dirs[1:]} { // without the first disk, each coded chunk needs its parity
+			s.cacheBytes = int64(len(s.dirs)*memTableBytes + blockBytes)
+			to := t.TempDir()
+			_, c, err := s.export(t.Context(), to, func(Progress) {})
+			require.NoError(t, err)
+			t.Logf("%d objects on %d disks: %+v", objects, len(s.dirs), c)
+			assert.Less(t, c.seeks, objects/10)
+			assert.Zero(t, c.lateTableReads)
+			s.requireExported(to)
+		}
+	}
+}
+
+func TestOtherDisksReplaceOneThatFailsAfterTheLookups(t *testing.T) {
+	s := newSource(t, 30, "")
+	for _, dir := range s.dirs {
+		s.failing = filepath.Join(dir, datadir.StoreFolder, "seg")
+		to := t.TempDir()
+		_, _, err := s.export(t.Context(), to, func(Progress) {})
+		require.NoError(t, err)
+		s.requireExported(to)
+	}
+}
+
 func TestAnInterruptedExportKeepsItsFiles(t *testing.T) {
-	s, to := newSource(t), t.TempDir()
+	s, to := newSource(t, 180, ""), t.TempDir()
 	for _, limit := range []int64{40, 130} {
 		ctx, cancel := context.WithCancel(t.Context())
 		_, _, err := s.export(ctx, to, func(p Progress) {

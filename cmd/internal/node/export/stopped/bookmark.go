@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"catena/chain"
 	"catena/chain/codec"
 	"catena/chain/tablet"
 	"catena/objectd/store"
@@ -13,8 +14,18 @@ import (
 // maxCarried is the size of the largest row in a bookmark. Larger ones belong to large objects, for which a lookup costs little.
 const maxCarried = 4 << 10
 
-// positionBytes is the size of the directory's number and of the store.Spot, with which a bookmark begins.
+// position is the number of a directory, and a place in it.
+type position struct {
+	dir int
+	store.Spot
+}
+
 const positionBytes = 2 + 8 + 8
+
+func (p position) encode() []byte {
+	b := binary.BigEndian.AppendUint16(nil, uint16(p.dir))
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, p.Segment), uint64(p.Offset))
+}
 
 // bookmark names a version. It carries the rows that a read needs, because looking them up out of order would cost seeks.
 type bookmark struct {
@@ -23,10 +34,23 @@ type bookmark struct {
 	// listed has Version.Row.
 	listed tablet.Result
 	rows   []carriedRow
+	chunks []carriedChunk
+	note   []byte
 }
 
-// carriedRow is a row. For a body row, value is a reference to its payload.
-type carriedRow struct{ key, value []byte }
+// carriedRow is a row, or the fact that there is none. For a body row, value is a reference to its payload.
+type carriedRow struct {
+	key, value []byte
+	exists     bool
+}
+
+// carriedChunk is a reference to a copy or a shard in a directory.
+type carriedChunk struct {
+	on  chain.ChainID
+	id  chain.ChunkID
+	dir int
+	ref []byte
+}
 
 func bookmarkSchema(v *codec.Visitor, b *bookmark) {
 	codec.Int(v, 1, &b.span)
@@ -36,51 +60,66 @@ func bookmarkSchema(v *codec.Visitor, b *bookmark) {
 	codec.List(v, 5, &b.rows, func(v *codec.Visitor, r *carriedRow) {
 		v.Bytes(1, &r.key)
 		v.Bytes(2, &r.value)
+		v.Bool(3, &r.exists)
+	})
+	v.Bytes(6, &b.note)
+	chunksSchema(v, &b.chunks)
+}
+
+func chunksSchema(v *codec.Visitor, chunks *[]carriedChunk) {
+	codec.List(v, 7, chunks, func(v *codec.Visitor, c *carriedChunk) {
+		codec.Uint(v, 1, &c.on)
+		codec.Nested(v, 2, &c.id, codec.ChunkID)
+		codec.Int(v, 3, &c.dir)
+		v.Bytes(4, &c.ref)
 	})
 }
 
-// Bookmark returns bytes from which Reopen makes the version again, or nil if its rows cannot be read. Bookmarks sort by the position
-// of the content in the first directory that has some of it. The others were filled at the same time, so they have nearly the same order.
-func (s *Set) Bookmark(b *Bucket, v *Version) []byte {
+// newBookmark returns a bookmark with the rows of a version, or nil if they cannot be read. It also returns the position of the
+// body, and the extents that these rows name.
+func (s *Set) newBookmark(v *Version) (_ *bookmark, body position, extents []tablet.Extent) {
 	rec := &recorder{}
 	res, err := v.source.queryThrough(v.query(true), nil, nil, func(rd *store.Reader) tablet.Reader { rec.Reader = rd; return rec })
 	if err != nil || res.Object == nil || !v.is(&res.Object.Object) {
-		return nil
+		return nil, body, nil
 	}
-	dir, at, extents := slices.Index(s.dirs, v.source.dir), rec.body, res.Object.Extents
-	if len(res.Object.Resolved) > 0 {
-		extents = res.Object.Resolved[0].Extents
+	extents = res.Object.Extents
+	for _, part := range res.Object.Resolved {
+		extents = append(extents, part.Extents...)
 	}
-	if len(extents) > 0 {
-		dir, at = s.locate(extents[0])
-	}
-	position := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint16(nil, uint16(dir)), at.Segment)
-	position = binary.BigEndian.AppendUint64(position, uint64(at.Offset))
 	listed := tablet.Result{Object: &tablet.ObjectResult{Object: *v.Row}}
-	mark := bookmark{slices.Index(b.spans, v.span), slices.Index(v.span.replicas(), v.source), v.Key, listed, rec.rows}
-	return codec.Append(position, &mark, bookmarkSchema)
+	mark := &bookmark{source: slices.Index(v.span.replicas(), v.source), key: v.Key, listed: listed, rows: rec.rows}
+	return mark, position{slices.Index(s.dirs, v.source.dir), rec.body}, extents
 }
 
-// locate returns the first directory with a copy or a shard of a chunk, and the position there.
-func (s *Set) locate(e tablet.Extent) (dir int, at store.Spot) {
-	for i, d := range s.dirs {
-		for _, stored := range e.Stored() {
-			if at, ok := d.LocateChunk(stored.Chain, e.Chunk); ok {
-				return i, at
+// locate returns the copy or the shards that a read of a chunk tries first, and the position in the first directory that has any.
+func (s *Set) locate(e tablet.Extent) (first position, chunks []carriedChunk) {
+	first.dir = len(s.dirs)
+	for _, stored := range e.Stored() {
+		for i, d := range s.dirs {
+			at, ref := d.LocateChunk(stored.Chain, e.Chunk)
+			if ref == nil {
+				continue
 			}
+			if i < first.dir {
+				first = position{i, at}
+			}
+			chunks = append(chunks, carriedChunk{stored.Chain, e.Chunk, i, ref})
+			break
 		}
 	}
-	return 0, at
+	return first, chunks[:min(len(chunks), max(int(e.Code.K), 1))]
 }
 
-// Reopen returns the version of a Bookmark of this Set, for Describe and Copy.
-func (s *Set) Reopen(b *Bucket, encoded []byte) (*Version, error) {
-	var mark bookmark
-	if err := codec.Decode("bookmark", bytes.Clone(encoded[positionBytes:]), &mark, bookmarkSchema); err != nil {
-		return nil, err
+// reopen returns the version and the note of an encoded bookmark.
+func reopen(encoded []byte, spans []*span) (*Version, []byte, error) {
+	mark := &bookmark{}
+	if err := codec.Decode("bookmark", bytes.Clone(encoded), mark, bookmarkSchema); err != nil {
+		return nil, nil, err
 	}
-	sp := b.spans[mark.span]
-	return &Version{Key: mark.key, Row: &mark.listed.Object.Object, span: sp, source: sp.replicas()[mark.source], carried: mark.rows}, nil
+	sp := spans[mark.span]
+	v := &Version{Key: mark.key, Row: &mark.listed.Object.Object, span: sp, source: sp.replicas()[mark.source], carried: mark.rows, chunks: mark.chunks}
+	return v, mark.note, nil
 }
 
 // recorder collects the rows that a query reads. It reads no payload.
@@ -93,8 +132,8 @@ type recorder struct {
 
 func (r *recorder) Get(key []byte) ([]byte, bool, error) {
 	value, ok, err := r.Reader.Get(key)
-	if ok && len(value) <= maxCarried && !tablet.IsBucketRow(key) {
-		r.rows = append(r.rows, carriedRow{bytes.Clone(key), value})
+	if err == nil && len(value) <= maxCarried && !tablet.IsBucketRow(key) {
+		r.rows = append(r.rows, carriedRow{bytes.Clone(key), value, ok})
 	}
 	return value, ok, err
 }
@@ -102,7 +141,7 @@ func (r *recorder) Get(key []byte) ([]byte, bool, error) {
 func (r *recorder) Payload(key []byte) (_ []byte, ok bool, err error) {
 	var ref []byte
 	r.body, ref, err = r.LocatePayload(key)
-	r.rows = append(r.rows, carriedRow{bytes.Clone(key), ref})
+	r.rows = append(r.rows, carriedRow{bytes.Clone(key), ref, ref != nil})
 	return nil, ref != nil, err
 }
 
@@ -118,7 +157,7 @@ func (r replayer) find(key []byte) int {
 
 func (r replayer) Get(key []byte) ([]byte, bool, error) {
 	if i := r.find(key); i >= 0 {
-		return r.rows[i].value, true, nil
+		return r.rows[i].value, r.rows[i].exists, nil
 	}
 	return r.Reader.Get(key)
 }

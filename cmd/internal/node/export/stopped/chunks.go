@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"catena/chain"
 	"catena/chain/data"
@@ -17,6 +18,8 @@ import (
 type chunkReader struct {
 	cluster.Chunks
 	dirs []*directory
+	// carried has those of the version that is being read.
+	carried []carriedChunk
 }
 
 // chunkError means that a range of a chunk has no intact copy.
@@ -39,11 +42,15 @@ func (e *chunkError) Error() string {
 
 // Read implements cluster.Chunks. The backend asks for ranges within one shard.
 func (c chunkReader) Read(ctx context.Context, e tablet.Extent, p []byte, off uint32) ([]byte, error) {
+	if a, ok := ctx.Value(attemptKey{}).(attempt); ok {
+		c.carried = a.version.chunks
+	}
 	err := c.readRange(e, p, e.Offset+off)
 	if err == nil {
 		return p, ctx.Err()
 	}
-	// The copies may be damaged in different blocks.
+	// The copies may be damaged in different blocks. Only lookups find all of them, and name the damage.
+	c.carried = nil
 	at := e.Offset + off
 	for rest := p; len(rest) > 0; {
 		stored := at
@@ -90,7 +97,17 @@ func (c chunkReader) readRange(e tablet.Extent, p []byte, at uint32) error {
 
 // readCopy reports whether it has read a range from any directory. It notes damage in failure, which also names the chunk.
 func (c chunkReader) readCopy(on chain.ChainID, p []byte, off uint32, failure *chunkError) bool {
-	for _, d := range c.dirs {
+	tried := -1
+	if i := slices.IndexFunc(c.carried, func(h carriedChunk) bool { return h.on == on && h.id == failure.extent.Chunk }); i >= 0 {
+		tried = c.carried[i].dir
+		if c.dirs[tried].ReadChunkAt(c.carried[i].ref, p, off) == nil {
+			return true
+		}
+	}
+	for i, d := range c.dirs {
+		if i == tried { // a failing disk takes long for each attempt
+			continue
+		}
 		err := d.ReadChunk(on, failure.extent.Chunk, p, off)
 		if err == nil {
 			return true

@@ -21,8 +21,9 @@ type Version struct {
 	position string
 	source   *replica
 	span     *span
-	// carried has rows of source, if the version is from a bookmark.
+	// carried has rows of source, and chunks has references to chunks, if the version is from a bookmark.
 	carried []carriedRow
+	chunks  []carriedChunk
 }
 
 // query returns the query for the row of the version.

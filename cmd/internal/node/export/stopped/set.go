@@ -31,6 +31,8 @@ type Config struct {
 	FS vfs.FS
 	// Scratch is an existing directory for the indexes that have to be rebuilt.
 	Scratch string
+	// CacheBytes is the size of the cache of all indexes, with their memtables. It has a default.
+	CacheBytes int64
 	// Roots and CustomerKeys decrypt objects. Both may be empty.
 	Roots        []kms.Root
 	CustomerKeys []objects.CustomerKey
@@ -77,7 +79,7 @@ const cacheBytes = 16 << 20
 // belong to different clusters, or if none can be read.
 func Open(ctx context.Context, cfg Config) (*Set, error) {
 	s := &Set{
-		cfg: cfg, cache: store.NewCache(store.CacheBytes(len(cfg.Dirs), 0)/2 + cacheBytes),
+		cfg: cfg, cache: store.NewCache(cmp.Or(cfg.CacheBytes, store.CacheBytes(len(cfg.Dirs), 0)/2+cacheBytes)),
 		paths: map[chain.StoreID]string{}, chains: map[chain.ChainID][]*replica{},
 	}
 	if err := s.open(ctx); err != nil {
