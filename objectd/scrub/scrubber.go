@@ -113,6 +113,8 @@ func appendRecent(older, newer []string) []string {
 func (s *Scrubber) Run(ctx context.Context) {
 	if s.state.Pass.exists() {
 		s.rescheduleAndSave()
+	} else if s.cfg.interval() > 0 {
+		s.save() // A minute later, the first state of a new store would keep an idle disk awake.
 	}
 	for ctx.Err() == nil {
 		s.takeRequests()

@@ -108,6 +108,18 @@ func TestPassRunsInOneBurstOnceClientsLeaveAndThenTouchesNothing(t *testing.T) {
 	})
 }
 
+func TestANewStoreIsTouchedOnlyAtItsStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeTarget{}
+		start(t, Config{Interval: 30 * time.Hour}, f)
+		advance(0)
+		calls := f.calls.Load()
+		advance(firstDelay - time.Minute)
+		require.Equal(t, calls, f.calls.Load())
+		require.NotEmpty(t, f.saved)
+	})
+}
+
 func TestStoresWithOneIntervalFallIntoStep(t *testing.T) {
 	const interval = 10 * time.Hour
 	for _, offset := range []time.Duration{time.Hour, 5 * time.Hour, 9 * time.Hour} {
