@@ -34,17 +34,27 @@ func (why cause) mayNameDeletedVersion(t *remote.Task) bool {
 }
 
 // addLaterRemovals adds the deletions that were recorded after the rows of a task. Its versions must have been read, so that each one that is
-// missing has its row by now.
+// missing has its row by now. That row may have failed, and be repeated only later than the task's rows.
 func (c *copier) addLaterRemovals(ctx context.Context, t *remote.Task, why cause) error {
 	if !why.mayNameDeletedVersion(t) {
 		return nil
 	}
-	rows, err := c.service.rowsOf(ctx, why.feed, t.Key, keyPending, tablet.MaxPage)
+	// The failed rows are read first, so that one that is repeated meanwhile is found among the pending ones.
+	failed, err := c.service.rowsOf(ctx, why.feed, t.Key, keyFailed, tablet.MaxPage)
 	if err != nil {
 		return local.Error{Cause: err}
 	}
-	t.Removed = slices.Concat(t.Removed, removedIDs(rows))
+	pending, err := c.service.rowsOf(ctx, why.feed, t.Key, keyPending, tablet.MaxPage)
+	if err != nil {
+		return local.Error{Cause: err}
+	}
+	failed = slices.DeleteFunc(failed, func(row tablet.Change) bool { return !why.namesVersion(row.VersionID) })
+	t.Removed = slices.Concat(t.Removed, removedIDs(failed), removedIDs(pending))
 	return nil
+}
+
+func (why cause) namesVersion(id string) bool {
+	return slices.ContainsFunc(why.changes, func(change tablet.Change) bool { return change.VersionID == id })
 }
 
 // unsent returns the change rows of a key, also those that have failed. It finds none once the bucket is gone.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/tablet"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/rule"
 )
@@ -19,8 +20,23 @@ func (w *world) requireUnclaimedUntilHealed(written time.Time) {
 	w.t.Helper()
 	s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
 	require.False(w.t, s.CompleteUpTo.After(written), "the target has the version as it was before the change")
+	w.resendFirstFailure()
+	s = w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
+	require.False(w.t, s.CompleteUpTo.After(written), "the change was repeated without the deletion")
 	w.heal()
 	w.requireEqual()
+}
+
+// resendFirstFailure makes only the first failed row pending, as a retry of all does if the others are on its next page.
+func (w *world) resendFirstFailure() {
+	ctx, backend := w.t.Context(), w.from.backend
+	backlogs, err := backend.Backlogs(ctx, bucket)
+	require.NoError(w.t, err)
+	rows, _, err := backend.ListChanges(ctx, backlogs[0].ID(), true, tablet.ChangeID{}, 1)
+	require.NoError(w.t, err)
+	for _, row := range rows {
+		require.NoError(w.t, backend.EditChanges(ctx, backlogs[0].ID(), []tablet.Edit{{ChangeID: row.ChangeID, Verb: tablet.EditResend}}))
+	}
 }
 
 func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
@@ -75,8 +91,10 @@ func TestAChangeOfAVersionThatIsThenDeletedIsNotClaimed(t *testing.T) {
 			w.add(rule.Rule{Deletes: true})
 			w.requireEqual()
 
-			deleted := make(chan struct{})
+			asked, deleted := make(chan struct{}), make(chan struct{})
+			noteQuestion := sync.OnceFunc(func() { close(asked) })
 			w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+				noteQuestion()
 				<-deleted
 				if isRemoval(r) {
 					refuse(out, http.StatusForbidden, "AccessDenied")
@@ -84,6 +102,7 @@ func TestAChangeOfAVersionThatIsThenDeletedIsNotClaimed(t *testing.T) {
 				}
 				next.ServeHTTP(out, r)
 			})
+			<-asked                             // no earlier check of the target is still running
 			time.Sleep(2100 * time.Millisecond) // the last check of the target expires, so the copier waits before it reads the key
 			change(w.from)
 			written := time.Now()
