@@ -1,6 +1,7 @@
 package clustersim
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -57,12 +58,27 @@ func TestScrubRepairsEachStoreInTurn(t *testing.T) {
 	}
 }
 
+// segmentWith returns the name of the segment that has a content.
+func segmentWith(t *testing.T, d *Disk, content []byte) string {
+	dir := d.Name + "/store/seg"
+	names, err := d.mem.List(dir)
+	require.NoError(t, err)
+	i := slices.IndexFunc(names, func(name string) bool {
+		b, err := vfs.ReadFile(d.mem, vfs.Join(dir, name), 1<<30)
+		require.NoError(t, err)
+		return bytes.Contains(b, content)
+	})
+	require.NotEqual(t, -1, i)
+	return names[i]
+}
+
 func TestFailingDiskIsDrainedOnceThereIsRoom(t *testing.T) {
 	longtest.Skip(t)
 	damageTest(t, 100<<10, func(t *testing.T, ctx context.Context, c *Cluster, content []byte) {
 		d := c.Disks()[0]
+		segment := segmentWith(t, d, content) // it gets the repaired copies too
 		d.FailOps(vfs.OpRead, func(op vfs.Op) bool {
-			return op.Direct && op.N == int64(len(content)) && strings.HasSuffix(op.Name, ".seg")
+			return op.Direct && op.N >= int64(len(content)) && strings.HasSuffix(op.Name, segment)
 		}, 0, true)
 		members := func() (n int) {
 			for _, cfg := range c.Process().Map().Chains {
