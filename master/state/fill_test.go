@@ -41,3 +41,19 @@ func TestOpenSegmentsDoNotMakeAReplacementTooSmall(t *testing.T) {
 	w.obs.Stores[id] = h
 	require.Nil(t, newTrial(w.st, w.st, w.obs, false).forecast().Obstacle)
 }
+
+func TestADrainThatIsAcceptedEndsAlthoughItsTargetOpensSegments(t *testing.T) {
+	disk, accepted := worldDisk{size: 1 << 30}, map[bool]int{}
+	for stored := int64(256 << 20); stored < disk.size-storeSlack; stored += 32 << 20 {
+		l := &layoutLife{world: newWorld(t, rand.New(rand.NewPCG(1, 1)), []worldDisk{disk})}
+		l.write(stored, true)
+		s := l.propose(disk)
+		s.Replaces = diskID(1)
+		isAccepted := l.preview(s).Obstacle == nil
+		accepted[isAccepted]++
+		s.Capacity -= storeSlack
+		require.NoError(t, l.add(s))
+		require.True(t, !isAccepted || l.isComplete(), "%d MiB: %s", stored>>20, l.describe())
+	}
+	require.Len(t, accepted, 2, "some are accepted, and some refused")
+}
