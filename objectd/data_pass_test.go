@@ -16,6 +16,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/objectd/bubbletest"
 	"catena/objectd/disktest"
 	"catena/objectd/store"
@@ -200,6 +201,7 @@ func (g *passRig) joinSlowly(chunks int) {
 }
 
 func TestJoinersFollowTheOrderOfTheDisk(t *testing.T) {
+	longtest.SkipRace(t)
 	const chunks = 768
 	for name, kind := range map[string]chain.Kind{"repair of copies": chain.KindData, "drain of shards": chain.KindCoded} {
 		// A row has about 120 bytes in a sort.

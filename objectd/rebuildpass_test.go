@@ -16,6 +16,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/longtest"
 	"catena/chain/wire"
 	"catena/objectd/bubbletest"
 	"catena/objectd/disktest"
@@ -335,6 +336,7 @@ var twoPlusTwo = chain.Code{K: 2, M: 2}
 
 // Each disk is replaced in turn, so the last repairs read only what earlier ones have written.
 func TestARebuildFollowsTheOrderOfTheDisks(t *testing.T) {
+	longtest.SkipRace(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newCodedHost(t, twoPlusTwo, 4, 1)
 		h.put(3200)
@@ -347,6 +349,7 @@ func TestARebuildFollowsTheOrderOfTheDisks(t *testing.T) {
 
 // The cache is too small for any row, so each lookup would read a table.
 func TestTheSourcesOfARebuildLookUpNoRows(t *testing.T) {
+	longtest.SkipRace(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newCodedHost(t, twoPlusTwo, 4, 1)
 		h.put(3200)
@@ -385,6 +388,7 @@ func TestAListOutlastsTheSortOfAnotherSource(t *testing.T) {
 }
 
 func TestARebuildFollowsTheDisksOfWiderClusters(t *testing.T) {
+	longtest.SkipRace(t)
 	for _, c := range []struct {
 		code         chain.Code
 		disks, nodes int
@@ -400,6 +404,7 @@ func TestARebuildFollowsTheDisksOfWiderClusters(t *testing.T) {
 }
 
 func TestARebuildAvoidsADiskThatAnOldReleaseHasScrambled(t *testing.T) {
+	longtest.SkipRace(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newCodedHost(t, twoPlusTwo, 4, 4)
 		h.put(1600)
@@ -437,6 +442,7 @@ func (h *codedHost) afterReads(reads int64) (resume func()) {
 }
 
 func TestARebuildResumesWithoutDecodingAgain(t *testing.T) {
+	longtest.SkipRace(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		h := newCodedHost(t, twoPlusTwo, 4, 1)
 		h.put(3200)
