@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 )
@@ -45,6 +46,22 @@ type (
 	// OpID identifies a command across retries.
 	OpID = ID128
 )
+
+// timeMark is the first two bytes of a blob id that has a time. Few of the random ids of releases up to 0.4 begin with it.
+const timeMark = 0xffff
+
+// NewBlobID returns the id of a blob that begins at a time, in seconds since 1970. Its last ten bytes are those of random.
+//
+// The order of the ids is then about that of the chunks on their disks. A store finds that a new id is unused, and the rows of chunks
+// that expire together, in a few blocks of its index. Only speed depends on the time, so clocks may be wrong.
+func NewBlobID(seconds int64, random ID128) BlobID {
+	binary.BigEndian.PutUint16(random[:], timeMark)
+	binary.BigEndian.PutUint32(random[2:], uint32(max(seconds, 0)))
+	return random
+}
+
+// HasTime reports whether an id has the form that NewBlobID returns.
+func HasTime(id BlobID) bool { return binary.BigEndian.Uint16(id[:]) == timeMark }
 
 // ChainID identifies a chain. Zero means none.
 type ChainID uint64

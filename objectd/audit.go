@@ -239,11 +239,16 @@ type auditPass struct {
 	isInconclusive bool
 }
 
-// checkReplicas checks the chunks of the chain's members and former members, page by page.
+// checkReplicas checks the chunks of the chain's members and former members, page by page, where their digests differ.
 func (p *auditPass) checkReplicas() error {
 	replicas := slices.Concat(p.config.Serving, p.formerMembers(p.config))
 	isFormer := func(r chain.ReplicaID) bool { return p.config.Position(r) < 0 }
+	differences := p.differencesOf(replicas)
 	for after := (chain.ChunkID{}); ; {
+		var isLeft bool
+		if after, isLeft = differences.Skip(after); !isLeft {
+			return nil
+		}
 		var union data.Union[chain.ReplicaID]
 		for _, r := range replicas {
 			page, more, err := p.members.listChunksOf(p.chain, r, after, auditPage)
@@ -266,6 +271,17 @@ func (p *auditPass) checkReplicas() error {
 		}
 		after = chunks[len(chunks)-1].Header.ID
 	}
+}
+
+func (p *auditPass) differencesOf(replicas []chain.ReplicaID) *data.Differences {
+	if len(replicas) == 1 {
+		return data.DifferentHeaders()
+	}
+	digests := make([]*data.Digests, len(replicas))
+	for i, r := range replicas {
+		digests[i] = p.members.digestsOf(p.config, r)
+	}
+	return data.DifferentHeaders(digests...)
 }
 
 // checkQuarantine checks the chain's copies in quarantine, page by page. It must not use a disk during a check: the

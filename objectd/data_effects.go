@@ -124,13 +124,17 @@ func (r *dataReplica) writeFrame(e data.WriteFrame) {
 
 // list and read serve a joiner. They run in the background.
 func (r *dataReplica) list(e data.List) {
-	var chunks []data.Chunk
-	var more bool
+	listed := data.Listed{ID: e.ID}
 	if r.retryRead(func() (err error) {
-		chunks, more, err = r.disk.st.List(r.key, e.After, e.Max)
+		if e.Digests {
+			listed.Digests, err = r.disk.st.Digests(r.key)
+		}
+		if err == nil && listed.Digests == nil {
+			listed.Chunks, listed.More, err = r.disk.st.List(r.key, e.After, e.Max)
+		}
 		return err
 	}) {
-		r.box.Post(data.Listed{ID: e.ID, Chunks: chunks, More: more})
+		r.box.Post(listed)
 	}
 }
 

@@ -261,7 +261,7 @@ func TestAPassContinuesAfterARestart(t *testing.T) {
 		g.awaitSync(g.chains...)
 		source, target := g.counters[0].Take(), g.counters[1].Take()
 		t.Logf("source: %+v, target: %+v", source, target)
-		require.Less(t, source.Seeks, 100, "most are reads of rows, which no cache has after the start")
+		require.Less(t, source.Seeks, 140, "most are reads of rows and digests, which no cache has after the start")
 		require.Less(t, source.ReadBytes, left+windowBytes+1<<20)
 		require.Less(t, target.WrittenBytes, left+8<<20)
 		g.requireAll(1)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"catena/chain"
 	"catena/chain/data"
@@ -42,6 +43,12 @@ func (r *dataReplica) answer(ctx context.Context, q wire.MemberRequest) (reply w
 	if reply.Copies, err = r.copyStates(ctx, q.Chunks); err != nil {
 		return reply, err
 	}
+	if q.Digests {
+		if reply.Digests, err = await(ctx, &r.actor, r.digests); err != nil {
+			return reply, err
+		}
+	}
+	r.prepareRemoval(ctx, q.Removing)
 	if q.Restore {
 		r.restoreAbsent(q.Chunks, reply.Copies)
 	}
@@ -93,6 +100,45 @@ func (r *dataReplica) copyStates(ctx context.Context, ids []chain.ChunkID) ([]wi
 		}
 		return states, nil
 	})
+}
+
+func (r *dataReplica) digests() (*data.Digests, error) {
+	if err := r.enterStore(); err != nil {
+		return nil, err
+	}
+	defer r.disk.leave()
+	d, err := r.disk.st.Digests(r.key)
+	return d, r.asRefusal(err)
+}
+
+func (r *dataReplica) prepareRemoval(ctx context.Context, ids []chain.ChunkID) {
+	if len(ids) == 0 {
+		return
+	}
+	ids = slices.Clone(ids) // await may return before the query ends
+	_, _ = await(ctx, &r.actor, func() (none struct{}, err error) {
+		if err = r.enterStore(); err == nil {
+			r.disk.st.PrepareRemoval(r.key, ids)
+			r.disk.leave()
+		}
+		return none, err
+	}) // the removal meets the same errors
+}
+
+// PrepareRemoval makes the members of a chain read the rows of chunks that are about to be removed. On a large hard disk, that can take a
+// seek for each, and during the removal itself all other writes would wait for these. Errors are left to the removal.
+func (n *Node) PrepareRemoval(ctx context.Context, on chain.ChainID, ids []chain.ChunkID) {
+	m, c := n.Map(), n.chainConfig(on)
+	q := wire.MemberRequest{Epoch: c.Epoch, Removing: ids}
+	var members sync.WaitGroup
+	for _, id := range c.Serving {
+		if r := n.replicas.runningMember(on, id); r != nil {
+			members.Go(func() { r.prepareRemoval(ctx, ids) })
+		} else if !n.members.isDown(m, on, id) {
+			members.Go(func() { _, _ = n.members.askMember(m, on, id, q) })
+		}
+	}
+	members.Wait()
 }
 
 // memberClient asks the members of chains, on this node or on others.
@@ -190,6 +236,16 @@ func (mc *memberClient) worstCopies(on chain.ChainID, q wire.MemberRequest) ([]w
 		}
 	}
 	return worst, nil
+}
+
+// digestsOf returns the digests of a member, or of any replica on this node. After an error they are unknown, and the caller lists the chunks.
+func (mc *memberClient) digestsOf(c *chain.Config, id chain.ReplicaID) *data.Digests {
+	if r, isLocal := mc.replicas.lookup(address{c.Chain, id}).(*dataReplica); isLocal {
+		d, _ := await(context.Background(), &r.actor, r.digests)
+		return d
+	}
+	reply, _ := mc.askMember(mc.Map(), c.Chain, id, wire.MemberRequest{Epoch: c.Epoch, Digests: true})
+	return reply.Digests
 }
 
 // listChunksOf is ListChunks for a replica on any node.

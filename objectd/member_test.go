@@ -21,7 +21,7 @@ func TestSpreadChainIsAuditedOnceAndPromptly(t *testing.T) {
 		s.lists.Store(0)
 		s.setMap(chainsOn(2, 2, on(0), on(1), on(2)))
 		waitFor(t, time.Second, func() bool { return s.isComplete(2, 0, 1, 2) })
-		require.EqualValues(t, 2, s.lists.Load(), "only the head's node lists the others")
+		require.EqualValues(t, 2, s.lists.Load(), "only the head's node asks the others, and their digests are equal")
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 type spread struct {
 	*host
 	nodes []*Node
-	// silent makes the calls to a node time out. lists counts the calls of ListChunks.
+	// silent makes the calls to a node time out. lists counts the calls for lists and digests.
 	silent []atomic.Bool
 	lists  atomic.Int32
 	sw     *Switch
@@ -89,6 +89,9 @@ func (s *spread) AskMember(ctx context.Context, c chain.ChainID, r chain.Replica
 	n, err := s.reach(ctx, r.Store)
 	if err != nil {
 		return wire.MemberReply{}, err
+	}
+	if q.Digests {
+		s.lists.Add(1)
 	}
 	return n.AskMember(ctx, c, r, q)
 }

@@ -70,6 +70,9 @@ func (p *auditPass) checkShards() (int, error) {
 	s := &shardPass{auditPass: p, member: member, mu: make(slowLock, 1), shared: map[string]*sharedShard{}}
 	s.restoreInOrder()
 	comparison, err := coded.Compare(p.Map(), p.chain, p.members)
+	if err == nil {
+		comparison.SkipEqualRanges(p.config, func(c *chain.Config) *data.Digests { return p.members.digestsOf(c, c.Head()) })
+	}
 	for err == nil && !comparison.Done() {
 		s.restoreInOrder() // Sources may have started since. Going on by id could take days.
 		if err = s.checkPage(comparison); err == nil && !comparison.Done() && s.unrestored == 0 {

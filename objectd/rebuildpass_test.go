@@ -38,6 +38,10 @@ type codedHost struct {
 	beforeRead atomic.Pointer[func(disk int)]
 	// pages counts the requests for pages of other nodes.
 	pages atomic.Int64
+	// listed counts the chunks in the lists that other nodes have sent.
+	listed atomic.Int64
+	// seconds is the time of the next id, or 0 if the ids are random.
+	seconds int64
 	// sortedAt is when the sorts of other nodes end.
 	sortedAt  time.Time
 	sortBytes int
@@ -163,7 +167,9 @@ func (h *codedHost) publish() {
 func (h *codedHost) nodeOf(id chain.StoreID) *Node { return h.nodes[int(id[0]-1)%len(h.nodes)] }
 
 func (h *codedHost) ListChunks(ctx context.Context, c chain.ChainID, r chain.ReplicaID, after chain.ChunkID, max int) ([]data.Header, bool, error) {
-	return h.nodeOf(r.Store).ListChunks(ctx, c, r, after, max)
+	page, more, err := h.nodeOf(r.Store).ListChunks(ctx, c, r, after, max)
+	h.listed.Add(int64(len(page)))
+	return page, more, err
 }
 
 func (h *codedHost) AskMember(ctx context.Context, c chain.ChainID, r chain.ReplicaID, q wire.MemberRequest) (wire.MemberReply, error) {
@@ -209,6 +215,10 @@ func (h *codedHost) eachPosition(group chain.ChainID, f func(n *Node, c chain.Co
 func (h *codedHost) newHeader() (header data.Header) {
 	for i := range header.ID.Blob {
 		header.ID.Blob[i] = byte(h.rnd.Uint32())
+	}
+	if h.seconds > 0 {
+		h.seconds += 600
+		header.ID.Blob = chain.NewBlobID(h.seconds, header.ID.Blob)
 	}
 	header.Size = testShard
 	return header

@@ -2,7 +2,9 @@ package chaintest
 
 import (
 	"bytes"
+	"cmp"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"catena/chain"
@@ -252,6 +254,9 @@ func (s *ChunkStore) clone(e data.MakeClone) {
 
 // List returns a page of the durable chunks.
 func (s *ChunkStore) List(e data.List) data.Listed {
+	if e.Digests {
+		return data.Listed{ID: e.ID, Digests: s.digests()}
+	}
 	var all []data.Chunk
 	for id, c := range s.sealed {
 		if id.Compare(e.After) > 0 {
@@ -260,6 +265,19 @@ func (s *ChunkStore) List(e data.List) data.Listed {
 	}
 	slices.SortFunc(all, func(a, b data.Chunk) int { return a.Header.ID.Compare(b.Header.ID) })
 	return data.Listed{ID: e.ID, Chunks: all[:min(len(all), e.Max)], More: len(all) > e.Max}
+}
+
+func (s *ChunkStore) digests() *data.Digests {
+	byRange := map[data.Range]data.Digest{}
+	for _, c := range s.sealed {
+		d := data.DigestOf(&c.info.Header, c.info.Sums, 0, c.info.Content != data.ContentID{})
+		sum := byRange[d.Range]
+		byRange[d.Range] = data.Digest{
+			Range: d.Range, Chunks: sum.Chunks + d.Chunks, Clones: sum.Clones + d.Clones,
+			Headers: sum.Headers + d.Headers, Contents: sum.Contents + d.Contents,
+		}
+	}
+	return &data.Digests{Ranges: slices.SortedFunc(maps.Values(byRange), func(a, b data.Digest) int { return cmp.Compare(a.Range, b.Range) })}
 }
 
 // listInDiskOrder returns the next page of a pass. A pass has all chunks that were ever sealed, so that many of them are out of

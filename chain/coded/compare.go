@@ -20,6 +20,9 @@ type Siblings interface {
 	List(c *chain.Config, after chain.ChunkID) (page []data.Header, more bool, err error)
 }
 
+// Digester returns the digests of a configuration's head, or nil if they are unknown.
+type Digester func(*chain.Config) *data.Digests
+
 // Comparison is one pass of a position's member over the chunks of its siblings.
 type Comparison struct {
 	siblings  Siblings
@@ -30,6 +33,8 @@ type Comparison struct {
 	complete []chain.ChainID
 	after    chain.ChunkID
 	isDone   bool
+	// differences has the ranges in which the member may lack shards.
+	differences *data.Differences
 	// hasTooFewLists is set once so many siblings were dropped that the pass cannot succeed.
 	hasTooFewLists bool
 	// loss is nil unless the group was ever given up.
@@ -61,6 +66,18 @@ func Compare(m *chain.Map, position chain.ChainID, siblings Siblings) (*Comparis
 	return c, nil
 }
 
+// SkipEqualRanges makes the pass omit the ranges in which the member has the same chunks as all sources. It must precede Next.
+func (c *Comparison) SkipEqualRanges(member *chain.Config, digestsOf Digester) {
+	all := []*data.Digests{digestsOf(member)}
+	for _, source := range c.sources {
+		all = append(all, digestsOf(&source))
+		if !c.siblings.IsFenced(&source) { // as in list
+			return
+		}
+	}
+	c.differences = data.DifferentHeaders(all...)
+}
+
 // Done reports whether Next has returned the last page, and the pages have included every chunk that can be decoded.
 func (c *Comparison) Done() bool { return c.isDone && !c.hasTooFewLists }
 
@@ -69,6 +86,11 @@ func (c *Comparison) Done() bool { return c.isDone && !c.hasTooFewLists }
 func (c *Comparison) Next() ([]Chunk, error) {
 	if c.isDone && c.hasTooFewLists {
 		return nil, ErrTooFewSiblings
+	}
+	var isLeft bool
+	if c.after, isLeft = c.differences.Skip(c.after); !isLeft {
+		c.isDone = true
+		return nil, nil
 	}
 	var union data.Union[chain.ChainID]
 	for _, source := range slices.Clone(c.sources) {

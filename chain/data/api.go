@@ -178,6 +178,7 @@ type (
 		More   bool
 		// Reached is the position on the disk from which a pass would continue. Only the driver knows its unit.
 		Reached uint64
+		Digests *Digests
 	}
 	// ChunkRead is the response to ReadChunk, with the chunk as sealed and its verified bytes from Offset on. They
 	// may cover more than was requested. If the chunk does not exist, Err is a *chain.Refusal with RefusedGone. Any
@@ -278,6 +279,8 @@ type (
 		ID    uint64
 		After chain.ChunkID
 		Max   int
+		// Digests requests Listed.Digests instead. A driver that has none lists the chunks.
+		Digests bool
 	}
 	// ListInDiskOrder requests the next chunks of a pass over the disk, for this replica's joiner. The first request begins the pass.
 	// Listed is the response. It may omit any chunk, and have chunks that no longer exist.

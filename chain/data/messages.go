@@ -136,6 +136,8 @@ type (
 		// An older release ignores both.
 		InDiskOrder bool
 		From        uint64
+		// Digests requests MsgPage.Digests instead of chunks. An older release ignores it.
+		Digests bool
 	}
 	// MsgPage is the response to MsgList. Pending lists chunks that were being written when the
 	// list was read, and Lost those that the sender lacks although they may exist. The page says
@@ -149,6 +151,7 @@ type (
 		// InDiskOrder is set on the page of a pass, which may be empty although more follow. Reached is Listed.Reached.
 		InDiskOrder bool
 		Reached     uint64
+		Digests     *Digests
 	}
 	// MsgFetch requests a chunk's bytes from From up to Until, or only its description. An Until of 0 means the
 	// end. A source may send more.

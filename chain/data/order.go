@@ -2,7 +2,7 @@ package data
 
 import "slices"
 
-// order is the state of a joiner that copies in the order of its source's disk. Ids are random, so the scan would seek for each
+// order is the state of a joiner that copies in the order of its source's disk. Older ids are random, so the scan would seek for each
 // chunk. A scan that finds many chunks absent therefore stops copying them. It compares the rest of the joiner's own chunks, and
 // waits for a pass over the source's disk. Then it continues from SyncedTo.
 //

@@ -38,6 +38,7 @@ func (r *Replica) startReview() {
 	v.unneeded = v.unneeded || v.scanComplete
 	v.scanComplete = false
 	if v.done = v.unneeded || r.copySource() == nil; !v.done {
+		v.scan = scan{}
 		r.startScan(&v.scan, chain.ChunkID{})
 	}
 	r.searchedAt = 0 // a new neighbour may have the lost chunks

@@ -8,8 +8,14 @@ import (
 
 // scan compares this replica's chunks with a source's, page by page and in the order of their ids.
 // It reads its own list first. A chunk that only the source lists is therefore missing here or was
-// created later.
+// created later. The scan begins with the digests of both, in the same order, and skips the ranges that are equal.
 type scan struct {
+	// hasDifferences is set once the digests were compared, or have turned out to be unknown.
+	hasDifferences bool
+	differences    *Differences
+	// digests are those of this replica, while it waits for the source's.
+	digests *Digests
+
 	phase   scanPhase
 	after   chain.ChunkID // the last id of the previous page
 	req     uint64
@@ -35,22 +41,42 @@ const (
 	scanEnd
 )
 
-// startScan starts the page that follows the chunk after.
+// startScan starts the next page after a chunk that may differ.
 func (r *Replica) startScan(s *scan, after chain.ChunkID) {
 	r.reqs++
-	*s = scan{phase: scanLocal, after: after, req: r.reqs}
-	r.emit(List{ID: s.req, After: after, Max: r.cfg.PageSize})
+	after, _ = s.differences.Skip(after)
+	*s = scan{hasDifferences: s.hasDifferences, differences: s.differences, phase: scanLocal, after: after, req: r.reqs}
+	r.emit(List{ID: s.req, After: after, Max: r.cfg.PageSize, Digests: !s.hasDifferences})
+}
+
+// awaitsDigests reports whether a page answers the request for the source's digests.
+func (s *scan) awaitsDigests(m *MsgPage) bool {
+	return s.phase == scanRemote && m.Req == s.req && s.digests != nil
+}
+
+// compareDigests starts the first page, and returns the number of chunks that the scan will skip. Digests do not cover the chunks
+// that either side has recorded as lost, so the ranges of these are listed too.
+func (r *Replica) compareDigests(s *scan, m *MsgPage) (skipped int) {
+	s.hasDifferences, s.differences = true, differentContents(s.digests, m.Digests)
+	if d := s.differences; d != nil {
+		d.add(m.Lost)
+		d.add(r.lostChunks())
+		skipped = d.equalChunks
+	}
+	r.startScan(s, s.after)
+	return skipped
 }
 
 // onLocalPage stores this replica's own list and requests the source's.
 func (r *Replica) onLocalPage(s *scan, source *link, ev Listed) {
 	s.local, s.more, s.phase = ev.Chunks, ev.More, scanRemote
+	s.digests, s.hasDifferences = ev.Digests, ev.Digests == nil
 	r.askPage(s, source)
 }
 
 func (r *Replica) askPage(s *scan, source *link) {
 	s.askedAt = r.now
-	m := MsgList{Req: s.req, After: s.after, Max: r.cfg.PageSize}
+	m := MsgList{Req: s.req, After: s.after, Max: r.cfg.PageSize, Digests: s.digests != nil}
 	if s.isOrdered {
 		m.InDiskOrder, m.From = true, r.state.PassedTo
 	}

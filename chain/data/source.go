@@ -55,8 +55,12 @@ func (r *Replica) handleDatagram(l *link, body Body) {
 		r.readFor(l, m)
 	case MsgPage:
 		switch {
+		case l == r.up && r.isJoiner() && r.join.awaitsDigests(&m):
+			r.join.order.listed += r.compareDigests(&r.join.scan, &m)
 		case l == r.up && r.isJoiner():
 			r.handlePage(m)
+		case l == r.copySource() && r.review.awaitsDigests(&m):
+			r.compareDigests(&r.review.scan, &m)
 		case l == r.copySource():
 			r.reviewPage(m)
 		}
@@ -81,7 +85,7 @@ func (r *Replica) listFor(l *link, m MsgList) {
 		return
 	}
 	r.source.lists[r.reqs] = listing{to: l, req: m.Req, pending: r.pendingChunks(), lost: r.lostChunks()}
-	r.emit(List{ID: r.reqs, After: m.After, Max: min(m.Max, maxPage)})
+	r.emit(List{ID: r.reqs, After: m.After, Max: min(m.Max, maxPage), Digests: m.Digests})
 }
 
 // pendingChunks returns the ids of the chunks that this replica is creating. A damaged chunk that is being
@@ -122,6 +126,7 @@ func (r *Replica) onListed(ev Listed) {
 	}
 	r.respond(q.to, q.req, MsgPage{
 		Req: q.req, Chunks: ev.Chunks, More: ev.More, Pending: q.pending, Lost: q.lost, InDiskOrder: q.isOrdered, Reached: ev.Reached,
+		Digests: ev.Digests,
 	})
 }
 

@@ -126,6 +126,7 @@ func msgList(v *codec.Visitor, m *data.MsgList) {
 	codec.Int(v, 3, &m.Max)
 	v.Bool(4, &m.InDiskOrder)
 	codec.Uint(v, 5, &m.From)
+	v.Bool(6, &m.Digests)
 }
 
 func msgPage(v *codec.Visitor, m *data.MsgPage) {
@@ -136,6 +137,17 @@ func msgPage(v *codec.Visitor, m *data.MsgPage) {
 	codec.List(v, 5, &m.Lost, header)
 	v.Bool(6, &m.InDiskOrder)
 	codec.Uint(v, 7, &m.Reached)
+	codec.Optional(v, 8, &m.Digests, digests)
+}
+
+func digests(v *codec.Visitor, d *data.Digests) { codec.List(v, 1, &d.Ranges, digest) }
+
+func digest(v *codec.Visitor, d *data.Digest) {
+	codec.Uint(v, 1, &d.Range)
+	codec.Uint(v, 2, &d.Chunks)
+	codec.Uint(v, 3, &d.Clones)
+	codec.Uint(v, 4, &d.Headers)
+	codec.Uint(v, 5, &d.Contents)
 }
 
 func msgFetch(v *codec.Visitor, m *data.MsgFetch) {

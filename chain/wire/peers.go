@@ -21,6 +21,10 @@ type MemberRequest struct {
 	Restore bool
 	// MarkLost has chunks that could not be restored. The member records those that it lacks as lost.
 	MarkLost []data.Header
+	// Digests asks for MemberReply.Digests.
+	Digests bool
+	// Removing has chunks whose removal will follow. The member reads their rows into its cache.
+	Removing []chain.ChunkID
 	// Check asks for MemberReply.Checked instead of all of the above. Members of index chains answer it too.
 	Check *CopyCheck
 }
@@ -31,6 +35,8 @@ type MemberReply struct {
 	// Copies has an element for each of MemberRequest.Chunks.
 	Copies  []CopyState
 	Checked CheckedCopy
+	// Digests is nil in the reply of a release that does not know the request.
+	Digests *data.Digests
 }
 
 // CopyCheck asks for the state of a member's copy of a chunk or, if Row is set, of a row.
@@ -111,6 +117,8 @@ func memberRequest(v *codec.Visitor, q *MemberRequest) {
 	v.Bool(4, &q.Restore)
 	codec.List(v, 5, &q.MarkLost, header)
 	codec.Optional(v, 6, &q.Check, copyCheck)
+	v.Bool(7, &q.Digests)
+	codec.List(v, 8, &q.Removing, codec.ChunkID)
 }
 
 func copyCheck(v *codec.Visitor, q *CopyCheck) {
@@ -128,6 +136,7 @@ func memberReply(v *codec.Visitor, r *MemberReply) {
 	codec.Nested(v, 1, &r.Review, review)
 	codec.List(v, 2, &r.Copies, func(v *codec.Visitor, s *CopyState) { codec.Uint(v, 1, s) })
 	codec.Nested(v, 3, &r.Checked, checkedCopy)
+	codec.Optional(v, 4, &r.Digests, digests)
 }
 
 func review(v *codec.Visitor, r *Review) {

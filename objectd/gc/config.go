@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/objectd/disksort"
 	"catena/objectd/idle"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,6 +58,10 @@ type Config struct {
 	// this worker handles. If both are nil, there is no orphan scan.
 	Lister     Lister
 	DataChains func() []chain.ChainID
+	// PrepareRemoval precedes each call of Chunks.Remove, whose time is limited. It may be nil.
+	PrepareRemoval func(ctx context.Context, c chain.ChainID, ids []chain.ChunkID)
+	// Sort returns the configuration of the orphan scan's sort. By default, it sorts in memory.
+	Sort func() disksort.Config
 	// Grace is how long the chunks of a deleted object are kept for readers of the old row, by
 	// this node's clock, but at most FullGrace while a disk is nearly full. The default is 15 min.
 	Grace time.Duration
@@ -97,6 +102,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Leaving == nil {
 		c.Leaving = func() []chain.Code { return nil }
+	}
+	if c.Sort == nil {
+		c.Sort = func() disksort.Config { return disksort.Config{} }
 	}
 	if c.Now == nil {
 		c.Now = time.Now

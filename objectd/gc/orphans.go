@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,32 +12,74 @@ import (
 	"catena/chain/tablet"
 )
 
-// listPage is the number of chunks that are listed together.
-const listPage = 1000
-
 // RemoveOrphans scans this worker's data chains once and removes the chunks that no row refers to.
 // It considers only chunks that are too old for a new command to refer to, by this node's clock.
 // The tablet then makes the decision by its own time.
 func (w *Worker) RemoveOrphans(ctx context.Context) (removed int, err error) {
 	stale := w.cfg.Now().UnixMilli() - tablet.StampAge
-	return w.scan(ctx, func(h *data.Header) bool { return h.Stamp < stale }, w.askUnreferenced)
+	return w.scan(ctx, chain.ChunkID{}, func(h *data.Header) bool { return h.Stamp < stale }, w.askUnreferenced)
+}
+
+// removeNewOrphans is like RemoveOrphans for the chunks that were too young for a scan at an earlier time.
+func (w *Worker) removeNewOrphans(ctx context.Context, scannedAt time.Time) (removed int, err error) {
+	from, stale := scannedAt.UnixMilli()-tablet.StampAge, w.cfg.Now().UnixMilli()-tablet.StampAge
+	return w.scan(ctx, firstYoungID(scannedAt), func(h *data.Header) bool { return from <= h.Stamp && h.Stamp < stale }, w.askUnreferenced)
+}
+
+// firstYoungID returns an id below those of the chunks that are too young for RemoveOrphans at a time. A chunk can be younger
+// than its id if its upload takes long. A scan that misses it for that reason leaves it to the next complete one.
+func firstYoungID(at time.Time) chain.ChunkID {
+	return chain.ChunkID{Blob: chain.NewBlobID((at.UnixMilli()-2*tablet.StampAge)/1000, chain.ID128{})}
 }
 
 // RemoveEarlierOrphans removes the orphans of earlier processes, also those that RemoveOrphans would
 // keep for up to tablet.StampAge. Many unfinished uploads before a crash can otherwise keep a disk
-// full that long.
+// full that long. It begins with the young chunks, because the others can take hours.
 func (w *Worker) RemoveEarlierOrphans(ctx context.Context) (removed int, err error) {
-	return w.scan(ctx, func(h *data.Header) bool { return h.Stamp < w.cfg.InUse.OldestStamp() }, w.askEarlier)
+	first := firstYoungID(w.cfg.Now())
+	isEarlier := func(h *data.Header) bool { return h.Stamp < w.cfg.InUse.OldestStamp() }
+	young, youngErr := w.scan(ctx, first, isEarlier, w.askEarlier)
+	old, err := w.scan(ctx, chain.ChunkID{}, func(h *data.Header) bool { return h.ID.Compare(first) <= 0 && isEarlier(h) }, w.askEarlier)
+	return young + old, errors.Join(youngErr, err)
+}
+
+// completePause is the time between two scans of all chunks, as a multiple of their duration.
+const completePause = 25
+
+// schedule chooses the periodic scans. Failed writes leave most orphans, and a scan of the newest chunks finds these. Older chunks
+// become orphans only after a store was absent or salvaged, so a large server checks them less often.
+type schedule struct {
+	// scannedAt is when the last successful scan began. It is zero before the first one.
+	scannedAt time.Time
+	// completeAt is the earliest time of the next scan of all chunks.
+	completeAt time.Time
+}
+
+func (w *Worker) runPeriodicScan(ctx context.Context, s *schedule) {
+	began := w.cfg.Now()
+	isComplete := !began.Before(s.completeAt)
+	scan := w.RemoveOrphans
+	if !isComplete {
+		scan = func(ctx context.Context) (int, error) { return w.removeNewOrphans(ctx, s.scannedAt) }
+	}
+	if !w.runScan(ctx, scan) {
+		return
+	}
+	s.scannedAt = began
+	if isComplete {
+		s.completeAt = began.Add(completePause * w.cfg.Now().Sub(began))
+	}
 }
 
 func (w *Worker) scanPeriodically(ctx context.Context) {
+	var periodic schedule
 	for ticks := time.Tick(w.cfg.OrphansEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticks:
 			if w.cfg.Idle.AwaitBusy(ctx) == nil {
-				w.runScan(ctx, w.RemoveOrphans)
+				w.runPeriodicScan(ctx, &periodic)
 			}
 		case <-w.rescans:
 			w.runScan(ctx, w.RemoveOrphans)
@@ -101,93 +142,6 @@ func (w *Worker) runScan(ctx context.Context, scan func(context.Context) (int, e
 		w.cfg.Logger.WarnContext(ctx, "orphan scan failed; retrying in the next scan", "removed", n, "err", err)
 	}
 	return err == nil
-}
-
-// asker asks the owner of an object which of the given chunks are orphans.
-type asker func(ctx context.Context, object objectKey, ask tablet.AskUnreferenced) (tablet.Result, error)
-
-// scan removes the candidates that the tablets confirm as orphans. It calls candidate after it has
-// listed the chunk, because InUse.OldestStamp covers only chunks written before the call.
-func (w *Worker) scan(ctx context.Context, candidate func(*data.Header) bool, ask asker) (removed int, err error) {
-	if w.cfg.Lister == nil {
-		return 0, nil
-	}
-	var errs []error
-	for _, c := range w.cfg.DataChains() {
-		n, err := w.scanChain(ctx, c, candidate, ask)
-		removed += n
-		if err != nil {
-			errs = append(errs, fmt.Errorf("gc: orphans of chain %d: %w", c, err))
-		}
-	}
-	return removed, errors.Join(errs...)
-}
-
-// objectKey identifies the object that a chunk was written for.
-type objectKey struct {
-	bucket chain.BucketID
-	key    string
-}
-
-func (w *Worker) scanChain(ctx context.Context, c chain.ChainID, candidate func(*data.Header) bool, ask asker) (removed int, err error) {
-	var after chain.ChunkID
-	var errs []error
-	for more := true; more && ctx.Err() == nil; {
-		var page []data.Header
-		if page, more, err = w.cfg.Lister.ListChunks(ctx, c, after, listPage); err != nil {
-			return removed, errors.Join(append(errs, err)...)
-		}
-		if len(page) == 0 {
-			break
-		}
-		after = page[len(page)-1].ID
-		for object, group := range byObject(page, candidate) {
-			n, err := w.removeOrphans(ctx, c, object, group, ask)
-			removed += n
-			if err != nil {
-				w.m.failures.Inc()
-				errs = append(errs, err)
-			}
-		}
-	}
-	return removed, errors.Join(append(errs, ctx.Err())...)
-}
-
-// byObject returns the candidates among the chunks, by object.
-func byObject(page []data.Header, candidate func(*data.Header) bool) map[objectKey][]data.Header {
-	objects := map[objectKey][]data.Header{}
-	for _, h := range page {
-		if !h.Bucket.IsZero() && candidate(&h) {
-			object := objectKey{h.Bucket, h.Key}
-			objects[object] = append(objects[object], h)
-		}
-	}
-	return objects
-}
-
-// removeOrphans asks the owner of some chunks which of them are unreferenced, and removes those.
-func (w *Worker) removeOrphans(ctx context.Context, c chain.ChainID, object objectKey, group []data.Header, ask asker) (int, error) {
-	q := tablet.AskUnreferenced{}
-	for _, h := range group {
-		q.Chunks = append(q.Chunks, h.ID)
-		q.Stamp = max(q.Stamp, h.Stamp)
-	}
-	res, err := ask(ctx, object, q)
-	if err != nil || len(res.Unreferenced) == 0 {
-		return 0, err
-	}
-	if err := w.removeChunks(ctx, c, res.Unreferenced); err != nil {
-		return 0, err
-	}
-	for _, h := range group {
-		if slices.Contains(res.Unreferenced, h.ID) {
-			w.room.noteFreeing(w.cfg.Now(), int64(h.Size))
-		}
-	}
-	w.m.orphans.Add(float64(len(res.Unreferenced)))
-	w.cfg.Logger.InfoContext(ctx, "orphans removed", "chain", c, "bucket", object.bucket, "chunks", len(res.Unreferenced),
-		"stamp", time.UnixMilli(q.Stamp).UTC())
-	return len(res.Unreferenced), nil
 }
 
 // askUnreferenced queries the tail. If the tablet was idle for too long, its time is too old for

@@ -351,9 +351,17 @@ func (p *pass) removeFrom(ctx context.Context, c chain.ChainID, ids []chain.Chun
 	return nil
 }
 
+// maxPreparation is enough for a hard disk to seek for each chunk of all pages that are handled at once.
+const maxPreparation = time.Minute
+
 func (w *Worker) removeChunks(ctx context.Context, c chain.ChainID, ids []chain.ChunkID) error {
 	if err := w.cfg.Idle.Await(ctx); err != nil {
 		return err
+	}
+	if w.cfg.PrepareRemoval != nil {
+		preparing, cancel := context.WithTimeout(ctx, maxPreparation)
+		w.cfg.PrepareRemoval(preparing, c, ids)
+		cancel()
 	}
 	return w.cfg.Chunks.Remove(ctx, c, ids)
 }

@@ -22,11 +22,11 @@ import (
 
 const catalogPath = "d/" + segment.CatalogFile
 
-// catalogAlarm fails a test if Open begins again without the catalog, which would hide a wrong one.
+// catalogAlarm fails a test if Open begins again without the catalog, or replaces the counts of chunks. That would hide wrong ones.
 type catalogAlarm struct{ t testing.TB }
 
 func (a catalogAlarm) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "reading all headers") {
+	if strings.Contains(string(line), "reading all headers") || strings.Contains(string(line), "stored counts") {
 		a.t.Errorf("%s", line)
 	}
 	return len(line), nil

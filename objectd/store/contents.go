@@ -1,6 +1,10 @@
 package store
 
-import "cmp"
+import (
+	"cmp"
+
+	"catena/objectd/store/internal/counts"
+)
 
 // Contents describes what a replica holds.
 type Contents struct {
@@ -18,6 +22,8 @@ type tally struct {
 	// written is the part of bytes in chunks that are not clones.
 	written int64
 }
+
+func tallyOf(t counts.Tally) tally { return tally{t.Chunks, t.Bytes, t.Written} }
 
 // count adds a chunk if sign is 1, and removes it if sign is -1.
 func (t *tally) count(c *sealedChunk, sign int64) {

@@ -91,6 +91,9 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 	}
 	cfg := catalogConfig(t, hook)
 	cfg.openSegments, cfg.minDirect = r.openSegments, 45_000
+	if seed>>8%2 == 0 {
+		cfg.fewRows = 1 // the start relies on the stored counts
+	}
 	s, err := Open(cfg)
 	require.NoError(t, err)
 	if round >= r.upgradeAt {
@@ -108,6 +111,7 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 		return again
 	}
 	r.m.verify(t, s)
+	requireCounted(t, s)
 	require.Zero(t, s.Stats().DamagedReads, "a power cut is no reason to replace a disk")
 	mu.Lock()
 	verifying = false

@@ -13,6 +13,9 @@ import (
 // the log checks, writes and syncs the group.
 const maxCopyRows = 128
 
+// maxExaminedRows limits the search for a group. The rows of old segments may lie together, behind most of the others.
+const maxExaminedRows = 1 << 16
+
 // One damaged object must not keep the whole log from being freed. So its copy has the flaw, which a repair can
 // remove later. But after a read error, the payload may be readable again, so the first attempt leaves it in place.
 // The next one comes after rereadAfter.
@@ -230,11 +233,12 @@ func (m *maintenance) collect(p *copying) ([]Record, error) {
 	}
 	next := p.next
 	p.next = nil
+	examined := 0
 	err := m.s.eachPointer(m.s.rows, next, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		if inc > p.until {
+		if examined++; inc > p.until && examined < maxExaminedRows {
 			return true, nil
 		}
-		if c.rows == maxCopyRows || c.rows > 0 && c.room < size+recordOverhead {
+		if examined >= maxExaminedRows || c.rows == maxCopyRows || c.rows > 0 && c.room < size+recordOverhead {
 			p.next = slices.Clone(key)
 			return false, nil
 		}

@@ -166,6 +166,7 @@ func TestNoChunkIsWrittenToAHole(t *testing.T) {
 
 	s, err = Open(cfg)
 	require.NoError(t, err)
+	require.NoError(t, s.Maintain())
 	info, err := fs.Stat(vfs.Join(cfg.Dir, segDir, segment.Name(s.segs.ByKind(segment.Chunk)[0].Slot)))
 	require.NoError(t, err)
 	require.Less(t, info.Allocated, int64(5<<19), "the unused end is returned to the file system")

@@ -14,6 +14,7 @@ import (
 // memory in log order (settle). The replay at Open uses the same functions. Entries only become
 // pending: Apply writes their rows.
 func (s *Store) publish(items []wal.Item, last uint64) error {
+	s.publishing.Store(last)
 	st := stager{s: s}
 	for r := range published(items) {
 		if err := st.stage(r); err != nil {

@@ -2,13 +2,12 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
-
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
@@ -18,8 +17,7 @@ import (
 type recount struct {
 	snap    *rows.Snapshot
 	tallies map[Key]tally
-	// refs starts with the references in memory. Each row subtracts one.
-	refs map[uint32]space.RefSum
+	extents space.Counts
 }
 
 // Recount compares the reference counts of extents, and each replica's counts of chunks and bytes, with the rows. It returns a line
@@ -30,25 +28,47 @@ func (s *Store) Recount(ctx context.Context) (wrong []string, err error) {
 		return nil, err
 	}
 	defer c.snap.Close()
+	table, err := scanChunks(ctx, c.snap, s.space.BeginSmallCensus(c.extents.Shared), nil)
+	if err != nil {
+		return nil, err
+	}
+	found := table.Summary()
 	for k, have := range c.tallies {
-		want, err := c.countReplica(ctx, k)
-		if err != nil {
-			return nil, err
-		}
-		if have != want {
+		if want := tallyOf(found.Replicas[k]); have != want {
 			wrong = append(wrong, fmt.Sprintf("the replica of chain %d counts %+v, but has %+v", k.Chain, have, want))
 		}
 	}
-	if err := c.countQuarantine(ctx); err != nil {
-		return nil, err
-	}
-	for slot, left := range c.refs {
-		if left.Count != 0 || left.Hash != 0 {
-			wrong = append(wrong, fmt.Sprintf("the reference counts of %s differ from its chunks, by %+d in total", segment.Name(slot), left.Count))
+	for use, surplus := range differingSegments(c.extents, found.Counts) {
+		if s.segs.Get(use.Slot, use.Inc) != nil { // extents in lost segments have no count in memory
+			wrong = append(wrong, fmt.Sprintf("the reference counts of %s differ from its chunks, by %+d in total", segment.Name(use.Slot), surplus))
 		}
 	}
+	stored, err := counts.CountWrong(c.snap, table)
+	if stored > 0 || !s.rows.HasCounts() {
+		wrong = append(wrong, errWrongCounts.Error())
+		s.rows.SetHasCounts(false)
+	}
 	slices.Sort(wrong)
-	return wrong, nil
+	return wrong, err
+}
+
+// differingSegments returns the segments whose counts differ, each with the number of references that have has more than want.
+func differingSegments(have, want space.Counts) map[segment.Use]int {
+	surplus := map[segment.Use]int{}
+	segments, shared := maps.Clone(have.Segments), maps.Clone(have.Shared)
+	maps.Copy(segments, want.Segments)
+	maps.Copy(shared, want.Shared)
+	for use := range segments {
+		if a, b := have.Segments[use], want.Segments[use]; a != b {
+			surplus[use] = int(a.Extents - b.Extents)
+		}
+	}
+	for id := range shared {
+		if n := have.Shared[id] - want.Shared[id]; n != 0 {
+			surplus[segment.Use{Slot: id.Slot, Inc: id.Inc}] += n
+		}
+	}
+	return surplus
 }
 
 // beginRecount captures counts and rows in the goroutine of the log, which changes both.
@@ -58,7 +78,7 @@ func (s *Store) beginRecount(ctx context.Context) (*recount, error) {
 	done := make(chan error, 1)
 	s.Append(func(err error) {
 		if !decided.Swap(true) && err == nil {
-			c = &recount{s.rows.Snapshot(), s.replicas.tallies(), s.space.RefSums()}
+			c = &recount{s.rows.Snapshot(), s.replicas.tallies(), s.space.Counts()}
 		}
 		done <- err
 	})
@@ -72,38 +92,4 @@ func (s *Store) beginRecount(ctx context.Context) (*recount, error) {
 	}
 	err := <-done
 	return c, err
-}
-
-func (c *recount) countReplica(ctx context.Context, k Key) (t tally, err error) {
-	keys := &pebble.IterOptions{LowerBound: replicaKey(k, subChunks), UpperBound: replicaKey(k, subChunks+1)}
-	err = c.each(ctx, keys, func(_, v []byte) error {
-		chunk, _, _, err := parseChunkRow(v)
-		if err == nil {
-			t.count(chunk, 1)
-			c.subtract(chunk.extent)
-		}
-		return err
-	})
-	return t, err
-}
-
-func (c *recount) countQuarantine(ctx context.Context) error {
-	return c.each(ctx, allQuarantineKeys(), func(key, v []byte) error {
-		q, err := parseQuarantineRow(key, v)
-		if err == nil {
-			c.subtract(q.quarantined.chunk.extent)
-		}
-		return err
-	})
-}
-
-// subtract removes a reference. Extents in lost segments have no count.
-func (c *recount) subtract(e space.Extent) {
-	if sum, ok := c.refs[e.Slot]; ok && sum.Inc == e.Inc {
-		c.refs[e.Slot] = sum.With(e.Off, -1)
-	}
-}
-
-func (c *recount) each(ctx context.Context, keys *pebble.IterOptions, fn func(key, v []byte) error) error {
-	return eachRow(c.snap, keys, func(key, v []byte) (bool, error) { return true, errors.Join(ctx.Err(), fn(key, v)) })
 }

@@ -5,24 +5,20 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain"
-	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/logend"
-	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
-	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
 // recover restores the state of the store from its log. It makes the log durable, opens or
 // rebuilds the rows, replays the records that the rows do not reflect, ends the last
-// segment, and counts the chunks.
+// segment, and loads the counts of the chunks.
 func (s *Store) recover() error {
 	s.floor.Store(s.segs.Floor())
 	var err error
@@ -34,6 +30,9 @@ func (s *Store) recover() error {
 		return err
 	}
 	if err := s.openOrRebuild(); err != nil {
+		return err
+	}
+	if err := s.rows.ResumeCounts(); err != nil {
 		return err
 	}
 	if err := s.loadReplicas(); err != nil {
@@ -53,13 +52,14 @@ func (s *Store) recover() error {
 	s.reportLogGap()
 	s.reportRewrittenHeaders()
 	s.completed.Store(last)
+	s.publishing.Store(last)
 	s.maintenance.replayed = last
 	durable, err := s.rows.ReadPosition(true)
 	if err != nil {
 		return err
 	}
 	s.floor.Store(max(durable, 1))
-	if err := s.countChunks(); err != nil {
+	if err := s.loadChunks(); err != nil {
 		return err
 	}
 	return s.collectRecovered()
@@ -249,62 +249,6 @@ func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
 		r.reflected, err = parseUvarint(v)
 	}
 	return err
-}
-
-// countChunks creates s.space and s.chunks from the sealed and the quarantined chunks, and sets the tally of each replica.
-func (s *Store) countChunks() error {
-	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
-	adoption := sp.BeginAdoption()
-	lost := map[uint32][]damage.Chunk{} // by slot
-	for _, r := range s.replicas.list() {
-		if r.kind != chain.KindData {
-			continue
-		}
-		r.tally = tally{} // the replay has counted only some records
-		err := s.rows.eachChunk(r.key, chain.ChunkID{}, func(key, v []byte) (bool, error) {
-			var c sealedChunk
-			if err := c.parseSizes(v); err != nil {
-				return false, err
-			}
-			r.tally.count(&c, 1)
-			if adoption.Adopt(c.extent) {
-				return true, nil
-			}
-			id, err := parseChunkKey(key[prefixLen:])
-			s.damaged.Note(r.key, id, "segment is missing or too short")
-			lost[c.extent.Slot] = append(lost[c.extent.Slot], damage.Chunk{Key: r.key, ID: id})
-			return true, errors.Join(err, s.segs.Confirm(c.extent.Slot))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	s.reportLostSegments(lost)
-	if err := s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
-		adoption.Adopt(q.quarantined.chunk.extent)
-		sp.Quarantine(int64(q.Header.Size), q.Since)
-		return true
-	}); err != nil {
-		return err
-	}
-	if err := adoption.End(s.completed.Load()); err != nil {
-		return err
-	}
-	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.failure, s.closingSoon)
-	return nil
-}
-
-// reportLostSegments logs the segments that lack chunks, and keeps their names free.
-func (s *Store) reportLostSegments(chunks map[uint32][]damage.Chunk) {
-	isNew := func(c damage.Chunk) bool { return !s.damaged.WasCounted(c.Key, c.ID) }
-	for _, slot := range slices.Sorted(maps.Keys(chunks)) {
-		s.segs.Avoid(slot)
-		if slices.ContainsFunc(chunks[slot], isNew) {
-			s.damagedReads.Add()
-		}
-		s.cfg.Logger.Error("segment is missing or too short; if you still have the file, stop the server and put it back",
-			slog.Int("chunks", len(chunks[slot])), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
-	}
 }
 
 // collectRecovered prepares the result of Replicas.

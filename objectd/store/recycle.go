@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -19,7 +20,9 @@ type maintenance struct {
 	// scanAt is the number of ended record segments at which the rows are scanned next, before compactionDivisors.scan adds to it.
 	// scanned is their number after the last scan.
 	scanAt, scanned int
-	// scanPauseEnd is the end of the pause after the last scan.
+	// live has the records that the last scan found. scanTook is its duration, and scanPauseEnd the end of the pause after it.
+	live         liveness
+	scanTook     time.Duration
 	scanPauseEnd time.Time
 	// flushedAt is the number of bytes that had been written to the log when the last flush of
 	// the rows started.
@@ -82,6 +85,7 @@ func (m *maintenance) start() {
 	m.running.Go(func() { m.trackLogEnd(m.quit) })
 	m.running.Go(func() { m.s.keepCatalog(m.quit) })
 	m.running.Go(func() { m.s.verifyUnreadHeaders(m.quit) })
+	m.running.Go(func() { m.s.checkCountsOnRequest(m.quit) })
 	m.running.Go(m.run)
 	m.kick()
 }
@@ -147,15 +151,19 @@ func (m *maintenance) run() {
 	}
 }
 
-// measure scans the rows. The masters need the sizes of the replicas, because another disk may be lost soon. It excludes
+// measure scans the rows, or loads the result of the last scan. The masters need the sizes of the replicas, because another disk may be lost soon. It excludes
 // rounds, so that it cannot overwrite their newer sizes.
 func (m *maintenance) measure() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.loadScan() {
+		return
+	}
 	if m.s.log.HasEnded(m.scanAt, m.s.floor.Load()) && !m.s.NearlyFull() {
 		return // the first round scans, and has room for the flush that may precede that
 	}
 	_, _, _ = m.liveSegments() // after an error, a later round repeats it
+	m.saveScan()
 }
 
 // canShortenReplay reports whether a flush would spare the next start the records that this one replayed. They do not
@@ -202,6 +210,9 @@ func (s *Store) Maintain() error {
 	if err := s.usable(); err != nil {
 		return err
 	}
+	if err := s.checkCounts(context.Background()); err != nil {
+		return err
+	}
 	err := s.maintenance.round(duty{flush: true, scan: true})
 	for err == nil && s.maintenance.isCopying() {
 		err = s.maintenance.round(duty{})
@@ -218,13 +229,32 @@ func (m *maintenance) isCopying() bool {
 func (m *maintenance) round(due duty) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.reclaim(due.flush); err != nil {
+		return err
+	}
+	if err := m.compact(due); err != nil {
+		return err
+	}
+	return m.prepareLog(due.images)
+}
+
+func (m *maintenance) prepareLog(needsImages bool) error {
+	if err := m.s.log.Prepare(); err != nil {
+		return err
+	}
+	return m.writeDueImages(needsImages)
+}
+
+// reclaim flushes the rows if that is due, and frees the space of removed chunks.
+func (m *maintenance) reclaim(needsFlush bool) error {
 	if err := m.s.Failed(); err != nil {
 		return err
 	}
 	m.s.damagedReads.Save()
 	m.s.damaged.Save()
+	m.s.requestCountCheck()
 	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
-	if due.flush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
+	if needsFlush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {
 			return err
 		}
@@ -243,13 +273,30 @@ func (m *maintenance) round(due duty) error {
 	if freed {
 		m.s.log.SpaceFreed()
 	}
-	if err := m.compact(due); err != nil {
-		return err
+	return nil
+}
+
+// scanStep is how long a scan of the rows may delay the other work of a round.
+const scanStep = 500 * time.Millisecond
+
+// duringScan returns a function that a scan calls for each row. It does the rest of a round from time to time, because a scan
+// can take minutes. Writes would meanwhile lack segments and space, and a start after a crash would have to replay them all.
+func (m *maintenance) duringScan() func() {
+	const clockEvery = 256 // rows
+	rows, ranAt, flushedAt := 0, time.Now(), time.Now()
+	return func() {
+		if rows++; rows%clockEvery != 0 || time.Since(ranAt) < scanStep {
+			return
+		}
+		isFlushDue := time.Since(flushedAt) >= flushEvery
+		if isFlushDue {
+			flushedAt = time.Now()
+		}
+		if m.reclaim(isFlushDue && m.s.space.CanReclaim()) == nil {
+			_ = m.prepareLog(isFlushDue) // after an error the store has failed, or the disk is full
+		}
+		ranAt = time.Now()
 	}
-	if err := m.s.log.Prepare(); err != nil {
-		return err
-	}
-	return m.writeDueImages(due.images)
 }
 
 // compact frees record segments and copies live records, as far as one round does.
@@ -320,6 +367,7 @@ func (m *maintenance) recycleLog(now bool) error {
 		}
 	}
 	m.dead.Store(reclaimable(len(ended)-n, &m.s.cfg, liveIn(ended[n:], live)))
+	m.saveScan()
 	m.forwardOldest(old[n:], live)
 	return m.leaveDeadSegment(live)
 }
@@ -390,7 +438,9 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 	gen = m.s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
+	keepUp := m.duringScan()
 	err = m.s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
+		keepUp()
 		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
 		all.add(record)
@@ -399,8 +449,14 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
 		m.s.sizes.last.Store(sizes.result())
-		m.s.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
+		m.noteScan(all, time.Since(start))
+	} else {
+		m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	}
-	m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
 	return gen, live, err
+}
+
+func (m *maintenance) noteScan(all liveness, took time.Duration) {
+	m.live, m.scanTook, m.scanPauseEnd = all, took, time.Now().Add(scanPauseFactor*took)
+	m.s.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
 }

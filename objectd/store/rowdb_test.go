@@ -43,6 +43,8 @@ func TestANewChunkReadsNoRows(t *testing.T) {
 	cloning.Wait()
 	require.NoError(t, s.rows.Compact(t.Context(), []byte{0}, []byte{0xff}, false /* parallelize */))
 
+	s.maintenance.mu.Lock() // The growth of the log would cause a scan.
+	defer s.maintenance.mu.Unlock()
 	for n := old + 1; n <= old+2*added; n++ {
 		if n == old+added { // The tables are open now, and their filters cached.
 			reads.Store(0)

@@ -20,9 +20,12 @@ import (
 //	03 chain(8) incarnation(8) id no  quarantined chunk
 //	04                                end of the log at the newest rebuild
 //	05                                record up to which a replay must not create index replicas
+//	06 ...                            counts of chunks: see package counts
+//	07                                result of the last scan
 const (
 	keyReplica   = 0x02
 	keyDropped   = 0x05
+	keyLastScan  = 0x07
 	subMeta      = 0x00
 	subRows      = 0x01
 	subChunks    = 0x02

@@ -87,20 +87,22 @@ func (m *maintenance) measureSplits() bool {
 	}
 	scan := m.beginSizeScan()
 	scan.drops, scan.tallies, scan.sizes, scan.middles = last.drops, last.tallies, maps.Clone(last.sizes), maps.Clone(last.middles)
+	keepUp := m.duringScan()
 	for k, sh := range scan.shares {
 		if old := last.shares[k]; old != nil && bytes.Equal(old.end, sh.end) {
 			continue
 		}
-		if scan.rescan(k, sh) != nil {
+		if scan.rescan(k, sh, keepUp) != nil {
 			return false
 		}
 	}
 	m.s.sizes.last.Store(scan.result())
+	m.saveScan()
 	return true
 }
 
 // rescan replaces the measurement of a replica with a share.
-func (m *sizeScan) rescan(k Key, sh *share) error {
+func (m *sizeScan) rescan(k Key, sh *share, keepUp func()) error {
 	delete(m.sizes, k)
 	delete(m.middles, k)
 	for _, rows := range tablet.Spans(sh.start, sh.end) {
@@ -109,6 +111,7 @@ func (m *sizeScan) rescan(k Key, sh *share) error {
 			if bytes.Compare(key, keys.To) >= 0 {
 				return false, nil
 			}
+			keepUp()
 			return true, m.add(key, v, size)
 		})
 		if err != nil {

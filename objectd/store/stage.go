@@ -7,6 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain"
+	"catena/objectd/store/internal/counts"
+	"catena/objectd/store/internal/space"
 )
 
 // stager collects the changes that a group of records makes to the rows in one batch.
@@ -17,6 +19,8 @@ type stager struct {
 	chunks map[string]*sealedChunk
 	// newest is the number of the last staged record of each replica.
 	newest map[Key]uint64
+	// counts has what this batch adds to the counts of chunks.
+	counts counts.Table
 }
 
 // batch returns the batch for a record of a replica, and marks the record as reflected. It does
@@ -32,7 +36,7 @@ func (st *stager) batch(r *Record) *pebble.Batch {
 func (st *stager) begin() *pebble.Batch {
 	if st.b == nil {
 		st.b = st.s.rows.NewBatch()
-		st.chunks, st.newest = map[string]*sealedChunk{}, map[Key]uint64{}
+		st.chunks, st.newest, st.counts = map[string]*sealedChunk{}, map[Key]uint64{}, counts.Table{}
 	}
 	return st.b
 }
@@ -47,7 +51,34 @@ func (st *stager) commit() error {
 			return st.s.failure.Fail("stage rows", err)
 		}
 	}
+	if st.s.rows.HasCounts() {
+		if err := st.counts.AddTo(st.s.rows, st.b); err != nil {
+			return st.s.failure.Fail("count chunks", err)
+		}
+	}
 	return st.s.rows.Commit(st.b, nil)
+}
+
+// count adds a chunk to the replica of a record if sign is 1, and removes it if sign is -1.
+func (st *stager) count(r *Record, c *sealedChunk, sign int) {
+	r.change.count(c, int64(sign))
+	st.counts.CountChunk(r.key, c.counted(), sign)
+}
+
+// release removes the reference of a chunk to its extent.
+func (st *stager) release(r *Record, e space.Extent) error {
+	r.freed = append(r.freed, e)
+	if !st.s.rows.HasCounts() {
+		return nil
+	}
+	return st.counts.Release(st.s.rows, e)
+}
+
+// discard counts the removal of a sealed chunk.
+func (st *stager) discard(r *Record, key []byte, c *sealedChunk) error {
+	st.count(r, c, -1)
+	st.chunks[string(key)] = nil
+	return st.release(r, c.extent)
 }
 
 func (st *stager) stage(r *Record) error {
@@ -151,7 +182,8 @@ func (st *stager) chunk(r *Record, c *chunkRecord) error {
 		}
 	}
 	if r.origin == 0 {
-		r.change.count(c.chunk, 1)
+		st.count(r, c.chunk, 1)
+		st.counts.Refer(c.chunk.extent, c.chunk.clone)
 	}
 	st.chunks[string(key)] = c.chunk
 	return b.Set(key, encodeChunkRow(r, c.chunk), nil)
@@ -171,10 +203,7 @@ func (st *stager) remove(r *Record, c *removeRecord) error {
 		if old == nil {
 			continue
 		}
-		r.freed = append(r.freed, old.extent)
-		r.change.count(old, -1)
-		st.chunks[string(key)] = nil
-		if err := b.Delete(key, nil); err != nil {
+		if err := errors.Join(st.discard(r, key, old), b.Delete(key, nil)); err != nil {
 			return err
 		}
 	}
@@ -200,8 +229,21 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	b := st.batch(r)
 	key := chunkRowKey(r.key, id)
 	st.chunks[string(key)] = nil
-	r.change.count(q.chunk, -1)
-	return errors.Join(b.Delete(key, nil), b.Set(row, encodeQuarantineRow(r, q), nil))
+	st.count(r, q.chunk, -1)
+	return errors.Join(st.checkNotQuarantined(row), b.Delete(key, nil), b.Set(row, encodeQuarantineRow(r, q), nil))
+}
+
+// checkNotQuarantined gives up the counts if a replay quarantines a copy again, which they would then have twice. That happens if the rows reflect
+// the whole life of a replica, but a pending entry has kept their position before it.
+func (st *stager) checkNotQuarantined(row []byte) error {
+	if st.s.space != nil {
+		return nil
+	}
+	found, err := st.s.rows.hasRow(row)
+	if found {
+		st.s.rows.SetHasCounts(false)
+	}
+	return err
 }
 
 // dropQuarantined drops quarantined copies. Their replica may no longer exist. Two records of
@@ -217,7 +259,7 @@ func (st *stager) dropQuarantined(r *Record, c *dropQuarantineRecord) error {
 		var q QuarantinedChunk
 		found, err := st.s.rows.row(row, func(v []byte) (err error) { q, err = parseQuarantineRow(row, v); return err })
 		if found {
-			r.freed = append(r.freed, q.quarantined.chunk.extent)
+			err = st.release(r, q.quarantined.chunk.extent)
 			c.bytes += int64(q.Header.Size)
 		}
 		if err = errors.Join(err, b.Delete(row, nil)); err != nil {
@@ -235,12 +277,14 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 		prefix := string(replicaKey(r.key, subChunks))
 		seen := map[string]bool{}
 		for key, c := range st.chunks {
-			if len(key) > prefixLen && key[:prefixLen] == prefix {
-				seen[key] = true
-				if c != nil {
-					r.freed = append(r.freed, c.extent)
-				}
-				st.chunks[key] = nil
+			if len(key) <= prefixLen || key[:prefixLen] != prefix {
+				continue
+			}
+			if seen[key] = true; c == nil {
+				continue
+			}
+			if err := st.discard(r, []byte(key), c); err != nil {
+				return err
 			}
 		}
 		err := st.s.rows.eachChunk(r.key, chain.ChunkID{}, func(key []byte, v []byte) (bool, error) {
@@ -248,11 +292,10 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 				return true, nil
 			}
 			c, _, _, err := parseChunkRow(v)
-			if err == nil {
-				r.freed = append(r.freed, c.extent)
-				st.chunks[string(key)] = nil
+			if err != nil {
+				return false, err
 			}
-			return true, err
+			return true, st.discard(r, key, c)
 		})
 		if err != nil {
 			return err

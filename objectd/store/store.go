@@ -55,6 +55,7 @@ type Store struct {
 	computed    computedSums
 	sizes       sizeTracker
 	erasures    erasures
+	countCheck  countCheck
 	sweep       sweep
 
 	damaged damage.Chunks
@@ -79,6 +80,8 @@ type Store struct {
 	// completed is the number of the newest record that is durable and visible. Invariant:
 	// the changes of every record up to it are in the rows, unless it is a pending entry.
 	completed atomic.Uint64
+	// publishing is the number of the newest record whose changes may be in the rows.
+	publishing atomic.Uint64
 	// applied is the number of entries that were applied since Open.
 	applied atomic.Uint64
 }
@@ -119,6 +122,7 @@ func newStore(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, opened: cfg.Now(), replicas: replicaTable{byKey: map[Key]*replica{}}, pins: pins{count: map[uint64]int{}},
 		closingSoon: make(chan struct{}), erasures: erasures{token: make(chan struct{}, 1)},
+		countCheck: countCheck{requested: make(chan struct{}, 1)},
 	}
 	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
 	s.access = access{dir: cfg.Dir, logger: cfg.Logger, failure: s.failure}

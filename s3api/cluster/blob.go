@@ -99,7 +99,7 @@ var (
 
 // storeAsIs is like store for bytes that have their stored form already. For ciphertext, the caller must call blob.describe.
 func (r *request) storeAsIs(ctx context.Context, bucket chain.BucketID, body io.Reader, size int64, form storedForm) (*blob, error) {
-	id, err := r.c.newID()
+	id, err := r.c.newBlobID()
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}

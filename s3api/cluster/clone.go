@@ -165,7 +165,7 @@ func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, f
 	if err != nil {
 		return nil, err
 	}
-	id, err := r.c.newID()
+	id, err := r.c.newBlobID()
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}

@@ -64,6 +64,11 @@ func (c *Cluster) newID() (id chain.ID128, err error) {
 	return id, nil
 }
 
+func (c *Cluster) newBlobID() (chain.BlobID, error) {
+	random, err := c.newID()
+	return chain.NewBlobID(c.cfg.Now().Unix(), random), err
+}
+
 // newUploadID returns an id that starts with the time, followed by 80 random bits. So the uploads
 // of a key are listed in the order in which they were created.
 func (c *Cluster) newUploadID() (chain.ID128, error) {

@@ -60,7 +60,7 @@ type Config struct {
 	// HoldEvery is the interval at which a long read holds its content at the tablet's tail. If it is 0, reads send no holds.
 	HoldEvery time.Duration
 	Logger    *slog.Logger
-	// Now is the clock, time.Now by default. It is used for the age of learned times, upload ids and default retentions.
+	// Now is the clock, time.Now by default. It is used for the age of learned times, the ids of uploads and blobs, and default retentions.
 	Now func() time.Time
 	// Random is the source of ids; default crypto/rand.Reader.
 	Random io.Reader

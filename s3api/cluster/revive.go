@@ -75,7 +75,7 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 func (r *request) share(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult) (*blob, error) {
 	size, c := old.Part.Size, old.Part.Layout.Ciphertext
 	if len(old.Extents) == 0 {
-		id, err := r.c.newID()
+		id, err := r.c.newBlobID()
 		if err != nil {
 			return nil, r.fail(objects.KindInternal, "", err)
 		}

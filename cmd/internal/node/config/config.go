@@ -310,7 +310,7 @@ func settings() []setting {
 		{name: "log-format", choices: []string{"auto", "text", "json"}, usage: "auto (text on a terminal, otherwise json), text or json", value: func(c *Config) value { return (*text)(&c.LogFormat) }},
 		{name: "log-level", choices: []string{"debug", "info", "warn", "error"}, usage: "debug, info, warn or error", value: func(c *Config) value { return (*text)(&c.LogLevel) }},
 		{name: "split-size", usage: "minimum `bytes` at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*size)(&c.SplitSize) }},
-		{name: "split-rate", usage: "minimum requests per second at which a tablet splits, or 0 for never; set it on all masters", value: func(c *Config) value { return (*integer)(&c.SplitRate) }},
+		{name: "split-rate", usage: "minimum requests per second at which a tablet splits, or 0 for never, which is the default without --listen; set it on all masters", value: func(c *Config) value { return (*integer)(&c.SplitRate) }},
 		{name: "tablets", usage: "number of index tablets in a new cluster", value: func(c *Config) value { return (*integer)(&c.Tablets) }},
 		{name: "data-chains", usage: "number of data chains in a new cluster", value: func(c *Config) value { return (*integer)(&c.DataChains) }},
 		{name: "coded", usage: "`K+M` data and parity shards for the objects of a new cluster, such as 4+2, or off for copies; by default, four directories or more choose a code", value: func(c *Config) value { return coded{&c.Coded, &c.CodedOff} }},

@@ -28,6 +28,7 @@ func (s *System) newRemoval(inUse *cluster.InUse) (*gc.Worker, error) {
 		c.InUse, c.NearlyFull = inUse, s.Node.NearlyFull
 	}
 	c.NearlyFullChains, c.Leaving, c.Idle = s.Node.NearlyFullChains, s.leavingCodes, s.Idle
+	c.PrepareRemoval, c.Sort = s.Node.PrepareRemoval, s.Node.SortConfig
 	c.Logger, c.Registry = s.cfg.Logger, s.cfg.Registerer
 	return gc.New(c)
 }

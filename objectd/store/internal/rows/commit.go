@@ -16,6 +16,30 @@ import (
 // batches, and the position in them is correct for that prefix.
 var positionKey = []byte{0x01}
 
+// countsMark follows the position if the rows have counts of their chunks. Releases up to 0.4 ignore it, and do not keep the counts
+// up to date. Their first batch writes the position, and so removes the mark.
+const countsMark = 1
+
+// ResumeCounts sets HasCounts from the mark in the rows. Without this call, the first Commit removes the mark.
+func (d *DB) ResumeCounts() error {
+	v, closer, err := d.Get(positionKey)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	_, n := binary.Uvarint(v)
+	d.hasCounts.Store(n > 0 && len(v) == n+1 && v[n] == countsMark)
+	return closer.Close()
+}
+
+// HasCounts reports whether the counts of chunks match the rows. The callers of Commit must then keep them so.
+func (d *DB) HasCounts() bool { return d.hasCounts.Load() }
+
+// SetHasCounts changes the mark, together with the next batch.
+func (d *DB) SetHasCounts(has bool) { d.hasCounts.Store(has) }
+
 // rebuiltKey is the key of the number after the last record that the newest rebuild read. The
 // replay position after a rebuild may be lower than before, because more entries are pending.
 var rebuiltKey = []byte{0x04}
@@ -59,10 +83,13 @@ func (d *DB) Commit(b *pebble.Batch, after func()) error {
 	if err := d.cfg.Failure.Err(); err != nil {
 		return err
 	}
-	if pos := d.cfg.Position(); pos != d.pos {
-		d.pos = pos
-		var v [binary.MaxVarintLen64]byte
-		if err := b.Set(positionKey, v[:binary.PutUvarint(v[:], pos)], nil); err != nil {
+	if pos, isMarked := d.cfg.Position(), d.HasCounts(); pos != d.pos || isMarked != d.isMarked {
+		d.pos, d.isMarked = pos, isMarked
+		v := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64+1), pos)
+		if isMarked {
+			v = append(v, countsMark)
+		}
+		if err := b.Set(positionKey, v, nil); err != nil {
 			return d.cfg.Failure.Fail("apply rows", err)
 		}
 	}

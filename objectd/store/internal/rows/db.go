@@ -57,6 +57,9 @@ type DB struct {
 	// the newest batch, never decreases.
 	mu  sync.Mutex
 	pos uint64
+	// isMarked is the value of hasCounts in the newest batch.
+	isMarked  bool
+	hasCounts atomic.Bool
 	// begun and applied count the batches whose write to the memtable has begun and ended. durable is the number of
 	// batches known to be flushed. Concurrent flushes may lower it, which only costs another flush.
 	begun, applied, durable atomic.Uint64

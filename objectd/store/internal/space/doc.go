@@ -5,5 +5,5 @@
 // within the same use of a segment: it becomes free with the whole segment, when that has no
 // live extents. The blocks of large removed chunks are returned to the file system earlier.
 //
-// The space is not durable. Open counts the chunks in the rows and adopts their extents.
+// The space is not durable. It begins with the counts of the chunks in the rows: see inherit.go.
 package space

@@ -29,9 +29,9 @@ func (s *Space) Erase(slot uint32, inc uint64, found []Extent) (ok bool, err err
 // holdIfExact closes a segment. If it has exactly these live extents, holdIfExact returns it, and counts another one so that
 // it is not freed.
 func (s *Space) holdIfExact(slot uint32, inc uint64, extents []Extent) *chunkSegment {
-	var hash uint64
+	var sum Sum
 	for _, e := range extents {
-		hash += hashOffset(e.Off)
+		sum.add(e, 1)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +40,7 @@ func (s *Space) holdIfExact(slot uint32, inc uint64, extents []Extent) *chunkSeg
 		return nil
 	}
 	s.setNext(c, s.cfg.Segments.SegmentSize())
-	if c.live != c.sealed || c.reservations != 0 || int(c.sealed) != len(extents) || c.hash != hash {
+	if int(c.live) != len(extents) || c.reservations != 0 || c.sealed != sum {
 		return nil
 	}
 	s.addLive(c, 1)

@@ -15,7 +15,7 @@ import (
 // frees segments without live extents. completed is the number of the newest record. freed reports
 // whether a segment was freed. Up to keep free segment files are kept for reuse.
 func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err error) {
-	holes := append(s.unpunched, s.takeFreeable(position)...)
+	holes := joinAdjacent(append(s.unpunched, s.takeFreeable(position)...))
 	s.unpunched = nil
 	for _, e := range holes {
 		g := s.cfg.Segments.Get(e.Slot, e.Inc)
@@ -40,6 +40,19 @@ func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err e
 		}
 	}
 	return len(empty) > 0, nil
+}
+
+// joinAdjacent sorts extents, and joins those that touch. Chunks that were written together are often removed together.
+func joinAdjacent(extents []Extent) (joined []Extent) {
+	slices.SortFunc(extents, func(a, b Extent) int { return cmp.Or(cmp.Compare(a.Inc, b.Inc), cmp.Compare(a.Off, b.Off)) })
+	for _, e := range extents {
+		if last := len(joined) - 1; last >= 0 && joined[last].Use() == e.Use() && e.Off <= joined[last].end() {
+			joined[last].N = uint32(max(e.end(), joined[last].end()) - joined[last].Off)
+		} else {
+			joined = append(joined, e)
+		}
+	}
+	return joined
 }
 
 // takeFreeable removes the extents from freeing that may be freed now. It returns those that need a

@@ -60,7 +60,7 @@ func (s *Space) findRoom(n uint32, direct bool) *chunkSegment {
 	return nil
 }
 
-// closeIfSparse does what skipHoles does, for holes that were too new for the catalog. The caller holds mu, which
+// closeIfSparse does what Confirm does, for holes that were too new for the catalog. The caller holds mu, which
 // is released while the file is measured.
 func (s *Space) closeIfSparse(c *chunkSegment) {
 	c.mayHaveHoles = false

@@ -38,19 +38,22 @@ type Space struct {
 	segs  map[uint32]*chunkSegment
 	stats Stats
 	// shared counts the references to an extent beyond the first. Most have none, so a chunk takes no memory.
-	shared map[extentID]int
+	shared map[ExtentID]int
 	// empty has the slots of the segments without live extents. The value is the number of the next record when Reclaim first
 	// saw that, or 0.
 	empty map[uint32]uint64
 	// room is the sum of the space after next in all segments.
 	room int64
 	// cloning is the part of shared that belongs to clones between Ref and SealClone.
-	cloning map[extentID]int
+	cloning map[ExtentID]int
 	// buffered and direct hold the segments with room, by how their chunks are written.
 	buffered, direct roomList
 	// freeing holds unreferenced extents that cannot be freed yet, because the rows do not
 	// durably reflect their removal or an older reader may still use them.
 	freeing []freedExtent
+	// held has the unreferenced extents of inherited segments, and inheritedExcess the excess of these at the start.
+	held            []freedExtent
+	inheritedExcess int64
 
 	// unpunched holds extents whose holes were refused because the disk was full. Only Reclaim
 	// uses it.
@@ -71,13 +74,18 @@ type Stats struct {
 	QuarantinedLast  time.Time
 }
 
-type extentID struct {
-	slot uint32
-	inc  uint64
-	off  int64
+// ExtentID identifies an extent by its beginning.
+type ExtentID struct {
+	Slot uint32
+	Inc  uint64
+	Off  int64
 }
 
-func (e Extent) id() extentID { return extentID{e.Slot, e.Inc, e.Off} }
+// ID returns the id of the extent.
+func (e Extent) ID() ExtentID { return ExtentID{e.Slot, e.Inc, e.Off} }
+
+// Use returns the segment of the extent.
+func (e Extent) Use() segment.Use { return segment.Use{Slot: e.Slot, Inc: e.Inc} }
 
 type freedExtent struct {
 	Extent
@@ -93,26 +101,23 @@ type chunkSegment struct {
 	next int64
 	// direct is set if the chunks are written with WriteDirect.
 	direct bool
+	// isInherited is set from Inherit to Confirm.
+	isInherited bool
 	// mayHaveHoles is set from the start until the file is measured.
 	mayHaveHoles bool
 	// reservations counts the extents that are neither sealed nor released.
 	reservations int32
 	// live counts reservations, sealed extents and extents in freeing.
 	live int32
-	// sealed counts the extents with references, and hash is the sum of their hashOffset.
-	sealed int32
-	hash   uint64
+	// sealed has the extents with references.
+	sealed Sum
 }
 
-// countSealed adds an extent if sign is 1, and removes it if sign is -1.
-func (c *chunkSegment) countSealed(off int64, sign int32) {
-	c.sealed += sign
-	c.hash += uint64(sign) * hashOffset(off)
-}
+func (c *chunkSegment) use() segment.Use { return segment.Use{Slot: c.Slot, Inc: c.Inc} }
 
-// New returns a space without segments. If chunk segments exist, the caller must complete an Adoption before any other call.
+// New returns a space without segments. If chunk segments exist, the caller must call Inherit before it reserves or removes any.
 func New(cfg Config) *Space {
-	return &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, shared: map[extentID]int{}, cloning: map[extentID]int{}, empty: map[uint32]uint64{}}
+	return &Space{cfg: cfg, segs: map[uint32]*chunkSegment{}, shared: map[ExtentID]int{}, cloning: map[ExtentID]int{}, empty: map[uint32]uint64{}}
 }
 
 // add adds a segment, but not to a roomList. The caller holds mu.
@@ -143,8 +148,10 @@ func (s *Space) Occupied() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sum := s.stats.Bytes + s.stats.Reserved + int64(len(s.segs))*segment.HeaderBytes + s.room
-	for _, f := range s.freeing {
-		sum += int64(f.N)
+	for _, waiting := range [][]freedExtent{s.freeing, s.held} {
+		for _, f := range waiting {
+			sum += int64(f.N)
+		}
 	}
 	return sum
 }
@@ -174,7 +181,7 @@ func (s *Space) Release(e Extent) {
 func (s *Space) Seal(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.segs[e.Slot].countSealed(e.Off, 1)
+	s.segs[e.Slot].sealed.add(e, 1)
 	s.stats.Chunks++
 	s.stats.Bytes += int64(e.N)
 	s.stats.Reserved -= int64(e.N)
@@ -185,8 +192,8 @@ func (s *Space) Seal(e Extent) {
 func (s *Space) Ref(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.shared[e.id()]++
-	s.cloning[e.id()]++
+	s.shared[e.ID()]++
+	s.cloning[e.ID()]++
 	s.stats.Chunks++
 }
 
@@ -194,7 +201,7 @@ func (s *Space) Ref(e Extent) {
 func (s *Space) SealClone(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := e.id()
+	id := e.ID()
 	if s.cloning[id]--; s.cloning[id] <= 0 {
 		delete(s.cloning, id)
 	}
@@ -204,7 +211,7 @@ func (s *Space) SealClone(e Extent) {
 func (s *Space) Refs(e Extent) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return 1 + s.shared[e.id()]
+	return 1 + s.shared[e.ID()]
 }
 
 // Unref removes a reference to an extent. no is the number of the record that removes the chunk,
@@ -213,7 +220,7 @@ func (s *Space) Refs(e Extent) int {
 func (s *Space) Unref(e Extent, no, gen uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := e.id()
+	id := e.ID()
 	s.stats.Chunks--
 	if s.shared[id] > 0 {
 		if s.shared[id]--; s.shared[id] == 0 {
@@ -221,10 +228,16 @@ func (s *Space) Unref(e Extent, no, gen uint64) {
 		}
 		return
 	}
-	if c := s.segs[e.Slot]; c != nil && c.Inc == e.Inc {
-		c.countSealed(e.Off, -1)
-		s.stats.Bytes -= int64(e.N)
-		s.freeing = append(s.freeing, freedExtent{Extent: e, no: no, gen: gen})
+	c := s.segs[e.Slot]
+	if c == nil || c.Inc != e.Inc {
+		return
+	}
+	c.sealed.add(e, -1)
+	s.stats.Bytes -= int64(e.N)
+	if freed := (freedExtent{Extent: e, no: no, gen: gen}); c.isInherited {
+		s.held = append(s.held, freed)
+	} else {
+		s.freeing = append(s.freeing, freed)
 	}
 }
 

@@ -44,6 +44,9 @@ type audit struct {
 
 func (a *audit) compare() error {
 	c, err := coded.Compare(a.cmap, a.of.chain, a)
+	if err == nil {
+		c.SkipEqualRanges(new(a.cmap.Chains[a.of.chain]), a.digestsOf)
+	}
 	var failed error
 	for err == nil && !c.Done() {
 		var page []coded.Chunk
@@ -75,24 +78,43 @@ func (a *audit) IsFenced(c *chain.Config) bool {
 
 // List implements coded.Siblings.
 func (a *audit) List(c *chain.Config, after chain.ChunkID) ([]data.Header, bool, error) {
+	listed, err := a.askStore(c, data.List{After: after, Max: auditPage})
+	var page []data.Header
+	for _, k := range listed.Chunks {
+		page = append(page, k.Header)
+	}
+	return page, listed.More, err
+}
+
+func (a *audit) digestsOf(c *chain.Config) *data.Digests {
+	if c.Chain == a.of.chain {
+		return a.of.store.List(data.List{Digests: true}).Digests
+	}
+	listed, _ := a.askStore(c, data.List{Digests: true}) // after an error, they are unknown
+	return listed.Digests
+}
+
+// askStore asks the store of a sibling.
+func (a *audit) askStore(c *chain.Config, q data.List) (listed data.Listed, err error) {
 	a.stall()
-	var listed data.Listed
-	err := a.callNode(c.Head().Store, func(n *node, done func(error)) {
+	if q.Digests {
+		listed.Digests = &data.Digests{} // those of a member that was deleted
+	}
+	err = a.callNode(c.Head().Store, func(n *node, done func(error)) {
 		m := n.find(headOf(c))
 		if m == nil {
 			done(errDown)
 			return
 		}
 		if !m.isDeleted {
-			listed = m.store.List(data.List{After: after, Max: auditPage})
+			listed = m.store.List(q)
 		}
 		done(nil)
 	})
-	var page []data.Header
-	for _, k := range listed.Chunks {
-		page = append(page, k.Header)
+	if err != nil {
+		return data.Listed{}, err
 	}
-	return page, listed.More, err
+	return listed, nil
 }
 
 // restore decodes a shard and writes it.

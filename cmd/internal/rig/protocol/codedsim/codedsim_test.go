@@ -54,7 +54,7 @@ func TestNoWriteThatBeginsAfterTheFenceSucceeds(t *testing.T) {
 	longtest.SkipRace(t)
 	t.Parallel()
 	lateWrites := 0
-	for seed := uint64(1); seed <= max(*seeds/2, 15); seed++ {
+	for seed := uint64(1); seed <= max(*seeds/2, 60); seed++ { // a few seeds have most late writes
 		res := Run(seed, Options{Leave: true})
 		require.NoError(t, res.Err, "seed %d", seed)
 		lateWrites += res.LateWrites

@@ -190,7 +190,7 @@ func (s *sim) checkRead(k *chunk, shards [][]byte, number int) bool {
 
 // newChunk records a chunk before its first shard is sent. Ids are not in the order of the writes.
 func (s *sim) newChunk(shards [][]byte, positions []chain.Config) *chunk {
-	id := chain.ChunkID{Blob: chain.BlobID{1, byte(s.w.Rand.Uint32())}, Ordinal: uint32(len(s.chunks))}
+	id := chain.ChunkID{Blob: chain.BlobID{byte(s.w.Rand.Uint32() % 4), byte(s.w.Rand.Uint32())}, Ordinal: uint32(len(s.chunks))}
 	k := &chunk{header: headerOf(id, shards[0]), shards: shards, extent: extentOf(id, positions), isLate: s.isFenced}
 	if k.isLate {
 		s.lateWrites++

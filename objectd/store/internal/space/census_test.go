@@ -11,7 +11,7 @@ import (
 )
 
 // A start must arrive at the counts of the last process, with few chunks in a segment and with more than maxSpans.
-func TestAdoptionRestoresTheCounts(t *testing.T) {
+func TestACensusRestoresTheCounts(t *testing.T) {
 	for seed, largest := range []int{format.Block, format.Block + 500, 3 * format.Block, segmentSize * 3 / 4} {
 		var reader uint64
 		rng, old := rand.New(rand.NewPCG(uint64(seed), 0)), begin(t, &reader)
@@ -31,13 +31,16 @@ func TestAdoptionRestoresTheCounts(t *testing.T) {
 			}
 		}
 		s := New(old.cfg)
-		a := s.BeginAdoption()
+		exact, small := s.BeginCensus(), s.BeginSmallCensus(old.Counts().Shared)
 		for _, i := range rng.Perm(len(chunks)) {
-			require.True(t, a.Adopt(chunks[i]))
+			exact.Add(chunks[i])
+			small.Add(chunks[i])
 		}
-		require.NoError(t, a.End(1))
+		require.Equal(t, old.Counts(), small.Counts())
+		s.Inherit(exact.Counts(), len(chunks))
+		s.Confirm(exact, 1, 0)
 		require.Equal(t, old.Stats(), s.Stats())
-		require.Equal(t, old.RefSums(), s.RefSums())
+		require.Equal(t, old.Counts(), s.Counts())
 		for _, gap := range s.freeing {
 			for _, e := range chunks {
 				require.False(t, gap.Slot == e.Slot && gap.Off < e.Off+int64(e.N) && e.Off < gap.Off+int64(gap.N), "%v is freed with %v", e, gap)
@@ -47,21 +50,23 @@ func TestAdoptionRestoresTheCounts(t *testing.T) {
 }
 
 func TestGapsAreTheBlocksBetweenExtents(t *testing.T) {
+	const size = 1000 * format.Block
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 100 {
-		c := &chunkSegment{File: &segment.File{}, next: segment.HeaderBytes}
-		in := &census{segment: c, blocks: newBlockSet(1000 * format.Block)}
-		length := func() int64 { return (1 + rng.Int64N(1<<rng.IntN(8))) * format.Block }
-		var want []Extent
-		for c.next < 700*format.Block {
-			from := c.next
+		var set extentSet
+		var want []span
+		longest := 1 + rng.IntN(8)
+		length := func() uint32 { return (1 + rng.Uint32N(1<<rng.IntN(longest))) * format.Block }
+		end := uint32(segment.HeaderBytes)
+		for end < 700*format.Block {
+			from := end
 			if rng.IntN(2) == 0 {
 				from += length()
-				want = append(want, c.extent(c.next, from))
+				want = append(want, span{end, from})
 			}
-			c.next = from + length()
-			in.blocks.add(from, c.next)
+			end = from + length()
+			require.True(t, set.add(span{from, end}, size))
 		}
-		require.Equal(t, want, in.gaps())
+		require.Equal(t, want, set.gaps(int64(end), size))
 	}
 }

@@ -1,0 +1,112 @@
+package counts
+
+import (
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"catena/chain/data"
+	"catena/objectd/store/internal/space"
+	"catena/objectd/store/internal/storeerr"
+)
+
+// Table has counts in memory: either all of a store, or what a batch adds to them.
+type Table map[key]value
+
+// Chunk is what the counts of a replica need to know about a chunk.
+type Chunk struct {
+	Digest data.Digest
+	Size   uint32
+}
+
+// add adds to a count if sign is 1, and subtracts if it is -1.
+func (t Table) add(k key, v value, sign int) {
+	sum := t[k]
+	for i := range sum {
+		sum[i] += uint64(sign) * v[i]
+	}
+	t[k] = sum
+}
+
+// CountChunk adds a chunk to a replica if sign is 1, and removes it if sign is -1. That does not change the count of its extent.
+func (t Table) CountChunk(k storeerr.Key, c Chunk, sign int) {
+	d, size := c.Digest, uint64(c.Size)
+	t.add(digestKey(k, d.Range), value{d.Chunks, d.Clones, d.Headers, d.Contents}, sign)
+	t.add(replicaKey(k), value{1, size, size - d.Clones*size}, sign)
+}
+
+// Refer adds a reference to an extent. Only that of a clone is not the first.
+func (t Table) Refer(e space.Extent, isClone bool) {
+	if isClone {
+		t.add(sharedKey(e.ID()), value{1}, 1)
+	} else {
+		t.add(segmentKey(e.Use()), segmentValue(space.SumOf(e)), 1)
+	}
+}
+
+// Release removes a reference to an extent. The table must have the changes to the counts in r.
+func (t Table) Release(r pebble.Reader, e space.Extent) error {
+	shared := sharedKey(e.ID())
+	stored, err := get(r, shared)
+	if stored[0]+t[shared][0] > 0 {
+		t.add(shared, value{1}, -1)
+	} else {
+		t.add(segmentKey(e.Use()), segmentValue(space.SumOf(e)), -1)
+	}
+	return err
+}
+
+// AddExtents adds the result of a census.
+func (t Table) AddExtents(found space.Counts) {
+	for use, sum := range found.Segments {
+		t.add(segmentKey(use), segmentValue(sum), 1)
+	}
+	for id, n := range found.Shared {
+		t.add(sharedKey(id), value{uint64(n)}, 1)
+	}
+}
+
+// Summary returns the summary of a complete table.
+func (t Table) Summary() Summary {
+	s := newSummary()
+	for k, v := range t {
+		s.add(k, v)
+	}
+	return s
+}
+
+// AddTo adds the table to the counts in r, and writes the results to a batch.
+func (t Table) AddTo(r pebble.Reader, b *pebble.Batch) error {
+	for k, change := range t {
+		stored, err := get(r, k)
+		if err != nil {
+			return err
+		}
+		sum := Table{k: stored}
+		if sum.add(k, change, 1); sum[k] == (value{}) {
+			err = b.Delete(k.encode(), nil)
+		} else {
+			err = b.Set(k.encode(), sum[k].encode(), nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Replace writes a complete table to a batch, in place of all counts.
+func (t Table) Replace(b *pebble.Batch) error {
+	err := b.DeleteRange([]byte{Prefix}, []byte{Prefix + 1}, nil)
+	for k, v := range t {
+		err = errors.Join(err, b.Set(k.encode(), v.encode(), nil))
+	}
+	return err
+}
+
+// Prefetch reads the counts that the removal of a chunk changes, so that they are in the cache then.
+func Prefetch(r pebble.Reader, k storeerr.Key, in data.Range, e space.Extent) {
+	for _, count := range []key{digestKey(k, in), segmentKey(e.Use()), sharedKey(e.ID())} {
+		_, _ = get(r, count) // the removal meets the error again
+	}
+}
