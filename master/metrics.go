@@ -108,7 +108,7 @@ func (m *metrics) addTabletGauges(s *Server) {
 		return s.count(func(st *state.State) int { return len(st.Tablets) })
 	})
 	gauge("catena_master_tablets_limit", "The number of tablets at which splits stop.", func() float64 {
-		return s.count(s.obs.TabletLimit)
+		return s.count((*state.State).MaxTablets)
 	})
 	gauge("catena_master_tablets_splitting", "Tablets that are splitting. Requests for the keys being split off wait.", func() float64 {
 		return s.count(func(st *state.State) int { return len(st.Splitting()) })

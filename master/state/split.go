@@ -140,13 +140,15 @@ const (
 	// largePerStore is the target number of full-size tablet replicas per store. The split size grows with the data, because even
 	// idle replicas use CPU time.
 	largePerStore = 16
-	// maxTabletsPerStore is the average number of replicas of tablets on a store at which splits stop. Tablets never merge.
+	// maxTabletsPerStore and maxSplitTablets bound TabletLimit: the replicas of tablets on an average store, and the tablets in all.
 	maxTabletsPerStore = 128
-	// maxSplitTablets bounds the tablets that splits create, so that a list of them fits in one message.
-	maxSplitTablets = 2048
-	// Empty tablets do not count towards these limits, but still use CPU time and a place in that list. With them, a cluster may
-	// have emptyFactor times its limit, and at most maxWithEmpty.
-	emptyFactor, maxWithEmpty = 8, 2 * maxSplitTablets
+	maxSplitTablets    = 2048
+	// Splits stop at finalFactor times that limit. A list of finalTablets fits in one message.
+	finalFactor, finalTablets = 8, 2 * maxSplitTablets
+	// doublingsPerLimit is how often the split size doubles while a cluster gains TabletLimit tablets.
+	doublingsPerLimit = 16
+	// largestShare divides the size of a typical store. A tablet of that size always splits, so that it still fits on other stores.
+	largestShare = 4
 )
 
 // splitLimits are the thresholds for splits in a cluster of its present size.
@@ -155,29 +157,27 @@ type splitLimits struct {
 	bytes, rate int64
 	// tablets is the number at which splits stop.
 	tablets int
-	// sizeOnly is set once only half of TabletLimit is left. Load comes and goes, and must not use up the tablets that data needs.
+	// sizeOnly is set once the cluster has half of TabletLimit. Load comes and goes, and must not use up the tablets that data needs.
 	sizeOnly bool
 }
 
-// TabletLimit returns the number of tablets at which splits stop if none is empty.
+// TabletLimit returns the number of tablets that a cluster should have at most. From half of it on, they split less and less readily.
 func (st *State) TabletLimit() int {
 	return min(max(len(st.stayingStores()), 1)*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
 }
 
-// TabletLimitWith returns the number of tablets at which splits stop, given Observed.Tablets. Each empty tablet raises it by one,
-// because those of a deleted bucket stay empty forever.
-func (st *State) TabletLimitWith(loads map[chain.ChainID]TabletLoad) int {
-	limit, empty := st.TabletLimit(), 0
+// MaxTablets returns the number of tablets at which splits stop.
+func (st *State) MaxTablets() int {
 	if st.Feature < chain.FeatureRepair { // the map must fit in a message as JSON
-		return limit
+		return st.TabletLimit()
 	}
-	for _, t := range st.Tablets {
-		if l := loads[t.Chain]; l.Generation == t.Generation && !l.Unscanned && l.Bytes == 0 && !l.IsBusy() {
-			empty++
-		}
-	}
-	return min(limit+empty, emptyFactor*limit, maxWithEmpty)
+	return min(finalFactor*st.TabletLimit(), finalTablets)
 }
+
+// TabletLimitWith returns MaxTablets.
+//
+// Deprecated: The limit no longer depends on the loads. Use MaxTablets.
+func (st *State) TabletLimitWith(map[chain.ChainID]TabletLoad) int { return st.MaxTablets() }
 
 // Splitting returns the chains whose children are not published yet.
 func (st *State) Splitting() []*Chain {
@@ -190,16 +190,35 @@ func (p *planner) splitLimits() splitLimits {
 		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
 	}
 	stores, factor := int64(max(len(p.st.stayingStores()), 1)), int64(p.st.Factor)
-	out := splitLimits{tablets: p.st.TabletLimitWith(p.obs.Tablets)}
-	out.sizeOnly = len(p.st.Tablets) >= out.tablets-(p.st.TabletLimit()+1)/2
+	out := splitLimits{tablets: p.st.MaxTablets(), sizeOnly: len(p.st.Tablets) >= p.st.TabletLimit()/2}
 	if least := p.obs.Limits.SplitBytes; least > 0 {
-		out.bytes = max(least, bytes*factor/stores/largePerStore)
+		out.bytes = max(least, p.raisedSplitSize(least), bytes*factor/stores/largePerStore)
 	}
 	canSpread := stores > factor || len(p.st.Nodes) > 1
 	if least := p.obs.Limits.SplitRate; least > 0 && canSpread { // more hot tablets than stores would not spread the load further
 		out.rate = max(least, 2*requests/stores)
 	}
 	return out
+}
+
+// raisedSplitSize returns the split size of a cluster with many tablets. Tablets never merge, so keys in order of time leave them behind
+// when they expire, and so does a deleted bucket. That ends once the split size exceeds what such a bucket holds at one time.
+func (p *planner) raisedSplitSize(least int64) int64 {
+	limit := p.st.TabletLimit()
+	doublings := (len(p.st.Tablets) - limit/2) * doublingsPerLimit / max(limit, 1)
+	if doublings <= 0 {
+		return least
+	}
+	sizes := []int64{0}
+	for _, s := range p.st.stayingStores() {
+		sizes = append(sizes, p.obs.Stores[s.ID].Used+p.obs.Stores[s.ID].Free)
+	}
+	slices.Sort(sizes)
+	largest := sizes[len(sizes)/2] / largestShare
+	if least > largest>>doublings {
+		return largest
+	}
+	return least << doublings
 }
 
 func (l splitLimits) isLarge(t TabletLoad) bool { return l.bytes > 0 && t.Bytes >= l.bytes }
@@ -248,7 +267,7 @@ func (p *planner) whyNoSplits(limits splitLimits) string {
 	case p.st.Paused:
 		return "an operator has stopped moves and splits"
 	case len(p.st.Tablets) >= limits.tablets:
-		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d that are not empty", limits.tablets, maxSplitTablets)
+		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d", limits.tablets, finalTablets)
 	}
 	return ""
 }

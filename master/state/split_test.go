@@ -88,8 +88,8 @@ func TestStatusExplainsWhyALargeTabletDoesNotSplit(t *testing.T) {
 	for want, change := range map[string]func(*sim){
 		"catena upgrade": func(s *sim) { s.st.Feature = chain.FeatureGrowth },
 		"has stopped":    func(s *sim) { s.st.Paused = true },
-		"limit of 128 tablets": func(s *sim) {
-			for last := len(s.st.Tablets) - 1; last+1 < maxTabletsPerStore; last++ {
+		"limit of 1024 tablets": func(s *sim) {
+			for last := len(s.st.Tablets) - 1; last+1 < s.st.MaxTablets(); last++ {
 				parent := s.st.Tablets[last]
 				require.NoError(t, s.st.finishSplit(&FinishSplit{Chain: parent.Chain, Expect: s.cfg(parent.Chain).Epoch, Child: parent.Child(s.st.nextChain(), s.keyIn(last))}))
 			}
@@ -97,7 +97,7 @@ func TestStatusExplainsWhyALargeTabletDoesNotSplit(t *testing.T) {
 	} {
 		s := balanced(t, 3)
 		change(s)
-		plan := Explain(s.st, s.withLoads(map[int]chain.TabletStats{1: {Bytes: gib, SizeKey: s.keyIn(1)}}))
+		plan := Explain(s.st, s.withLoads(map[int]chain.TabletStats{1: {Bytes: gib << 20, SizeKey: s.keyIn(1)}}))
 		require.Empty(t, plan.Commands)
 		require.Contains(t, plan.Tablets[0].Next, want)
 	}
@@ -240,29 +240,4 @@ func TestATabletStaysLargeUntilItIsMeasuredAgain(t *testing.T) {
 		require.Len(t, notable, 1)
 		require.True(t, notable[0].Large && notable[0].Pending)
 	}
-}
-
-func TestEmptyTabletsDoNotUseUpTheLimit(t *testing.T) {
-	s := balanced(t, 3)
-	limit := s.st.TabletLimit()
-	splits := func(others chain.TabletStats) bool {
-		stats := map[int]chain.TabletStats{}
-		for i := range s.st.Tablets {
-			stats[i] = others
-		}
-		p := planner{st: s.st, obs: s.withLoads(stats)}
-		limits := p.splitLimits()
-		return p.whyNoSplits(limits) == "" && !limits.sizeOnly
-	}
-	splitUpTo(t, s.st, 2*limit, 4)
-	require.True(t, splits(chain.TabletStats{}))
-	require.False(t, splits(chain.TabletStats{Bytes: 1}))
-	require.False(t, splits(chain.TabletStats{Unscanned: true}))
-	require.Equal(t, limit, s.st.TabletLimitWith(nil))
-	s.st.Feature = chain.FeatureCoding
-	require.False(t, splits(chain.TabletStats{}))
-
-	s = balanced(t, 3)
-	splitUpTo(t, s.st, emptyFactor*limit, 4)
-	require.False(t, splits(chain.TabletStats{}), "empty tablets are not free")
 }

@@ -65,7 +65,7 @@ func (p *planner) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLim
 	case blocked != "":
 		return blocked, false
 	case limits.sizeOnly && !limits.isLarge(load):
-		return "the cluster has reached half its tablet limit, and reserves the rest for splits by size", false
+		return "the cluster has so many tablets that they split only by size", false
 	case !load.Current || load.Unscanned:
 		return "it is being measured again", true
 	case limits.splitOf(t, load) == nil:

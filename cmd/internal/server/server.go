@@ -127,6 +127,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 	defer releaseDirs(set, group)
 	l.Dirs = withAdded(l.Dirs, set)
 	l.Config = fitBudgets(log, l, machineMemory())
+	if l.Listen == "" && !l.IsSet("split-rate") { // the halves would share all processors, and only cause moves between the disks
+		l.SplitRate = 0
+	}
 	files, err := budgetFiles(log, l.Config)
 	if err != nil {
 		return err

@@ -7,13 +7,6 @@ import (
 	"catena/master/state"
 )
 
-// TabletLimit returns the number of tablets at which splits stop.
-func (o *Observer) TabletLimit(st *state.State) int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return st.TabletLimitWith(o.tabletLoads(st))
-}
-
 // tabletLoads returns state.Observed.Tablets. A tablet keeps its last load while it is measured again, so that it does not look
 // idle after a move. The caller holds mu.
 func (o *Observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLoad {
