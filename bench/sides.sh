@@ -72,7 +72,7 @@ start_base_and_cluster() {
 
 # await_start SIDE COMMAND... waits until a command succeeds. It ends the script if the process of the side does not start.
 await_start() {
-  local side=$1 deadline=$((SECONDS + 60))
+  local side=$1 deadline=$((SECONDS + ${start_seconds:-60}))
   until "${@:2}" >/dev/null 2>&1; do
     if ! kill -0 "${pids[$side]##*,}" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
       echo "The $side process did not start. The end of its log:" >&2

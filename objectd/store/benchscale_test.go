@@ -6,8 +6,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -30,6 +32,11 @@ import (
 
 var scaleDir = flag.String("store.scale-dir", "", "directory in which the scale benchmarks keep their stores (1.2 GB) for the next run")
 
+var (
+	shards = flag.Int("store.shards", 2_048_000, "number of shards in BenchmarkShards")
+	evict  = flag.String("store.evict", "", "shell command that the scale benchmarks run before each start, to empty the caches")
+)
+
 // BenchmarkScale measures stores of 1.3 and 13 TB. Their segments are sparse, but their chunks have real rows.
 // Run it with -benchtime 1x.
 func BenchmarkScale(b *testing.B) {
@@ -38,8 +45,11 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// BenchmarkShards is BenchmarkScale for 268 GB in shards of 128 KiB, which 4+2 makes of objects of 512 KiB.
-func BenchmarkShards(b *testing.B) { benchmarkStore(b, "shards", 4000, 128<<10) }
+// BenchmarkShards is BenchmarkScale for shards of 128 KiB, which 2+2 makes of objects of 256 KiB.
+func BenchmarkShards(b *testing.B) {
+	const size = 128 << 10
+	benchmarkStore(b, fmt.Sprint("shards-", *shards), *shards/(DefaultSegmentSize/size), size)
+}
 
 func benchmarkStore(b *testing.B, name string, segments, chunkSize int) {
 	dir := vfs.Join(cmp.Or(*scaleDir, b.TempDir()), name)
@@ -50,6 +60,10 @@ func benchmarkStore(b *testing.B, name string, segments, chunkSize int) {
 	cfg.Cache = NewCache(CacheBytes(1, 32<<20)) // the least that a server uses by default
 	defer cfg.Cache.Close()
 	b.Run("start", func(b *testing.B) { benchmarkStart(b, cfg, segments) })
+	b.Run("verify", func(b *testing.B) { benchmarkScan(b, cfg, func(s *Store) error { return s.checkCounts(b.Context()) }) })
+	b.Run("scan", func(b *testing.B) {
+		benchmarkScan(b, cfg, func(s *Store) error { return s.maintenance.round(duty{scan: true}) })
+	})
 	b.Run("idle", func(b *testing.B) { benchmarkIdle(b, cfg, segments) })
 }
 
@@ -64,6 +78,9 @@ func (g generatedFS) OpenRW(name string) (vfs.File, error) {
 	f, err := g.FS.OpenRW(name)
 	slot, _ := strconv.Atoi(strings.TrimSuffix(filepath.Base(name), ".seg")) // 0 for other files
 	if err != nil || slot < firstGenerated {
+		return f, err
+	}
+	if info, err := g.Stat(name); err != nil || info.Allocated > 0 { // the store has created it
 		return f, err
 	}
 	return generatedFile{f, segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, Slot: uint32(slot), Incarnation: uint64(slot)}}, nil
@@ -95,11 +112,15 @@ func generateStore(b *testing.B, cfg Config, segments, chunkSize int) {
 	s, err := Open(cfg)
 	require.NoError(b, err)
 	require.NoError(b, appendAll(s, CreateReplica(dt, chain.KindData)))
+	s.rows.SetHasCounts(false) // as in a store of an older release
 	rng, batch, record := rand.New(rand.NewPCG(1, 1)), s.rows.NewBatch(), Record{no: 1}
 	record.at.Inc = 1
 	c := sealedChunk{header: headerOf(0, chunkSize), sums: make(data.Sums, chunkSize/format.SumBlock)}
-	for i, at := range rng.Perm(segments * chunksPerSegment) {
-		binary.BigEndian.PutUint64(c.header.ID.Blob[:], uint64(i))
+	chunks := uint64(segments * chunksPerSegment)
+	for i := range chunks {
+		const prime = 1_000_000_007 // scatters the ids over the disk
+		at := int(i * prime % chunks)
+		binary.BigEndian.PutUint64(c.header.ID.Blob[:], (i+1)*(math.MaxUint64/(chunks+1)))
 		slot, off := firstGenerated+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chunkSize
 		c.extent = space.Extent{Slot: uint32(slot), Inc: uint64(slot), Off: int64(off), N: uint32(chunkSize)}
 		if chunkSize < chain.MaxChunk { // the key and the id are most of such a row, and must not compress too well
@@ -121,10 +142,60 @@ func generateStore(b *testing.B, cfg Config, segments, chunkSize int) {
 		require.NoError(b, err)
 		require.NoError(b, errors.Join(f.Truncate(DefaultSegmentSize), f.Close()))
 	}
+	cpu := cpuSeconds(b)
 	s, err = Open(cfg)
 	require.NoError(b, err)
+	fmt.Printf("the first start has counted %d chunks with %.1f s of CPU time\n", chunks, cpuSeconds(b)-cpu)
 	s.SetFeature(chain.FeatureCatalog)
+	require.NoError(b, errors.Join(s.Maintain(), s.Close()))
+}
+
+func evictCaches(b *testing.B) {
+	out, err := exec.Command("sh", "-c", *evict).CombinedOutput()
+	require.NoError(b, err, "%s", out)
+}
+
+// benchmarkScan measures work on all rows, and the slowest write of a chunk meanwhile.
+func benchmarkScan(b *testing.B, cfg Config, scan func(*Store) error) {
+	evictCaches(b)
+	s, err := Open(cfg)
+	require.NoError(b, err)
+	b.ResetTimer()
+	cpu, ended := cpuSeconds(b), make(chan error, 1)
+	go func() { ended <- scan(s) }()
+	var slowest time.Duration
+	for ; len(ended) == 0; time.Sleep(100 * time.Millisecond) {
+		began := time.Now()
+		require.NoError(b, writeNewChunks(s, 1))
+		slowest = max(slowest, time.Since(began))
+	}
+	b.StopTimer()
+	require.NoError(b, <-ended)
+	b.ReportMetric(cpuSeconds(b)-cpu, "cpu-s")
+	b.ReportMetric(slowest.Seconds(), "slowest-write-s")
 	require.NoError(b, s.Close())
+}
+
+// writeNewChunks writes small chunks at once, with ids like those of a gateway.
+func writeNewChunks(s *Store, count int) (err error) {
+	sealed := make(chan error, count)
+	for range count {
+		h := headerOf(0, 1)
+		binary.BigEndian.PutUint64(h.ID.Blob[8:], rand.Uint64())
+		h.ID.Blob = chain.NewBlobID(time.Now().Unix(), h.ID.Blob)
+		if err := s.Reserve(dt, h); err != nil {
+			return err
+		}
+		sums, err := s.WriteFrame(dt, h.ID, 0, []byte{1}, keepFrame)
+		if err != nil {
+			return err
+		}
+		s.Seal(dt, h, sums, func(err error) { sealed <- err })
+	}
+	for range count {
+		err = errors.Join(err, <-sealed)
+	}
+	return err
 }
 
 // fileCalls counts the calls to a file system, and those among them that concern segments.
@@ -154,13 +225,15 @@ func liveMiB() float64 {
 	return float64(m.HeapAlloc) / (1 << 20)
 }
 
-// crashAfterWrite ends a store like a killed process, with a segment that is too new for the catalog.
+// crashAfterWrite ends a store like a killed process, with a segment that is too new for the catalog, and with 10,000 seals to replay.
 func crashAfterWrite(b *testing.B, cfg Config) {
 	files := vfs.NewRevocable(cfg.FS)
 	cfg.FS = files
 	s, err := Open(cfg)
 	require.NoError(b, err)
-	require.NoError(b, writeChunk(s, dt, s.Stats().Chunks, chain.LargeChunk))
+	for range 10 {
+		require.NoError(b, writeNewChunks(s, 1000))
+	}
 	require.Error(b, s.Fail(errors.New("killed")))
 	files.Revoke()
 	require.Error(b, s.Close())
@@ -175,6 +248,7 @@ func benchmarkStart(b *testing.B, cfg Config, segments int) {
 				if after == "crash" {
 					crashAfterWrite(b, cfg)
 				}
+				evictCaches(b)
 				var calls fileCalls
 				counted := cfg
 				atRows := sync.OnceValue(func() float64 { return cpuSeconds(b) })
@@ -212,7 +286,7 @@ func benchmarkIdle(b *testing.B, cfg Config, segments int) {
 	heap := liveMiB()
 	s, err := Open(cfg)
 	require.NoError(b, err)
-	for s.ChainSizes() == nil { // until the scan that follows each start has ended
+	for s.ChainSizes() == nil { // until the start has loaded them
 		time.Sleep(100 * time.Millisecond)
 	}
 	heap = liveMiB() - heap

@@ -43,6 +43,9 @@ type Config struct {
 	// Refilled is set if a store in this directory has lost its files. Open records it with the new store:
 	// see Store.Refilled. It has no effect on an existing store.
 	Refilled bool
+	// UseCatalog lets OpenReadOnly rely on the catalog as Open does, instead of a seek for each segment's header. It is for callers
+	// that read no chunk or payload, because a file that differs from the catalog then fails the store.
+	UseCatalog bool
 	// Cache can be shared by the stores of a process. Default: a private cache with 128 MiB for blocks.
 	Cache *Cache
 	// MemTableBytes is the size of a memtable of the rows. Default: 16 MiB.

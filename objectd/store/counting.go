@@ -161,7 +161,7 @@ func (s *Store) storeCounts(table counts.Table) error {
 	}
 	b := s.rows.NewBatch()
 	defer b.Close()
-	if err := errors.Join(table.Replace(b), b.Delete([]byte{keyLastScan}, nil)); err != nil {
+	if err := errors.Join(table.Replace(s.rows, b), b.Delete([]byte{keyLastScan}, nil)); err != nil {
 		return err
 	}
 	s.rows.SetHasCounts(true)

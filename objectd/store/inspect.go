@@ -20,8 +20,8 @@ import (
 // inspection holds the results of a read-only scan of a closed store.
 type inspection struct {
 	Report
-	segmentSize              int64
-	lacksIdentity, hasShares bool
+	segmentSize                          int64
+	lacksIdentity, hasShares, hasCatalog bool
 	// isInterrupted is set if an earlier salvage did not finish.
 	isInterrupted bool
 	// headerless lists the slots of the files without a valid header. obsolete lists old copies of freed record segments.
@@ -92,7 +92,7 @@ func (in *inspection) identify(cfg *Config) error {
 	id, ok, err := identity.Read(vfs.Uncached{FS: cfg.FS}, cfg.Dir)
 	switch {
 	case ok:
-		in.Store, in.segmentSize = id.Store, id.SegmentSize
+		in.Store, in.segmentSize, in.hasCatalog = id.Store, id.SegmentSize, id.HasCatalog
 	case err == nil || errors.Is(err, ErrDamaged) || cfg.bestEffort && segment.IsUnreadable(err):
 		in.lacksIdentity = true
 		in.add("identity", identity.FileName, "missing or damaged")

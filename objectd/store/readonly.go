@@ -76,6 +76,7 @@ func (o *readOnlyOpener) open() (*ReadOnly, error) {
 
 // openDamaged reads the whole log, which an intact store is spared. cause is why the store does not count as intact.
 func (o *readOnlyOpener) openDamaged(cause error) (*ReadOnly, error) {
+	o.cfg.UseCatalog = false
 	in, err := inspect(o.cfg, false /* withContent */)
 	if err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (o *readOnlyOpener) attempt(in *inspection, keepsRows bool, load func(*Read
 	s.free.last.Store(&freeSpace{}) // without space, scans start no compaction
 	err := s.lockDir()
 	if err == nil {
-		err = s.openSegments()
+		err = s.loadSegments(o.cfg.UseCatalog && in.hasCatalog)
 	}
 	if err == nil {
 		for slot, inc := range in.restorable {

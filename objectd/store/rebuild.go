@@ -251,6 +251,11 @@ func (rb *rebuilder) set(r *Record, row []byte, h rowHead, val []byte) error {
 	if !isOwned {
 		return nil
 	}
+	// In a complete log, only the rows of a snapshot can follow a newer version. They come in the order of their keys.
+	// A lookup for each of the others would be a seek on a large disk.
+	if rb.salvage == nil && h.rev > 0 {
+		return rb.b.Set(key, val, nil)
+	}
 	v, ok, err := rb.get(key)
 	if err != nil {
 		return err
@@ -293,7 +298,7 @@ func (rb *rebuilder) deleteTombstones() error {
 	}
 	return eachRow(rb.s.rows, &pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}}, func(key, v []byte) (bool, error) {
 		if _, sub, _, _ := parseReplicaKey(key); sub == subRows && v[0] == byte(tagTombstone) {
-			return true, rb.b.Delete(key, nil)
+			return true, errors.Join(rb.b.Delete(key, nil), rb.b.commitIfFull())
 		}
 		return true, nil
 	})

@@ -15,6 +15,7 @@
 //	retain   lists as many versions, and then sets the retention of each, in the order of the listing
 //	delete   lists as many keys, and then deletes them in that order, 1,000 in each request
 //	expire   lets the folder of -first expire after a day, and waits until it is empty
+//	watch    sets a rule that checks each object every day, and removes none
 //
 // These modes use the buckets blocks, packs and logs, which year.go describes:
 //

@@ -25,6 +25,7 @@ type load struct {
 	first, objects, samples, clients int
 	liveMiB, turnovers               int
 	isLocked                         bool
+	pause                            time.Duration
 }
 
 // result is what a mode prints.
@@ -44,6 +45,7 @@ func main() {
 	flag.BoolVar(&l.isLocked, "locked", false, "create the bucket with object lock")
 	flag.IntVar(&l.liveMiB, "live", 0, "MiB that the backups take on all disks together")
 	flag.IntVar(&l.turnovers, "turnovers", 0, "how often to replace the backups")
+	flag.DurationVar(&l.pause, "pause", 0, "time between two requests of a client")
 	flag.Parse()
 	r, err := l.run(flag.Arg(0))
 	fmt.Printf("%d %.3f %.3f\n", r.objects, r.took.Seconds(), r.slowest.Seconds())
@@ -56,7 +58,7 @@ func main() {
 func (l *load) run(mode string) (r result, err error) {
 	modes := map[string]func(context.Context) (result, error){
 		"put": l.put, "head": l.head, "get": l.get, "list": l.list, "retain": l.retain, "delete": l.delete, "expire": l.expire,
-		"age": l.age, "read": l.read, "write": l.write,
+		"watch": l.watch, "age": l.age, "read": l.read, "write": l.write,
 	}
 	if modes[mode] == nil {
 		return r, fmt.Errorf("unknown mode %q", mode)
@@ -92,6 +94,7 @@ func (l *load) each(ctx context.Context, count int, request func(ctx context.Con
 					return err
 				}
 				slowest[c] = max(slowest[c], time.Since(start))
+				time.Sleep(l.pause)
 			}
 			return nil
 		})

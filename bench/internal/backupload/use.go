@@ -92,11 +92,20 @@ func (l *load) removeAll(ctx context.Context, bucket string, objects []minio.Obj
 	return nil
 }
 
+func (l *load) watch(ctx context.Context) (result, error) {
+	const century = 36500
+	return result{}, l.setRule(ctx, "", century)
+}
+
+func (l *load) setRule(ctx context.Context, prefix string, days lifecycle.ExpirationDays) error {
+	rule := lifecycle.Rule{ID: "old", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: prefix}, Expiration: lifecycle.Expiration{Days: days}}
+	return l.client.SetBucketLifecycle(ctx, l.bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}})
+}
+
 // expire measures from the first removal on, because the server looks for new rules only once a minute.
 func (l *load) expire(ctx context.Context) (r result, err error) {
 	prefix := folder(l.first)
-	rule := lifecycle.Rule{ID: "old", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: prefix}, Expiration: lifecycle.Expiration{Days: 1}}
-	if err := l.client.SetBucketLifecycle(ctx, l.bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}}); err != nil {
+	if err := l.setRule(ctx, prefix, 1); err != nil {
 		return r, err
 	}
 	var oldest string

@@ -121,13 +121,13 @@ func (l *load) upload(ctx context.Context, objects []stored) (result, error) {
 	return l.each(ctx, len(objects), func(ctx context.Context, i int) error {
 		o := &objects[i]
 		o.Key = o.kind.newKey()
-		options := minio.PutObjectOptions{DisableContentSha256: true, SendContentMd5: o.kind.isLocked}
+		options := minio.PutObjectOptions{DisableContentSha256: true, DisableMultipart: true, SendContentMd5: o.kind.isLocked}
 		for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 			if o.kind.isLocked {
 				options.Mode, options.RetainUntilDate = minio.Governance, time.Now().Add(lockFor)
 			}
 			content := o.kind.content(o.Key)
-			info, err := l.client.PutObject(ctx, o.kind.bucket, o.Key, bytes.NewReader(content), int64(len(content)), "", "", options)
+			info, err := l.client.Client.PutObject(ctx, o.kind.bucket, o.Key, bytes.NewReader(content), int64(len(content)), options)
 			o.VersionID = info.VersionID
 			if minio.ToErrorResponse(err).StatusCode != 507 || time.Since(began) > patience {
 				return err

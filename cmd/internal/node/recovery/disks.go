@@ -80,6 +80,7 @@ func (d Disk) holdings() (held []objectd.Holding, newestMs int64, err error) {
 		return nil, 0, err // a start creates an empty store
 	}
 	cfg := store.Config{FS: d.FS, Dir: folder, StoreID: d.Store, DecodeRows: tablet.DecodeRows, Logger: slog.New(slog.DiscardHandler)}
+	cfg.UseCatalog = true
 	st, err := store.OpenReadOnly(cfg, "")
 	if err != nil {
 		return nil, 0, err

@@ -95,9 +95,17 @@ func (t Table) AddTo(r pebble.Reader, b *pebble.Batch) error {
 	return nil
 }
 
-// Replace writes a complete table to a batch, in place of all counts.
-func (t Table) Replace(b *pebble.Batch) error {
-	err := b.DeleteRange([]byte{Prefix}, []byte{Prefix + 1}, nil)
+// Replace writes a complete table to a batch, in place of all counts in r.
+func (t Table) Replace(r pebble.Reader, b *pebble.Batch) error {
+	from, to := []byte{Prefix}, []byte{Prefix + 1}
+	old, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return err
+	}
+	if old.First() { // a deleted range slows all reads until Pebble has compacted it
+		err = b.DeleteRange(from, to, nil)
+	}
+	err = errors.Join(err, old.Close())
 	for k, v := range t {
 		err = errors.Join(err, b.Set(k.encode(), v.encode(), nil))
 	}

@@ -109,9 +109,9 @@ func (s *Space) takeEmpty(position, completed uint64) []*segment.File {
 	return out
 }
 
-// CanReclaim reports whether anything can be freed after a flush.
+// CanReclaim reports whether anything waits for a flush before it can be freed.
 func (s *Space) CanReclaim() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.freeing) > 0 || len(s.empty) > 0
+	return len(s.freeing) > 0 || len(s.held) > 0 || len(s.empty) > 0
 }
