@@ -9,7 +9,7 @@ s3_address=127.0.0.1:$port admin_address=127.0.0.1:$((port + 1))
 declare -A binaries=([catena]=$catena [before]=${BEFORE:-})
 catenas="catena${BEFORE:+ before}"
 # A script may put a command before the server, and add flags.
-wrapper=() flags=()
+wrapper=() flags=() note=
 
 each_disk() {
   local disk

@@ -45,7 +45,8 @@ type Digest struct {
 // DigestOf returns the digest of a single chunk. sums are those of the bytes that it shares, and offset is its place in these.
 // Stores keep the result, so it never changes.
 func DigestOf(h *Header, sums Sums, offset uint32, isClone bool) Digest {
-	b := slices.Concat(h.ID.Blob[:], h.Bucket[:], []byte(h.Key))
+	b := append(make([]byte, 0, 256), h.ID.Blob[:]...)
+	b = append(append(b, h.Bucket[:]...), h.Key...)
 	b = binary.BigEndian.AppendUint32(b, h.ID.Ordinal)
 	b = binary.BigEndian.AppendUint64(b, uint64(h.Stamp))
 	b = binary.BigEndian.AppendUint32(b, h.Size)

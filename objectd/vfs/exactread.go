@@ -80,6 +80,9 @@ func (f *osFile) pace() *readPace {
 // ReadAt implements File.
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if len(p) <= minExactRead {
+		if f.scan != nil {
+			f.request(f.scan.next(off, int64(len(p))))
+		}
 		return f.f.ReadAt(p, off)
 	}
 	runtime.LockOSThread() // for blocksRead

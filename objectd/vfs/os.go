@@ -46,7 +46,11 @@ func (o *OS) open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f: f, fs: o}, nil
+	opened := &osFile{f: f, fs: o}
+	if flag == os.O_RDONLY {
+		opened.scan = &scanAhead{}
+	}
+	return opened, nil
 }
 
 // Create implements FS.
@@ -133,6 +137,8 @@ type osFile struct {
 	// readPace is the result of pace.
 	readPace *readPace
 	findPace sync.Once
+	// scan is nil unless the file is read-only.
+	scan *scanAhead
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }

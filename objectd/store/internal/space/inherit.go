@@ -84,5 +84,5 @@ func (s *Space) Confirm(census *Census, no, gen uint64) {
 	}
 	slices.SortFunc(s.buffered, fullestFirst)
 	s.freeing = append(s.freeing, s.held...)
-	s.held, s.inheritedExcess = nil, 0
+	s.held, s.heldBytes, s.inheritedExcess = nil, 0, 0
 }

@@ -51,8 +51,10 @@ type Space struct {
 	// freeing holds unreferenced extents that cannot be freed yet, because the rows do not
 	// durably reflect their removal or an older reader may still use them.
 	freeing []freedExtent
-	// held has the unreferenced extents of inherited segments, and inheritedExcess the excess of these at the start.
-	held            []freedExtent
+	// held has the unreferenced extents of inherited segments, and heldBytes their size.
+	held      []freedExtent
+	heldBytes int64
+	// inheritedExcess is the excess of the inherited segments at the start.
 	inheritedExcess int64
 
 	// unpunched holds extents whose holes were refused because the disk was full. Only Reclaim
@@ -147,11 +149,9 @@ func (s *Space) Stats() Stats {
 func (s *Space) Occupied() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sum := s.stats.Bytes + s.stats.Reserved + int64(len(s.segs))*segment.HeaderBytes + s.room
-	for _, waiting := range [][]freedExtent{s.freeing, s.held} {
-		for _, f := range waiting {
-			sum += int64(f.N)
-		}
+	sum := s.stats.Bytes + s.stats.Reserved + int64(len(s.segs))*segment.HeaderBytes + s.room + s.heldBytes
+	for _, f := range s.freeing {
+		sum += int64(f.N)
 	}
 	return sum
 }
@@ -236,6 +236,7 @@ func (s *Space) Unref(e Extent, no, gen uint64) {
 	s.stats.Bytes -= int64(e.N)
 	if freed := (freedExtent{Extent: e, no: no, gen: gen}); c.isInherited {
 		s.held = append(s.held, freed)
+		s.heldBytes += int64(e.N)
 	} else {
 		s.freeing = append(s.freeing, freed)
 	}
