@@ -13,6 +13,8 @@ type join struct {
 	// feeding is set once this replica receives all changes. Only then does the scan start;
 	// otherwise it would miss a chunk sealed between the list and the feed.
 	feeding bool
+	// awaitsQuarantine is set from then on until the scan begins.
+	awaitsQuarantine bool
 	// lowSpace is set once the store had no room for a copy. From then on, the joiner copies one
 	// chunk at a time, because all joiners on the store continue when it has room.
 	lowSpace bool
@@ -65,7 +67,17 @@ func (r *Replica) handleFeed(m MsgFeed) {
 		r.scanDone()
 		return
 	}
-	r.startPage()
+	r.join.awaitsQuarantine = true
+	r.startFirstPage()
+}
+
+// startFirstPage begins the scan of a feed, once the quarantines of earlier feeds are durable. Until then the store still lists their
+// chunks, and the source may have got these back since.
+func (r *Replica) startFirstPage() {
+	if r.join.awaitsQuarantine && !slices.ContainsFunc(r.waits, func(w wait) bool { return w.kind == waitQuarantine }) {
+		r.join.awaitsQuarantine = false
+		r.startPage()
+	}
 }
 
 func (r *Replica) startPage() { r.startScan(&r.join.scan, r.state.SyncedTo) }

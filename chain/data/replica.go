@@ -254,6 +254,7 @@ func (r *Replica) afterSync(w wait) {
 		r.backlogRemovalSynced(w)
 	case waitQuarantine:
 		r.quarantineSynced(w.ids)
+		r.startFirstPage()
 	case waitCopy:
 		r.copySynced(w)
 	case waitPath:

@@ -59,12 +59,27 @@ func benchmarkStore(b *testing.B, name string, segments, chunkSize int) {
 	}
 	cfg.Cache = NewCache(CacheBytes(1, 32<<20)) // the least that a server uses by default
 	defer cfg.Cache.Close()
+	assumeLongLog(b, cfg)
 	b.Run("start", func(b *testing.B) { benchmarkStart(b, cfg, segments) })
+	b.Run("idle", func(b *testing.B) { benchmarkIdle(b, cfg, segments) })
 	b.Run("verify", func(b *testing.B) { benchmarkScan(b, cfg, func(s *Store) error { return s.checkCounts(b.Context()) }) })
 	b.Run("scan", func(b *testing.B) {
 		benchmarkScan(b, cfg, func(s *Store) error { return s.maintenance.round(duty{scan: true}) })
 	})
-	b.Run("idle", func(b *testing.B) { benchmarkIdle(b, cfg, segments) })
+}
+
+// assumeLongLog keeps a few writes from causing a scan. A real store has the records of all its chunks in its log.
+func assumeLongLog(b *testing.B, cfg Config) {
+	s, err := Open(cfg)
+	require.NoError(b, err)
+	for s.ChainSizes() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	s.maintenance.mu.Lock()
+	s.maintenance.scanned = 1000
+	s.maintenance.saveScan()
+	s.maintenance.mu.Unlock()
+	require.NoError(b, s.Close())
 }
 
 // firstGenerated is above the slots and incarnations of the log.
@@ -286,7 +301,7 @@ func benchmarkIdle(b *testing.B, cfg Config, segments int) {
 	heap := liveMiB()
 	s, err := Open(cfg)
 	require.NoError(b, err)
-	for s.ChainSizes() == nil { // until the start has loaded them
+	for s.ChainSizes() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	heap = liveMiB() - heap

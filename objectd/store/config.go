@@ -99,6 +99,8 @@ type Config struct {
 	copyBytes int64
 	// fewRows is the size of rows that can be scanned in a fraction of a second. Tests lower it. Default: 32 MiB.
 	fewRows uint64
+	// scanStep is how long a scan of the rows may delay the other work of maintenance. Tests lower it. Default: 500 ms.
+	scanStep time.Duration
 	// openSegments is the number of segment files that stay open. Tests lower it. Default:
 	// half of OpenFiles.
 	openSegments int
@@ -137,6 +139,7 @@ func (c *Config) setDefaults() {
 	c.forwardFrom = cmp.Or(c.forwardFrom, 4)
 	c.copyBytes = cmp.Or(c.copyBytes, min(256<<10, c.SegmentSize/4))
 	c.fewRows = cmp.Or(c.fewRows, 32<<20)
+	c.scanStep = cmp.Or(c.scanStep, 500*time.Millisecond)
 	c.openSegments = cmp.Or(c.openSegments, c.OpenFiles/2)
 	c.catalogFrom = cmp.Or(c.catalogFrom, 256)
 	c.minDirect = cmp.Or(c.minDirect, chain.LargeChunk)

@@ -240,3 +240,45 @@ func TestDigestsEqualThoseOfTheList(t *testing.T) {
 	require.Equal(t, want.Ranges, slices.DeleteFunc(got.Ranges, func(d data.Digest) bool { return d.Range == 0 }))
 	require.NoError(t, s.Close())
 }
+
+// Regression: a replay staged the quarantine and its drop in one batch, and never released the extent.
+func TestAReplayReleasesADroppedCopy(t *testing.T) {
+	const size, chunks = 200_000, 10
+	for _, how := range []string{"crash", "clean stop with a pending entry"} {
+		t.Run(how, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s := openLarge(t, mem)
+			other := Key{Chain: dt.Chain + 77, Incarnation: 1}
+			require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+			var ids []chain.ChunkID
+			for n := range chunks {
+				require.NoError(t, writeChunk(s, dt, n, size))
+				ids = append(ids, chunkID(n))
+			}
+			require.NoError(t, s.Maintain())
+			if how != "crash" {
+				require.NoError(t, appendAll(s, created(), Entry(ix, entryOf(1, bodyRow("a"), []byte("pending")))))
+			}
+			s.maintenance.mu.Lock() // no flush before the crash
+			require.NoError(t, appendAll(s, CreateReplica(other, chain.KindData)))
+			require.NoError(t, writeChunk(s, other, 50, 1000))
+			require.NoError(t, wait(func(done func(error)) { s.Quarantine(other, []chain.ChunkID{chunkID(50)}, "test", done) }))
+			q, err := s.ListQuarantined(other.Chain, nil, 10)
+			require.NoError(t, err)
+			require.NoError(t, s.DropQuarantined(q...))
+			if how == "crash" {
+				mem = mem.CrashClone(0, 0)
+			} else {
+				require.NoError(t, appendAll(s, DropReplica(other, chain.KindData)))
+			}
+			s.maintenance.mu.Unlock()
+			require.NoError(t, s.Close())
+
+			s = openLarge(t, mem)
+			require.NoError(t, appendAll(s, Remove(dt, ids)))
+			require.NoError(t, s.Maintain())
+			requireCounted(t, s)
+			require.NoError(t, s.Close())
+		})
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"catena/objectd/store/internal/segment"
 )
 
@@ -276,17 +278,24 @@ func (m *maintenance) reclaim(needsFlush bool) error {
 	return nil
 }
 
-// scanStep is how long a scan of the rows may delay the other work of a round.
-const scanStep = 500 * time.Millisecond
-
-// duringScan returns a function that a scan calls for each row. It does the rest of a round from time to time, because a scan
-// can take minutes. Writes would meanwhile lack segments and space, and a start after a crash would have to replay them all.
-func (m *maintenance) duringScan() func() {
+// scan is like eachPointer, but does the rest of a round from time to time, because it can take minutes. Writes would meanwhile lack
+// segments and space, and a start after a crash would have to replay them all. It has no iterator then, which could keep the
+// tables whose space a flush waits for.
+func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) error {
 	const clockEvery = 256 // rows
-	rows, ranAt, flushedAt := 0, time.Now(), time.Now()
-	return func() {
-		if rows++; rows%clockEvery != 0 || time.Since(ranAt) < scanStep {
-			return
+	flushedAt := time.Now()
+	for {
+		var next []byte
+		rows, began := 0, time.Now()
+		err := m.s.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
+			if rows++; rows%clockEvery == 0 && time.Since(began) >= m.s.cfg.scanStep {
+				next = slices.Clone(key)
+				return false, nil
+			}
+			return visit(key, v, inc, size)
+		})
+		if from = next; next == nil || err != nil {
+			return err
 		}
 		isFlushDue := time.Since(flushedAt) >= flushEvery
 		if isFlushDue {
@@ -295,7 +304,6 @@ func (m *maintenance) duringScan() func() {
 		if m.reclaim(isFlushDue && m.s.space.CanReclaim()) == nil {
 			_ = m.prepareLog(isFlushDue) // after an error the store has failed, or the disk is full
 		}
-		ranAt = time.Now()
 	}
 }
 
@@ -438,9 +446,7 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 	gen = m.s.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
-	keepUp := m.duringScan()
-	err = m.s.eachPointer(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		keepUp()
+	err = m.scan(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
 		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
 		all.add(record)

@@ -227,10 +227,12 @@ func (s *Store) eachQuarantineRow(keys *pebble.IterOptions, visit func(Quarantin
 	})
 }
 
+type pointerVisitor func(key, v []byte, inc uint64, size int64) (more bool, err error)
+
 // eachPointer calls fn for every row and chunk, including quarantined ones, starting at the key from, until fn
 // returns false. inc is the incarnation of the segment that holds its record, and size the approximate length of the
 // record. eachPointer returns an error if the store closes, because it may take long.
-func (s *Store) eachPointer(r pebble.Reader, from []byte, fn func(key, v []byte, inc uint64, size int64) (bool, error)) error {
+func (s *Store) eachPointer(r pebble.Reader, from []byte, fn pointerVisitor) error {
 	return eachRow(r, &pebble.IterOptions{LowerBound: from, UpperBound: []byte{keyQuarantine + 1}}, func(key, v []byte) (more bool, err error) {
 		if s.closing.Load() {
 			return false, &Error{Kind: ErrClosed, Op: "scan rows"}

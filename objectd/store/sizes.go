@@ -87,12 +87,11 @@ func (m *maintenance) measureSplits() bool {
 	}
 	scan := m.beginSizeScan()
 	scan.drops, scan.tallies, scan.sizes, scan.middles = last.drops, last.tallies, maps.Clone(last.sizes), maps.Clone(last.middles)
-	keepUp := m.duringScan()
 	for k, sh := range scan.shares {
 		if old := last.shares[k]; old != nil && bytes.Equal(old.end, sh.end) {
 			continue
 		}
-		if scan.rescan(k, sh, keepUp) != nil {
+		if scan.rescan(k, sh) != nil {
 			return false
 		}
 	}
@@ -102,16 +101,15 @@ func (m *maintenance) measureSplits() bool {
 }
 
 // rescan replaces the measurement of a replica with a share.
-func (m *sizeScan) rescan(k Key, sh *share, keepUp func()) error {
+func (m *sizeScan) rescan(k Key, sh *share) error {
 	delete(m.sizes, k)
 	delete(m.middles, k)
 	for _, rows := range tablet.Spans(sh.start, sh.end) {
 		keys := sh.locate(k, rows)
-		err := m.s.eachPointer(m.s.rows, keys.From, func(key, v []byte, _ uint64, size int64) (bool, error) {
+		err := m.s.maintenance.scan(m.s.rows, keys.From, func(key, v []byte, _ uint64, size int64) (bool, error) {
 			if bytes.Compare(key, keys.To) >= 0 {
 				return false, nil
 			}
-			keepUp()
 			return true, m.add(key, v, size)
 		})
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 type stager struct {
 	s *Store
 	b *pebble.Batch
-	// chunks holds the chunks that this batch sets, by key, and nil for those it deletes.
+	// chunks holds the sealed and quarantined chunks that this batch sets, by key, and nil for those it deletes.
 	chunks map[string]*sealedChunk
 	// newest is the number of the last staged record of each replica.
 	newest map[Key]uint64
@@ -193,12 +193,9 @@ func (st *stager) remove(r *Record, c *removeRecord) error {
 	b := st.batch(r)
 	for _, id := range c.ids {
 		key := chunkRowKey(r.key, id)
-		old, staged := st.chunks[string(key)]
-		if !staged {
-			var err error
-			if old, err = st.s.rows.chunkAt(key); err != nil {
-				return err
-			}
+		old, err := st.chunkAt(key)
+		if err != nil {
+			return err
 		}
 		if old == nil {
 			continue
@@ -229,6 +226,7 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	b := st.batch(r)
 	key := chunkRowKey(r.key, id)
 	st.chunks[string(key)] = nil
+	st.chunks[string(row)] = q.chunk
 	st.count(r, q.chunk, -1)
 	return errors.Join(st.checkNotQuarantined(row), b.Delete(key, nil), b.Set(row, encodeQuarantineRow(r, q), nil))
 }
@@ -252,21 +250,29 @@ func (st *stager) dropQuarantined(r *Record, c *dropQuarantineRecord) error {
 	b := st.begin()
 	for _, id := range c.ids {
 		row := quarantineKey(r.key, id, c.no)
-		if _, dropped := st.chunks[string(row)]; dropped {
+		chunk, err := st.chunkAt(row)
+		if err != nil {
+			return err
+		}
+		if chunk == nil {
 			continue
 		}
 		st.chunks[string(row)] = nil
-		var q QuarantinedChunk
-		found, err := st.s.rows.row(row, func(v []byte) (err error) { q, err = parseQuarantineRow(row, v); return err })
-		if found {
-			err = st.release(r, q.quarantined.chunk.extent)
-			c.bytes += int64(q.Header.Size)
-		}
-		if err = errors.Join(err, b.Delete(row, nil)); err != nil {
+		c.bytes += int64(chunk.header.Size)
+		if err := errors.Join(st.release(r, chunk.extent), b.Delete(row, nil)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// chunkAt returns the sealed or quarantined chunk that a key has after the staged changes, or nil.
+func (st *stager) chunkAt(key []byte) (c *sealedChunk, err error) {
+	if c, isStaged := st.chunks[string(key)]; isStaged {
+		return c, nil
+	}
+	_, err = st.s.rows.row(key, func(v []byte) (err error) { c, err = parseAnyChunk(key, v); return err })
+	return c, err
 }
 
 // drop stages the removal of a replica. Its chunks are in the rows, except for those that this
