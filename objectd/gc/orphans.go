@@ -43,13 +43,13 @@ func (w *Worker) RemoveEarlierOrphans(ctx context.Context) (removed int, err err
 	return young + old, errors.Join(youngErr, err)
 }
 
-// completePause is the time between two scans of all chunks, as a multiple of their duration.
-const completePause = 25
+// completePause is the time between two scans of all chunks, as a multiple of their duration. retryPause is the same after an error.
+const completePause, retryPause = 25, 4
 
 // schedule chooses the periodic scans. Failed writes leave most orphans, and a scan of the newest chunks finds these. Older chunks
 // become orphans only after a store was absent or salvaged, so a large server checks them less often.
 type schedule struct {
-	// scannedAt is when the last successful scan began. It is zero before the first one.
+	// scannedAt is when the last scan began that was complete or has succeeded.
 	scannedAt time.Time
 	// completeAt is the earliest time of the next scan of all chunks.
 	completeAt time.Time
@@ -57,18 +57,17 @@ type schedule struct {
 
 func (w *Worker) runPeriodicScan(ctx context.Context, s *schedule) {
 	began := w.cfg.Now()
-	isComplete := !began.Before(s.completeAt)
-	scan := w.RemoveOrphans
-	if !isComplete {
-		scan = func(ctx context.Context) (int, error) { return w.removeNewOrphans(ctx, s.scannedAt) }
-	}
-	if !w.runScan(ctx, scan) {
+	if began.Before(s.completeAt) {
+		if w.runScan(ctx, func(ctx context.Context) (int, error) { return w.removeNewOrphans(ctx, s.scannedAt) }) {
+			s.scannedAt = began
+		}
 		return
 	}
-	s.scannedAt = began
-	if isComplete {
-		s.completeAt = began.Add(completePause * w.cfg.Now().Sub(began))
+	pause := time.Duration(completePause)
+	if !w.runScan(ctx, w.RemoveOrphans) {
+		pause = retryPause
 	}
+	s.scannedAt, s.completeAt = began, began.Add(pause*w.cfg.Now().Sub(began))
 }
 
 func (w *Worker) scanPeriodically(ctx context.Context) {
@@ -105,9 +104,9 @@ type earlierScan struct {
 	hasBegun bool
 	// ended receives whether a scan has succeeded.
 	ended chan bool
-	// next is the earliest time of the next attempt, and backoff the last pause before one.
-	next    time.Time
-	backoff time.Duration
+	// began is the time of the last attempt, next the earliest time of the next, and backoff the last pause before one.
+	began, next time.Time
+	backoff     time.Duration
 }
 
 // RequestEarlierScan makes Run remove the orphans of earlier processes even if no disk is nearly full. It has no effect
@@ -123,7 +122,7 @@ func (w *Worker) isEarlierScanDue() bool {
 // scanEarlier starts RemoveEarlierOrphans if it is due.
 func (w *Worker) scanEarlier(ctx context.Context) {
 	if w.isEarlierScanDue() {
-		w.earlier.hasBegun = true
+		w.earlier.hasBegun, w.earlier.began = true, w.cfg.Now()
 		w.scans.Go(func() { w.earlier.ended <- w.runScan(ctx, w.RemoveEarlierOrphans) })
 	}
 }
@@ -132,7 +131,11 @@ func (w *Worker) scanEarlier(ctx context.Context) {
 func (w *Worker) endEarlierScan(succeeded bool) {
 	s := &w.earlier
 	s.hasBegun, s.backoff = succeeded, min(max(2*s.backoff, fullCheckEvery), w.cfg.Every)
-	s.next = w.cfg.Now().Add(s.backoff)
+	now := w.cfg.Now()
+	s.next = now.Add(s.backoff)
+	if took := now.Sub(s.began); took > 10*w.cfg.Every { // a large server must not scan without a pause because one tablet is down
+		s.next = s.began.Add(retryPause * took)
+	}
 }
 
 // runScan runs a scan, logs its error and reports whether it succeeded.

@@ -22,8 +22,8 @@ import (
 const (
 	// listPage is the number of chunks that are listed together, and the most in one query.
 	listPage = 1000
-	// batchBytes limits a batch, and so its scratch file. It holds about eight million chunks.
-	batchBytes = 1 << 30
+	// maxBatchBytes limits a batch, and so its scratch file. It holds about 30 million objects with four shards each.
+	maxBatchBytes = 16 << 30
 	// maxErrors is the number of errors that a scan reports.
 	maxErrors = 10
 	// After each scanStep of work, a scan rests for scanRest times as long, to leave the disks to clients.
@@ -75,16 +75,16 @@ func (w *Worker) scan(ctx context.Context, after chain.ChunkID, isCandidate func
 	return s.removed, errors.Join(append(s.errs, err)...)
 }
 
-// checkBatch checks the next chunks. Without room for a scratch file, these are as many as fit in memory.
+// checkBatch checks the next chunks. These are as many as fit in half of the room for a scratch file, or else in memory.
 func (s *scan) checkBatch(ctx context.Context) error {
-	cfg, limit := s.w.cfg.Sort(), batchBytes
-	if cfg.FS == nil || cfg.HasRoom != nil && !cfg.HasRoom(2*batchBytes) {
-		limit = disksort.DefaultMemory * 3 / 4
+	cfg, limit := s.w.cfg.Sort(), int64(disksort.DefaultMemory*3/4)
+	for cfg.FS != nil && limit < maxBatchBytes && (cfg.HasRoom == nil || cfg.HasRoom(4*limit)) {
+		limit = min(2*limit, maxBatchBytes)
 	}
 	begin := s.cursors
 	err := disksort.Each(cfg, func(add func([]byte)) error {
 		s.cursors = maps.Clone(begin) // the sort may list the batch again
-		for size := 0; size < limit && len(s.cursors) > 0 && ctx.Err() == nil; s.rest(ctx) {
+		for size := int64(0); size < limit && len(s.cursors) > 0 && ctx.Err() == nil; s.rest(ctx) {
 			size += s.listNext(ctx, add)
 		}
 		return ctx.Err()
@@ -103,7 +103,7 @@ func (s *scan) checkBatch(ctx context.Context) error {
 }
 
 // listNext lists a page of the chain that is furthest behind, and returns the size of its candidates. A chain that fails leaves the scan.
-func (s *scan) listNext(ctx context.Context, add func([]byte)) (size int) {
+func (s *scan) listNext(ctx context.Context, add func([]byte)) (size int64) {
 	c := slices.MinFunc(slices.Sorted(maps.Keys(s.cursors)), func(a, b chain.ChainID) int { return s.cursors[a].Compare(s.cursors[b]) })
 	page, more, err := s.w.cfg.Lister.ListChunks(ctx, c, s.cursors[c], listPage)
 	if err != nil {
@@ -120,7 +120,7 @@ func (s *scan) listNext(ctx context.Context, add func([]byte)) (size int) {
 		if !h.Bucket.IsZero() && s.isCandidate(&h) {
 			record = appendListed(record[:0], listedChunk{h, c})
 			add(record)
-			size += len(record)
+			size += int64(len(record))
 		}
 	}
 	return size

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"catena/chain"
 	"catena/chain/tablet"
@@ -113,7 +115,28 @@ type Config struct {
 }
 
 // Cache is a block cache for the rows of all stores of a process.
-type Cache struct{ c *pebble.Cache }
+type Cache struct {
+	c *pebble.Cache
+	// counting limits the memory of the stores that count all their chunks at the same time, to twice the size of the cache.
+	counting *semaphore.Weighted
+}
+
+// maxCountingWait is far more than some stores need to count their chunks. One whose disk hangs never ends.
+const maxCountingWait = time.Hour
+
+// awaitCounting waits until a store may take this much memory to count its chunks, or is the only one that does.
+func (c *Cache) awaitCounting(bytes int64) (end func()) {
+	if c == nil {
+		return func() {}
+	}
+	bytes = min(bytes, 2*c.c.MaxSize())
+	ctx, cancel := context.WithTimeout(context.Background(), maxCountingWait)
+	defer cancel()
+	if c.counting.Acquire(ctx, bytes) != nil {
+		return func() {}
+	}
+	return func() { c.counting.Release(bytes) }
+}
 
 const defaultMemTableBytes = 16 << 20
 
@@ -124,7 +147,7 @@ func CacheBytes(stores int, blockBytes int64) int64 {
 }
 
 // NewCache creates a cache of the given size: see CacheBytes. Close it after the stores.
-func NewCache(bytes int64) *Cache { return &Cache{c: pebble.NewCache(bytes)} }
+func NewCache(bytes int64) *Cache { return &Cache{c: pebble.NewCache(bytes), counting: semaphore.NewWeighted(2 * bytes)} }
 
 // Close releases the cache's memory.
 func (c *Cache) Close() { c.c.Unref() }

@@ -47,6 +47,8 @@ func (s *Store) loadChunks() error {
 	}
 	var census *space.Census
 	if !isUsable {
+		n, _ := s.segs.Count()
+		defer s.cfg.Cache.awaitCounting(int64(n[segment.Chunk]) * space.CensusBytes)()
 		census = sp.BeginCensus()
 		if summary, err = s.countChunks(census); err != nil {
 			return err
@@ -224,6 +226,7 @@ func (s *Store) checkCounts(ctx context.Context) error {
 	if !s.countCheck.isDue.Load() {
 		return nil
 	}
+	s.cfg.Logger.Info("verifying the counts of chunks; the space of deleted objects returns afterwards")
 	began, snap := time.Now(), s.rows.Snapshot()
 	defer snap.Close()
 	stored, err := counts.ReadSummary(snap)
@@ -252,7 +255,6 @@ func (s *Store) discardCounts(wrong int) error {
 		slog.Int("counts", wrong))
 	s.rows.SetHasCounts(false)
 	s.countCheck.isDue.Store(false)
-	s.damagedReads.Add()
 	return s.maintenance.round(duty{flush: true})
 }
 

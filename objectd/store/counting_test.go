@@ -16,6 +16,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/bubbletest"
 	"catena/objectd/store/internal/counts"
 	"catena/objectd/vfs"
 )
@@ -278,6 +279,51 @@ func TestAReplayReleasesADroppedCopy(t *testing.T) {
 			require.NoError(t, appendAll(s, Remove(dt, ids)))
 			require.NoError(t, s.Maintain())
 			requireCounted(t, s)
+			require.NoError(t, s.Close())
+		})
+	}
+}
+
+// Regression: only maintenance requested the verification, and it waited for the space that the verification would free.
+func TestDeletesFreeAFullDiskAfterAStartFromCounts(t *testing.T) {
+	for _, isFullAtStart := range []bool{false, true} {
+		bubbletest.Run(t, func(t *testing.T) {
+			d := newSharedDisk()
+			s := fillLastByte(t, d)
+			require.NoError(t, s.Maintain())
+			stopLastByte(t, s, d, false)
+			if isFullAtStart {
+				d.takeAfter(0)
+			}
+			cfg := testConfig(d)
+			cfg.SegmentSize, cfg.fewRows = lastByteSegment, 1
+			s, err := Open(cfg)
+			require.NoError(t, err)
+			pass := func(seconds int) {
+				for range seconds {
+					time.Sleep(time.Second)
+					s.Free() // as a node's heartbeats do
+				}
+			}
+			if !isFullAtStart {
+				pass(60)
+				require.NoError(t, writeChunk(s, dt, 50, 1000))
+				require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(50)})))
+				d.takeAfter(0)
+			}
+			pass(60)
+			d.stopTaking()
+			pass(10)
+			var before, after int64
+			d.set(func() { before = d.free })
+			for i := range 4 {
+				deleteLastByte(t, s, i)
+			}
+			pass(60)
+			d.set(func() { after = d.free })
+			require.Greater(t, (after-before)*vfs.BlockSize, int64(2*lastByteChunk))
+			d.set(func() { d.free += sharedDiskBlocks / 2 })
+			pass(60)
 			require.NoError(t, s.Close())
 		})
 	}

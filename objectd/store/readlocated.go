@@ -54,6 +54,7 @@ func (s *Store) ReadChunks(reads []*ChunkRead, depth int) {
 	})
 	var runs [][]*ChunkRead
 	var seeking, reading int64
+	amongHoles := 0
 	for i, r := range reads {
 		gap := int64(seekBytes)
 		if i > 0 && reads[i-1].Segment == r.Segment {
@@ -64,8 +65,12 @@ func (s *Store) ReadChunks(reads []*ChunkRead, depth int) {
 		}
 		runs[len(runs)-1] = append(runs[len(runs)-1], r)
 		seeking, reading = seeking+gap/seekBytes*seekBytes, reading+int64(r.Size)
+		if g := s.segs.Get(r.chunk.extent.Slot, r.Segment); g != nil && g.Allocated() < g.Length()-chain.MaxChunk {
+			amongHoles++
+		}
 	}
-	if seeking > reading {
+	// A disk with many holes has built its newer files from them, so neighbours in a file are seldom neighbours on the disk.
+	if seeking > reading || 2*amongHoles > len(reads) {
 		depth = scatteredReads
 	}
 	var readers errgroup.Group

@@ -54,6 +54,7 @@ func (s *Store) hasFiles(dir string) bool {
 // returns ErrFull: Open does not wait for space, because the other stores of the process wait for Open.
 func (s *Store) makeRoom() (freed bool, err error) {
 	if s.space != nil {
+		s.requestCountCheck() // maintenance may be the one that waits
 		if freed, err := s.space.MakeRoom(); freed || err != nil {
 			return freed, err
 		}

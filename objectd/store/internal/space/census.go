@@ -32,7 +32,10 @@ const (
 	excessDivisor = 64
 )
 
-// BeginCensus returns a census that finds all shared extents. It takes up to 2 KiB for each segment.
+// CensusBytes is the most memory that BeginCensus needs for each segment of the default size.
+const CensusBytes = 2560
+
+// BeginCensus returns a census that finds all shared extents.
 func (s *Space) BeginCensus() *Census {
 	c := s.newCensus()
 	c.isExact = true

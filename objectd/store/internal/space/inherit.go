@@ -1,7 +1,6 @@
 package space
 
 import (
-	"maps"
 	"slices"
 
 	"catena/chain"
@@ -11,10 +10,10 @@ import (
 // A segment is inherited from the start of the store until a census has confirmed its counts. They may come from the rows, and a wrong
 // one could cost live chunks. So an inherited segment gets no chunk and no hole, and is not freed.
 
-// Inherit adds the existing chunk segments. chunks is the number of sealed and quarantined chunks.
+// Inherit adds the existing chunk segments, and keeps counts.Shared. chunks is the number of sealed and quarantined chunks.
 func (s *Space) Inherit(counts Counts, chunks int) {
 	files := s.cfg.Segments.ByKind(segment.Chunk)
-	s.segs, s.shared = make(map[uint32]*chunkSegment, len(files)), maps.Clone(counts.Shared)
+	s.segs, s.shared = make(map[uint32]*chunkSegment, len(files)), counts.Shared
 	s.stats.Chunks += chunks
 	for _, f := range files {
 		c := &chunkSegment{File: f, next: s.cfg.Segments.SegmentSize(), isInherited: true}
