@@ -286,11 +286,16 @@ func TestAReplayReleasesADroppedCopy(t *testing.T) {
 
 // Regression: only maintenance requested the verification, and it waited for the space that the verification would free.
 func TestDeletesFreeAFullDiskAfterAStartFromCounts(t *testing.T) {
-	for _, isFullAtStart := range []bool{false, true} {
+	for _, c := range []struct {
+		isFullAtStart bool
+		greedySeconds int
+	}{{false, 0}, {false, 60}, {true, 0}, {true, 60}} {
+		isFullAtStart := c.isFullAtStart
 		bubbletest.Run(t, func(t *testing.T) {
 			d := newSharedDisk()
 			s := fillLastByte(t, d)
 			require.NoError(t, s.Maintain())
+			require.NoError(t, appendAll(s, mark(1)))
 			stopLastByte(t, s, d, false)
 			if isFullAtStart {
 				d.takeAfter(0)
@@ -299,6 +304,13 @@ func TestDeletesFreeAFullDiskAfterAStartFromCounts(t *testing.T) {
 			cfg.SegmentSize, cfg.fewRows = lastByteSegment, 1
 			s, err := Open(cfg)
 			require.NoError(t, err)
+			for _, r := range s.Replicas() {
+				for _, e := range r.Entries {
+					rows, err := decodeRows(e.Body)
+					require.NoError(t, err)
+					require.NoError(t, applyOne(s, r.Key, e, after(e), rows))
+				}
+			}
 			pass := func(seconds int) {
 				for range seconds {
 					time.Sleep(time.Second)
@@ -311,17 +323,17 @@ func TestDeletesFreeAFullDiskAfterAStartFromCounts(t *testing.T) {
 				require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(50)})))
 				d.takeAfter(0)
 			}
-			pass(60)
+			pass(c.greedySeconds)
 			d.stopTaking()
 			pass(10)
-			var before, after int64
+			var before, now int64
 			d.set(func() { before = d.free })
 			for i := range 4 {
 				deleteLastByte(t, s, i)
 			}
 			pass(60)
-			d.set(func() { after = d.free })
-			require.Greater(t, (after-before)*vfs.BlockSize, int64(2*lastByteChunk))
+			d.set(func() { now = d.free })
+			require.Greater(t, (now-before)*vfs.BlockSize, int64(2*lastByteChunk))
 			d.set(func() { d.free += sharedDiskBlocks / 2 })
 			pass(60)
 			require.NoError(t, s.Close())
