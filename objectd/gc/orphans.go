@@ -142,10 +142,9 @@ func (w *Worker) endEarlierScan(succeeded bool) {
 func (w *Worker) runScan(ctx context.Context, scan func(context.Context) (int, error)) bool {
 	began := w.cfg.Now()
 	n, err := scan(ctx)
-	if took := w.cfg.Now().Sub(began); err == nil && took >= 100*time.Millisecond {
-		w.cfg.Logger.InfoContext(ctx, "orphan scan ended", "removed", n, "took", took.Round(time.Millisecond).String())
-	}
-	if err != nil && ctx.Err() == nil {
+	if err == nil {
+		w.cfg.Logger.InfoContext(ctx, "orphan scan ended", "removed", n, "took", w.cfg.Now().Sub(began).Round(time.Millisecond).String())
+	} else if ctx.Err() == nil {
 		w.cfg.Logger.WarnContext(ctx, "orphan scan failed; retrying in the next scan", "removed", n, "err", err)
 	}
 	return err == nil
