@@ -147,7 +147,9 @@ func CacheBytes(stores int, blockBytes int64) int64 {
 }
 
 // NewCache creates a cache of the given size: see CacheBytes. Close it after the stores.
-func NewCache(bytes int64) *Cache { return &Cache{c: pebble.NewCache(bytes), counting: semaphore.NewWeighted(2 * bytes)} }
+func NewCache(bytes int64) *Cache {
+	return &Cache{c: pebble.NewCache(bytes), counting: semaphore.NewWeighted(2 * bytes)}
+}
 
 // Close releases the cache's memory.
 func (c *Cache) Close() { c.c.Unref() }

@@ -47,7 +47,7 @@
 //
 //   - wal is the log, space allocates the space for chunks, and rows is the Pebble
 //     database. They do not import each other.
-//   - openchunk writes the content of chunks into their space.
+//   - openchunk writes the content of chunks into their space, and counts keeps sums over them in the rows.
 //   - damage, identity and logend own the small files beside the segments and the rows.
 //   - segment manages the files that wal and space share.
 //   - format has the checksums and blocks of all files, storeerr the errors.

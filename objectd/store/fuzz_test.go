@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/codec"
 	"catena/chain/data"
 	"catena/chain/index"
 	"catena/objectd/store/internal/identity"
@@ -85,5 +86,6 @@ func FuzzDisk(f *testing.F) {
 		_, _ = parseQuarantineRow(quarantineKey(dt, chunkID(1), 2), b)
 		_, _, _, _ = parseQuarantineKey(b)
 		_, _ = parseUvarint(b)
+		_ = codec.Decode("scan", b, &lastScan{}, lastScanSchema)
 	})
 }
