@@ -116,36 +116,58 @@ func (s *Store) countChunks(census *space.Census) (counts.Summary, error) {
 
 // scanChunks returns the counts of all sealed and quarantined chunks. It also passes the sealed ones to visit, unless that is nil.
 func scanChunks(ctx context.Context, r pebble.Reader, census *space.Census, visit func(Key, *sealedChunk) error) (counts.Table, error) {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyQuarantine + 1}})
-	if err != nil {
-		return nil, err
-	}
 	table := counts.Table{}
-	count := func(k Key, isSealed bool) error {
-		c, err := parseAnyChunk(it.Key(), it.Value())
+	err := eachChunkRow(ctx, r, func(key, v []byte) error {
+		c, err := parseAnyChunk(key, v)
 		if err != nil {
 			return err
 		}
 		census.Add(c.extent)
+		k, _, _, isSealed := parseReplicaKey(key)
 		if isSealed {
 			table.CountChunk(k, c.counted(), 1)
 		}
 		if isSealed && visit != nil {
 			return visit(k, c)
 		}
-		return ctx.Err()
+		return nil
+	})
+	table.AddExtents(census.Counts())
+	return table, err
+}
+
+// scanExtents is like scanChunks for the counts of extents alone, which takes a third of the time.
+func scanExtents(ctx context.Context, r pebble.Reader, census *space.Census) error {
+	return eachChunkRow(ctx, r, func(key, v []byte) error {
+		if key[0] == keyQuarantine {
+			c, err := parseAnyChunk(key, v)
+			if err == nil {
+				census.Add(c.extent)
+			}
+			return err
+		}
+		var c sealedChunk
+		err := c.parseSizes(v)
+		census.Add(c.extent)
+		return err
+	})
+}
+
+// eachChunkRow visits the rows of all sealed and quarantined chunks.
+func eachChunkRow(ctx context.Context, r pebble.Reader, visit func(key, v []byte) error) error {
+	it, err := r.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyQuarantine + 1}})
+	if err != nil {
+		return err
 	}
 	for ok := it.First(); ok && err == nil; {
-		switch k, sub, _, isOfReplica := parseReplicaKey(it.Key()); {
-		case isOfReplica && sub < subChunks:
+		if k, sub, _, isOfReplica := parseReplicaKey(it.Key()); isOfReplica && sub < subChunks {
 			ok = it.SeekGE(replicaKey(k, subChunks))
-		default:
-			err = count(k, isOfReplica)
-			ok = it.Next()
+			continue
 		}
+		err = cmp.Or(visit(it.Key(), it.Value()), ctx.Err())
+		ok = it.Next()
 	}
-	table.AddExtents(census.Counts())
-	return table, errors.Join(err, it.Error(), it.Close())
+	return errors.Join(err, it.Error(), it.Close())
 }
 
 func (c *sealedChunk) counted() counts.Chunk {
@@ -218,7 +240,7 @@ func (s *Store) checkCountsOnRequest(quit <-chan struct{}) {
 	}
 }
 
-// checkCounts compares the stored counts with the chunks, unless that was done since the start. It does not use the log, which may be
+// checkCounts compares the stored counts of extents with the chunks, unless that was done since the start. It does not use the log, which may be
 // waiting for the space. The counts in memory are right if the stored ones are, because both have had the same changes since the start.
 func (s *Store) checkCounts(ctx context.Context) error {
 	s.countCheck.mu.Lock()
@@ -230,17 +252,15 @@ func (s *Store) checkCounts(ctx context.Context) error {
 	began, snap := time.Now(), s.rows.Snapshot()
 	defer snap.Close()
 	stored, err := counts.ReadSummary(snap)
-	census := s.space.BeginSmallCensus(stored.Shared)
-	table, scanErr := scanChunks(ctx, snap, census, nil)
-	wrong, compareErr := counts.CountWrong(snap, table)
 	if errors.Is(err, counts.ErrMalformed) {
-		err = nil // CountWrong has met it too
+		return s.discardCounts()
 	}
-	if err := cmp.Or(err, scanErr, compareErr); err != nil {
+	census := s.space.BeginSmallCensus(stored.Shared)
+	if err := cmp.Or(err, scanExtents(ctx, snap, census)); err != nil {
 		return s.readError("count chunks", Key{}, err)
 	}
-	if wrong > 0 {
-		return s.discardCounts(wrong)
+	if found := census.Counts(); !maps.Equal(found.Segments, stored.Segments) || !maps.Equal(found.Shared, stored.Shared) {
+		return s.discardCounts()
 	}
 	s.space.Confirm(census, s.publishing.Load(), s.pins.retire())
 	s.countCheck.isDue.Store(false)
@@ -250,9 +270,8 @@ func (s *Store) checkCounts(ctx context.Context) error {
 }
 
 // discardCounts makes the next start scan the chunks. Until then, the store serves, but frees no chunk from before this start.
-func (s *Store) discardCounts(wrong int) error {
-	s.cfg.Logger.Error("stored counts of chunks are wrong, so the space of deleted objects does not return; restart the server to count them again",
-		slog.Int("counts", wrong))
+func (s *Store) discardCounts() error {
+	s.cfg.Logger.Error("stored counts of chunks are wrong, so the space of deleted objects does not return; restart the server to count them again")
 	s.rows.SetHasCounts(false)
 	s.countCheck.isDue.Store(false)
 	return s.maintenance.round(duty{flush: true})

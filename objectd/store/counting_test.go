@@ -150,6 +150,8 @@ func TestAWrongCountCostsNoChunk(t *testing.T) {
 					}
 				}
 				requireIntact()
+				_, err := s.Recount(t.Context()) // only this finds wrong digests, on which nothing is freed
+				require.NoError(t, err)
 				require.NoError(t, s.Close())
 
 				s = openLarge(t, mem)
