@@ -136,7 +136,7 @@ func scanChunks(ctx context.Context, r pebble.Reader, census *space.Census, visi
 	return table, err
 }
 
-// scanExtents is like scanChunks for the counts of extents alone, which takes a third of the time.
+// scanExtents is like scanChunks for the counts of extents alone. It decodes and hashes no header.
 func scanExtents(ctx context.Context, r pebble.Reader, census *space.Census) error {
 	return eachChunkRow(ctx, r, func(key, v []byte) error {
 		if key[0] == keyQuarantine {
