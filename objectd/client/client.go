@@ -85,9 +85,11 @@ type Client struct {
 	// running counts all reads in progress, and work sums those that have ended: see busyWork.
 	running, work storeCounts
 	// choosing is held from the choice of stores for a long read until it counts as running. So simultaneous reads get different disks.
-	choosing   sync.Mutex
-	whole      wholeReads
-	outages    outages
+	choosing sync.Mutex
+	whole    wholeReads
+	outages  outages
+	// fullGroups has the coding groups that lacked room. In outages, the removal of the refused shards would clear that.
+	fullGroups outages
 	absences   absences
 	splitWaits splitWaits
 	probes     probes

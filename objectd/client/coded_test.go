@@ -230,6 +230,7 @@ func TestAFullGroupIsAvoidedForAWhile(t *testing.T) {
 		g.fault = func(int) error { return &chain.Refusal{Kind: chain.RefusedFull} }
 		_, err := c.WriteCoded(t.Context(), chain.DefaultCode, data.Header{ID: chain.ChunkID{Ordinal: 2}}, content, admitAll)
 		require.True(t, chain.IsRefusal(err, chain.RefusedFull))
+		synctest.Wait() // for the removal of the refused shards
 		require.False(t, c.CanCode(chain.DefaultCode))
 		time.Sleep(avoidGroupFor)
 		require.True(t, c.CanCode(chain.DefaultCode))

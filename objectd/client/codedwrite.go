@@ -45,6 +45,7 @@ func (c *Client) pickGroup(code chain.Code, avoid []chain.ChainID) ([]chain.Conf
 // positions is like Map.Positions, but also rejects a group with a recent failure.
 func (c *Client) positions(m *chain.Map, group chain.ChainID) ([]chain.Config, bool) {
 	positions, ok := m.Positions(group)
+	ok = ok && time.Since(c.fullGroups.find(service{group, true}).last) >= avoidGroupFor
 	return positions, ok && !slices.ContainsFunc(positions, func(p chain.Config) bool {
 		return time.Since(c.outages.find(service{p.Chain, true}).last) < avoidGroupFor
 	})
@@ -83,7 +84,7 @@ func (c *Client) WriteCoded(ctx context.Context, code chain.Code, h data.Header,
 		return c.writeShard(ctx, cfg, h, shards[cfg.Shard.Number], admit, noteArrival)
 	})
 	if chain.IsRefusal(err, chain.RefusedFull) { // otherwise the caller's few attempts could all miss the groups with room
-		c.outages.failed(service{e.Chain, true}, time.Now())
+		c.fullGroups.failed(service{e.Chain, true}, time.Now())
 	}
 	if err != nil {
 		c.Discard(ctx, []tablet.Extent{e})

@@ -30,22 +30,15 @@ import (
 	"catena/objectd/vfs"
 )
 
-var scaleDir = flag.String("store.scale-dir", "", "directory in which the scale benchmarks keep their stores (1.2 GB) for the next run")
+var scaleDir = flag.String("store.scale-dir", "", "directory in which BenchmarkShards keeps its store for the next run")
 
 var (
 	shards = flag.Int("store.shards", 2_048_000, "number of shards in BenchmarkShards")
-	evict  = flag.String("store.evict", "", "shell command that the scale benchmarks run before each start, to empty the caches")
+	evict  = flag.String("store.evict", "", "shell command that BenchmarkShards runs before each start, to empty the caches")
 )
 
-// BenchmarkScale measures stores of 1.3 and 13 TB. Their segments are sparse, but their chunks have real rows.
-// Run it with -benchtime 1x.
-func BenchmarkScale(b *testing.B) {
-	for _, segments := range []int{20_000, 200_000} {
-		b.Run(fmt.Sprint("segments=", segments), func(b *testing.B) { benchmarkStore(b, fmt.Sprint(segments), segments, chain.MaxChunk) })
-	}
-}
-
-// BenchmarkShards is BenchmarkScale for shards of 128 KiB, which 2+2 makes of objects of 256 KiB.
+// BenchmarkShards measures a store of shards of 128 KiB, which 2+2 makes of objects of 256 KiB. Its segments are sparse, but its
+// shards have real rows. bench/years runs it.
 func BenchmarkShards(b *testing.B) {
 	const size = 128 << 10
 	benchmarkStore(b, fmt.Sprint("shards-", *shards), *shards/(DefaultSegmentSize/size), size)
@@ -138,10 +131,9 @@ func generateStore(b *testing.B, cfg Config, segments, chunkSize int) {
 		binary.BigEndian.PutUint64(c.header.ID.Blob[:], (i+1)*(math.MaxUint64/(chunks+1)))
 		slot, off := firstGenerated+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chunkSize
 		c.extent = space.Extent{Slot: uint32(slot), Inc: uint64(slot), Off: int64(off), N: uint32(chunkSize)}
-		if chunkSize < chain.MaxChunk { // the key and the id are most of such a row, and must not compress too well
-			c.header.Key = fmt.Sprintf("backups/%060d/%016x%016x", 0, rng.Uint64(), rng.Uint64())
-			binary.BigEndian.PutUint64(c.header.ID.Blob[8:], rng.Uint64())
-		}
+		// The key and the id are most of the row, and must not compress too well.
+		c.header.Key = fmt.Sprintf("backups/%060d/%016x%016x", 0, rng.Uint64(), rng.Uint64())
+		binary.BigEndian.PutUint64(c.header.ID.Blob[8:], rng.Uint64())
 		for j := range c.sums {
 			c.sums[j] = rng.Uint32()
 		}

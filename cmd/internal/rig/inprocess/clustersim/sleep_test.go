@@ -119,7 +119,12 @@ func withSleepingDisks(t *testing.T, site bool, f func(*sleepTest)) {
 		}
 		require.NoError(t, c.Start(x.ctx))
 		defer func() { require.NoError(t, errors.Join(c.Kill(), c.Close())) }()
-		defer time.Sleep(spinUp) // a stop would wait for it on a mutex, which stops the clock
+		defer func() { // A stop would wait for a spin-up on a mutex, which stops the clock. It must not cause one either.
+			for _, d := range c.Disks() {
+				d.spindle.Store(nil)
+			}
+			time.Sleep(spinUp)
+		}()
 		x.prepare()
 		awaitListed(t, c)
 		rules := lifecycle.Encode(&lifecycle.Config{Rules: []lifecycle.Rule{{ID: "old", Enabled: true, Days: 300}}})
