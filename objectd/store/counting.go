@@ -136,19 +136,19 @@ func scanChunks(ctx context.Context, r pebble.Reader, census *space.Census, visi
 	return table, err
 }
 
-// scanExtents is like scanChunks for the counts of extents alone. It decodes and hashes no header.
-func scanExtents(ctx context.Context, r pebble.Reader, census *space.Census) error {
+// eachExtent visits the extent of each chunk and each quarantined copy. It decodes and hashes no header.
+func eachExtent(ctx context.Context, r pebble.Reader, visit func(space.Extent)) error {
 	return eachChunkRow(ctx, r, func(key, v []byte) error {
 		if key[0] == keyQuarantine {
 			c, err := parseAnyChunk(key, v)
 			if err == nil {
-				census.Add(c.extent)
+				visit(c.extent)
 			}
 			return err
 		}
 		var c sealedChunk
 		err := c.parseSizes(v)
-		census.Add(c.extent)
+		visit(c.extent)
 		return err
 	})
 }
@@ -256,7 +256,7 @@ func (s *Store) checkCounts(ctx context.Context) error {
 		return s.discardCounts()
 	}
 	census := s.space.BeginSmallCensus(stored.Shared)
-	if err := cmp.Or(err, scanExtents(ctx, snap, census)); err != nil {
+	if err := cmp.Or(err, eachExtent(ctx, snap, census.Add)); err != nil {
 		return s.readError("count chunks", Key{}, err)
 	}
 	if found := census.Counts(); !maps.Equal(found.Segments, stored.Segments) || !maps.Equal(found.Shared, stored.Shared) {

@@ -2,12 +2,10 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	"catena/chain"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 )
@@ -75,7 +73,7 @@ func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
 	for _, use := range queue {
 		found[use] = nil
 	}
-	err := s.eachExtent(ctx, func(e space.Extent) {
+	err := eachExtent(ctx, s.rows, func(e space.Extent) {
 		use := segment.Use{Slot: e.Slot, Inc: e.Inc}
 		if extents, isQueued := found[use]; isQueued {
 			found[use] = append(extents, e)
@@ -93,26 +91,4 @@ func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
 	}
 	c.queue, c.found = queue, found
 	return nil
-}
-
-// eachExtent calls visit with the extent of each chunk and each quarantined copy.
-func (s *Store) eachExtent(ctx context.Context, visit func(space.Extent)) error {
-	for _, r := range s.replicas.list() {
-		if r.kind != chain.KindData {
-			continue
-		}
-		err := s.rows.eachChunk(r.key, chain.ChunkID{}, func(_, v []byte) (bool, error) {
-			var c sealedChunk
-			err := c.parseSizes(v)
-			visit(c.extent)
-			return true, errors.Join(err, ctx.Err())
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
-		visit(q.quarantined.chunk.extent)
-		return true
-	})
 }

@@ -231,7 +231,7 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	return errors.Join(st.checkNotQuarantined(row), b.Delete(key, nil), b.Set(row, encodeQuarantineRow(r, q), nil))
 }
 
-// checkNotQuarantined gives up the counts if a replay quarantines a copy again, which they would then have twice. That happens if the rows reflect
+// checkNotQuarantined marks the counts as invalid if a replay quarantines a copy again, because they would include it twice. That happens if the rows reflect
 // the whole life of a replica, but a pending entry has kept their position before it.
 func (st *stager) checkNotQuarantined(row []byte) error {
 	if st.s.space != nil {
@@ -286,7 +286,8 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 			if len(key) <= prefixLen || key[:prefixLen] != prefix {
 				continue
 			}
-			if seen[key] = true; c == nil {
+			seen[key] = true
+			if c == nil {
 				continue
 			}
 			if err := st.discard(r, []byte(key), c); err != nil {

@@ -19,14 +19,15 @@ type Chunk struct {
 	Size   uint32
 }
 
-// add adds to a count if sign is 1, and subtracts if it is -1.
-func (t Table) add(k key, v value, sign int) {
-	sum := t[k]
-	for i := range sum {
-		sum[i] += uint64(sign) * v[i]
+// plus returns the sum of two values if sign is 1, and their difference if it is -1.
+func (v value) plus(other value, sign int) value {
+	for i := range v {
+		v[i] += uint64(sign) * other[i]
 	}
-	t[k] = sum
+	return v
 }
+
+func (t Table) add(k key, v value, sign int) { t[k] = t[k].plus(v, sign) }
 
 // CountChunk adds a chunk to a replica if sign is 1, and removes it if sign is -1. That does not change the count of its extent.
 func (t Table) CountChunk(k storeerr.Key, c Chunk, sign int) {
@@ -82,11 +83,11 @@ func (t Table) AddTo(r pebble.Reader, b *pebble.Batch) error {
 		if err != nil {
 			return err
 		}
-		sum := Table{k: stored}
-		if sum.add(k, change, 1); sum[k] == (value{}) {
+		sum := stored.plus(change, 1)
+		if sum == (value{}) {
 			err = b.Delete(k.encode(), nil)
 		} else {
-			err = b.Set(k.encode(), sum[k].encode(), nil)
+			err = b.Set(k.encode(), sum.encode(), nil)
 		}
 		if err != nil {
 			return err
