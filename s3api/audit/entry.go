@@ -56,6 +56,8 @@ type Credential struct {
 	// OriginKey is the long-term key with which a chain of sessions began.
 	OriginKey      string `json:"origin_key,omitempty"`
 	SourceIdentity string `json:"source_identity,omitempty"`
+	// Person is the name that the key's owner has at their LDAP or OpenID provider.
+	Person string `json:"person,omitempty"`
 }
 
 // Principals that have no ARN.
