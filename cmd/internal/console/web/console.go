@@ -15,6 +15,7 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
+	"catena/s3api/guess"
 	"catena/s3api/iam"
 )
 
@@ -55,7 +56,7 @@ type Console struct {
 	prefix   string
 	origins  http.CrossOriginProtection
 	cookies  cookies
-	attempts attempts
+	attempts guess.Limiter
 	// Files are read when they are first needed, because most servers never show a page.
 	pages  sync.Map // area/name to *template.Template
 	assets func() assets

@@ -35,7 +35,7 @@ func showSignIn(r *Request) error {
 
 func signInWithKey(r *Request) error {
 	c := Credentials{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), SecretKey: r.PostFormValue("secret-key")}
-	refund, ok := r.console.attempts.take(r.Client.Addr, c.AccessKey)
+	refund, ok := r.console.attempts.Take(r.Client.Addr, c.AccessKey)
 	if !ok {
 		r.W.Header().Set("Retry-After", "60")
 		return Errorf(http.StatusTooManyRequests, "Too many sign-ins have failed. Try again in a minute.")
@@ -87,7 +87,7 @@ func (u *User) hasSecret(secret string) bool {
 // failed sign-in, because anybody at an open browser could otherwise guess it.
 func (r *Request) ChangePassword(oldPassword, newPassword string) error {
 	c := r.credentials()
-	refund, ok := r.console.attempts.take(r.Client.Addr, c.AccessKey)
+	refund, ok := r.console.attempts.Take(r.Client.Addr, c.AccessKey)
 	if !ok {
 		return Errorf(http.StatusTooManyRequests, "Too many attempts have failed. Try again in a minute.")
 	}

@@ -2,8 +2,6 @@ package web
 
 import (
 	"net/http/httptest"
-	"net/netip"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -51,22 +49,4 @@ func TestTheLongestSessionFitsInCookies(t *testing.T) {
 	var got session
 	require.True(t, r.readSealed(sessionCookie, &got))
 	require.Equal(t, want, got)
-}
-
-func TestAttemptsAreLimitedByNetwork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var a attempts
-		for range 2 {
-			allowed := 0
-			for i := range 4 * maxTotalAttempts {
-				if refund, ok := a.take(netip.MustParseAddr("2001:db8::"+strconv.Itoa(i)), strconv.Itoa(i)); ok && i%2 == 0 {
-					refund()
-				} else if ok {
-					allowed++
-				}
-			}
-			require.Equal(t, maxTotalAttempts, allowed)
-			time.Sleep(attemptWindow)
-		}
-	})
 }

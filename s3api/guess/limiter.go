@@ -1,4 +1,5 @@
-package web
+// Package guess slows down those who guess passwords.
+package guess
 
 import (
 	"hash/maphash"
@@ -16,8 +17,8 @@ const (
 	attemptCounters = 1 << 15
 )
 
-// attempts limits failed sign-ins. The zero value is ready to use.
-type attempts struct {
+// Limiter limits failed sign-ins. The zero value is ready to use.
+type Limiter struct {
 	mu     sync.Mutex
 	window *attemptCounts
 }
@@ -28,16 +29,17 @@ type attemptCounts struct {
 	byKey, byNetwork [attemptCounters]uint8
 }
 
-// take counts an attempt before its result is known, so that concurrent ones cannot exceed the limits.
-func (a *attempts) take(from netip.Addr, accessKey string) (refund func(), ok bool) {
+// Take counts an attempt before its result is known, so that concurrent ones cannot exceed the limits. It reports whether the
+// attempt may go on. The caller calls refund once, unless the attempt was wrong.
+func (l *Limiter) Take(from netip.Addr, name string) (refund func(), ok bool) {
 	network := netip.PrefixFrom(from, min(64, from.BitLen())).Masked().String()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.window == nil || time.Since(a.window.began) >= attemptWindow {
-		a.window = &attemptCounts{began: time.Now(), seed: maphash.MakeSeed()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.window == nil || time.Since(l.window.began) >= attemptWindow {
+		l.window = &attemptCounts{began: time.Now(), seed: maphash.MakeSeed()}
 	}
-	w := a.window
-	withKey := &w.byKey[maphash.String(w.seed, network+" "+accessKey)%attemptCounters]
+	w := l.window
+	withKey := &w.byKey[maphash.String(w.seed, network+" "+name)%attemptCounters]
 	total := &w.byNetwork[maphash.String(w.seed, network)%attemptCounters]
 	if *withKey >= maxKeyAttempts || *total >= maxTotalAttempts {
 		return nil, false
@@ -45,8 +47,8 @@ func (a *attempts) take(from netip.Addr, accessKey string) (refund func(), ok bo
 	*withKey++
 	*total++
 	return func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		*withKey--
 		*total--
 	}, true
