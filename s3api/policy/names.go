@@ -62,6 +62,13 @@ var globalKeys = qualify("aws:", `
 	SourceVpcArn SourceVpce TagKeys TokenIssueTime UserAgent userid username ViaAWSService VpceAccount
 	VpceOrgID VpceOrgPaths VpcSourceIp`)
 
+// personClaims are the claims that MinIO's policies know.
+const personClaims = `sub iss aud jti name upn groups given_name family_name middle_name nickname preferred_username
+	profile picture website email gender birthdate phone_number address scope client_id`
+
+// PersonClaims returns the claims that a person from an OpenID provider has as condition keys, without their prefix jwt:.
+func PersonClaims() []string { return strings.Fields(personClaims) }
+
 // qualify returns the names in lower case, each with the prefix.
 func qualify(prefix, names string) []string {
 	list := strings.Fields(strings.ToLower(names))
