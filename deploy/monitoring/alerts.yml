@@ -371,7 +371,9 @@ groups:
           summary: 'The S3 certificate of {{ $labels.instance }} expires within a week.'
           runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaAuditLogFails
-        expr: catena_s3_audit_failing > 0 or increase(catena_s3_audit_lost_entries_total[1h]) > 0
+        expr: >-
+          catena_s3_audit_failing > 0 or increase(catena_s3_audit_lost_entries_total[1h]) > 0
+          or min_over_time(catena_s3_audit_webhook_failing[2m]) > 0 or increase(catena_s3_audit_webhook_lost_records_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'The audit log of {{ $labels.instance }} fails or has a gap.'

@@ -35,6 +35,9 @@ type Entry struct {
 	// Aborted is the reason why the client did not get the whole response. AbortError is the S3 error code if the server failed.
 	Aborted    string `json:"aborted,omitempty"`
 	AbortError string `json:"abort_error,omitempty"`
+
+	// HTTP is set for a request to the gateway, if the Log forwards its entries. It is not part of the line.
+	HTTP *HTTP `json:"-"`
 }
 
 // The values of Entry.Via.

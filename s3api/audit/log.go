@@ -35,6 +35,8 @@ type Log struct {
 	w      io.Writer
 	logger *slog.Logger
 	lost   atomic.Int64
+	// forward is optional.
+	forward func(*Entry)
 	// marked is the part of lost that the log reports. Only the writing goroutine uses it, and isTorn.
 	marked int64
 	isTorn bool
@@ -53,6 +55,15 @@ type Log struct {
 
 // NewLog returns a Log that writes to w, and reports its failures to logger.
 func NewLog(w io.Writer, logger *slog.Logger) *Log { return &Log{w: w, logger: logger} }
+
+// NewForwardingLog is like NewLog, but the Log also passes each entry to forward, which must neither block nor keep the entry.
+// If w is nil, the Log writes nothing.
+func NewForwardingLog(w io.Writer, logger *slog.Logger, forward func(*Entry)) *Log {
+	return &Log{w: w, logger: logger, forward: forward}
+}
+
+// IsForwarding reports whether entries need the field HTTP.
+func (l *Log) IsForwarding() bool { return l != nil && l.forward != nil }
 
 // Probe returns an error if an empty write fails or hangs.
 func Probe(w io.Writer) error {
@@ -89,14 +100,13 @@ func (l *Log) Lost() int64 {
 
 // Add appends an entry.
 func (l *Log) Add(e *Entry) {
-	if l == nil {
+	if l.IsForwarding() {
+		l.forward(e)
+	}
+	if l == nil || l.w == nil {
 		return
 	}
-	var line bytes.Buffer
-	enc := json.NewEncoder(&line)
-	enc.SetEscapeHTML(false) // it would turn each > or & of a key into six bytes
-	err := enc.Encode(e)
-	text := escapeControls(line.Bytes())
+	text, err := EncodeLine(e)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil || !l.awaitRoom() {
@@ -107,6 +117,15 @@ func (l *Log) Add(e *Entry) {
 	if l.flushed == nil {
 		l.beginBatch()
 	}
+}
+
+// EncodeLine returns v as a line of JSON that is safe to show in a terminal.
+func EncodeLine(v any) ([]byte, error) {
+	var line bytes.Buffer
+	enc := json.NewEncoder(&line)
+	enc.SetEscapeHTML(false) // it would turn each > or & of a key into six bytes
+	err := enc.Encode(v)
+	return escapeControls(line.Bytes()), err
 }
 
 // escapeControls escapes the control and format characters that JSON permits in strings. In a terminal they could

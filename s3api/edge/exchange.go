@@ -64,6 +64,8 @@ type exchange struct {
 	abort      abort
 	stages     stage.Times
 	space      space.Usage
+	// responseHeader has the headers that the handler has set, for the audit log.
+	responseHeader []Header
 	// verified is the credential once the signature has been checked. That can be before the request has a slot, and
 	// triedEarly is set after such an attempt.
 	verified   atomic.Pointer[credential]

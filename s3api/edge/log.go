@@ -92,6 +92,9 @@ func (ex *exchange) audit(ev Event) {
 	if ex.principal != nil && ex.principal.Anonymous {
 		e.Principal = audit.Anonymous
 	}
+	if ex.srv.cfg.Audit.IsForwarding() {
+		e.HTTP = ex.auditHTTP(ev)
+	}
 	if ex.req != nil && ex.req.Permit != nil {
 		ex.req.Permit.Describe(e)
 	}
@@ -99,6 +102,24 @@ func (ex *exchange) audit(ev Event) {
 		tracer.Trace(e, ev)
 	}
 	ex.srv.cfg.Audit.Add(e)
+}
+
+func (ex *exchange) auditHTTP(ev Event) *audit.HTTP {
+	h := &audit.HTTP{Host: ex.h.Host, FirstByte: ev.FirstByte, Total: ev.Total}
+	if ex.route != nil {
+		h.Path, h.Bucket, h.Key = ex.route.Path, ex.route.Bucket, ex.route.Key
+		for _, p := range ex.route.Query {
+			h.AddParam(p.Name, p.Value)
+		}
+	}
+	for _, f := range ex.h.Fields {
+		h.AddRequestHeader(f.Name, f.Value)
+	}
+	h.AddResponseHeader("x-amz-request-id", ex.id)
+	for _, f := range ex.responseHeader {
+		h.AddResponseHeader(f.Name, f.Value)
+	}
+	return h
 }
 
 // via returns how the request has arrived. It follows from the connection, so no client can choose it.

@@ -64,7 +64,7 @@ func (ex *exchange) errorResponse(err error) *Response {
 // write passes the response to fasthttp, which sends it after serve has returned.
 func (ex *exchange) write(ctx *fasthttp.RequestCtx, resp *Response) {
 	resp, stream := ex.checkResponse(resp)
-	ex.status = cmp.Or(resp.Status, http.StatusOK)
+	ex.status, ex.responseHeader = cmp.Or(resp.Status, http.StatusOK), resp.Header
 	ctx.SetStatusCode(ex.status)
 	if resp.place == s3err.InStatusLine {
 		ctx.Response.Header.SetStatusMessage([]byte(http.StatusText(ex.status) + ": " + resp.message))

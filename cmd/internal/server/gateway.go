@@ -32,6 +32,7 @@ type gateway struct {
 	lns    []net.Listener
 	audit  *audit.Log
 	queues *queue.Service
+	hooks  *auditHooks
 
 	stopDirectory, stopProvisioning func()
 }
@@ -89,6 +90,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	}
 	g.srv.Access.Store(&operator.Access{
 		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites,
+		AuditWebhooks: g.hooks.reports,
 	})
 	front := listeners.Attach(api.Attach(g.edgeConfig()))
 	front = mc.Attach(mc.Config{
@@ -130,6 +132,7 @@ func (g *gateway) listen(api *s3api.API) error {
 		g.close()
 		return err
 	}
+	g.hooks.start()
 	g.stopProvisioning = g.startProvisioning()
 	for _, ln := range g.lns {
 		g.serve(ln)
@@ -201,7 +204,7 @@ func (g *gateway) stop(ctx context.Context) error {
 	defer g.srv.StopEvents()
 	defer g.queues.Close()
 	g.stopProvisioning()
-	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx))
+	return errors.Join(g.http.Shutdown(ctx), g.audit.Close(ctx), g.hooks.close(ctx))
 }
 
 func (g *gateway) edgeConfig() edge.Config {

@@ -11,19 +11,34 @@ import (
 	"catena/s3api/audit"
 )
 
-// openAuditLog sets g.audit if the settings ask for one.
+// openAuditLog sets g.hooks, and g.audit if the settings ask for a file or a webhook.
 func (g *gateway) openAuditLog() error {
-	if path := g.srv.Config.AuditLog; path != "" {
-		var w io.Writer = appendFile(path)
-		if path == "-" {
-			w = os.Stdout
-		}
-		if err := audit.Probe(w); err != nil {
-			return fmt.Errorf("audit-log: %w", err)
-		}
+	w, err := openAuditFile(g.srv.Config.AuditLog)
+	if err != nil {
+		return fmt.Errorf("audit-log: %w", err)
+	}
+	g.hooks, err = g.newAuditHooks()
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(g.hooks.hooks) > 0:
+		g.audit = audit.NewForwardingLog(w, g.srv.Log, g.hooks.add)
+	case w != nil:
 		g.audit = audit.NewLog(w, g.srv.Log)
 	}
-	return g.addAuditMetrics()
+	return errors.Join(g.addAuditMetrics(), g.hooks.addMetrics(g.srv.Metrics))
+}
+
+// openAuditFile returns nil for an empty path.
+func openAuditFile(path string) (io.Writer, error) {
+	switch path {
+	case "":
+		return nil, nil
+	case "-":
+		return os.Stdout, audit.Probe(os.Stdout)
+	}
+	return appendFile(path), audit.Probe(appendFile(path))
 }
 
 func (g *gateway) addAuditMetrics() error {

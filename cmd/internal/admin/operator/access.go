@@ -300,8 +300,10 @@ type Access struct {
 	Directory  *iam.Directory
 	Query      *query.Service
 	Authorizer *access.Authorizer
-	// Audit is nil without the setting audit-log.
+	// Audit is nil if there is neither a file nor a webhook for it.
 	Audit *audit.Log
+	// AuditWebhooks returns the state of those webhooks.
+	AuditWebhooks func() []adminapi.AuditWebhook
 	// Events has the targets of events, and the rules of buckets.
 	Events *notify.Service
 	// Standby receives replicas, and manages this cluster as one of two sites.

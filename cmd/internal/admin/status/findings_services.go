@@ -19,6 +19,7 @@ func serviceFindings(st adminapi.Status) (out findings) {
 		Kind: "audit_log", Level: Danger, Title: "The audit log cannot be written, so requests may go unrecorded.", Details: st.AuditLogErrors,
 		Step: "Check the disk or the reader of `--audit-log`.",
 	})
+	out = append(out, auditWebhookFindings(st)...)
 	out.addIf(st.DamagedIdentities > 0, Finding{
 		Kind: "identities_damaged", Level: Danger, Title: "The records of some users or keys are damaged, so they are denied everything.",
 		Details: []string{fmt.Sprintf("The log names %s with \"identity record is damaged\" or \"cannot decrypt access key\".", phrase.CountOf(st.DamagedIdentities, "record"))},

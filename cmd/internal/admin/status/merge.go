@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -169,6 +170,7 @@ func addPlacement(out *adminapi.Status, st *master.Status) {
 func addAccessProblems(out *adminapi.Status, views *ClusterView) {
 	for id, v := range views.Nodes {
 		out.DamagedIdentities = max(out.DamagedIdentities, v.DamagedIdentities) // all gateways read the same records
+		out.AuditWebhooks = append(out.AuditWebhooks, v.AuditWebhooks...)
 		switch {
 		case v.AuditLogError == "":
 		case id.IsZero():
@@ -178,4 +180,7 @@ func addAccessProblems(out *adminapi.Status, views *ClusterView) {
 		}
 	}
 	slices.Sort(out.AuditLogErrors)
+	slices.SortFunc(out.AuditWebhooks, func(a, b adminapi.AuditWebhook) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Host, b.Host))
+	})
 }

@@ -97,6 +97,10 @@ var conditions = []struct {
 		s.Stores[2].Replaces, s.Copies, s.CopySeconds = "old", &adminapi.Copies{Repairs: 1, BytesLeft: 1 << 30}, 300
 	}},
 	{Warning, "Host h3 is down for maintenance.", "work is done", func(s *scene) { s.loseThirdHost(); s.Nodes[2].MaintenanceUntil = time.Now() }},
+	{Warning, "audit webhook", "a on h1: refused; 2 records are waiting", func(s *scene) {
+		s.AuditWebhooks = []adminapi.AuditWebhook{{Name: "a", Host: "h1", Error: "refused", Waiting: 2}}
+	}},
+	{Warning, "has missed records", "3 records lost", func(s *scene) { s.AuditWebhooks = []adminapi.AuditWebhook{{Lost: 3}} }},
 	{Warning, "No file can be stored yet", "Start the others", func(s *scene) { s.AwaitedPeers = 4 }},
 	{Danger, "Host h3 is down. All files can be read and written, and have two copies instead of three.", "Next: Start Catena", (*scene).loseThirdHost},
 	{Danger, "Host h3 is down.", "deletes its data", func(s *scene) { s.loseThirdHost(); s.Nodes[2].Intent = adminapi.ActionRemove }},

@@ -29,6 +29,10 @@ func (v *NodeView) CleanTexts() {
 		}
 	}
 	clean(&v.StateDirError, &v.Expiry.Error, &v.Expiry.UploadError, &v.AuditLogError, &v.Keys.Own, &v.Keys.Root)
+	for i := range v.AuditWebhooks {
+		w := &v.AuditWebhooks[i]
+		clean(&w.Name, &w.Host, &w.Error)
+	}
 	for i := range v.DeadVoters {
 		clean(&v.DeadVoters[i].Reason)
 	}
@@ -100,6 +104,7 @@ type NodeView struct {
 	Inflight          int64
 	MissingReads      uint64
 	AuditLogError     string
+	AuditWebhooks     []adminapi.AuditWebhook `json:",omitempty"`
 	DamagedIdentities int
 }
 

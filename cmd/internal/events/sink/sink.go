@@ -26,6 +26,8 @@ type Message struct {
 	IsTest bool
 	// Body is the whole JSON document, and Record is the one element of its Records. Both are read-only.
 	Body, Record []byte
+	// Header has further headers for a webhook, which replace those of the sink. It is optional, and other sinks ignore it.
+	Header map[string]string
 }
 
 // Sink is the connection to a target. It connects when it is used, and again after a failure. It is safe for concurrent use.

@@ -92,6 +92,7 @@ type Status struct {
 	DamagedObjects []DamagedObject `json:"damaged_objects,omitempty"`  // up to 100, from all nodes that respond. Omitted if there are none
 	MalformedRows  []MalformedRow  `json:"malformed_rows,omitempty"`   // up to 100, from all nodes that respond. Omitted if there are none
 	AuditLogErrors []string        `json:"audit_log_errors,omitempty"` // one for each gateway whose audit log fails or hangs
+	AuditWebhooks  []AuditWebhook  `json:"audit_webhooks,omitempty"`   // one for each receiver of each gateway that responds
 	// DamagedIdentities is the number of identity records that cannot be decoded, or have an invalid policy or a key that cannot be decrypted.
 	DamagedIdentities int         `json:"damaged_identities,omitempty"`
 	Encryption        *Encryption `json:"encryption,omitempty"`          // once the cluster has a named key or an outside KMS root key

@@ -85,6 +85,7 @@ func (f *Flags) Adapter(environ input.Env) config.Adapter {
 			t.applyStorageClass()
 			t.applyRootKey()
 			t.applyEventTargets()
+			t.applyAuditReceivers()
 			t.applyMetricsAuth()
 			hasKeys := t.applyKeys()
 			if hasKeys || t.wantsDefaults() || t.isService() {

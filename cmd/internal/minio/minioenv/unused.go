@@ -70,8 +70,12 @@ func advice(name string) string {
 		return "the console has its own graphs, and the admin listener serves /metrics"
 	case isIn(name, "NOTIFY_"):
 		return "a target needs MINIO_NOTIFY_KIND_ENABLE=on with the same ending, a supported kind, and an option that `catena events options` lists"
+	case isIn(name, "AUDIT_WEBHOOK_QUEUE_"):
+		return "up to 64 MiB of records wait in memory, and none on disk; add --audit-log to keep those that a restart or a long outage loses"
+	case isIn(name, "AUDIT_WEBHOOK_MAX_RETRY", "AUDIT_WEBHOOK_RETRY_INTERVAL"):
+		return "a record is repeated until the receiver accepts or refuses it, with pauses of up to 3s"
 	case isIn(name, "AUDIT_"):
-		return "use --audit-log"
+		return "the audit log goes only to --audit-log, --audit-webhook, and receivers with MINIO_AUDIT_WEBHOOK_ENABLE=on and the same ending"
 	case isIn(name, "STORAGE_CLASS_", "ERASURE_"):
 		return "only MINIO_STORAGE_CLASS_STANDARD and --coded affect the erasure code"
 	case isIn(name, "API_PORT_NUMBER", "CONSOLE_PORT_NUMBER"):

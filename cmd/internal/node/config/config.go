@@ -158,6 +158,9 @@ type Config struct {
 
 	// AuditLog is the path of the audit log, "-" for standard output, or empty for none.
 	AuditLog string
+	// AuditWebhook also gets the audit log. So do MinIOAuditReceivers, which are not a setting.
+	AuditWebhook        AuditWebhook
+	MinIOAuditReceivers []AuditReceiver
 	// AccessGrace is how long a gateway uses keys and policies that it cannot revalidate.
 	AccessGrace time.Duration
 	// OIDCIssuer is the identity provider to which the other three apply: see webid.Access. OIDCTokenFile and OIDCCA are paths.
@@ -214,6 +217,7 @@ func Default() Config {
 		ConversionRate: 32 << 20,
 
 		KMSCache:          kms.DefaultCacheTime,
+		AuditWebhook:      AuditWebhook{Batch: 1},
 		AccessGrace:       bucketsettings.DefaultGrace,
 		ObjectOwnership:   string(access.BucketOwnerEnforced),
 		QuarantineGrace:   24 * time.Hour,
@@ -284,6 +288,10 @@ func settings() []setting {
 	}, rootKeySettings(), []setting{
 		{name: "kms-cache", usage: "`time` to keep using encryption keys while Vault is unreachable or refuses them", value: func(c *Config) value { return (*duration)(&c.KMSCache) }},
 		{name: "audit-log", form: formPath, usage: "`file` to which a line of JSON is appended for each request, or - for standard output; rename it to rotate it", value: func(c *Config) value { return (*text)(&c.AuditLog) }},
+		{name: "audit-webhook", usage: "`URL` that gets a POST with a line of JSON for each request, in MinIO's form", value: func(c *Config) value { return (*text)(&c.AuditWebhook.URL) }},
+		{name: "audit-webhook-token", noFlag: true, secret: true, usage: "bearer token for --audit-webhook, or the whole Authorization header if it has a space", value: func(c *Config) value { return (*text)(&c.AuditWebhook.Token) }},
+		{name: "audit-webhook-token-file", form: formPath, usage: "`file` with that token", value: func(c *Config) value { return (*text)(&c.AuditWebhook.TokenFile) }},
+		{name: "audit-webhook-batch", usage: "maximum number of lines in one POST to --audit-webhook", value: func(c *Config) value { return (*integer)(&c.AuditWebhook.Batch) }},
 		{name: "access-grace", usage: "`time` to keep using keys and policies while the system tablet is unreachable; requests then get 503", value: func(c *Config) value { return (*duration)(&c.AccessGrace) }},
 		{name: "oidc-issuer", usage: "`URL` of the one OpenID Connect provider of the first account that needs a token or a private CA, such as Kubernetes", value: func(c *Config) value { return (*text)(&c.OIDCIssuer) }},
 		{name: "oidc-token-file", form: formPath, usage: "`file` with a bearer token for fetching the keys of --oidc-issuer; read for each fetch", value: func(c *Config) value { return (*text)(&c.OIDCTokenFile) }},

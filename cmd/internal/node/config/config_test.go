@@ -84,6 +84,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"tls-self-signed": "true", "require-signed-payload": "true", "access-key": "ACCESS", "secret-key": "secret-77", "access-key-file": "a.txt", "secret-key-file": "s.txt",
 		"buckets": "aaa", "drain-delay": "3s", "drain-timeout": "4s", "release-grace": "5s", "debug-lifecycle-day": "9s", "quarantine-grace": "7s", "log-format": "json", "log-level": "debug", "tablets": "7", "data-chains": "8", "coded": "4+2", "max-connections": "9",
 		"audit-log": "/audit", "scrub-interval": "2m0s", "upload-expiry": "0s", "access-grace": "9s", "object-ownership": "ObjectWriter",
+		"audit-webhook": "https://log.example/", "audit-webhook-token": "t", "audit-webhook-token-file": "/t", "audit-webhook-batch": "9",
 		"max-requests": "10", "body-memory": "64MiB", "response-memory": "16MiB", "index-cache": "2MiB", "split-size": "3MiB", "split-rate": "11", "dirs": "/d",
 		"oidc-issuer": "https://id.example", "oidc-keys-url": "https://api.example/keys", "oidc-token-file": "/token", "oidc-ca": "/ca",
 		"website-address": "127.0.0.1:78", "website-domain": "sites.example", "website-url": "https://pages.example",

@@ -260,6 +260,7 @@ func (l *loader) readKeyFiles() (errs []error) {
 	}{
 		{"access-key", l.AccessKeyFile, &l.AccessKey}, {"secret-key", l.SecretKeyFile, &l.SecretKey}, {"join-token", l.JoinTokenFile, &l.JoinToken},
 		{"join-secret", l.JoinSecretFile, &l.JoinSecret},
+		{"audit-webhook-token", l.AuditWebhook.TokenFile, &l.AuditWebhook.Token},
 		{"console-oidc-client-secret", l.ConsoleOIDC.ClientSecretFile, &l.ConsoleOIDC.ClientSecret},
 	} {
 		if k.file == "" {

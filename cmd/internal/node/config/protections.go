@@ -30,6 +30,8 @@ var protections = []protection{
 	{setting: "object-ownership", roles: chain.RoleGateway, risk: "whether a new bucket accepts ACLs depends on the host that creates it"},
 	{setting: "audit-log", roles: chain.RoleGateway, risk: "hosts without it record no requests",
 		isOn: func(c Config) bool { return c.AuditLog != "" }},
+	{setting: "audit-webhook", roles: chain.RoleGateway, risk: "the receiver gets no records from hosts without it",
+		isOn: func(c Config) bool { return len(c.AuditReceivers()) > 0 }},
 	{setting: "access-grace", roles: chain.RoleGateway, risk: "during an outage, revoked keys work longer on some hosts"},
 	{setting: "kms-cache", roles: chain.RoleGateway, risk: "some hosts decrypt longer after Vault has refused the KMS root key"},
 	{setting: "confirm-reads", roles: chain.RoleGateway, risk: "hosts without it can return stale data after a machine was paused"},

@@ -21,6 +21,7 @@ func TestEverySettingIsComparedOrMayDiffer(t *testing.T) {
 			buckets provision ` + strings.Join(RootKeySettings(), " "),
 		"a difference only refuses requests": `website-address website-domain website-url domain region oidc-issuer oidc-token-file oidc-ca oidc-keys-url console-oidc-issuer
 			console-oidc-client-id console-oidc-client-secret console-oidc-client-secret-file console-oidc-scopes console-oidc-name`,
+		"status shows a receiver that they do not suit": `audit-webhook-token audit-webhook-token-file audit-webhook-batch`,
 		"they tune performance": `drain-delay drain-timeout split-size split-rate body-timeout max-connections max-requests conversion-rate
 			body-memory response-memory index-cache`,
 	} {

@@ -110,6 +110,9 @@ func (w *webhook) postTo(ctx context.Context, at *url.URL, m *sink.Message) (sta
 	req := w.request.Clone(ctx)
 	req.URL, req.Host = at, at.Host
 	req.Header.Set("X-Catena-Message-Id", m.ID)
+	for name, value := range m.Header {
+		req.Header.Set(name, value)
+	}
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(m.Body)), nil }
 	req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(m.Body)), int64(len(m.Body))
 	res, err := w.transport.RoundTrip(req)
