@@ -83,7 +83,7 @@ func TestANewDenyMustBeAbleToMatch(t *testing.T) {
 		spaced(allow("GetObject", "data/*").to("*").not("Resource")):                                    "white space",
 		strings.Replace(document(deny("GetObject", "data/${aws:username}").to("*")), "2012", "2008", 1): "needs \"Version\"",
 		document(block.when(`"StringEquals":{"id.example.com:actor":"a"}`)):                             "never have the condition key",
-		document(block.when(`"StringEquals":{"jwt:sub":"a"}`)):                                          "never have the condition key",
+		document(block.when(`"StringEquals":{"jwt:roles":"a"}`)):                                        "never have the condition key",
 	} {
 		_, _, err := Accept(text, BucketPolicy, "data")
 		assert.ErrorContains(t, err, want, text)
@@ -93,6 +93,7 @@ func TestANewDenyMustBeAbleToMatch(t *testing.T) {
 	for _, text := range []string{
 		until(`1898856000`), until(`"2030"`), until(`0`), spaced(allow("GetObject", "data/*").to("*")),
 		document(block.when(`"StringEquals":{"id.example.com:sub":"a"}`)),
+		document(block.when(`"StringEquals":{"jwt:sub":"a","ldap:groups":"cn=a"}`)),
 	} {
 		_, _, err := Accept(text, BucketPolicy, "data")
 		assert.NoError(t, err, text)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,9 +22,9 @@ func CheckKey(key string) error {
 	return err
 }
 
-// Mistake is a likely mistake in an identity policy. Parse accepts it, because Amazon does.
+// Mistake is a likely mistake in a policy. Parse accepts it, because Amazon does.
 type Mistake struct {
-	// Statement counts from 1. Item is its action, resource or condition key.
+	// Statement counts from 1. Item is its action, resource, condition key or value.
 	Statement int
 	Item      string
 	Message   string
@@ -37,7 +38,7 @@ func (p *Policy) Warnings() (warnings []string) {
 	return warnings
 }
 
-// Mistakes returns the likely mistakes in an identity policy.
+// Mistakes returns the likely mistakes in an identity policy, or those in the keys and variables of a bucket policy.
 func (p *Policy) Mistakes() (all []Mistake) {
 	for i, st := range p.statements {
 		add := func(item string, err error) {
@@ -46,14 +47,23 @@ func (p *Policy) Mistakes() (all []Mistake) {
 			}
 		}
 		for _, action := range st.actions.patterns {
-			add(action.text, st.checkAction(action))
+			if p.kind != BucketPolicy {
+				add(action.text, st.checkAction(action))
+			}
 		}
 		for _, resource := range st.resources.patterns {
-			add(resource.text, checkResource(resource))
+			err := checkVariables(resource)
+			if p.kind != BucketPolicy {
+				err = cmp.Or(checkResource(resource), err)
+			}
+			add(resource.text, err)
 		}
 		for _, c := range st.conditions {
 			add(c.key, CheckKey(c.key))
 			add(c.key, checkSessionKey(c.key))
+			for _, value := range c.patterns {
+				add(value.text, checkVariables(value))
+			}
 		}
 	}
 	return all
@@ -78,7 +88,11 @@ func checkResource(resource pattern) error {
 // checkSessionKey returns an error for the key of a claim that S3 requests never have.
 func checkSessionKey(key string) error {
 	service, _, _ := strings.Cut(key, ":")
-	if service == "jwt" || service == "ldap" || strings.Contains(service, ".") && !isSessionClaim(key) {
+	if (service == "jwt" || service == "ldap") && !slices.Contains(personKeys, key) {
+		known := slices.DeleteFunc(slices.Clone(personKeys), func(k string) bool { return !strings.HasPrefix(k, service) })
+		return fmt.Errorf("S3 requests never have the condition key %.100q: a person has only %s", key, strings.Join(known, ", "))
+	}
+	if strings.Contains(service, ".") && !isSessionClaim(key) {
 		return fmt.Errorf("S3 requests never have the condition key %.100q: a session has only PROVIDER: with one of %s, and its tags",
 			key, strings.Join(sessionClaims, ", "))
 	}

@@ -48,16 +48,18 @@ func filterWarnings(r *web.Request, text, bucket string) []string {
 // check returns the first error in a policy, or else its warnings.
 func check(text string, kind policy.Kind, bucket string) []finding {
 	findings := []finding{}
-	switch _, p, err := policy.Accept(text, kind, bucket); {
-	case err != nil:
+	_, p, err := policy.Accept(text, kind, bucket)
+	if err != nil {
 		f := finding{Message: err.Error(), IsError: true}
 		if e, ok := errors.AsType[*policy.LineError](err); ok {
 			f.Line, f.Message = e.Line, e.Err.Error()
 		}
-		findings = append(findings, f)
-	case kind == policy.BucketPolicy && p.IsPublic():
+		return append(findings, f)
+	}
+	if kind == policy.BucketPolicy && p.IsPublic() {
 		findings = append(findings, finding{Message: "this policy is public: it gives access to people without a key"})
-	case kind == policy.IdentityPolicy:
+	}
+	if kind != policy.TrustPolicy {
 		mistakes := p.Mistakes()
 		for _, m := range mistakes[:min(len(mistakes), maxWarnings)] {
 			findings = append(findings, finding{Line: mistakeLine(text, m), Message: m.Message})

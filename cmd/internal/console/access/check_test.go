@@ -27,13 +27,22 @@ func TestFindingsHaveTheirLines(t *testing.T) {
 	}
 }
 
+func TestAPublicBucketPolicyAlsoHasItsMistakes(t *testing.T) {
+	findings := check(`{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+		"Resource": "arn:aws:s3:::site/${jwt:usernme}/*"}}`, policy.BucketPolicy, "site")
+	require.Len(t, findings, 2)
+	require.Equal(t, 2, findings[1].Line)
+	require.Contains(t, findings[1].Message, "${jwt:usernme} never has a value")
+}
+
 func TestExamplesHaveNoMistakes(t *testing.T) {
 	for _, e := range append(identityExamples(), example{Text: ownKeys.document}) {
 		require.Empty(t, check(e.Text, policy.IdentityPolicy, ""), e.Text)
 	}
 	for _, e := range bucketExamples("site") {
-		_, _, err := policy.Accept(e.Text, policy.BucketPolicy, "site")
+		_, p, err := policy.Accept(e.Text, policy.BucketPolicy, "site")
 		require.NoError(t, err)
+		require.Empty(t, p.Mistakes())
 	}
 }
 

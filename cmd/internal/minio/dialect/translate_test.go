@@ -23,7 +23,7 @@ func allows(t *testing.T, stored, request string) bool {
 	p, err := policy.Parse(stored, policy.IdentityPolicy)
 	require.NoError(t, err)
 	action, rest, _ := strings.Cut(request, " ")
-	keys := policy.Keys{"aws:username": {"ann"}}
+	keys := policy.Keys{"aws:username": {"ann"}, "jwt:sub": {"17"}, "ldap:groups": {"cn=a", "cn=b"}}
 	r := policy.Request{Principal: policy.Principal{Account: "1"}, ResourceAccount: "1", Action: action, Resource: "*", Context: keys}
 	if strings.HasPrefix(action, "s3:") {
 		r.Resource = bucketPrefix + rest
@@ -42,6 +42,8 @@ func TestTranslations(t *testing.T) {
 		{documentOf(rule("Allow", "s3:*", "*-log/*")), "s3:GetObject a-log/k", "s3:GetObject b/a-log"},
 		{documentOf(rule("Allow", "s3:*", "b*/")), "s3:GetObject b/k/", "s3:GetObject b/k"},
 		{documentOf(rule("Allow", "s3:GetObject", "b/${aws:username}")), "s3:GetObjectVersion b/ann", "s3:GetObject b/bob"},
+		{documentOf(all, rule("Deny", "s3:*", "b/${jwt:sub}")), "s3:GetObject b/18", "s3:GetObject b/17"},
+		{documentOf(all, rule("Deny", "s3:*", "b/*")+`,"Condition":{"StringEquals":{"ldap:groups":"cn=b"}}`), "s3:GetObject c/k", "s3:GetObject b/k"},
 		{documentOf(rule("Allow", "s3:PutObject*", "*")), "s3:PutObjectTagging b/k", "s3:PutObjectAcl b/k"},
 		{documentOf(rule("Allow", "s3:*Version", "*")), "s3:GetObject b/k", "s3:DeleteObjectVersion b/k"},
 		{documentOf(all, rule("Deny", "s3:DeleteObject", "b/*")), "s3:DeleteObjectVersion c/k", "s3:DeleteObjectVersion b/k"},
@@ -74,13 +76,15 @@ func TestRefusals(t *testing.T) {
 		rule("Deny", "s3:GetObjects", "*"):               "s3:GetObjects",
 		rule("Allow", "iam:*", "*"):                      "catena policy add",
 		rule("Allow", "s3:*", "*.jpg"):                   "matches no bucket",
-		rule("Deny", "s3:*", "b/${jwt:sub}"):             "jwt:sub",
+		rule("Deny", "s3:*", "b/${jwt:roles}"):           "jwt:roles",
+		rule("Deny", "s3:*", "b/${jwt:groups}"):          "several groups",
 		rule("Allow", "s3:*", "*") + `,"Conditions":{}`:  "Conditions",
 		`"Effect":"Allow","Action":"s3:*"`:               "Resource",
 		`"Effect":"Allow","Action":[],"Resource":"*"`:    "Action",
 		`"Effect":"Deny","Action":"s3:*","Resource":"b"`: "must start with",
 
 		rule("Allow", "s3:*", "*") + `,"Condition":{"StringNotEquals":{"aws:groups":"guests"}}`: "aws:groups",
+		rule("Deny", "s3:*", "*") + `,"Condition":{"StringLike":{"aws:username":"uid=ann,*"}}`:  "use ldap:user",
 	} {
 		_, err := Translate(documentOf(statement))
 		require.ErrorContains(t, err, want, statement)
