@@ -26,9 +26,9 @@ func (ex *exchange) authenticate() (*sigv4.Result, error) {
 		res, err = verify()
 	}
 	if err != nil && ex.srv.cfg.ReloadKeys != nil && (isUnknownKey(err) || s3err.Is(err, s3err.ServiceUnavailable)) {
-		return ex.verifyAfterReload(verify)
+		res, err = ex.verifyAfterReload(verify)
 	}
-	return res, err
+	return res, ex.paceGuess(err)
 }
 
 // readSignedBody reads the part of the body that authentication needs, and returns the function that verifies it. While it
@@ -87,7 +87,7 @@ func (ex *exchange) verify() (res *sigv4.Result, err error) {
 			ex.host = host
 			return &sigv4.Result{Principal: sigv4.Principal{Anonymous: true}, Kind: sigv4.AuthAnonymous}, nil
 		}
-		res, err = ex.srv.verifier.Verify(&sigv4.Request{
+		res, err = ex.verifier().Verify(&sigv4.Request{
 			Route: ex.route, Headers: ex.h.Fields, Host: host, ContentLength: ex.h.ContentLength, BodySHA256: ex.call.bodySHA256,
 		})
 		if err == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/s3api/edge/head"
+	"catena/s3api/guess"
 	"catena/s3api/s3err"
 	"catena/s3api/stage"
 )
@@ -52,6 +53,8 @@ type conn struct {
 	closed     bool
 	// authenticated is set once a request had a valid signature.
 	authenticated bool
+	// proven is the client and key of the last request with a short secret, if its signature was valid.
+	proven guess.Source
 
 	synthetic string     // the part of the constant head that fasthttp has not read yet
 	head      *head.Head // of the current request; not nil while a request is running

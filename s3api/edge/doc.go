@@ -60,6 +60,7 @@
 //   - A request that waits for other requests (Semaphore) loses its slot too. It gets SlowDown. For the
 //     first two seconds, a write does not lose it to a similar one of the same client (writeKind).
 //   - A request that waits for something to report, such as a long poll, has no slot meanwhile (Request.Idle, Endless).
+//   - After a few wrong signatures with a short secret, the requests of that network with that key wait without a slot (guesses.go).
 //   - A request is cancelled soon after its client has disconnected (disconnectWatch).
 //   - Documents share memory, for which networks take turns. A request waits without a slot. A request that waits
 //     for a slow client, or for long, is ended when another one needs the memory (budget).

@@ -15,6 +15,7 @@ import (
 	"catena/s3api/body"
 	"catena/s3api/bucketsetting"
 	"catena/s3api/edge/head"
+	"catena/s3api/guess"
 	"catena/s3api/quota"
 	"catena/s3api/route"
 	"catena/s3api/s3err"
@@ -34,6 +35,7 @@ type exchange struct {
 	start time.Time
 	req   *Request    // nil until the request is authenticated
 	claim sigv4.Claim // set for a form, and if verification has failed
+	keys  guess.Store
 	// waitedEarly is set if the request has waited for its body or for keys before it was authenticated.
 	waitedEarly bool
 	probe       *healthCheck // set if the request asks for health
@@ -86,6 +88,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 		panic("edge: connection did not come from our listener")
 	}
 	ex := &exchange{srv: s, c: c, h: c.head, id: s.ids.next(), start: time.Now()}
+	ex.keys.CredentialStore = s.cfg.Credentials
 	ex.peer = c.peer() // all that is known if the head was refused
 	c.exchange = ex
 	c.pace.reset()

@@ -26,7 +26,7 @@ func (ex *exchange) verifyForm(f *form.Form) (*sigv4.Result, error) {
 	defer ex.awaitProcessor(ex.srv.arrivals).release()
 	defer ex.stages.Record(stage.Auth, time.Now())
 	ex.claim = sigv4.ClaimOfForm(f.Fields)
-	res, err := ex.srv.verifier.VerifyForm(f.Fields)
+	res, err := ex.verifier().VerifyForm(f.Fields)
 	if err != nil {
 		return nil, err
 	}

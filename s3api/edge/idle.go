@@ -12,11 +12,14 @@ import (
 // After an error the client has left, or the request got no new slot. The handler must then return that error. Idle must be
 // called in the handler's goroutine.
 func (r *Request) Idle(ctx context.Context, wait func(context.Context)) error {
-	ex := r.ex
-	if ex == nil {
+	if r.ex == nil {
 		wait(ctx)
 		return ctx.Err()
 	}
+	return r.ex.waitWithoutSlot(ctx, wait)
+}
+
+func (ex *exchange) waitWithoutSlot(ctx context.Context, wait func(context.Context)) error {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(ex.srv.draining, cancel)

@@ -109,7 +109,9 @@ func (ex *exchange) verifyEarly() (cred credential, ok bool) {
 	if !ex.triedEarly && ex.verified.Load() == nil {
 		ex.triedEarly = true
 		route, host, claim, stages := ex.route, ex.host, ex.claim, ex.stages
-		if res, err := ex.verify(); err == nil && res != nil {
+		res, err := ex.verify()
+		mustWait := ex.admitGuess(err) != nil // a slot would reveal that a guess is right
+		if err == nil && res != nil && !mustWait {
 			ex.noteVerified(res)
 		}
 		ex.route, ex.host, ex.claim, ex.stages = route, host, claim, stages // a refusal must not depend on this attempt

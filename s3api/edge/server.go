@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/s3api/body"
+	"catena/s3api/guess"
 	"catena/s3api/sigv4"
 
 	"github.com/valyala/fasthttp"
@@ -36,6 +37,7 @@ type Server struct {
 	corsReads   *Semaphore
 	probes      map[string]*healthCheck // by path
 	parties     parties
+	guesses     guess.Pacer
 	surplus     surplus
 	md5         body.Parallel
 	overload    *overloadLog

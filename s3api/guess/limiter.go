@@ -1,4 +1,3 @@
-// Package guess slows down those who guess passwords.
 package guess
 
 import (
@@ -32,7 +31,7 @@ type attemptCounts struct {
 // Take counts an attempt before its result is known, so that concurrent ones cannot exceed the limits. It reports whether the
 // attempt may go on. The caller calls refund once, unless the attempt was wrong.
 func (l *Limiter) Take(from netip.Addr, name string) (refund func(), ok bool) {
-	network := netip.PrefixFrom(from, min(64, from.BitLen())).Masked().String()
+	network := networkOf(from).String()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.window == nil || time.Since(l.window.began) >= attemptWindow {

@@ -28,6 +28,13 @@ func New(cfg Config) (*Verifier, error) {
 	return &Verifier{cfg: cfg}, nil
 }
 
+// WithStore returns a copy of v that looks up credentials in another store.
+func (v *Verifier) WithStore(store CredentialStore) *Verifier {
+	other := *v
+	other.cfg.Store = store
+	return &other
+}
+
 // Verify authenticates a request. Errors are *s3err.Error.
 func (v *Verifier) Verify(r *Request) (*Result, error) {
 	for _, name := range [...]string{"authorization", "x-amz-date", "date", "x-amz-content-sha256", "x-amz-security-token"} {

@@ -94,8 +94,11 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // authenticate returns the access key and the body of a request that is correctly signed and not a replay.
-func (a *API) authenticate(r *http.Request) (access string, body []byte, err error) {
-	res, err := a.sigs.check(r)
+func (a *API) authenticate(ctx context.Context, r *http.Request) (access string, body []byte, err error) {
+	res, err := a.sigs.check(ctx, r)
+	if errors.Is(err, errPaced) {
+		return "", nil, err
+	}
 	if err != nil {
 		return "", nil, fail(http.StatusUnauthorized, "unauthorized", "%v", err)
 	}
@@ -121,7 +124,7 @@ func (a *API) serve(ctx context.Context, r *http.Request) (any, error) {
 			return nil, fail(http.StatusServiceUnavailable, "keys_unavailable", "this server cannot use its keys: %v", err)
 		}
 	}
-	access, body, err := a.authenticate(r)
+	access, body, err := a.authenticate(ctx, r)
 	if err != nil {
 		a.reportRejection(r, a.problemOf(err))
 		return nil, err

@@ -75,6 +75,7 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	}
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String()) // empty for a pipe
 	c := &conn{Conn: raw, l: l, host: host, safeUntil: time.Now().Add(clientGrace)}
+	c.closed, c.noteClosed = context.WithCancel(context.Background())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns = append(l.conns, c)
@@ -131,6 +132,9 @@ type conn struct {
 	protected bool
 	// safeUntil is the end of its grace period. Guarded by l.mu.
 	safeUntil time.Time
+	// closed ends with Close. net/http does not notice a close while a request has an unread body.
+	closed     context.Context
+	noteClosed context.CancelFunc
 }
 
 // Close implements net.Conn.
@@ -138,6 +142,7 @@ func (c *conn) Close() error {
 	c.l.mu.Lock()
 	c.l.conns = slices.DeleteFunc(c.l.conns, func(o *conn) bool { return o == c })
 	c.l.mu.Unlock()
+	c.noteClosed()
 	return c.Conn.Close()
 }
 
@@ -158,10 +163,15 @@ func (c *conn) protect(signed bool) {
 
 type connKey struct{}
 
-// withConn is the ConnContext of the http.Server. protectConn finds the conn in it.
+// withConn is the ConnContext of the http.Server. protectConn finds the conn in it. The context ends when the conn is evicted.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
+	}
+	if ours, ok := c.(*conn); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		context.AfterFunc(ours.closed, cancel)
 	}
 	return context.WithValue(ctx, connKey{}, c)
 }

@@ -77,6 +77,16 @@ func TestFailedSignInsAreLimited(t *testing.T) {
 	s.SignIn(t, s.AddUser(t, "neighbour", ""))
 }
 
+func TestAnUnknownNameLooksLikeAWrongPassword(t *testing.T) {
+	s := start(t)
+	b, known := s.Browser(t), s.AddUser(t, "ann", "").Access
+	for range 7 { // beyond the limit of failures
+		wrong, unknown := b.SignIn(consoletest.Key{Access: known, Secret: "a guess"}), b.SignIn(consoletest.Key{Access: "nobody", Secret: "a guess"})
+		require.Equal(t, wrong.Status, unknown.Status)
+		require.Equal(t, strings.ReplaceAll(wrong.Body, known, "nobody"), unknown.Body)
+	}
+}
+
 func TestARevokedKeyIsSignedOut(t *testing.T) {
 	s, ctx := start(t), t.Context()
 	reasons := map[string]string{

@@ -55,7 +55,11 @@ func (a *adapter) admitScrape(ctx context.Context, req *edge.Request) (edge.Perm
 		return p, inStatusLine(failure(http.StatusForbidden, s3err.AccessDenied,
 			"The metrics need the token of `mc admin prometheus generate`, or MINIO_PROMETHEUS_AUTH_TYPE=public at the server."))
 	}
-	principal, err := verifyToken(token, a.Directory, time.Now())
+	var principal sigv4.Principal
+	err := req.VerifyToken(func(keys sigv4.CredentialStore) (err error) {
+		principal, err = verifyToken(token, keys, time.Now())
+		return err
+	})
 	if err != nil {
 		return p, inStatusLine(err)
 	}

@@ -104,6 +104,17 @@ func TestTokenIsCheckedLikeAKey(t *testing.T) {
 	}
 }
 
+func TestWrongTokensArePaced(t *testing.T) {
+	root := newRoot(t)
+	root.addUser("user", statement("Allow", "admin:Prometheus"))
+	began := time.Now()
+	for range 5 + 2 {
+		status, _ := root.scrape(clusterMetrics, tokenOf(iam.Key{ID: "user", Secret: "a guess"}))
+		require.Contains(t, status, "403")
+	}
+	require.GreaterOrEqual(t, time.Since(began), 500*time.Millisecond)
+}
+
 func TestTokenOpensOnlyTheMetrics(t *testing.T) {
 	root := newRoot(t)
 	root.put("/minio", "/minio/key")

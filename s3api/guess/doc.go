@@ -1,0 +1,2 @@
+// Package guess slows down those who guess passwords.
+package guess
