@@ -214,6 +214,8 @@ func checkKeyOptions(t *testing.T, c console) {
 	uploads := c.policyFile(`{"Effect": "Allow", "Action": ["s3:PutObject", "s3:GetBucketLocation"], "Resource": "*"}`)
 	p := c.pair("key add carl --id third --name camera --expires 90d --secret-file " + secret + " --policy-file " + uploads)
 	require.Equal(t, printedPair{"third", "chosen_secret"}, p)
+	require.NoError(t, os.WriteFile(secret, []byte("Password1"), 0o600))
+	require.Contains(t, c.run("key add carl --secret-file "+secret), "warning: the secret is easy to guess")
 	require.Empty(t, c.write(p, "one"))
 	require.Equal(t, "AccessDenied", c.read(p, "one"))
 	require.Regexp(t, `third +Active .*"camera", limited by a policy, expires`, c.run("key list carl"))

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/base/password"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/iamclient"
 )
@@ -29,6 +30,7 @@ func addKeyCommand(env cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		x.warnOfWeakSecret(spec.Secret, spec.ID, owner)
 		return addKey(ctx, x, owner, spec)
 	})
 }
@@ -48,6 +50,7 @@ func updateKeyCommand(env cli.Env) *cobra.Command {
 			return cli.Usage(errors.New("want at least one of --secret-file, --expires, --policy-file, --name and --description"))
 		}
 		spec.ID = id
+		x.warnOfWeakSecret(spec.Secret, id)
 		_, err = x.users.UpdateKey(ctx, iamclient.Root, spec, false)
 		return err
 	}, "updated")
@@ -93,6 +96,12 @@ func (x *iamCall) readSecret(file string) (string, error) {
 	}
 	text, err := input.ReadText(file)
 	return strings.TrimSpace(text), err
+}
+
+func (x *iamCall) warnOfWeakSecret(secret string, names ...string) {
+	if secret != "" && password.IsWeak(secret, names...) {
+		x.env.Warn("the secret is easy to guess. " + password.Advice)
+	}
 }
 
 func parseExpiry(text string) (time.Time, error) {

@@ -6,20 +6,24 @@ import (
 	"slices"
 	"time"
 
+	"catena/cmd/internal/base/password"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/iam/query"
 )
 
-// checkPassword applies IAM's rules for keys in the words of the form.
-func checkPassword(user, password string) error {
+// checkPassword applies IAM's rules for keys in the words of the form, and refuses a weak password.
+func checkPassword(user, secret string) error {
 	if !query.AccessKey.Accepts(user) {
 		least, _ := query.AccessKey.Length()
 		return invalid("A user with a password needs a name of at least %d letters, digits or characters of _+.@-", least)
 	}
-	if !query.SecretKey.Accepts(password) {
+	if !query.SecretKey.Accepts(secret) {
 		least, most := query.SecretKey.Length()
 		return invalid("A password needs %d to %d characters, without tabs or other control characters.", least, most)
+	}
+	if password.IsWeak(secret, user) {
+		return invalid("This password is easy to guess: it is little more than a common word, a pattern or the user's name. %s", password.Advice)
 	}
 	return nil
 }

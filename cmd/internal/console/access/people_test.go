@@ -21,6 +21,8 @@ func TestPasswords(t *testing.T) {
 		{name: "al", password: "long enough", want: "at least 3"},
 		{name: "a=b", password: "long enough", want: "at least 3"},
 		{name: "ann", password: "short", want: "8 to 128"},
+		{name: "ann", password: "Password123!", want: "easy to guess"},
+		{name: "kowalczyk", password: "Kowalczyk", want: "easy to guess"},
 		{name: consoletest.Root.Access, password: "long enough", want: "already signs in as"},
 	} {
 		page := root.Post("user-add", "name", c.name, "password", c.password)

@@ -10,6 +10,7 @@ import (
 
 	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/base/input/yamlfile"
+	"catena/cmd/internal/base/password"
 	"catena/cmd/internal/manage/anonymous"
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/cmd/internal/manage/iamclient"
@@ -184,6 +185,9 @@ func (d *decoder) key(n node) (k reconcile.Key) {
 		d.failf(n, "a key needs access-key or access-key-file, and secret-key or secret-key-file")
 	} else {
 		d.declare(n, "access key", k.ID)
+	}
+	if k.Secret != "" && password.IsWeak(k.Secret, k.ID) {
+		d.warnings = append(d.warnings, fmt.Sprintf("%s:%d: the secret key is easy to guess. %s", d.path, n.line, password.Advice))
 	}
 	return k
 }

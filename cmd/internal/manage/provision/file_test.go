@@ -63,6 +63,20 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 	require.Equal(t, []reconcile.Identity{{Name: "ann", Presets: presets, Keys: []reconcile.Key{{KeySpec: key}}}}, f.identities.Users)
 }
 
+func TestWeakSecretsAndEmptyVariablesAreAcceptedWithWarnings(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(`users:
+- name: ann
+  keys:
+  - {access-key: ann, secret-key: changeme}
+  - access-key: app
+    secret-key: plum kettle orbit
+    policy: {Version: 2012-10-17, Statement: {Effect: Allow, Action: "s3:GetObject", Resource: "arn:aws:s3:::site/${aws:usernme}/*"}}`), 0o600))
+	f, err := Read(path, nil)
+	require.NoError(t, err)
+	require.Regexp(t, `^\S+:4: the secret key is easy to guess.*\n\S+:7: .*usernme} never has a value.*$`, strings.Join(f.warnings, "\n"))
+}
+
 func TestEmptyFilesDeclareNothing(t *testing.T) {
 	empty := []string{"f is empty"}
 	for text, warnings := range map[string][]string{"": empty, "---\n": empty, "# later\n": empty, "{}": nil, "buckets:\nusers:\n": nil} {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -43,6 +44,7 @@ type Config struct {
 type adapter struct {
 	Config
 	audit   *audit.Log
+	logger  *slog.Logger
 	health  *edge.Health
 	started time.Time
 	// decryptions run one at a time, because each takes 64 MiB. turns limits reads and their encoding.
@@ -55,7 +57,7 @@ type adapter struct {
 // Attach adds the admin routes to the configuration of a server that already has the S3 API.
 func Attach(cfg Config, s3 edge.Config) edge.Config {
 	a := &adapter{
-		Config: cfg, audit: s3.Audit, health: s3.Health, started: time.Now(),
+		Config: cfg, audit: s3.Audit, logger: s3.WithDefaults().Logger, health: s3.Health, started: time.Now(),
 		decryptions: edge.NewSemaphore(1, 1), turns: edge.NewSemaphore(2, 1), counts: edge.NewSemaphore(4, 2), scrapes: edge.NewSemaphore(1, 1),
 	}
 	both := s3

@@ -111,6 +111,7 @@ func addKey(c *call) (any, error) {
 	if owner.Kind == iam.KindAccount && c.named(iam.KindUser, in.TargetUser) != nil { // it may be meant to have the user's rights
 		return nil, invalid("%s is both a user and the access key of the admin credentials. Add the key with `catena key add`.", in.TargetUser)
 	}
+	c.warnOfWeakSecret(id, in.SecretKey)
 	owner = c.ByID(owner.ID)
 	expires := owner.Keys[owner.KeyIndex(id)].Expires // it may be inherited
 	return object{"credentials": object{"accessKey": id, "secretKey": in.SecretKey, "expiration": cmp.Or(expires, never)}}, nil
@@ -137,7 +138,11 @@ func updateKey(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.on(owner, "UpdateAccessKey", append(pairs, "Status", status)...)
+	if err := c.on(owner, "UpdateAccessKey", append(pairs, "Status", status)...); err != nil {
+		return nil, err
+	}
+	c.warnOfWeakSecret(key.ID, in.NewSecretKey)
+	return nil, nil
 }
 
 func removeKey(c *call) (any, error) {

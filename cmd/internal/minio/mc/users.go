@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"catena/cmd/internal/base/password"
 	"catena/cmd/internal/minio/dialect"
 	"catena/s3api/iam"
 	"catena/s3api/s3err"
@@ -37,7 +38,18 @@ func addUser(c *call) (any, error) {
 	if user.KeyIndex(user.Name) >= 0 {
 		action = "UpdateAccessKey"
 	}
-	return nil, c.on(user, action, "AccessKeyId", user.Name, "SecretAccessKey", in.SecretKey)
+	if err := c.on(user, action, "AccessKeyId", user.Name, "SecretAccessKey", in.SecretKey); err != nil {
+		return nil, err
+	}
+	c.warnOfWeakSecret(user.Name, in.SecretKey)
+	return nil, nil
+}
+
+// warnOfWeakSecret uses the log, because mc shows no warnings.
+func (c *call) warnOfWeakSecret(accessKey, secret string) {
+	if secret != "" && password.IsWeak(secret, accessKey) {
+		c.logger.Warn("mc has set a secret key that is easy to guess", "access_key", accessKey)
+	}
 }
 
 // hasInactiveKey reports whether the key with the user's name has been disabled through IAM.

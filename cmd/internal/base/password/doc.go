@@ -1,0 +1,2 @@
+// Package password recognizes the passwords that somebody would guess first.
+package password
