@@ -79,6 +79,10 @@ tests:
       - {series: 'catena_s3_audit_failing{job="catena-bad"}', values: 0+0x130}
       - {series: 'catena_s3_audit_lost_entries_total{job="catena-good"}', values: 5+0x130}
       - {series: 'catena_s3_audit_lost_entries_total{job="catena-bad"}', values: 5+1x130}
+      - {series: 'catena_s3_audit_webhook_failing{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_audit_webhook_failing{job="catena-bad", instance="away"}', values: 1+0x130}
+      - {series: 'catena_s3_audit_webhook_lost_records_total{job="catena-good"}', values: 5+0x130}
+      - {series: 'catena_s3_audit_webhook_lost_records_total{job="catena-bad", instance="gap"}', values: 5+1x130}
       - {series: 'catena_node_kms_unavailable{job="catena-good"}', values: 0+0x130}
       - {series: 'catena_node_kms_unavailable{job="catena-bad"}', values: 1+0x130}
       - {series: 'catena_node_kms_key_file_missing{job="catena-good"}', values: 0+0x130}
@@ -193,7 +197,7 @@ tests:
           - {labels: '{alertname="CatenaSourceSilent", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaStandbyBehind", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaTLSCertificateExpires", job="catena-bad"}', value: 1}
-          - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 3}
           - {labels: '{alertname="CatenaEncryptionKeyUnavailable", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaKeyFileMissing", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaVaultTokenExpires", job="catena-bad"}', value: 1}
