@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/minio/notifyconf"
 	"catena/cmd/internal/node/config"
 )
@@ -54,6 +55,10 @@ func (t *translation) applyAuditWebhook(ending string, isOn bool) error {
 		return err
 	case errBatch != nil || batch < 1:
 		return fmt.Errorf("%sBATCH_SIZE%s must be a whole number, 1 or more", auditWebhookPrefix, ending)
+	}
+	_, err = sink.TLSConfig(sink.TLSOptionsOf(webhook)) // the gateway would not start without the client's pair
+	if err != nil {
+		return err
 	}
 	r := config.AuditReceiver{Name: auditWebhookPrefix + "ENDPOINT" + ending, Target: webhook, Batch: batch, HasRawToken: true}
 	t.values = append(t.values, config.Adapted{Apply: func(c *config.Config) { c.MinIOAuditReceivers = append(c.MinIOAuditReceivers, r) }})

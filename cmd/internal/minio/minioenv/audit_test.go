@@ -36,6 +36,7 @@ func TestAnAuditReceiverThatCannotWorkStopsOnlyANewCluster(t *testing.T) {
 		"Kafka":      {"MINIO_AUDIT_KAFKA_ENABLE_k=on", "MINIO_AUDIT_KAFKA_SASL_PASSWORD_k=hush"},
 		"endpoint":   {p + "ENABLE=on", p + "ENDPOINT=hush"},
 		"BATCH_SIZE": {p + "ENABLE=on", p + "ENDPOINT=http://a", p + "BATCH_SIZE=0"},
+		"absent.crt": {p + "ENABLE=on", p + "ENDPOINT=https://a", p + "CLIENT_CERT=absent.crt", p + "CLIENT_KEY=absent.key"},
 		"on or off":  {p + "ENABLE=hush"},
 	} {
 		name, _, _ := strings.Cut(environ[0], "=")
