@@ -35,7 +35,8 @@ const (
 	FeatureSwitch       = 27 // records of sites and targets that older gateways would ignore or drop
 	FeatureLayouts      = 28 // a layout is set in one command, a code can be left, and SSDs keep room for the index
 	FeatureDiskOrder    = 29 // repairs, drains and checks ask other nodes for their chunks in the order of the disk
+	FeaturePeople       = 30 // people from LDAP and OpenID, whose keys older gateways would never end
 
 	// NewestFeature is the highest level that this release supports.
-	NewestFeature = FeatureDiskOrder
+	NewestFeature = FeaturePeople
 )

@@ -74,7 +74,10 @@ func New(cfg Config) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.query, err = query.New(query.Config{Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger, IssuerAccess: cfg.IssuerAccess}); err != nil {
+	a.query, err = query.New(query.Config{
+		Directory: cfg.Directory, Now: cfg.Clock, Logger: cfg.Logger, IssuerAccess: cfg.IssuerAccess, Providers: cfg.Providers,
+	})
+	if err != nil {
 		return nil, err
 	}
 	if a.quotas, err = newEnforcer(cfg); err != nil {
@@ -201,5 +204,6 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 		return nil, visibleToMC(req, permit, permit.Conceal(ctx, err))
 	}
 	a.noteEndpoint(ctx, req)
+	a.warnOfLapse(permit, res)
 	return res, nil
 }

@@ -3,6 +3,7 @@ package s3api
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -28,6 +29,13 @@ func (a *API) authorize(ctx context.Context, req *edge.Request) (edge.Permit, er
 
 // permitOf returns the Permit of a request for an S3 operation.
 func permitOf(req *edge.Request) *access.Permit { return req.Permit.(*access.Permit) }
+
+// warnOfLapse tells a person's programs that their keys will soon stop working.
+func (a *API) warnOfLapse(permit *access.Permit, res *edge.Response) {
+	if p := permit.Person(); p != nil && !p.Lapses.IsZero() && p.LapsesSoon(a.cfg.Clock()) {
+		res.Set("x-catena-warning", "This key lapses at "+p.Lapses.UTC().Format(time.RFC3339)+", unless its owner signs in at the console.")
+	}
+}
 
 // queryPermit holds the decision for an IAM or STS call, once the call has run.
 type queryPermit struct{ query.Result }

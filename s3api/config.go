@@ -11,6 +11,7 @@ import (
 	"catena/s3api/access"
 	"catena/s3api/edge"
 	"catena/s3api/iam"
+	"catena/s3api/iam/query"
 	"catena/s3api/iam/webid"
 	"catena/s3api/kms"
 	"catena/s3api/objects"
@@ -22,6 +23,8 @@ type Config struct {
 	Directory *iam.Directory
 	// IssuerAccess is optional. It has the credentials for one OpenID Connect issuer of the first account.
 	IssuerAccess webid.Access
+	// Providers is optional. It lets people sign in through LDAP or OpenID.
+	Providers query.Providers
 
 	Logger     *slog.Logger          // optional
 	Registerer prometheus.Registerer // optional

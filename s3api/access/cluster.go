@@ -41,8 +41,8 @@ func (a *Authorizer) DecideClusterWith(id *iam.Identity, action ClusterAction, k
 	switch {
 	case id.Entity == nil || !a.cfg.Directory.IsFirstRoot(&policy.Principal{Account: id.Principal.Account, Root: true}):
 		return policy.Decision{Reason: "only the first account has access to the cluster"}
-	case id.Session != nil && id.Entity.Kind != iam.KindRole:
-		return policy.Decision{Reason: "temporary credentials have access to the cluster only through a role"}
+	case id.Session != nil && id.Entity.Kind != iam.KindRole && !id.IsSignIn():
+		return policy.Decision{Reason: "temporary credentials have access to the cluster only through a role or a person's sign-in"}
 	case action != Replicate && a.cfg.Directory.Site().IsStandby && !a.cfg.Directory.UsesConfiguredKey(id):
 		return policy.Decision{Reason: "only its own admin credentials have access to a standby's cluster"}
 	}

@@ -131,7 +131,7 @@ func (e *evaluation) inStages() policy.Decision {
 	if d := e.run(); d.Effect != policy.Allow || !id.IsRestricted() {
 		return d
 	}
-	e.set.Session, e.set.SessionLimitsAll, e.set.Key = id.SessionPolicies, id.HasOwnRights(), id.KeyPolicies
+	e.set.Session, e.set.SessionLimitsAll, e.set.Key = id.SessionPolicies, id.PolicySet().SessionLimitsAll, id.KeyPolicies
 	return e.run()
 }
 

@@ -332,6 +332,16 @@ func (p *Permit) IsAllowed() bool {
 	return p.isAllowed
 }
 
+// Person returns the person who has sent the request, or nil.
+func (p *Permit) Person() *iam.Person {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.identity == nil {
+		return nil
+	}
+	return p.identity.Person()
+}
+
 // Describe implements edge.Permit.
 func (p *Permit) Describe(e *audit.Entry) {
 	p.mu.Lock()

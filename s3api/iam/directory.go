@@ -37,6 +37,8 @@ type Config struct {
 	Root sigv4.Credential
 	// KeyOptionsAllowed reports whether all gateways enforce KeyOptions and Entity.Disabled. The default is false.
 	KeyOptionsAllowed func() bool
+	// PeopleAllowed reports whether all gateways enforce Entity.Person and Entity.ProviderGroups. The default is false.
+	PeopleAllowed func() bool
 	// Grace is how long a snapshot stays in use if refreshes fail. The default is settings.DefaultGrace.
 	Grace time.Duration
 	// ReloadInterval is the minimum time between two reads for unknown keys. The default is 50 ms.
@@ -83,6 +85,8 @@ type Directory struct {
 	reloadWaiters *semaphore.Weighted
 	reloading     *semaphore.Weighted // guards nextReload
 	nextReload    time.Time
+
+	uses uses
 
 	writers queues
 	writes  throttle.Limiter[allowance]

@@ -10,5 +10,8 @@
 // that it changes. Each commit also appends to a log, which the other gateways poll. A gateway
 // that cannot poll for [Config.Grace] refuses every key except [Config.Root].
 //
+// A user with a [Person] stands for somebody who signs in through LDAP or OpenID. Package query stores what the provider says at a
+// sign-in, and a background check outside this package keeps it current.
+//
 // A [Session] has no record. Its token is encrypted and names what the session depends on.
 package iam

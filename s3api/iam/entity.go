@@ -68,6 +68,11 @@ type Entity struct {
 	Keys      []AccessKey `json:"keys,omitempty"`      // of a user or an account's root
 	Groups    []string    `json:"groups,omitempty"`    // ids of a user's groups
 
+	// Person is set if a user stands for somebody who signs in through LDAP or OpenID.
+	Person *Person `json:"person,omitempty"`
+	// ProviderGroups makes the people in these groups of their provider members of a group. See ParseProviderGroup.
+	ProviderGroups []string `json:"provider_groups,omitempty"`
+
 	// Disabled suspends all keys of a user, or all rights of a group's members.
 	Disabled bool `json:"disabled,omitempty"`
 
@@ -125,8 +130,11 @@ type Version struct {
 // entityRecord is the value of an entity's record.
 type entityRecord struct {
 	Format int `json:"format"`
-	*Entity
+	*entityFields
 }
+
+// entityFields is an Entity without the methods that encode it for another cluster.
+type entityFields Entity
 
 // idRandomLength is the number of base32 digits after the prefix of an id.
 const idRandomLength = 17
@@ -189,6 +197,7 @@ func (e *Entity) Clone() *Entity {
 	maps.Copy(c.BucketQuotas, e.BucketQuotas)
 	c.Keys, c.Groups, c.Attached = slices.Clone(e.Keys), slices.Clone(e.Groups), slices.Clone(e.Attached)
 	c.Versions, c.ClientIDs, c.Thumbprints = slices.Clone(e.Versions), slices.Clone(e.ClientIDs), slices.Clone(e.Thumbprints)
+	c.Person, c.ProviderGroups = e.Person.clone(), slices.Clone(e.ProviderGroups)
 	return &c
 }
 
@@ -207,7 +216,7 @@ func (e *Entity) TrustPolicy() policy.Named {
 func (e *Entity) recordName() string { return string(e.Kind) + "/" + e.Account + "/" + e.ID }
 
 func (e *Entity) encode() ([]byte, error) {
-	return json.Marshal(entityRecord{Format: formatVersion, Entity: e})
+	return json.Marshal(entityRecord{Format: formatVersion, entityFields: (*entityFields)(e)})
 }
 
 // decodeEntity returns the entity of a record. For an undecodable record it returns a placeholder
@@ -216,7 +225,7 @@ func decodeEntity(r objects.Record) *Entity {
 	kind, rest, _ := strings.Cut(r.Name, "/")
 	account, id, _ := strings.Cut(rest, "/")
 	e := &Entity{}
-	record := entityRecord{Entity: e}
+	record := entityRecord{entityFields: (*entityFields)(e)}
 	err := json.Unmarshal(r.Value, &record)
 	if err == nil && record.Format != formatVersion {
 		err = fmt.Errorf("unknown format %d", record.Format)

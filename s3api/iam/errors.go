@@ -16,6 +16,8 @@ const (
 	InvalidAction           s3err.Code = "InvalidAction"
 	InvalidIdentityToken    s3err.Code = "InvalidIdentityToken"
 	InvalidInput            s3err.Code = "InvalidInput"
+	InvalidParameterValue   s3err.Code = "InvalidParameterValue"
+	MissingParameter        s3err.Code = "MissingParameter"
 	LimitExceeded           s3err.Code = "LimitExceeded"
 	MalformedPolicyDocument s3err.Code = "MalformedPolicyDocument"
 	NoSuchEntity            s3err.Code = "NoSuchEntity"

@@ -44,6 +44,7 @@ type KeyLimits struct {
 
 	owner     string   // id of the key's owner
 	documents []string // of KeyPolicies
+	person    *Person  // of the key's owner, or of the sign-in with which a session began
 }
 
 // LimitExpiry returns the earlier of t and KeyExpires. The zero time means never.
@@ -54,9 +55,17 @@ func (l KeyLimits) LimitExpiry(t time.Time) time.Time {
 	return t
 }
 
+// LimitSession is like LimitExpiry, but also ends a session when its person lapses. A key only pauses then, and so keeps its expiry.
+func (l KeyLimits) LimitSession(t time.Time) time.Time {
+	if l.person != nil && l.person.HasLapsed(t) {
+		t = l.person.Lapses
+	}
+	return l.LimitExpiry(t)
+}
+
 // PolicySet returns all policies of the caller.
 func (id *Identity) PolicySet() policy.Set {
-	return policy.Set{Identity: id.Policies, Session: id.SessionPolicies, SessionLimitsAll: id.HasOwnRights(), Key: id.KeyPolicies}
+	return policy.Set{Identity: id.Policies, Session: id.SessionPolicies, SessionLimitsAll: id.HasOwnRights() || id.IsSignIn(), Key: id.KeyPolicies}
 }
 
 // IsRestricted reports whether the caller's key or session has policies.
@@ -86,7 +95,10 @@ func (id *Identity) Values(key string) []string {
 	if value := id.entityValue(key); value != "" {
 		return []string{value}
 	}
-	return id.keys[key]
+	if values := id.keys[key]; values != nil || id.Entity == nil || id.Entity.Person == nil {
+		return values
+	}
+	return id.Entity.Person.values(key)
 }
 
 var principalTypes = map[Kind]string{KindAccount: "Account", KindUser: "User", KindRole: "AssumedRole"}
@@ -157,7 +169,7 @@ func (s *Snapshot) initIdentity(id *Identity, account, e *Entity, session *Sessi
 		id.setSessionKeys(session)
 	}
 	if id.isLarge() {
-		id.summary = &Identity{Principal: id.Principal, UserID: id.UserID, IsSummary: true}
+		id.summary = &Identity{Principal: id.Principal, UserID: id.UserID, IsSummary: true, KeyLimits: KeyLimits{person: id.person.summary()}}
 	}
 }
 
@@ -210,6 +222,9 @@ func (id *Identity) setSessionKeys(session *Session) {
 	}
 }
 
+// PoliciesOf returns all policies that apply to a user, or to the members of a group.
+func (s *Snapshot) PoliciesOf(e *Entity) []policy.Named { return s.policiesOf(e.ID) }
+
 // policiesOf returns the policies of an entity, of the managed policies attached to it, and of its groups.
 func (s *Snapshot) policiesOf(id string) []policy.Named {
 	e := s.ByID(id)
@@ -220,7 +235,7 @@ func (s *Snapshot) policiesOf(id string) []policy.Named {
 		return []policy.Named{{Name: "disabled " + string(e.Kind) + " " + e.Name, Policy: denyEverything}}
 	}
 	policies := slices.Clip(e.policies)
-	for _, id := range slices.Concat(e.Attached, e.Groups) {
+	for _, id := range s.SourcesOf(e) {
 		policies = append(policies, s.policiesOf(id)...)
 	}
 	return policies

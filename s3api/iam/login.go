@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"catena/s3api/s3err"
@@ -24,6 +25,8 @@ type login struct {
 	credential sigv4.Credential
 	signingKey sigv4.KeyCache
 	identity   Identity
+	// isUsed is set by each request of a person. It is nil for other callers.
+	isUsed *atomic.Bool
 }
 
 // Lookup implements sigv4.CredentialStore. It fails with InvalidAccessKeyId, InvalidToken,
@@ -73,6 +76,9 @@ func (s *Snapshot) Identify(p sigv4.Principal) (*Identity, error) {
 	if p.Serial != 0 && p.Serial != l.credential.Principal.Serial {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
+	if l.isUsed != nil && !l.isUsed.Load() {
+		l.isUsed.Store(true)
+	}
 	return &l.identity, nil
 }
 
@@ -91,6 +97,9 @@ func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
 			return nil, err
 		}
 		l.keys = keys
+		if id := &l.identity; id.person != nil {
+			l.isUsed = s.dir.uses.flag(usedKey{id.owner, id.origin.Key})
+		}
 		l = s.logins.add(l)
 	}
 	if session := l.identity.Session; session != nil && !s.dir.cfg.Now().Before(session.Expires) {
@@ -98,6 +107,9 @@ func (s *Snapshot) login(accessKey, token string) (l *login, err error) {
 	}
 	if expires := l.identity.KeyExpires; !expires.IsZero() && !s.dir.cfg.Now().Before(expires) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
+	}
+	if p := l.identity.person; p != nil && !p.Lapses.IsZero() && p.HasLapsed(s.dir.cfg.Now()) {
+		return nil, s3err.NewMessage(s3err.InvalidAccessKeyId, "This key has lapsed. It works again once its owner has signed in at the console.")
 	}
 	return l, nil
 }
@@ -109,7 +121,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	key := owner.Keys[owner.KeyIndex(accessKey)]
-	if owner.Disabled || !key.IsActive(account.Generation) {
+	if owner.isSuspended() || !key.IsActive(account.Generation) {
 		return nil, s3err.New(s3err.InvalidAccessKeyId)
 	}
 	secret, _, err := s.dir.openSecret(owner, &key)
@@ -117,7 +129,7 @@ func (s *Snapshot) resolveKey(accessKey string) (*login, error) {
 		return nil, storeError(fmt.Errorf("decrypt secret of %s: %w", key.ID, err))
 	}
 	l := new(login)
-	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires, owner.ID, key.documents()})
+	s.initIdentity(&l.identity, account, owner, nil, KeyLimits{owner.keyPolicies[key.ID], key.Expires, owner.ID, key.documents(), owner.Person})
 	l.identity.origin = newOrigin(key.ID, string(secret), key.Epoch)
 	l.setCredential(account, Key{ID: key.ID, Secret: string(secret)}, "")
 	l.credential.Principal.Serial = key.Epoch + 1

@@ -41,14 +41,18 @@ func (k *AccessKey) Activate(generation string) {
 }
 
 // DisableKeys disables all stored keys of an owner: a user, by id or name, or the account's root if user is empty. It returns the owner.
+// A person's sign-ins end too.
 func (tx *Tx) DisableKeys(account, user string) (*Entity, error) {
 	owner, err := tx.findOwner(account, user)
-	if err != nil || len(owner.Keys) == 0 {
+	if err != nil || len(owner.Keys) == 0 && owner.Person == nil {
 		return owner, err
 	}
 	owner = owner.Clone()
 	for i := range owner.Keys {
 		owner.Keys[i].Deactivate()
+	}
+	if owner.Person != nil {
+		owner.Person.Epoch++
 	}
 	return owner, tx.Put(owner)
 }
@@ -63,9 +67,7 @@ func (tx *Tx) SetDisabled(e *Entity, disabled bool) error {
 	}
 	e = e.Clone()
 	e.Disabled = disabled
-	for i := range e.Keys {
-		e.Keys[i].Epoch++
-	}
+	e.endSessions()
 	return tx.putUnchecked(e)
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"catena/s3api/s3err"
@@ -53,13 +54,20 @@ func (s *Session) format() int {
 	return formatVersion
 }
 
-// origin identifies the long-term key that a chain of sessions began with. It is zero for a web identity.
+// origin identifies the long-term key that a chain of sessions began with. It is zero for a web identity that has assumed a role.
 type origin struct {
 	Key string `json:"key"`
-	// Stamp changes when the key is deactivated, or when the configured key gets another secret.
+	// Person replaces Key if the chain began with a person's sign-in. It is the id of the user.
+	Person string `json:"person,omitempty"`
+	// Stamp changes when the key is deactivated, when the configured key gets another secret, or when the person's sign-ins end.
 	Stamp string `json:"stamp"`
-	// Generation is that of the first account if the key is the configured one, which outlives DisableAccountKeys.
+	// Generation is that of the first account for a person, and for the configured key. Both outlive DisableAccountKeys.
 	Generation string `json:"generation,omitempty"`
+}
+
+// signInOrigin returns the origin of a session that a person obtains from the provider in this snapshot.
+func (s *Snapshot) signInOrigin(user *Entity) origin {
+	return origin{Person: user.ID, Stamp: strconv.Itoa(user.Person.Epoch), Generation: s.Generation(user.Account)}
 }
 
 func newOrigin(accessKey, secret string, epoch int) origin {
@@ -139,6 +147,9 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 	l := new(login)
 	s.initIdentity(&l.identity, account, subject, &content.Session, limits)
 	l.identity.origin = content.Origin
+	if l.identity.IsSignIn() {
+		l.identity.Policies = append(l.identity.Policies, ownKeys)
+	}
 	l.setCredential(account, Key{ID: accessKey, Secret: content.Secret}, token)
 	return l, nil
 }
@@ -152,8 +163,15 @@ func (s *Snapshot) isRevoked(content *tokenContent) bool {
 	return e.Kind == KindRole && content.Generation != s.Generation(e.Account)
 }
 
-// limitsOf returns the current limits of the key behind a session, or false if that key has been revoked.
+// limitsOf returns the current limits of the key or the sign-in behind a session, or false if that has been revoked.
 func (s *Snapshot) limitsOf(o origin) (KeyLimits, bool) {
+	if o.Person != "" {
+		user := s.ByID(o.Person)
+		if user == nil || user.Person == nil || user.isSuspended() || s.signInOrigin(user) != o {
+			return KeyLimits{}, false
+		}
+		return KeyLimits{owner: user.ID, person: user.Person}, true
+	}
 	if o.Key == "" {
 		return KeyLimits{}, true
 	}

@@ -1,8 +1,10 @@
 package iam
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -32,6 +34,29 @@ type Portable struct {
 	IsDamaged bool `json:"damaged,omitempty"`
 	// Revision changes with the record. An import names the one that it replaces, or none.
 	Revision string `json:"revision,omitempty"`
+}
+
+// sentEntity is the JSON of an Entity outside its record. A release without people would take one for a user whose keys never end.
+// So a person is always sent as disabled, and only a release that knows IsEnabledPerson enables it again.
+type sentEntity struct {
+	entityFields
+	IsEnabledPerson bool `json:"enabled_person,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (e Entity) MarshalJSON() ([]byte, error) {
+	sent := sentEntity{entityFields: entityFields(e), IsEnabledPerson: e.Person != nil && !e.Disabled}
+	sent.Disabled = e.Disabled || e.Person != nil
+	return json.Marshal(sent)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (e *Entity) UnmarshalJSON(text []byte) error {
+	var sent sentEntity
+	err := json.Unmarshal(text, &sent)
+	*e = Entity(sent.entityFields)
+	e.Disabled = e.Disabled && !sent.IsEnabledPerson
+	return err
 }
 
 // Export returns all accounts and their entities. Each account precedes its entities.
@@ -103,6 +128,21 @@ func (tx *Tx) checkPlace(p *Portable) error {
 	return nil
 }
 
+// checkPerson returns an error if p is a person or admits people, and this cluster cannot store that.
+func (tx *Tx) checkPerson(p *Portable) error {
+	person := p.Entity.Person
+	if person == nil && len(p.Entity.ProviderGroups) == 0 {
+		return nil
+	}
+	if person != nil && p.Kind != KindUser || len(p.Entity.ProviderGroups) > 0 && p.Kind != KindGroup {
+		return Errorf(InvalidInput, "The entity %.64q has fields of another kind.", p.ID)
+	}
+	if other := tx.FindPerson(cmp.Or(person, &Person{})); other != nil && other.ID != p.ID && other.Account == p.Account && other.Person.Subject == person.Subject {
+		return Errorf(EntityAlreadyExists, "This person has already signed in here as the user %s.", other.Name)
+	}
+	return tx.CheckPeople()
+}
+
 // Import creates or replaces an entity, which keeps its id. It may refer to groups and policies that do not exist yet, and is
 // denied everything until they do. A key without a secret keeps the one that it has.
 func (tx *Tx) Import(p Portable) error {
@@ -110,6 +150,9 @@ func (tx *Tx) Import(p Portable) error {
 		return err
 	}
 	if err := tx.checkPlace(&p); err != nil {
+		return err
+	}
+	if err := tx.checkPerson(&p); err != nil {
 		return err
 	}
 	old, err := tx.replacedBy(&p)
@@ -143,7 +186,7 @@ func (tx *Tx) importKey(e, old *Entity, k *AccessKey, secret string) error {
 	if i >= 0 {
 		stored := old.Keys[i]
 		k.Sealed, k.Epoch = stored.Sealed, stored.Epoch
-		if k.Active != stored.IsActive(generation) || e.Disabled != old.Disabled {
+		if k.Active != stored.IsActive(generation) || e.isSuspended() != old.isSuspended() {
 			k.Epoch++
 		}
 		if secret != "" {

@@ -71,14 +71,24 @@ func (tx *Tx) write(name string, value []byte) {
 
 // checkSize returns an error if the changes do not fit into one commit. A single one always does.
 func (tx *Tx) checkSize() error {
-	size := 0
-	for _, c := range tx.changes {
-		size += len(c.Value)
-	}
-	if n := len(tx.changes); n > 900 || n > 1 && size > 400<<10 {
+	if n := len(tx.changes); n > maxChanges || n > 1 && tx.size() > maxChangeBytes {
 		return Errorf(LimitExceeded, "The request changes too much at once. Divide it.")
 	}
 	return nil
+}
+
+const maxChanges, maxChangeBytes = 900, 400 << 10
+
+func (tx *Tx) size() (size int) {
+	for _, c := range tx.changes {
+		size += len(c.Value)
+	}
+	return size
+}
+
+// hasRoomForRecord reports whether one more entity of any size fits into the transaction.
+func (tx *Tx) hasRoomForRecord() bool {
+	return len(tx.changes) < maxChanges && tx.size()+maxRecordBytes < maxChangeBytes
 }
 
 // records returns the last change of each record.

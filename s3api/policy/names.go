@@ -62,8 +62,8 @@ var globalKeys = qualify("aws:", `
 	SourceVpcArn SourceVpce TagKeys TokenIssueTime UserAgent userid username ViaAWSService VpceAccount
 	VpceOrgID VpceOrgPaths VpcSourceIp`)
 
-// personClaims are the claims that MinIO's policies know.
-const personClaims = `sub iss aud jti name upn groups given_name family_name middle_name nickname preferred_username
+// personClaims are the claims that MinIO's policies know, except for jti. That describes one token, and a person has many.
+const personClaims = `sub iss aud name upn groups given_name family_name middle_name nickname preferred_username
 	profile picture website email gender birthdate phone_number address scope client_id`
 
 // PersonClaims returns the claims that a person from an OpenID provider has as condition keys, without their prefix jwt:.

@@ -14,11 +14,7 @@ func (g *gateway) accessArea() web.Area {
 
 func (g *gateway) ssoArea() web.Area {
 	parts := g.srv.Access.Load()
-	cfg := oidc.Config{
-		Client: g.srv.Config.ConsoleOIDC, Account: iam.AccountID(g.srv.Keys.FirstAccount()), Directory: parts.Directory, STS: parts.Query, Log: g.srv.Log,
-	}
-	if issuer, err := issuerAccess(g.srv.Config); err == nil && issuer.Issuer == cfg.Client.Issuer { // an error has stopped the start already
-		cfg.RootCAs = issuer.RootCAs
-	}
-	return oidc.Area(cfg)
+	return oidc.Area(oidc.Config{
+		Providers: parts.People.OpenID(), Account: iam.AccountID(g.srv.Keys.FirstAccount()), Directory: parts.Directory, STS: parts.Query, Log: g.srv.Log,
+	})
 }

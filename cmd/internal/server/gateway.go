@@ -73,12 +73,16 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	providers, err := g.newPeople(directory, issuer)
+	if err != nil {
+		return err
+	}
 	replications := bucketapi.API{Service: g.srv.Replication.Load(), Backend: g.srv.Backend, Logger: g.srv.Log}
 	api, err := s3api.New(s3api.Config{
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
-		Notifications: g.srv.Events, Replications: replications, Listen: listeners.Listen, OnRead: listeners.NoteRead,
+		Notifications: g.srv.Events, Replications: replications, Listen: listeners.Listen, OnRead: listeners.NoteRead, Providers: providers,
 		IsLenientByDefault: func() bool { return g.srv.Keys.Current().HasLenientBuckets },
 	})
 	if err != nil {
@@ -89,7 +93,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		return err
 	}
 	g.srv.Access.Store(&operator.Access{
-		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites,
+		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Audit: g.audit, Events: g.srv.Events, Standby: sites, People: providers,
 		AuditWebhooks: g.hooks.reports,
 	})
 	front := listeners.Attach(api.Attach(g.edgeConfig()))
@@ -115,7 +119,8 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		return err
 	}
 	g.runDirectory(directory)
-	g.runStandby(sites)
+	g.runBesideDirectory(sites.Run)
+	g.runBesideDirectory(providers.Run)
 	return g.listen(api)
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"sync"
 
 	"catena/chain"
 	"catena/s3api/iam"
@@ -14,6 +15,7 @@ func (g *gateway) newDirectory() (*iam.Directory, error) {
 		Records: g.srv.Backend, MasterKey: k.ClusterSecret, Root: NewRootCredential(k)[k.Access],
 		Grace: g.srv.Config.AccessGrace, Logger: g.srv.Log, Registerer: g.srv.Metrics,
 		KeyOptionsAllowed: func() bool { return g.srv.Map().Feature >= chain.FeatureKeys },
+		PeopleAllowed:     func() bool { return g.srv.Map().Feature >= chain.FeaturePeople },
 	})
 }
 
@@ -23,4 +25,17 @@ func (g *gateway) runDirectory(d *iam.Directory) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.stopDirectory = func() { cancel(); stopKeys() }
 	go d.Run(ctx)
+}
+
+// runBesideDirectory runs a service until the directory stops.
+func (g *gateway) runBesideDirectory(run func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	stopDirectory := g.stopDirectory
+	g.stopDirectory = func() {
+		cancel()
+		running.Wait()
+		stopDirectory()
+	}
 }

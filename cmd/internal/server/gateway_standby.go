@@ -2,9 +2,7 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"sync"
 
 	"catena/chain"
 	"catena/cmd/internal/replicate/standby"
@@ -12,7 +10,7 @@ import (
 	"catena/s3api/iam"
 )
 
-// newStandby returns the service for replicas and pairs of sites. It needs runStandby.
+// newStandby returns the service for replicas and pairs of sites. It needs runBesideDirectory.
 func (g *gateway) newStandby(directory *iam.Directory, authorizer *access.Authorizer) *standby.Service {
 	srv := g.srv
 	hasSystemKeys := func(t chain.Tablet) bool { return len(t.Start) == 0 }
@@ -27,17 +25,4 @@ func (g *gateway) newStandby(directory *iam.Directory, authorizer *access.Author
 		},
 		IsLeader: func() bool { return slices.ContainsFunc(srv.ChangeTablets(), hasSystemKeys) },
 	})
-}
-
-// runStandby runs the service until the directory stops.
-func (g *gateway) runStandby(s *standby.Service) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { s.Run(ctx) })
-	stopDirectory := g.stopDirectory
-	g.stopDirectory = func() {
-		cancel()
-		running.Wait()
-		stopDirectory()
-	}
 }

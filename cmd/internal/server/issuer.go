@@ -1,7 +1,6 @@
 package server
 
 import (
-	"crypto/x509"
 	"fmt"
 	"strings"
 
@@ -20,12 +19,9 @@ func issuerAccess(c config.Config) (webid.Access, error) {
 		}
 	}
 	if c.OIDCCA != "" {
-		pem, err := input.ReadText(c.OIDCCA)
-		if err != nil {
+		var err error
+		if a.RootCAs, err = readCAs(c.OIDCCA); err != nil {
 			return a, fmt.Errorf("oidc-ca: %w", err)
-		}
-		if a.RootCAs = x509.NewCertPool(); !a.RootCAs.AppendCertsFromPEM([]byte(pem)) {
-			return a, fmt.Errorf("oidc-ca: %s has no PEM certificate", c.OIDCCA)
 		}
 	}
 	return a, nil

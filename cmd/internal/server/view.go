@@ -82,7 +82,7 @@ func (srv *server) viewOf(m diskSpace) *status.NodeView {
 	}
 	if parts := srv.Access.Load(); parts != nil {
 		v.AuditLogError, v.DamagedIdentities = phrase.FirstLine(parts.Audit.Err()), parts.Directory.Damaged()
-		v.AuditWebhooks = parts.AuditWebhooks()
+		v.AuditWebhooks, v.People = parts.AuditWebhooks(), parts.People.Report()
 	}
 	if srv.Node == nil {
 		return v

@@ -21,7 +21,11 @@ const (
 	byPolicy   access = iota // a key, and policies that allow the action
 	byWebToken               // a provider's token, and a trust policy that allows the action
 	byKeyAlone               // a key; the action grants and reveals nothing that its owner lacks
+	byProvider               // a person's password or token, which the provider confirms
 )
+
+// isUnsigned reports whether anybody can make such a call.
+func (a access) isUnsigned() bool { return a == byWebToken || a == byProvider }
 
 // mode is how an action uses the directory.
 type mode uint8
@@ -87,5 +91,6 @@ func (t table) addSTS() {
 	add("GetCallerIdentity", byKeyAlone, noTarget, getCallerIdentity, "")
 	add("GetSessionToken", byKeyAlone, noTarget, getSessionToken, "DurationSeconds?")
 	add("AssumeRole", byPolicy, roleOrCaller, assumeRoleOrCaller, assume+"RoleArn? RoleSessionName? ExternalId? Tags? TransitiveTagKeys? SourceIdentity?")
-	add("AssumeRoleWithWebIdentity", byWebToken, roleSession, assumeRole, assume+"RoleArn RoleSessionName WebIdentityToken")
+	add(webIdentityAction, byWebToken, roleSession, assumeRole, assume+"RoleArn RoleSessionName WebIdentityToken")
+	add("AssumeRoleWithLDAPIdentity", byProvider, resolveCaller, issueSignIn, assume+"LDAPUsername? LDAPPassword?")
 }

@@ -92,12 +92,15 @@ func (r *request) authorize() error {
 	if r.session.OwnRights {
 		return r.authorizeOwnRights()
 	}
+	if r.action.access == byProvider {
+		return r.authorizeSignIn()
+	}
 	if r.action.access == byKeyAlone {
 		r.result.Resource, r.result.Decision = "*", policy.Decision{Effect: policy.Allow, Reason: "the action needs no permission"}
 		return nil
 	}
 	// Amazon allows this only with MFA.
-	if r.action.api == iamAPI && r.caller.Session != nil && r.caller.Entity.Kind != iam.KindRole {
+	if r.action.api == iamAPI && r.caller.Session != nil && r.caller.Entity.Kind != iam.KindRole && !r.caller.IsSignIn() {
 		return r.refuse("credentials from GetSessionToken cannot call IAM")
 	}
 	r.setConditionKeys()

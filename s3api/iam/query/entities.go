@@ -24,6 +24,11 @@ func (r *request) describe(e *iam.Entity) fragment {
 		out += policyText("AssumeRolePolicyDocument", cmp.Or(e.Trust, "{}")) + text("MaxSessionDuration", e.MaxSessionSeconds)
 	case iam.KindPolicy:
 		out += r.describePolicy(e)
+	case iam.KindUser:
+		out += r.describePerson(e)
+	}
+	if len(e.ProviderGroups) > 0 {
+		out += list("ProviderGroups", e.ProviderGroups, textMember)
 	}
 	if e.Disabled {
 		out += text("Disabled", true)
@@ -103,6 +108,8 @@ func deleteEntity(r *request) error {
 		first = "detach its policies"
 	case len(e.Groups) > 0:
 		first = "remove it from its groups"
+	case len(e.ProviderGroups) > 0:
+		first = "remove its provider's groups"
 	case len(e.Versions) > 1:
 		first = "delete its other versions"
 	default:

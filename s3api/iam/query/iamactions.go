@@ -41,6 +41,7 @@ var userActions = []iamAction{
 	{"TagUser", writes, resolveName, tagEntity, "UserName Tags"},
 	{"UntagUser", writes, resolveName, untagEntity, "UserName TagKeys"},
 	{"ListUserTags", reads, resolveName, listTags, "UserName" + paged},
+	{"ImportPerson", writes, noTarget, importPerson, "Person Tags?"},
 
 	// Users have no other credentials, but Terraform asks for them before it deletes a user.
 	{"GetLoginProfile", reads, resolveName, noLoginProfile, "UserName?"},
@@ -59,6 +60,8 @@ var groupActions = []iamAction{
 	{"SetGroupStatus", writes, resolveName, setStatus, "GroupName Status"},
 	{"AddUserToGroup", writes, resolveName, addUserToGroup, "GroupName UserName"},
 	{"RemoveUserFromGroup", writes, resolveGroupToLeave, removeUserFromGroup, "GroupName UserName"},
+	{"AddProviderGroup", writes, resolveName, addProviderGroup, "GroupName ProviderGroup"},
+	{"RemoveProviderGroup", writes, resolveName, removeProviderGroup, "GroupName ProviderGroup"},
 	{"ListGroups", reads, noTarget, listEntities, "PathPrefix?" + paged},
 	{"DeleteGroup", writes, resolveName, deleteEntity, "GroupName"},
 	{"PutGroupPolicy", writes, resolveName, putInlinePolicy, "GroupName PolicyName PolicyDocument"},

@@ -28,6 +28,9 @@ func (r *request) describeKey(k iam.AccessKey) fragment {
 	if !k.Expires.IsZero() {
 		out += text("Expiration", k.Expires)
 	}
+	if p := r.target.Person; p != nil {
+		out += optionalTime("LastUsed", p.Used[k.ID]) + optionalTime("Lapses", p.Lapses)
+	}
 	if len(k.Inherited) > 0 {
 		out += list("InheritedPolicies", k.Inherited, textMember)
 	}

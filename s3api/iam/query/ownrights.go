@@ -2,9 +2,9 @@ package query
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
+	"catena/s3api/iam"
 	"catena/s3api/policy"
 )
 
@@ -14,10 +14,19 @@ import (
 // maxOwnSession is MinIO's limit. The session can do no more than its key, and ends with it.
 const maxOwnSession = 365 * 24 * hour
 
-// roleOrCaller is the resolver of AssumeRole. A mistyped ARN that has an account of this store is no placeholder.
+// namesAccount reports whether an ARN has an account of this store. It is then no placeholder, even if it is mistyped.
+func namesAccount(s *iam.Snapshot, arn string) bool {
+	for field := range strings.SplitSeq(arn[:min(len(arn), arnRule.max)], ":") {
+		if s.ByID(field) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// roleOrCaller is the resolver of AssumeRole.
 func roleOrCaller(r *request) error {
-	isAccount := func(id string) bool { return r.snapshot.ByID(id) != nil }
-	if slices.ContainsFunc(strings.Split(r.params.Get("RoleArn"), ":"), isAccount) {
+	if namesAccount(r.snapshot, r.params.Get("RoleArn")) {
 		return roleSession(r)
 	}
 	r.session.OwnRights, r.session.Name = true, r.params.Get("RoleSessionName")

@@ -67,8 +67,12 @@ var scalarRules = map[string]rule{
 	"ExternalId":        newRule(2, 1224, `[\w+=,.@:/-]*`),
 	"KeyName":           newRule(0, 128, lineText),
 	"KeyPolicy":         newRule(0, document.max, freeText),
+	"LDAPPassword":      newRule(0, 1024, `(?s).*`),
+	"LDAPUsername":      newRule(0, 256, lineText),
 	"Marker":            newRule(1, 320, freeText),
 	"PathPrefix":        newRule(1, 512, `/[!-~]*`),
+	"Person":            document,
+	"ProviderGroup":     newRule(1, 1024, lineText),
 	"PolicyUsageFilter": newRule(1, 32, `PermissionsPolicy`),
 	"RoleSessionName":   newRule(2, 64, nameText),
 	"Scope":             newRule(1, 32, `All|AWS|Local`),
@@ -77,6 +81,8 @@ var scalarRules = map[string]rule{
 	"Url":               newRule(1, 255, asciiText),
 	"VersionId":         newRule(2, 10, `v[1-9]\d*`),
 	"WebIdentityToken":  newRule(4, 20000, freeText),
+
+	"WebIdentityAccessToken": newRule(0, 20000, freeText),
 }
 
 // listRule constrains a list, which is sent as NAME.member.1, NAME.member.2 and so on. If the

@@ -29,6 +29,8 @@ type Config struct {
 	HTTPClient *http.Client
 	// IssuerAccess is how one of the first account's providers is reached instead.
 	IssuerAccess webid.Access
+	// Providers let people sign in.
+	Providers Providers
 }
 
 // Validate returns an error if a field is missing or invalid.
@@ -41,9 +43,10 @@ func (c Config) Validate() error {
 
 // Service executes calls. It is safe for concurrent use.
 type Service struct {
-	dir      *iam.Directory
-	now      func() time.Time
-	verifier *webid.Verifier
+	dir       *iam.Directory
+	now       func() time.Time
+	verifier  *webid.Verifier
+	providers Providers
 }
 
 // New returns a service.
@@ -57,7 +60,7 @@ func New(cfg Config) (*Service, error) {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	verifier := webid.NewVerifier(cfg.HTTPClient, cfg.Now, log)
 	verifier.SetAccess(cfg.IssuerAccess)
-	return &Service{dir: cfg.Directory, now: cfg.Now, verifier: verifier}, nil
+	return &Service{dir: cfg.Directory, now: cfg.Now, verifier: verifier, providers: cfg.Providers}, nil
 }
 
 // Call is a request whose signature, if it has one, has been verified.
@@ -84,6 +87,7 @@ type Result struct {
 
 	params    map[string]string
 	issuedKey string
+	person    string
 }
 
 // Do executes a call. Errors are of type *s3err.Error.
@@ -138,6 +142,13 @@ func (r *request) serve() error {
 	if err != nil {
 		return err
 	}
+	isPerson, err := r.selectsPerson()
+	if err != nil {
+		return err
+	}
+	if isPerson {
+		r.action = personByToken
+	}
 	if err := r.inTurn(r.readParams); err != nil {
 		return err
 	}
@@ -163,7 +174,7 @@ func (r *request) readParams() (err error) {
 // authenticate refuses invalid callers before they cost a read. It returns nil if the call needs no key.
 func (r *request) authenticate() (*iam.Identity, error) {
 	switch {
-	case r.call.AsRoot != "" || r.action.access == byWebToken:
+	case r.call.AsRoot != "" || r.action.access.isUnsigned():
 		return nil, nil
 	case r.call.Principal.Anonymous:
 		return nil, r.refuse("the request is not signed")
@@ -176,7 +187,7 @@ func (r *request) authenticate() (*iam.Identity, error) {
 }
 
 func (r *request) latest() (*iam.Snapshot, error) {
-	if r.action.access != byWebToken {
+	if !r.action.access.isUnsigned() {
 		return r.dir.Latest(r.ctx)
 	}
 	r.dir.Reload(r.ctx) // has a rate limit, unlike Latest
@@ -214,6 +225,8 @@ func (r *request) identify() (err error) {
 	switch {
 	case r.action.access == byWebToken:
 		return r.identifyByWebToken()
+	case r.action.access == byProvider:
+		return r.identifyByProvider()
 	case r.call.AsRoot != "":
 		r.caller, err = r.snapshot.IdentityOf(iam.RootARN(r.call.AsRoot))
 	default:

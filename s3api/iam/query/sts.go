@@ -139,7 +139,7 @@ func (r *request) issue(subject *iam.Entity, seconds int) error {
 	}
 	s := r.session
 	s.Subject, s.Issued = subject.ID, r.now().UTC().Truncate(time.Second)
-	s.Expires = r.caller.LimitExpiry(s.Issued.Add(time.Duration(seconds) * time.Second))
+	s.Expires = r.caller.LimitSession(s.Issued.Add(time.Duration(seconds) * time.Second))
 	key, token, err := r.dir.Issue(r.caller, s)
 	if err != nil {
 		return err

@@ -40,6 +40,14 @@ func optionalText(name, value string) fragment {
 	return text(name, value)
 }
 
+// optionalTime is like text, but omits the element for the zero time.
+func optionalTime(name string, t time.Time) fragment {
+	if t.IsZero() {
+		return ""
+	}
+	return text(name, t)
+}
+
 // policyText returns an element with a policy document, which IAM percent-encodes.
 func policyText(name, document string) fragment {
 	return text(name, strings.ReplaceAll(url.QueryEscape(document), "+", "%20"))

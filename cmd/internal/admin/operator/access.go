@@ -15,6 +15,7 @@ import (
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/people"
 	"catena/cmd/internal/replicate/standby"
 	"catena/s3api/access"
 	"catena/s3api/audit"
@@ -308,4 +309,6 @@ type Access struct {
 	Events *notify.Service
 	// Standby receives replicas, and manages this cluster as one of two sites.
 	Standby *standby.Service
+	// People signs people in through LDAP or OpenID.
+	People *people.Service
 }

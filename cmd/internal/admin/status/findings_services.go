@@ -25,6 +25,7 @@ func serviceFindings(st adminapi.Status) (out findings) {
 		Details: []string{fmt.Sprintf("The log names %s with \"identity record is damaged\" or \"cannot decrypt access key\".", phrase.CountOf(st.DamagedIdentities, "record"))},
 		Step:    "Find them in the server's log, and create them again. If it cannot decrypt an access key, replace only that key.",
 	})
+	out = append(out, peopleFindings(st.People)...)
 	out.addIf(expiry.ShortDaySeconds > 0, Finding{
 		Kind: "short_lifecycle_day", Level: Warning, Title: "Lifecycle rules delete files early.", Step: "Unless this is a test, restart without `--debug-lifecycle-day`.",
 		Details: []string{fmt.Sprintf("A day lasts %g s on at least one host.", expiry.ShortDaySeconds)},

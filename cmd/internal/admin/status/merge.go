@@ -166,11 +166,12 @@ func addPlacement(out *adminapi.Status, st *master.Status) {
 	}
 }
 
-// addAccessProblems adds what the gateways report about their audit logs and identity records.
+// addAccessProblems adds what the gateways report about their audit logs, identity records and people.
 func addAccessProblems(out *adminapi.Status, views *ClusterView) {
 	for id, v := range views.Nodes {
 		out.DamagedIdentities = max(out.DamagedIdentities, v.DamagedIdentities) // all gateways read the same records
 		out.AuditWebhooks = append(out.AuditWebhooks, v.AuditWebhooks...)
+		addPeople(&out.People, v.People)
 		switch {
 		case v.AuditLogError == "":
 		case id.IsZero():

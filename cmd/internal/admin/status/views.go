@@ -106,6 +106,7 @@ type NodeView struct {
 	AuditLogError     string
 	AuditWebhooks     []adminapi.AuditWebhook `json:",omitempty"`
 	DamagedIdentities int
+	People            adminapi.People `json:",omitzero"`
 }
 
 // StoreView is what a node knows about one of its recorded stores.

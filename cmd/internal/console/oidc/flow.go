@@ -2,7 +2,6 @@ package oidc
 
 import (
 	"cmp"
-	"crypto/x509"
 	"embed"
 	"encoding/json"
 	"log/slog"
@@ -15,7 +14,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"catena/cmd/internal/console/web"
-	"catena/cmd/internal/node/config"
+	"catena/cmd/internal/people/openid"
 	"catena/s3api/iam"
 	"catena/s3api/iam/query"
 )
@@ -33,9 +32,7 @@ const (
 
 // Config configures the area.
 type Config struct {
-	Client config.ConsoleOIDC
-	// RootCAs replaces the host's CAs if it is not nil.
-	RootCAs *x509.CertPool
+	Providers []*openid.Client
 	// Account is the id of the account whose roles people assume.
 	Account   string
 	Directory *iam.Directory
@@ -45,41 +42,41 @@ type Config struct {
 
 type area struct {
 	Config
-	client *client
+	client *openid.Client
 }
 
 // Area returns the pages of single sign-on. It has no routes if no provider is configured.
 func Area(cfg Config) web.Area {
 	out := web.Area{Name: "oidc", Files: files}
-	if cfg.Client.Issuer == "" {
+	if len(cfg.Providers) == 0 {
 		return out
 	}
-	a := &area{cfg, newClient(cfg.Client, cfg.RootCAs)}
+	a := &area{cfg, cfg.Providers[0]}
 	out.Routes = []web.Route{
 		{Pattern: "GET /sso", Audience: web.Anybody, Handle: a.start},
 		{Pattern: "GET /" + CallbackPage, Audience: web.Anybody, Handle: a.finish},
 	}
 	out.SignIn = func(r *web.Request) []web.Link {
-		return []web.Link{{Label: "Continue with " + cmp.Or(cfg.Client.Name, "single sign-on"), Page: web.URL("sso", "next", r.FormValue("next")), Icon: "shield"}}
+		return []web.Link{{Label: "Continue with " + cmp.Or(a.client.Name, "single sign-on"), Page: web.URL("sso", "next", r.FormValue("next")), Icon: "shield"}}
 	}
 	return out
 }
 
 // flow is what the browser keeps while it is at the provider.
 type flow struct {
-	Attempt    attempt
+	Attempt    openid.Attempt
 	Role, Next string
 	// ForKeys is set if the flow ends with temporary keys on a page instead of a sign-in.
 	ForKeys bool
 }
 
 func (a *area) start(r *web.Request) error {
-	f := flow{Attempt: newAttempt(r.ConsoleURL() + CallbackPage), Role: r.FormValue("role"), Next: r.FormValue("next"), ForKeys: r.FormValue("for") == "keys"}
+	f := flow{Attempt: a.client.NewAttempt(r.ConsoleURL() + CallbackPage), Role: r.FormValue("role"), Next: r.FormValue("next"), ForKeys: r.FormValue("for") == "keys"}
 	var options []oauth2.AuthCodeOption
 	if r.FormValue("prompt") == "login" {
 		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
 	}
-	location, err := a.client.authURL(f.Attempt, options...)
+	location, err := a.client.AuthURL(r.Context(), f.Attempt, options...)
 	if err != nil {
 		return a.providerFailed(err)
 	}
@@ -90,7 +87,7 @@ func (a *area) start(r *web.Request) error {
 
 // providerFailed only logs the cause, which would tell a stranger about the servers' network.
 func (a *area) providerFailed(err error) error {
-	a.Log.Warn("single sign-on failed", "issuer", a.Client.Issuer, "err", err)
+	a.Log.Warn("single sign-on failed", "issuer", a.client.KnownIssuer(), "err", err)
 	return web.Errorf(http.StatusBadGateway, "The identity provider cannot be reached, or has not confirmed the sign-in. The server's log has the cause. Access keys still work.")
 }
 
@@ -102,7 +99,7 @@ func (a *area) finish(r *web.Request) error {
 	if code := r.FormValue("error"); code != "" {
 		return web.Errorf(http.StatusForbidden, "The identity provider has refused the sign-in: %.200s", cmp.Or(r.FormValue("error_description"), code))
 	}
-	token, err := a.client.exchange(r.Context(), f.Attempt, r.FormValue("code"))
+	token, err := a.client.Exchange(r.Context(), f.Attempt, r.FormValue("code"))
 	if err != nil {
 		return a.providerFailed(err)
 	}
@@ -129,11 +126,11 @@ func (a *area) finish(r *web.Request) error {
 var protocolClaims = strings.Fields("at_hash aud auth_time azp c_hash exp iat iss jti nbf nonce s_hash session_state sid typ")
 
 // offerRoles lets a person choose a role. Without one, it shows the claims, which an administrator needs to add one.
-func (a *area) offerRoles(r *web.Request, f flow, t idToken, roles []*iam.Entity) error {
+func (a *area) offerRoles(r *web.Request, f flow, t openid.Token, roles []*iam.Entity) error {
 	if len(roles) == 0 {
-		a.Log.Info("no role admits a single sign-on", "issuer", a.Client.Issuer, "name", t.sessionName())
+		a.Log.Info("no role admits a single sign-on", "issuer", a.client.KnownIssuer(), "name", sessionName(t))
 	}
-	claims := maps.Clone(t.claims)
+	claims := maps.Clone(t.Claims)
 	maps.DeleteFunc(claims, func(name string, _ any) bool { return slices.Contains(protocolClaims, name) })
 	var text strings.Builder
 	e := json.NewEncoder(&text)
@@ -142,5 +139,5 @@ func (a *area) offerRoles(r *web.Request, f flow, t idToken, roles []*iam.Entity
 	if err := e.Encode(claims); err != nil {
 		return err
 	}
-	return r.Render("roles", map[string]any{"Name": t.sessionName(), "Roles": roles, "Claims": text.String(), "Next": f.Next})
+	return r.Render("roles", map[string]any{"Name": sessionName(t), "Roles": roles, "Claims": text.String(), "Next": f.Next})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/console/web"
+	"catena/cmd/internal/people/openid"
 	"catena/s3api/iam"
 	"catena/s3api/iam/query"
 	"catena/s3api/s3err"
@@ -19,9 +20,9 @@ const assumeAction = "AssumeRoleWithWebIdentity"
 var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
 
 // sessionName returns the name that the console and the audit log show. People can often change it at their provider.
-func (t idToken) sessionName() string {
+func sessionName(t openid.Token) string {
 	for _, claim := range []string{"preferred_username", "email", "sub"} {
-		text, _ := t.claims[claim].(string)
+		text, _ := t.Claims[claim].(string)
 		if name := notInSessionName.ReplaceAllString(text, "_"); len(strings.Trim(name, "_")) >= 2 {
 			return name[:min(len(name), 64)]
 		}
@@ -29,15 +30,15 @@ func (t idToken) sessionName() string {
 	return "console"
 }
 
-func (t idToken) params(role *iam.Entity) map[string]string {
+func assumeParams(t openid.Token, role *iam.Entity) map[string]string {
 	return map[string]string{
-		"RoleArn": role.ARN(), "RoleSessionName": t.sessionName(), "WebIdentityToken": t.raw, "DurationSeconds": strconv.Itoa(role.MaxSessionSeconds),
+		"RoleArn": role.ARN(), "RoleSessionName": sessionName(t), "WebIdentityToken": t.Raw, "DurationSeconds": strconv.Itoa(role.MaxSessionSeconds),
 	}
 }
 
 // admittingRoles returns the roles that a token can assume. It asks STS directly and discards the credentials, which are stored
 // nowhere. Through the gateway, each sign-in would fill the audit log with denials that nobody has caused.
-func (a *area) admittingRoles(r *web.Request, t idToken) (roles []*iam.Entity, err error) {
+func (a *area) admittingRoles(r *web.Request, t openid.Token) (roles []*iam.Entity, err error) {
 	snapshot, err := a.Directory.Latest(r.Context())
 	if err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func (a *area) admittingRoles(r *web.Request, t idToken) (roles []*iam.Entity, e
 			continue
 		}
 		params := url.Values{"Action": {assumeAction}}
-		for name, value := range t.params(role) {
+		for name, value := range assumeParams(t, role) {
 			params.Set(name, value)
 		}
 		switch _, err := a.STS.Do(r.Context(), query.Call{Params: params, Context: r.Conditions()}); {
@@ -68,11 +69,11 @@ type credentials struct {
 }
 
 // assume obtains a session through the gateway, for as long as the role allows.
-func assume(r *web.Request, t idToken, role *iam.Entity) (credentials, error) {
+func assume(r *web.Request, t openid.Token, role *iam.Entity) (credentials, error) {
 	var response struct {
 		Credentials credentials `xml:"AssumeRoleWithWebIdentityResult>Credentials"`
 	}
-	body, err := r.Query(r.Context(), "sts", assumeAction, t.params(role))
+	body, err := r.Query(r.Context(), "sts", assumeAction, assumeParams(t, role))
 	if err == nil {
 		err = xml.Unmarshal([]byte(body), &response)
 	}

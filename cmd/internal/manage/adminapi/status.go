@@ -93,6 +93,7 @@ type Status struct {
 	MalformedRows  []MalformedRow  `json:"malformed_rows,omitempty"`   // up to 100, from all nodes that respond. Omitted if there are none
 	AuditLogErrors []string        `json:"audit_log_errors,omitempty"` // one for each gateway whose audit log fails or hangs
 	AuditWebhooks  []AuditWebhook  `json:"audit_webhooks,omitempty"`   // one for each receiver of each gateway that responds
+	People         People          `json:"people,omitzero"`            // People, if a provider or a person needs attention
 	// DamagedIdentities is the number of identity records that cannot be decoded, or have an invalid policy or a key that cannot be decrypted.
 	DamagedIdentities int         `json:"damaged_identities,omitempty"`
 	Encryption        *Encryption `json:"encryption,omitempty"`          // once the cluster has a named key or an outside KMS root key

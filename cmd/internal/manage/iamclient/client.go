@@ -44,6 +44,16 @@ type result struct {
 	Keys              []Key `xml:"AccessKeyMetadata>member"`
 }
 
+// entry returns the one user, group or role of a response.
+func (r result) entry() Entry {
+	for _, e := range []entity{r.User, r.Group} {
+		if e.name() != "" {
+			return e.entry()
+		}
+	}
+	return r.Role.entry()
+}
+
 // entity is a user, group, role or policy in a response. Only one of the names is set.
 type entity struct {
 	UserName, GroupName, RoleName, PolicyName string
@@ -54,12 +64,14 @@ type entity struct {
 	Disabled       bool
 	DefaultVersion string `xml:"DefaultVersionId"`
 	Trust          string `xml:"AssumeRolePolicyDocument"`
+	Person         *Person
+	ProviderGroups []string `xml:"ProviderGroups>member"`
 }
 
 func (e entity) name() string { return e.UserName + e.GroupName + e.RoleName + e.PolicyName }
 
 func (e entity) entry() Entry {
-	return Entry{Name: e.name(), ID: e.UserID, ARN: e.Arn, Created: e.CreateDate, Disabled: e.Disabled}
+	return Entry{Name: e.name(), ID: e.UserID, ARN: e.Arn, Created: e.CreateDate, Disabled: e.Disabled, Person: e.Person, ProviderGroups: e.ProviderGroups}
 }
 
 // Entry identifies a user, group, role or managed policy.
@@ -69,6 +81,10 @@ type Entry struct {
 	ARN      string    `json:"arn"`
 	Created  time.Time `json:"created"`
 	Disabled bool      `json:"disabled,omitempty"`
+	// Person is set if a user stands for somebody from LDAP or OpenID.
+	Person *Person `json:"person,omitempty"`
+	// ProviderGroups has the groups of providers whose people are members of a group.
+	ProviderGroups []string `json:"provider_groups,omitempty"`
 }
 
 // convert maps a function over a slice. It never returns nil, so an empty result is encoded as [] in JSON.

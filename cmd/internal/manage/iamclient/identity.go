@@ -68,7 +68,7 @@ func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []st
 	}
 	key, err := c.setUp(ctx, id, rights, groups)
 	if err == nil {
-		err = deliver(AddResult{cmp.Or(r.User, r.Group).entry(), key.ID, key.Secret})
+		err = deliver(AddResult{r.entry(), key.ID, key.Secret})
 	}
 	if err == nil {
 		return nil
@@ -123,7 +123,7 @@ func (c Client) List(ctx context.Context, kind Kind) ([]Entry, error) {
 // Find returns the entry of an identity.
 func (c Client) Find(ctx context.Context, id Identity) (Entry, error) {
 	r, err := c.call(ctx, id.Kind.action("Get{Kind}"), id.params())
-	return cmp.Or(r.User, r.Group, r.Role).entry(), err
+	return r.entry(), err
 }
 
 // Tag returns the value of a user's tag, or "".
@@ -152,7 +152,7 @@ type Details struct {
 func (c Client) Show(ctx context.Context, id Identity) (Details, error) {
 	s := sequence{client: c}
 	r := s.call(ctx, id.Kind.action("Get{Kind}"), id.params())
-	d := Details{Entry: cmp.Or(r.User, r.Group, r.Role).entry(), Inline: []InlinePolicy{}}
+	d := Details{Entry: r.entry(), Inline: []InlinePolicy{}}
 	if id.Kind == User {
 		d.Keys = append([]Key{}, s.call(ctx, "ListAccessKeys", id.params()).Keys...)
 		d.Groups = convert(s.call(ctx, "ListGroupsForUser", id.params()).Groups, entity.name)
@@ -186,7 +186,11 @@ func (c Client) Remove(ctx context.Context, id Identity) error {
 			s.call(ctx, "RemoveUserFromGroup", id.params("GroupName", g.GroupName))
 		}
 	} else if id.Kind == Group {
-		for _, u := range s.call(ctx, "GetGroup", id.params()).Users {
+		group := s.call(ctx, "GetGroup", id.params())
+		for _, name := range group.Group.ProviderGroups {
+			s.call(ctx, "RemoveProviderGroup", id.params("ProviderGroup", name))
+		}
+		for _, u := range group.Users {
 			s.call(ctx, "RemoveUserFromGroup", id.params("UserName", u.UserName))
 		}
 	}

@@ -22,6 +22,9 @@ type Key struct {
 	// Policy and each of Inherited limit the key.
 	Policy    string   `json:"policy,omitempty" xml:"KeyPolicy"`
 	Inherited []string `json:"inherited_policies,omitempty" xml:"InheritedPolicies>member"`
+	// Only the key of a person has these. LastUsed can be an hour early. The key pauses at Lapses, unless its owner signs in before.
+	LastUsed time.Time `json:"last_used,omitzero"`
+	Lapses   time.Time `json:"lapses,omitzero"`
 }
 
 // KeySpec describes a key. All fields are optional.

@@ -13,6 +13,14 @@ import (
 // A canned policy gets its record when it is first attached. Until then, only this package lists it.
 const cannedPath = "/minio/"
 
+// CannedPolicy returns the path and the translation of a policy that every MinIO has. The document is empty for other names.
+func CannedPolicy(name string) (path, document string) {
+	if source := dialect.Canned()[name]; source != "" {
+		document, _ = dialect.Translate(source) // a test translates all of them
+	}
+	return cannedPath, document
+}
+
 func malformedPolicy(err error) error {
 	return failure(http.StatusBadRequest, "XMinioMalformedIAMPolicy", "%v", err)
 }

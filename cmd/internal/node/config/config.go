@@ -167,6 +167,11 @@ type Config struct {
 	OIDCIssuer, OIDCKeysURL, OIDCTokenFile, OIDCCA string
 	// ConsoleOIDC enables single sign-on at the console.
 	ConsoleOIDC ConsoleOIDC
+	// AdaptedOpenID has further providers of people, from an Adapter. It is not a setting.
+	AdaptedOpenID []ConsoleOIDC
+	// OpenIDLapse is how long a sign-in through any of them keeps a person's keys working.
+	OpenIDLapse time.Duration
+	LDAP        LDAP
 	// ObjectOwnership is the default object ownership of new buckets.
 	ObjectOwnership string
 	// EncryptAll makes SSE-S3 the default of all buckets that have none.
@@ -216,6 +221,8 @@ func Default() Config {
 		ResponseMemory: 128 << 20,
 		ConversionRate: 32 << 20,
 
+		LDAP:              LDAP{CheckInterval: 15 * time.Minute},
+		OpenIDLapse:       30 * 24 * time.Hour,
 		KMSCache:          kms.DefaultCacheTime,
 		AuditWebhook:      AuditWebhook{Batch: 1},
 		AccessGrace:       bucketsettings.DefaultGrace,
@@ -297,12 +304,7 @@ func settings() []setting {
 		{name: "oidc-token-file", form: formPath, usage: "`file` with a bearer token for fetching the keys of --oidc-issuer; read for each fetch", value: func(c *Config) value { return (*text)(&c.OIDCTokenFile) }},
 		{name: "oidc-ca", form: formPath, usage: "PEM `file` with the CA of --oidc-issuer", value: func(c *Config) value { return (*text)(&c.OIDCCA) }},
 		{name: "oidc-keys-url", usage: "`URL` of the keys of --oidc-issuer, in place of its discovery document; this host then gets the token", value: func(c *Config) value { return (*text)(&c.OIDCKeysURL) }},
-		{name: "console-oidc-issuer", usage: "`URL` of the OpenID Connect provider for single sign-on at the console", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Issuer) }},
-		{name: "console-oidc-client-id", usage: "`id` of the console's client at that provider", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientID) }},
-		{name: "console-oidc-client-secret", noFlag: true, secret: true, usage: "secret of the console's client; a public client has none", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientSecret) }},
-		{name: "console-oidc-client-secret-file", form: formPath, usage: "`file` with the secret of the console's client", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.ClientSecretFile) }},
-		{name: "console-oidc-scopes", usage: "`scope` to request besides openid, profile and email, such as groups; separate several with commas", value: func(c *Config) value { return (*list)(&c.ConsoleOIDC.Scopes) }},
-		{name: "console-oidc-name", usage: "`name` of the provider on the sign-in page", value: func(c *Config) value { return (*text)(&c.ConsoleOIDC.Name) }},
+	}, openIDSettings(), ldapSettings(), []setting{
 		{name: "object-ownership", choices: []string{string(access.BucketOwnerEnforced), string(access.BucketOwnerPreferred), string(access.ObjectWriter)}, usage: "`default` for new buckets: BucketOwnerEnforced, or BucketOwnerPreferred or ObjectWriter for clients that need ACLs", value: func(c *Config) value { return (*text)(&c.ObjectOwnership) }},
 		{name: "encrypt-all", usage: "encrypt each new object with SSE-S3, unless its request or bucket asks for another encryption; set it on all gateways", value: func(c *Config) value { return (*boolean)(&c.EncryptAll) }},
 		{name: "buckets", usage: "`bucket` to create at start, or NAME:LEVEL to also set its public access to none, read, download, upload or public; separate several with commas", value: func(c *Config) value { return (*list)(&c.Buckets) }},

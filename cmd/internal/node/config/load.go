@@ -262,6 +262,7 @@ func (l *loader) readKeyFiles() (errs []error) {
 		{"join-secret", l.JoinSecretFile, &l.JoinSecret},
 		{"audit-webhook-token", l.AuditWebhook.TokenFile, &l.AuditWebhook.Token},
 		{"console-oidc-client-secret", l.ConsoleOIDC.ClientSecretFile, &l.ConsoleOIDC.ClientSecret},
+		{"ldap-bind-password", l.LDAP.BindPasswordFile, &l.LDAP.BindPassword},
 	} {
 		if k.file == "" {
 			continue

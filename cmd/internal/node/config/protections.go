@@ -32,6 +32,8 @@ var protections = []protection{
 		isOn: func(c Config) bool { return c.AuditLog != "" }},
 	{setting: "audit-webhook", roles: chain.RoleGateway, risk: "the receiver gets no records from hosts without it",
 		isOn: func(c Config) bool { return len(c.AuditReceivers()) > 0 }},
+	{setting: "ldap-url", roles: chain.RoleGateway, risk: "at hosts without it, nobody signs in with the directory, and nobody is found to have left",
+		isOn: func(c Config) bool { return len(c.LDAP.URLs) > 0 }},
 	{setting: "access-grace", roles: chain.RoleGateway, risk: "during an outage, revoked keys work longer on some hosts"},
 	{setting: "kms-cache", roles: chain.RoleGateway, risk: "some hosts decrypt longer after Vault has refused the KMS root key"},
 	{setting: "confirm-reads", roles: chain.RoleGateway, risk: "hosts without it can return stale data after a machine was paused"},

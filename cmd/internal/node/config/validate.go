@@ -19,7 +19,7 @@ import (
 
 // problems returns all problems of the settings. Each begins with the name of a setting.
 func (c Config) problems() []error {
-	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkURLs(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.ConsoleOIDC.check(),
+	return slices.Concat(c.checkDirs(), c.checkAddresses(), c.checkURLs(), c.checkNetwork(), c.checkPlacement(), c.checkTLS(), c.checkKeys(), c.checkIssuer(), c.checkPeople(),
 		c.Website.check(), c.AuditWebhook.check(), c.checkKMS(), c.checkNames(), c.checkBuckets(), c.checkNumbers())
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/iam"
@@ -45,9 +46,13 @@ func digestOfRights(snapshot *iam.Snapshot, e *iam.Entity) string {
 		return ""
 	}
 	e = e.Clone()
+	sources := snapshot.SourcesOf(e)
 	e.Keys = nil
+	if p := e.Person; p != nil { // the times change without any effect on who may do what
+		p.Confirmed, p.Lapses, p.Used = time.Time{}, time.Time{}, nil
+	}
 	digest := digestOfAll(e.ID, e)
-	for _, id := range slices.Concat(e.Attached, e.Groups) {
+	for _, id := range sources {
 		digest += digestOfRights(snapshot, snapshot.ByID(id))
 	}
 	return digest
@@ -93,9 +98,22 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 		return err != nil || id.Entity.ID != e.ID || slices.ContainsFunc(id.Policies, func(p policy.Named) bool { return !isHarmless(p.Policy) })
 	}
 	addKeys(snapshot.ByID(first))
+	addRights := func(e *iam.Entity) {
+		found[digestOfAll(digestOfRights(snapshot, e))] = adminapi.NewOperator{ID: e.ID, Owner: e.ARN()}
+	}
 	for _, user := range snapshot.List(iam.KindUser, first, "") {
-		if !isPairingUser(user) && isPowerful(user) {
-			addKeys(user)
+		if isPairingUser(user) || !isPowerful(user) {
+			continue
+		}
+		addKeys(user)
+		if user.Person != nil && !user.Disabled { // a person signs in without a key
+			addRights(user)
+		}
+	}
+	for _, group := range snapshot.List(iam.KindGroup, first, "") {
+		isHarmful := func(p policy.Named) bool { return !isHarmless(p.Policy) }
+		if len(group.ProviderGroups) > 0 && slices.ContainsFunc(snapshot.PoliciesOf(group), isHarmful) {
+			addRights(group)
 		}
 	}
 	providers := sync.OnceValue(func() string { return digestOfCallers(snapshot, true) })

@@ -13,7 +13,7 @@ import (
 const internal = "cmd/internal/"
 
 // layers lists the folders of cmd/internal, the lowest first. A package imports only from its own folder and from lower ones.
-var layers = []string{"base", "manage", "secrets", "events", "node", "minio", "copying", "migrate", "replicate", "admin", "console", "server", "cli", "rig"}
+var layers = []string{"base", "manage", "secrets", "events", "node", "people", "minio", "copying", "migrate", "replicate", "admin", "console", "server", "cli", "rig"}
 
 func TestEachFolderIsALayer(t *testing.T) {
 	entries, err := os.ReadDir(filepath.Join(root, internal))
