@@ -24,6 +24,8 @@ type Addition struct {
 	rehearsal *iamclient.Rehearsal
 	errs      []error
 	isStopped bool
+	// failedGroups has the groups whose members are skipped.
+	failedGroups []string
 }
 
 // NewAddition returns a pass that has done nothing yet.
@@ -62,7 +64,7 @@ func (a *Addition) Try(kind, name string, apply func() error) bool {
 	return err == nil
 }
 
-// Add applies the policies and the users of a state.
+// Add applies the policies, the groups and the users of a state.
 func (a *Addition) Add(ctx context.Context, want State) {
 	// try also runs the steps that were planned before a problem.
 	try := func(kind, name string, plan func(*task) error) bool {
@@ -83,9 +85,14 @@ func (a *Addition) Add(ctx context.Context, want State) {
 			a.policies[p.Name] = managedPolicy{} // its users are skipped
 		}
 	}
+	for _, g := range want.Groups {
+		if !try("group", g.Name, func(t *task) error { return a.addIdentity(ctx, t, iamclient.Group, g) }) {
+			a.failedGroups = append(a.failedGroups, g.Name)
+		}
+	}
 	for _, u := range want.Users {
 		// Without all policies, a key could lack a Deny.
-		if !try("user", u.Name, func(t *task) error { return a.addUser(ctx, t, u) }) {
+		if !try("user", u.Name, func(t *task) error { return a.addIdentity(ctx, t, iamclient.User, u) }) {
 			continue
 		}
 		for _, k := range u.Keys {
@@ -116,7 +123,12 @@ func (a *Addition) addPolicy(ctx context.Context, t *task, want Policy) error {
 	return a.planPolicy(ctx, t, want, found.ARN)
 }
 
-func (a *Addition) addUser(ctx context.Context, t *task, want Identity) (err error) {
+func (a *Addition) addIdentity(ctx context.Context, t *task, kind iamclient.Kind, want Identity) (err error) {
+	for _, group := range want.Groups {
+		if slices.Contains(a.failedGroups, group) {
+			return refusal("skipped, because its group %s was not applied", group)
+		}
+	}
 	var policies []managedPolicy
 	for _, name := range want.Policies {
 		policy, isDeclared := a.policies[name]
@@ -135,7 +147,7 @@ func (a *Addition) addUser(ctx context.Context, t *task, want Identity) (err err
 		}
 		policies = append(policies, policy)
 	}
-	u := present{task: t, id: iamclient.Identity{Kind: iamclient.User, Name: want.Name}, standing: shared}
+	u := present{task: t, id: iamclient.Identity{Kind: kind, Name: want.Name}, standing: shared}
 	u.stored, err = a.IAM.Show(ctx, u.id)
 	if iamclient.HasCode(err, "NoSuchEntity") {
 		u.standing, u.stored = absent, iamclient.Details{}

@@ -166,6 +166,27 @@ func (p *planner) planRights(e present, want Identity, policies []managedPolicy)
 	for _, group := range without(want.Groups, e.stored.Groups) {
 		change(Step{Op: Join, Object: group}, "AddUserToGroup", "GroupName", group)
 	}
+	p.planProviderGroups(e, want.ProviderGroups) // last, so that people enter only a group that has all its policies
+}
+
+func (p *planner) planProviderGroups(g present, wanted []string) {
+	unwanted := slices.Clone(g.stored.ProviderGroups)
+	for _, text := range wanted {
+		name, err := iam.ParseProviderGroup(text)
+		if err != nil {
+			g.refuse("%v", err)
+		}
+		isSame := func(stored string) bool { return iam.IsSameProviderGroup(stored, name) }
+		unwanted = slices.DeleteFunc(unwanted, isSame)
+		if !slices.ContainsFunc(g.stored.ProviderGroups, isSame) {
+			g.add(Step{Op: Admit, Object: name}, p.call("AddProviderGroup", "GroupName", g.name, "ProviderGroup", name))
+		}
+	}
+	for _, name := range unwanted {
+		if g.standing != shared {
+			g.add(Step{Op: Exclude, Object: name}, p.call("RemoveProviderGroup", "GroupName", g.name, "ProviderGroup", name))
+		}
+	}
 }
 
 func (e present) inline(name string) *iamclient.InlinePolicy {

@@ -2,7 +2,7 @@ package reconcile
 
 import "catena/cmd/internal/manage/iamclient"
 
-// State is what an account should have. Each list is applied in its order. Only a Follower reads Disabled, Problem, groups and RootKeys.
+// State is what an account should have. Each list is applied in its order. Only a Follower reads Disabled, Problem and RootKeys.
 type State struct {
 	Policies      []Policy
 	Groups, Users []Identity
@@ -26,7 +26,9 @@ type Identity struct {
 	Disabled      bool
 	// Policies has names of the state's policies. For an Addition, it may also have names or ARNs of existing ones.
 	Policies, Groups []string
-	Presets          []Preset
+	// ProviderGroups has the groups of providers whose people a group admits, as iam.ParseProviderGroup accepts them.
+	ProviderGroups []string
+	Presets        []Preset
 	// Inline has policies that a user gets silently unless it has one with the name.
 	Inline []Policy
 	Keys   []Key

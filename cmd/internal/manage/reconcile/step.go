@@ -19,6 +19,8 @@ const (
 	Allow       Op = "allow"
 	Join        Op = "join the group"
 	Leave       Op = "leave the group"
+	Admit       Op = "admit the people of"
+	Exclude     Op = "stop admitting the people of"
 	UpdateKey   Op = "set its secret, expiry or policy"
 	ReplaceKey  Op = "set the secret, status and limits"
 	SetStatus   Op = "set the status"
