@@ -7,15 +7,13 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-
-	"catena/cmd/internal/manage/adminapi"
 )
 
 // Rights names policies to attach.
 type Rights struct {
 	// Policies lists presets, and names or ARNs of managed policies.
 	Policies []string
-	// Buckets lists the buckets that the presets apply to.
+	// Buckets lists what the presets apply to: a bucket, AllBuckets, or a folder such as docs/sales/ or home/${ldap:username}/.
 	Buckets []string
 }
 
@@ -27,7 +25,12 @@ func (r Rights) Validate() error {
 	case !hasPreset && len(r.Buckets) > 0:
 		return errors.New("--bucket applies only to the policies readonly, readwrite and writeonly")
 	}
-	return adminapi.CheckBucketNames(slices.DeleteFunc(slices.Clone(r.Buckets), func(b string) bool { return b == AllBuckets })...)
+	for _, b := range r.Buckets {
+		if err := CheckPresetBucket(b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // InlinePolicy is a policy that belongs to one identity.
@@ -115,6 +118,9 @@ func (c Client) DetachBuckets(ctx context.Context, id Identity, preset string, b
 		return fmt.Errorf("%s has %s for all buckets, which allows no exception: detach it with --bucket '*'", id, preset)
 	}
 	for _, b := range buckets {
+		if i := slices.IndexFunc(left, func(outer string) bool { return isWithin(b, outer) }); i >= 0 {
+			return fmt.Errorf("%s has %s for all of %s, which allows no exception: detach that too", id, preset, left[i])
+		}
 		if !slices.Contains(old, b) {
 			return fmt.Errorf("%s does not have %s for bucket %s", id, preset, b)
 		}

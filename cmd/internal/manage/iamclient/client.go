@@ -46,12 +46,12 @@ type result struct {
 
 // entry returns the one user, group or role of a response.
 func (r result) entry() Entry {
-	for _, e := range []entity{r.User, r.Group} {
+	for _, e := range []entity{r.Group, r.Role} {
 		if e.name() != "" {
 			return e.entry()
 		}
 	}
-	return r.Role.entry()
+	return r.User.entry()
 }
 
 // entity is a user, group, role or policy in a response. Only one of the names is set.

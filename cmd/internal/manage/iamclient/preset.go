@@ -9,7 +9,7 @@ import (
 	"catena/s3api/bucketsetting"
 )
 
-// A preset becomes an inline policy with the preset's name. Its first statement lists the buckets.
+// A preset becomes an inline policy with the preset's name. Its first statement lists the whole buckets, if it has any.
 
 // AllBuckets stands for every bucket in Rights.Buckets.
 const AllBuckets = "*"
@@ -56,7 +56,8 @@ type presetStatement struct {
 
 type presetCondition struct {
 	StringEquals map[string]string
-	Null         map[string]bool `json:",omitempty"`
+	StringLike   map[string][]string `json:",omitempty"`
+	Null         map[string]bool     `json:",omitempty"`
 }
 
 // inOwnAccount excludes the buckets of other accounts. An ARN has only the bucket's name, so another account could
@@ -76,16 +77,26 @@ func withPrivateACL(canonicalID string) presetCondition {
 
 // PresetDocument returns the policy that a preset stands for in the account with the canonical id.
 func PresetDocument(name, canonicalID string, buckets []string) json.RawMessage {
-	var all, objects []string
+	var all, objects, folders []string
 	for _, b := range slices.Compact(slices.Sorted(slices.Values(buckets))) {
-		if b == AllBuckets {
+		switch {
+		case b == AllBuckets:
 			all = append(all, "*")
-		} else {
+		case strings.Contains(b, "/"):
+			folders = append(folders, b)
+			b = strings.TrimSuffix(escapeFolder(b), "/")
+		default:
 			all = append(all, bucketPrefix+b, bucketPrefix+b+"/*")
 		}
 		objects = append(objects, bucketPrefix+b+"/*")
 	}
-	statements := []presetStatement{{"Allow", presetActions(name), all, inOwnAccount()}}
+	var statements []presetStatement
+	if len(all) > 0 {
+		statements = append(statements, presetStatement{"Allow", presetActions(name), all, inOwnAccount()})
+	}
+	if len(folders) > 0 {
+		statements = append(statements, folderStatements(presetActions(name), folders)...)
+	}
 	if name == "readwrite" { // s3cmd sets the ACL of each copy
 		statements = append(statements, presetStatement{"Allow", []string{"s3:PutObjectAcl"}, objects, withPrivateACL(canonicalID)})
 	}
@@ -99,11 +110,17 @@ func presetBuckets(name, canonicalID string, doc []byte) (buckets []string) {
 	if !IsPreset(name) || json.Unmarshal(doc, &p) != nil || len(p.Statement) == 0 {
 		return nil
 	}
-	for _, r := range p.Statement[0].Resource {
-		if !strings.Contains(r, "/") {
-			buckets = append(buckets, strings.TrimPrefix(r, bucketPrefix))
+	for i, statement := range p.Statement {
+		for _, r := range statement.Resource {
+			switch path := strings.TrimPrefix(r, bucketPrefix); {
+			case strings.Count(path, "/") > 1:
+				buckets = append(buckets, unescapeFolder.Replace(strings.TrimSuffix(path, "*")))
+			case i == 0 && !strings.Contains(path, "/"):
+				buckets = append(buckets, path)
+			}
 		}
 	}
+	buckets = slices.Compact(slices.Sorted(slices.Values(buckets)))
 	if !bytes.Equal(doc, PresetDocument(name, canonicalID, buckets)) {
 		return nil
 	}
