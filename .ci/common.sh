@@ -34,6 +34,17 @@ need() {
   fi
 }
 
+# Is like need, for servers that work only from their installed paths. It keeps the installation from starting their services.
+need_servers() (
+  local policy=/usr/sbin/policy-rc.d
+  hash "${@%:*}" 2>/dev/null && return
+  if [ ! -e $policy ]; then
+    trap 'rm $policy' EXIT
+    printf '#!/bin/sh\nexit 101\n' >$policy && chmod +x $policy
+  fi
+  need "$@"
+)
+
 # Unpacks a package of Debian outside the repository, because installing it would start a service. It puts its programs on the PATH.
 # Usage: need_deb PACKAGE [OTHER_PROGRAM]...
 need_deb() {

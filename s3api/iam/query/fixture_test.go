@@ -75,7 +75,8 @@ func withRoot(t *testing.T, f func(t *testing.T, root client)) {
 func (c *client) startService() {
 	root := sigv4.Credential{SecretKey: "root-secret", Principal: c.call.Principal}
 	isOld := c.beforeUpgrade
-	dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: root, KeyOptionsAllowed: func() bool { return !isOld }})
+	isNew := func() bool { return !isOld }
+	dir, err := iam.New(iam.Config{Records: c.store, MasterKey: [32]byte{1}, Root: root, KeyOptionsAllowed: isNew, PeopleAllowed: isNew})
 	require.NoError(c.t, err)
 	go dir.Run(c.t.Context())
 	synctest.Wait()

@@ -24,6 +24,7 @@ func (c client) populate() reply {
 	c.ok("CreateOpenIDConnectProvider", "Url=https://victim")
 	c.ok("CreateUser", "UserName=victim", "Path=/hidden/")
 	c.ok("CreateGroup", "GroupName=victim", "Path=/hidden/")
+	c.ok("AddProviderGroup", "GroupName=victim", "ProviderGroup=openid:victim")
 	c.addRole("victim", trustAccount)
 	for _, noun := range []string{"User", "Group", "Role"} {
 		c.ok("Put"+noun+"Policy", noun+"Name=victim", "PolicyName=victim", "PolicyDocument="+allowAll)
@@ -40,7 +41,7 @@ func sampleParams(action, keyID string, name func() string) (params []string) {
 		"PolicyDocument": "=" + allowAll, "AssumeRolePolicyDocument": "=" + trustAccount, "VersionId": "=v2",
 		"AccessKeyId": "=" + keyID, "Status": "=Inactive", "Description": "=text", "ClientID": "=app", "ThumbprintList": "=",
 		"Tags": ".member.1.Key=k", "TagKeys": ".member.1=k", "RoleSessionName": "=test", "WebIdentityToken": "=a.b.c",
-		"OldPassword": "=old-password", "NewPassword": "=new-password",
+		"OldPassword": "=old-password", "NewPassword": "=new-password", "ProviderGroup": "=openid:%", "Person": "={}",
 	}
 	if action == "UpdateAssumeRolePolicy" {
 		samples["PolicyDocument"] = "=" + doc(trust("AWS", "*", "sts:*"))
@@ -90,6 +91,8 @@ var expectedErrors = map[string]s3err.Code{
 	"DeleteUser": iam.DeleteConflict, "DeleteGroup": iam.DeleteConflict, "DeleteRole": iam.DeleteConflict, "DeletePolicy": iam.DeleteConflict,
 	"GetLoginProfile": iam.NoSuchEntity, "DeleteLoginProfile": iam.NoSuchEntity, "AssumeRoleWithWebIdentity": iam.InvalidIdentityToken,
 	"ChangePassword": iam.ValidationError,
+	// The service has no providers.
+	"ImportPerson": iam.ValidationError, "AssumeRoleWithLDAPIdentity": iam.InvalidParameterValue,
 }
 
 // eachAction runs a test for each action in a new directory, with parameters that name the victims.
@@ -108,8 +111,8 @@ func TestMatrixOfRefusedCallers(t *testing.T) {
 		callers := refusedCallers(root, qualified)
 		before := root.stored()
 		for want, clients := range callers {
-			if name == "AssumeRoleWithWebIdentity" {
-				want = iam.InvalidIdentityToken
+			if actions[name].access.isUnsigned() {
+				want = expectedErrors[name]
 			}
 			for _, c := range clients {
 				c.fails(want, name, params...)
@@ -134,7 +137,7 @@ func TestMatrixOfAllowedCallers(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			eachAction(t, func(t *testing.T, root client, name, qualified string, params []string) {
 				switch c := newCaller(root, qualified); {
-				case slices.Contains([]string{"role GetSessionToken", "admin API GetSessionToken", "admin API AssumeRole"}, kind+" "+name):
+				case slices.Contains([]string{"role GetSessionToken", "admin API GetSessionToken", "admin API AssumeRole", "user ImportPerson", "role ImportPerson"}, kind+" "+name):
 					c.fails(s3err.AccessDenied, name, params...)
 				case expectedErrors[name] != "":
 					c.fails(expectedErrors[name], name, params...)

@@ -18,6 +18,11 @@ type protection struct {
 	isOn func(Config) bool
 }
 
+const (
+	peopleDiffer  = "the hosts undo each other's checks of who is in the directory and its groups"
+	signInsDiffer = "what a person's keys may do depends on the host of their last sign-in"
+)
+
 // protections omits the root key, the root's keys and --coded, which are compared with what the cluster has stored.
 var protections = []protection{
 	{setting: "encrypt-all", roles: chain.RoleGateway, risk: "hosts without it store new objects in plaintext, unless the request or the bucket asks for encryption"},
@@ -34,6 +39,13 @@ var protections = []protection{
 		isOn: func(c Config) bool { return len(c.AuditReceivers()) > 0 }},
 	{setting: "ldap-url", roles: chain.RoleGateway, risk: "at hosts without it, nobody signs in with the directory, and nobody is found to have left",
 		isOn: func(c Config) bool { return len(c.LDAP.URLs) > 0 }},
+	{setting: "ldap-base", roles: chain.RoleGateway, risk: peopleDiffer},
+	{setting: "ldap-user-filter", roles: chain.RoleGateway, risk: peopleDiffer},
+	{setting: "ldap-group-base", roles: chain.RoleGateway, risk: peopleDiffer},
+	{setting: "ldap-group-filter", roles: chain.RoleGateway, risk: peopleDiffer},
+	{setting: "console-oidc-groups-claim", roles: chain.RoleGateway, risk: signInsDiffer},
+	{setting: "console-oidc-policy-claim", roles: chain.RoleGateway, risk: signInsDiffer},
+	{setting: "console-oidc-lapse", roles: chain.RoleGateway, risk: signInsDiffer},
 	{setting: "access-grace", roles: chain.RoleGateway, risk: "during an outage, revoked keys work longer on some hosts"},
 	{setting: "kms-cache", roles: chain.RoleGateway, risk: "some hosts decrypt longer after Vault has refused the KMS root key"},
 	{setting: "confirm-reads", roles: chain.RoleGateway, risk: "hosts without it can return stale data after a machine was paused"},

@@ -20,7 +20,8 @@ func TestEverySettingIsComparedOrMayDiffer(t *testing.T) {
 		"the cluster stores or checks them": `masters insecure-dev access-key secret-key access-key-file secret-key-file tablets data-chains coded
 			buckets provision ` + strings.Join(RootKeySettings(), " "),
 		"a difference only refuses requests": `website-address website-domain website-url domain region oidc-issuer oidc-token-file oidc-ca oidc-keys-url console-oidc-issuer
-			console-oidc-client-id console-oidc-client-secret console-oidc-client-secret-file console-oidc-scopes console-oidc-name`,
+			console-oidc-client-id console-oidc-client-secret console-oidc-client-secret-file console-oidc-scopes console-oidc-name
+			ldap-bind-dn ldap-bind-password ldap-bind-password-file ldap-ca ldap-insecure ldap-check-interval`,
 		"status shows a receiver that they do not suit": `audit-webhook-token audit-webhook-token-file audit-webhook-batch`,
 		"they tune performance": `drain-delay drain-timeout split-size split-rate body-timeout max-connections max-requests conversion-rate
 			body-memory response-memory index-cache`,

@@ -42,7 +42,7 @@ type OpenLDAP struct{ *Server }
 
 // StartOpenLDAP returns a directory without people.
 func StartOpenLDAP(t testing.TB) OpenLDAP {
-	s := newServer(t, "slapd")
+	s := newServer(t, "127.0.0.1", "slapd")
 	freeAddr := func() string {
 		address, err := harness.FreeAddr()
 		require.NoError(t, err)

@@ -35,7 +35,8 @@ type Server struct {
 	log                    harness.Log
 }
 
-func newServer(t testing.TB, programs ...string) *Server {
+// newServer returns a server that has a certificate for an IP address.
+func newServer(t testing.TB, ip string, programs ...string) *Server {
 	for _, program := range append(programs, "openssl") {
 		if _, err := exec.LookPath(program); err != nil {
 			require.Empty(t, os.Getenv("CATENA_E2E_REQUIRED"), err)
@@ -44,7 +45,7 @@ func newServer(t testing.TB, programs ...string) *Server {
 	}
 	s := &Server{t: t, dir: t.TempDir(), BindPassword: "password of the search account", adminPassword: "Password of the administrator 1"}
 	s.CA = s.path("cert.pem")
-	s.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=directory", "-addext", "subjectAltName=IP:127.0.0.1",
+	s.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=directory", "-addext", "subjectAltName=IP:"+ip,
 		"-keyout", s.path("key.pem"), "-out", s.CA)
 	t.Cleanup(func() {
 		s.Stop()
