@@ -370,6 +370,19 @@ groups:
         annotations:
           summary: 'The S3 certificate of {{ $labels.instance }} expires within a week.'
           runbook_url: docs/reference/alerts.md#the-process-needs-attention
+      - alert: CatenaPeopleUnchecked
+        expr: catena_s3_people_unchecked > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Gateway {{ $labels.instance }} cannot check some people at their provider.'
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
+      - alert: CatenaKeysLapse
+        expr: catena_s3_people_lapsing > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Keys of {{ $value }} people are in use, and pause within a week.'
+          runbook_url: docs/reference/alerts.md#the-process-needs-attention
       - alert: CatenaAuditLogFails
         expr: >-
           catena_s3_audit_failing > 0 or increase(catena_s3_audit_lost_entries_total[1h]) > 0

@@ -75,6 +75,10 @@ tests:
       - {series: 'catena_master_tablets_limit{job="catena-bad"}', values: 1000+0x130}
       - {series: 'catena_node_tls_certificate_expiry_timestamp_seconds{job="catena-good"}', values: 700000+0x130}
       - {series: 'catena_node_tls_certificate_expiry_timestamp_seconds{job="catena-bad"}', values: 600000+0x130}
+      - {series: 'catena_s3_people_unchecked{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_people_unchecked{job="catena-bad"}', values: 1+0x130}
+      - {series: 'catena_s3_people_lapsing{job="catena-good"}', values: 0+0x130}
+      - {series: 'catena_s3_people_lapsing{job="catena-bad"}', values: 2+0x130}
       - {series: 'catena_s3_audit_failing{job="catena-good"}', values: 0+0x130}
       - {series: 'catena_s3_audit_failing{job="catena-bad"}', values: 0+0x130}
       - {series: 'catena_s3_audit_lost_entries_total{job="catena-good"}', values: 5+0x130}
@@ -197,6 +201,8 @@ tests:
           - {labels: '{alertname="CatenaSourceSilent", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaStandbyBehind", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaTLSCertificateExpires", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaPeopleUnchecked", job="catena-bad"}', value: 1}
+          - {labels: '{alertname="CatenaKeysLapse", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaAuditLogFails", job="catena-bad"}', value: 3}
           - {labels: '{alertname="CatenaEncryptionKeyUnavailable", job="catena-bad"}', value: 1}
           - {labels: '{alertname="CatenaKeyFileMissing", job="catena-bad"}', value: 1}

@@ -22,7 +22,7 @@ func (tx *Tx) Confirm(p Person) (*Entity, error) {
 	}
 	user := tx.FindPerson(&p)
 	if user == nil {
-		user = NewEntity(KindUser, tx.dir.first.ID, "/", tx.NewPersonName(&p), tx.dir.cfg.Now())
+		user = NewEntity(KindUser, tx.accountOfPerson(&p), "/", tx.NewPersonName(&p), tx.dir.cfg.Now())
 		user.Person = &p
 		return tx.putPerson(user)
 	}
@@ -101,7 +101,7 @@ func (s *Snapshot) NewPersonName(p *Person) string {
 	suffix := "@" + p.Provider
 	for n := 2; ; n++ {
 		name := letters[:min(len(letters), maxLength-len(suffix))] + suffix
-		if s.ByName(KindUser, s.dir.first.ID, name) == nil {
+		if s.ByName(KindUser, s.accountOfPerson(p), name) == nil {
 			return name
 		}
 		suffix = fmt.Sprintf("-%d@%s", n, p.Provider)

@@ -234,6 +234,9 @@ func decodeEntity(r objects.Record) *Entity {
 		e = &Entity{Name: id, Path: "/", Generation: damagedGeneration(r.Value), damage: err, placeholder: true, policies: denyAll(id)}
 	}
 	e.Kind, e.Account, e.ID, e.size = Kind(kind), account, id, len(r.Value)
+	if e.Person != nil {
+		e.Person.Account = account
+	}
 	if err == nil {
 		e.parsePolicies()
 		e.parseKeyPolicies()

@@ -13,9 +13,11 @@ import (
 // LapseWarning is how long before their keys lapse a person is warned.
 const LapseWarning = 7 * 24 * time.Hour
 
-// Person is what a provider has last confirmed about somebody who signs in through it. A user of the first account that has a
-// Person stands for that somebody. Requests are decided from this record alone, so they never wait for the provider.
+// Person is what a provider has last confirmed about somebody who signs in through it. A user that has a Person stands
+// for that somebody. Requests are decided from this record alone, so they never wait for the provider.
 type Person struct {
+	// Account is that of the user. In a confirmation it may be empty, for Snapshot.PeopleAccount.
+	Account string `json:"-"`
 	// Provider, Issuer and Subject identify the person, and are never given to another one. Only OpenID has an Issuer.
 	Provider string `json:"provider"`
 	Issuer   string `json:"issuer,omitempty"`
@@ -120,47 +122,75 @@ func (s *Snapshot) CheckPeople() error {
 		"LDAP or OpenID. Its operator must update all servers and then run `catena upgrade`.")
 }
 
-func subjectPrefix(p *Person) string {
-	return "person/" + p.Provider + "\x00" + p.Issuer + "\x00" + p.Subject + "\x00"
+const peoplePrefix = "people/"
+
+func subjectPrefix(account string, p *Person) string {
+	return "person/" + account + "/" + p.Provider + "\x00" + p.Issuer + "\x00" + p.Subject + "\x00"
 }
 
-func dnPrefix(dn string) string        { return "dn/" + strings.ToLower(dn) + "\x00" }
-func admitsPrefix(group string) string { return "admits/" + foldProviderGroup(group) + "\x00" }
+func dnPrefix(account, dn string) string { return "dn/" + account + "/" + strings.ToLower(dn) + "\x00" }
+
+func admitsPrefix(account, group string) string {
+	return "admits/" + account + "/" + foldProviderGroup(group) + "\x00"
+}
 
 // personKeys returns the index keys by which people and their groups are found.
 func (e *Entity) personKeys() (keys []string) {
+	if e.Person != nil || len(e.ProviderGroups) > 0 {
+		keys = append(keys, peoplePrefix+e.Account+"/"+e.ID)
+	}
 	if p := e.Person; p != nil && p.Subject != "" {
-		keys = append(keys, subjectPrefix(p)+e.ID)
+		keys = append(keys, subjectPrefix(e.Account, p)+e.ID)
 	}
 	if p := e.Person; p != nil && p.DN != "" {
-		keys = append(keys, dnPrefix(p.DN)+e.ID)
+		keys = append(keys, dnPrefix(e.Account, p.DN)+e.ID)
 	}
 	for _, group := range e.ProviderGroups {
-		keys = append(keys, admitsPrefix(group)+e.ID)
+		keys = append(keys, admitsPrefix(e.Account, group)+e.ID)
 	}
 	if e.Kind == KindGroup && e.placeholder { // its members are unknown, and it may have had a Deny for any of them
-		keys = append(keys, admitsPrefix("")+e.ID)
+		keys = append(keys, admitsPrefix(e.Account, "")+e.ID)
 	}
 	return keys
 }
 
-// People returns the users that stand for people, sorted by name.
+// PeopleAccount returns the id of the account to which people sign in. That is the first account, unless only another one has people
+// or groups for them. A standby has the first account of its source as such another one, also after its promotion.
+func (s *Snapshot) PeopleAccount() string {
+	for _, prefix := range []string{peoplePrefix + s.dir.first.ID + "/", peoplePrefix} {
+		for _, e := range s.scan(prefix, "") {
+			return e.Account
+		}
+	}
+	return s.dir.first.ID
+}
+
+func (s *Snapshot) accountOfPerson(p *Person) string {
+	if p.Account == "" {
+		return s.PeopleAccount()
+	}
+	return p.Account
+}
+
+// People returns the users of all accounts that stand for people, sorted by name.
 func (s *Snapshot) People() (users []*Entity) {
-	for _, e := range s.List(KindUser, s.dir.first.ID, "") {
+	for _, e := range s.scan(peoplePrefix, "") {
 		if e.Person != nil {
 			users = append(users, e)
 		}
 	}
+	slices.SortStableFunc(users, func(a, b *Entity) int { return strings.Compare(a.Name, b.Name) })
 	return users
 }
 
 // FindPerson returns the user that stands for p, or nil. The DN counts only if one side has no Subject. A record that was found to
 // have left then does not match a Subject, because its DN may have been given to somebody else.
 func (s *Snapshot) FindPerson(p *Person) (user *Entity) {
-	for _, e := range s.scan(subjectPrefix(p), "") {
+	account := s.accountOfPerson(p)
+	for _, e := range s.scan(subjectPrefix(account, p), "") {
 		return e
 	}
-	for _, e := range s.scan(dnPrefix(p.DN), "") {
+	for _, e := range s.scan(dnPrefix(account, p.DN), "") {
 		isPresent := e.Person.Left.IsZero()
 		switch {
 		case isPresent && (p.Subject == "" || e.Person.Subject == ""):
@@ -174,8 +204,9 @@ func (s *Snapshot) FindPerson(p *Person) (user *Entity) {
 
 // GroupsOf returns the groups that a person is in because of the provider's groups, sorted by id.
 func (s *Snapshot) GroupsOf(p *Person) (groups []*Entity) {
+	account := s.accountOfPerson(p)
 	for _, name := range append(p.ProviderGroups(), "") {
-		for _, group := range s.scan(admitsPrefix(name), "") {
+		for _, group := range s.scan(admitsPrefix(account, name), "") {
 			groups = append(groups, group)
 		}
 	}
@@ -187,7 +218,7 @@ func (s *Snapshot) GroupsOf(p *Person) (groups []*Entity) {
 // mean something else at the provider.
 func (s *Snapshot) AssignedPolicies(p *Person) (policies []*Entity) {
 	for _, name := range p.Policies {
-		if e := s.ByName(KindPolicy, s.dir.first.ID, name); e != nil && e.Name == name {
+		if e := s.ByName(KindPolicy, s.accountOfPerson(p), name); e != nil && e.Name == name {
 			policies = append(policies, e)
 		}
 	}

@@ -34,9 +34,10 @@ type Snapshot struct {
 //	name/KIND/ACCOUNT/NAME         the entity with this name in lower case
 //	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
 //	duplicate/NAMEKEY\x00ID        an entity that has lost this name key to a newer one
-//	person/SUBJECT\x00ID           the user of a person; SUBJECT includes the provider
-//	dn/DN\x00ID                    the user of a person with this DN in lower case
-//	admits/GROUP\x00ID             a group whose members are the people in this group of a provider
+//	people/ACCOUNT/ID              the user of a person, or a group that admits people
+//	person/ACCOUNT/SUBJECT\x00ID   the user of a person; SUBJECT includes the provider
+//	dn/ACCOUNT/DN\x00ID            the user of a person with this DN in lower case
+//	admits/ACCOUNT/GROUP\x00ID     a group whose members are the people in this group of a provider
 //	count/PREFIX                   the number of keys with this namePrefix or refPrefix
 //	bytes/ACCOUNT                  the size of the account's records
 //	parsed/ACCOUNT                 the size of its parsed policies
@@ -207,9 +208,7 @@ func (s *Snapshot) reindex(e *Entity, sign int) {
 	if e.original != nil {
 		keys = append(keys, duplicatePrefix(e.original)+e.ID)
 	}
-	if s.IsFirstAccount(e.Account) {
-		keys = append(keys, e.personKeys()...)
-	}
+	keys = append(keys, e.personKeys()...)
 	for _, k := range e.Keys {
 		keys = append(keys, keyPrefix(k.ID)+e.ID)
 	}

@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -137,8 +136,12 @@ func (tx *Tx) checkPerson(p *Portable) error {
 	if person != nil && p.Kind != KindUser || len(p.Entity.ProviderGroups) > 0 && p.Kind != KindGroup {
 		return Errorf(InvalidInput, "The entity %.64q has fields of another kind.", p.ID)
 	}
-	if other := tx.FindPerson(cmp.Or(person, &Person{})); other != nil && other.ID != p.ID && other.Account == p.Account && other.Person.Subject == person.Subject {
-		return Errorf(EntityAlreadyExists, "This person has already signed in here as the user %s.", other.Name)
+	if person != nil {
+		same := *person
+		same.Account = p.Account
+		if other := tx.FindPerson(&same); other != nil && other.ID != p.ID && person.Subject != "" && other.Person.Subject == person.Subject {
+			return Errorf(EntityAlreadyExists, "This person has already signed in here as the user %s.", other.Name)
+		}
 	}
 	return tx.CheckPeople()
 }

@@ -127,7 +127,7 @@ func (a *answers) ask(conn *ldapdir.Conn, user *iam.Entity) error {
 	old, asked := user.Person, time.Now().UTC()
 	hadAccess := old.Left.IsZero() && !user.Disabled
 	e, err := conn.FindAgain(old)
-	p := iam.Person{Provider: iam.LDAP, Subject: e.Subject, Name: strings.ToLower(e.Name), DN: e.DN, Confirmed: asked}
+	p := iam.Person{Account: user.Account, Provider: iam.LDAP, Subject: e.Subject, Name: strings.ToLower(e.Name), DN: e.DN, Confirmed: asked}
 	if err == nil {
 		a.present++
 		p.Groups, err = conn.Groups(e, old.Groups)

@@ -24,8 +24,6 @@ import (
 // Config configures a Service. All fields are required.
 type Config struct {
 	Directory *iam.Directory
-	// Account is the id of the first account.
-	Account string
 	// LDAP has no URLs if there is no directory. Its CheckInterval applies to all providers.
 	LDAP   ldapdir.Client
 	OpenID []config.ConsoleOIDC
@@ -110,14 +108,14 @@ func noRights(p *iam.Person) error {
 
 func (s *Service) addStandardPolicies(tx *iam.Tx, names []string) error {
 	for _, name := range names {
-		if tx.ByName(iam.KindPolicy, s.cfg.Account, name) != nil {
+		if tx.ByName(iam.KindPolicy, tx.PeopleAccount(), name) != nil {
 			continue
 		}
 		path, document := s.cfg.StandardPolicy(name)
 		if document == "" {
 			continue
 		}
-		e := iam.NewEntity(iam.KindPolicy, s.cfg.Account, path, name, time.Now())
+		e := iam.NewEntity(iam.KindPolicy, tx.PeopleAccount(), path, name, time.Now())
 		e.Versions, e.DefaultVersion, e.LastVersion = []iam.Version{{Number: 1, Document: document, Created: e.Created}}, 1, 1
 		if err := tx.Put(e); err != nil {
 			return err

@@ -59,7 +59,7 @@ func start(t *testing.T) *fixture {
 	})
 	require.NoError(t, err)
 	f.restart(Config{
-		Directory: directory, Account: iam.AccountID("canonical"), Lapse: 30 * day, Log: slog.New(slog.DiscardHandler),
+		Directory: directory, Lapse: 30 * day, Log: slog.New(slog.DiscardHandler),
 		OpenID: []config.ConsoleOIDC{
 			{Issuer: f.issuer, ClientID: "store", PolicyClaim: "policy"},
 			{Issuer: f.issuer, ClientID: "robots", Provider: "openid-robots", RoleID: "R", Policies: []string{"readonly"}},

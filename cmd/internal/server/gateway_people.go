@@ -33,7 +33,7 @@ func (g *gateway) newPeople(directory *iam.Directory, issuer webid.Access) (*peo
 		g.srv.Log.Warn("passwords may reach the LDAP directory without verified TLS, so others on the network can read them")
 	}
 	service := people.New(people.Config{
-		Directory: directory, Account: iam.AccountID(g.srv.Keys.FirstAccount()), LDAP: ldap, OpenID: c.OpenIDProviders(), Lapse: c.OpenIDLapse,
+		Directory: directory, LDAP: ldap, OpenID: c.OpenIDProviders(), Lapse: c.OpenIDLapse,
 		StandardPolicy: mc.CannedPolicy, Log: g.srv.Log,
 		OpenIDCAs: func(provider config.ConsoleOIDC) *x509.CertPool {
 			if issuer.RootCAs != nil && provider.Issuer == issuer.Issuer {

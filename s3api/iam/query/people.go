@@ -36,11 +36,19 @@ func lastUse(p *iam.Person) (last time.Time) {
 	return last
 }
 
-func (r *request) requireFirstAccount() error {
-	if !r.snapshot.IsFirstAccount(r.account()) {
-		return invalid("People from LDAP and OpenID belong to the first account.")
+func (r *request) requirePeopleAccount() error {
+	if account := r.snapshot.PeopleAccount(); account != r.account() {
+		return invalid("People from LDAP and OpenID belong to another account here%s.", r.nameForOperator(account))
 	}
 	return r.snapshot.CheckPeople()
+}
+
+// nameForOperator returns nothing for a tenant, who must not learn of other accounts.
+func (r *request) nameForOperator(account string) string {
+	if !r.snapshot.IsFirstAccount(r.account()) {
+		return ""
+	}
+	return ": add --account " + account
 }
 
 // findProviderGroup returns the stored form of the parameter, and its position among the target's, or -1.
@@ -54,7 +62,7 @@ func (r *request) findProviderGroup() (string, int, error) {
 }
 
 func addProviderGroup(r *request) error {
-	if err := r.requireFirstAccount(); err != nil {
+	if err := r.requirePeopleAccount(); err != nil {
 		return err
 	}
 	group, i, err := r.findProviderGroup()
@@ -86,7 +94,7 @@ func importPerson(r *request) error {
 	if !r.caller.IsUnrestrictedRoot() {
 		return r.refuse("only the root can import people")
 	}
-	if err := r.requireFirstAccount(); err != nil {
+	if err := r.requirePeopleAccount(); err != nil {
 		return err
 	}
 	var p iam.Person

@@ -61,6 +61,7 @@ func TestAStandbyLetsPeopleOnlyRead(t *testing.T) {
 	source.Kill()
 	standby.run("", "replicate", "promote")
 	standby.await(boKey, []string{"sales"}, "sales")
+	require.NoError(t, standby.put(standby.addKey(standby.signIn("cy")), "sales/file"))
 	d.Delete(bo)
 	awaitRefusal(boKey)
 }
