@@ -2,6 +2,7 @@ package iam
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -194,4 +195,34 @@ func FuzzNormalizeDN(f *testing.F) {
 		require.Equal(t, dn, must(NormalizeDN(dn)))
 		require.NotContains(t, dn, "\x00")
 	})
+}
+
+// BenchmarkKeyOfAPerson measures all that a request does differently for a person: finding its key, and deciding with its policies.
+func BenchmarkKeyOfAPerson(b *testing.B) {
+	always := func() bool { return true }
+	d := must(New(Config{Records: model.New(model.Config{}), MasterKey: [32]byte{1}, Root: testRoot, PeopleAllowed: always}))
+	go d.Run(b.Context())
+	group := NewEntity(KindGroup, firstAccount, "/", "staff", time.Now())
+	group.Inline, group.ProviderGroups = map[string]string{"all": allowAll}, []string{"openid:staff", "ldap:cn=staff"}
+	for _, c := range []struct {
+		name   string
+		person *Person
+	}{{"user", nil}, {"ldap", &Person{Provider: LDAP, Groups: []string{"cn=staff"}}}, {"openid", new(annNow("staff"))}} {
+		user := NewEntity(KindUser, firstAccount, "/", c.name, time.Now())
+		if user.Person = c.person; c.person == nil {
+			user.Groups = []string{group.ID}
+		}
+		var key Key
+		require.NoError(b, d.Update(b.Context(), nil, func(tx *Tx) (err error) {
+			key, err = tx.CreateKey(user, time.Now())
+			return errors.Join(err, tx.Put(group))
+		}))
+		b.Run(c.name, func(b *testing.B) {
+			for b.Loop() {
+				if readEffect(must(d.Identify(b.Context(), must(d.Lookup(key.ID, "")).Principal))) != policy.Allow {
+					b.Fatal("denied")
+				}
+			}
+		})
+	}
 }

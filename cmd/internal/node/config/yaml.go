@@ -165,8 +165,9 @@ func findSetting(name string) (setting, bool) {
 func suggest(name string) string {
 	plain := func(s string) string { return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(s)) }
 	name = plain(name)
+	plural := name + "s"
 	for _, s := range settings() {
-		if p := plain(s.name); p == name || p == name+"s" || p+"s" == name {
+		if p := plain(s.name); p == name || p == plural || p+"s" == name {
 			return fmt.Sprintf(", did you mean %q?", s.name)
 		}
 	}

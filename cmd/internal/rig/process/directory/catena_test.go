@@ -63,7 +63,7 @@ func startCatena(t *testing.T, directory *Server) *catena {
 	dir := t.TempDir()
 	c := &catena{t: t, auditLog: filepath.Join(dir, "audit.log")}
 	c.Server, err = harness.Start(t.Context(), harness.Options{
-		Binary: bin, Dirs: harness.Dirs(dir, 4), Env: directory.Env(), Log: &c.log, AccessKey: "admin", SecretKey: rand.Text(),
+		Binary: bin, Dirs: harness.Dirs(dir, 4), Env: directory.Env(), Log: &c.log, AccessKey: rand.Text(), SecretKey: rand.Text(),
 		Args: []string{"--ldap-check-interval", "1s", "--audit-log", c.auditLog, "--log-level", "debug"},
 	})
 	require.NoError(t, err, "%s", &c.log)
