@@ -17,7 +17,7 @@ import (
 // ApplyCommand returns `catena apply`.
 func ApplyCommand(env cli.Env) *cobra.Command {
 	return changeCommand(env, &cobra.Command{
-		Use: "apply FILE", Short: "Create the buckets, policies, users, keys and targets that a YAML file declares", Args: cli.WantArgs(1, 1),
+		Use: "apply FILE", Short: "Create the buckets, policies, groups, users, keys and targets that a YAML file declares", Args: cli.WantArgs(1, 1),
 		Long: "Create what FILE declares, and change the settings that differ from it. The command can be repeated. It deletes no bucket,\n" +
 			"user, key, policy or target, and never enables a disabled key. `catena server --provision FILE` does the same at each start.\n\n" +
 			"If the file exceeds a limit on users, keys or policies, nothing is applied. If the server refuses an entry for another reason,\n" +

@@ -28,9 +28,9 @@ func escapeFolder(folder string) string {
 	})
 }
 
-// IsFolderVariable reports whether a folder of a preset may have the variable ${key}. These keys have one value, which describes the
+// isFolderVariable reports whether a folder of a preset may have the variable ${key}. These keys have one value, which describes the
 // caller. A key that the request sets, such as aws:Referer, would open the whole bucket.
-func IsFolderVariable(key string) bool {
+func isFolderVariable(key string) bool {
 	key = strings.ToLower(key)
 	if claim, ok := strings.CutPrefix(key, "jwt:"); ok {
 		return claim != "groups" && slices.Contains(policy.PersonClaims(), claim)
@@ -56,7 +56,7 @@ func CheckPresetBucket(text string) error {
 		return fmt.Errorf("the folder %.100q has a control character, or is not UTF-8", text)
 	}
 	for _, match := range folderSyntax.FindAllString(folder, -1) {
-		if len(match) > 1 && !IsFolderVariable(match[2:len(match)-1]) {
+		if len(match) > 1 && !isFolderVariable(match[2:len(match)-1]) {
 			return fmt.Errorf("the variable %.100q never names a person's folder: use ${aws:username}, ${ldap:username} or a claim such as "+
 				"${jwt:preferred_username}", match)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // Rehearsal is a Remote that records its writes instead of sending them. Its reads do not see those writes, except that
-// a user that it has created exists and has nothing. Run asks the server which of the writes it would refuse.
+// a user or group that it has created exists and has nothing. Run asks the server which of the writes it would refuse.
 type Rehearsal struct {
 	Remote
 	// Label names the writes that follow.
@@ -19,12 +19,12 @@ type Rehearsal struct {
 
 	changes []adminapi.IAMChange
 	labels  []string
-	created map[string]bool
+	created map[Identity]bool
 }
 
 // Rehearse returns an empty rehearsal for the client's account.
 func (r Remote) Rehearse() *Rehearsal {
-	x := &Rehearsal{Remote: r, created: map[string]bool{}}
+	x := &Rehearsal{Remote: r, created: map[Identity]bool{}}
 	x.Send = x.record
 	x.DisableKeys = func(context.Context, string) (string, error) { return "", nil } // no limit applies to it
 	return x
@@ -32,8 +32,12 @@ func (r Remote) Rehearse() *Rehearsal {
 
 func (x *Rehearsal) record(ctx context.Context, action string, p params) (xml string, err error) {
 	const empty = "<Response/>"
+	id := Identity{User, p["UserName"]}
+	if id.Name == "" {
+		id = Identity{Group, p["GroupName"]}
+	}
 	if strings.HasPrefix(action, "Get") || strings.HasPrefix(action, "List") || p["DryRun"] == "true" {
-		if x.created[p["UserName"]] {
+		if x.created[id] {
 			return empty, nil
 		}
 		xml, err = x.send(ctx, action, p)
@@ -42,8 +46,8 @@ func (x *Rehearsal) record(ctx context.Context, action string, p params) (xml st
 		}
 		return xml, err
 	}
-	if action == "CreateUser" {
-		x.created[p["UserName"]] = true
+	if action == "CreateUser" || action == "CreateGroup" {
+		x.created[id] = true
 	}
 	x.add(adminapi.IAMChange{Action: action, Params: maps.Clone(p)})
 	return empty, nil

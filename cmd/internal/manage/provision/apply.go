@@ -30,7 +30,7 @@ type Applier struct {
 
 // Change describes a write. It has no secret.
 type Change struct {
-	// Kind is target, bucket, policy, user or key.
+	// Kind is target, bucket, policy, group, user or key.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Action string `json:"action"`

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -49,6 +50,7 @@ func decode(path, text string, env input.Env) (f File, err error) {
 		d.read(root, fields{
 			"targets": list(d, &f.targets, d.target),
 			"buckets": list(d, &f.buckets, d.bucket), "policies": list(d, &f.identities.Policies, d.policy), "users": list(d, &f.identities.Users, d.user),
+			"groups": list(d, &f.identities.Groups, d.group),
 		})
 	}
 	f.replications, f.warnings, f.filters = d.replications, d.warnings, d.filters
@@ -149,22 +151,40 @@ func (d *decoder) policy(n node) (p reconcile.Policy) {
 }
 
 func (d *decoder) user(n node) (u reconcile.Identity) {
-	u.Presets = make([]reconcile.Preset, len(presetNames))
-	all := fields{"name": scalar(d, &u.Name, parseUserName), "policies": d.words(&u.Policies, parsePolicyReference), "keys": list(d, &u.Keys, d.key)}
-	for i, name := range presetNames {
-		u.Presets[i].Name = name
-		all[name] = list(d, &u.Presets[i].Buckets, d.presetBucket)
-	}
-	if d.read(n, all, "name") {
-		d.declare(n, "user", strings.ToLower(u.Name))
-	}
+	d.identity(n, "user", &u, fields{
+		"name": scalar(d, &u.Name, parseUserName), "groups": d.words(&u.Groups, parseLongName), "keys": list(d, &u.Keys, d.key),
+	})
 	return u
 }
 
+func (d *decoder) group(n node) (g reconcile.Identity) {
+	d.identity(n, "group", &g, fields{"name": scalar(d, &g.Name, parseLongName), "provider-groups": d.words(&g.ProviderGroups, parseProviderGroup)})
+	return g
+}
+
+// identity reads a user or a group, which has its rights besides the given fields.
+func (d *decoder) identity(n node, kind string, dst *reconcile.Identity, all fields) {
+	all["policies"] = d.words(&dst.Policies, parsePolicyReference)
+	dst.Presets = make([]reconcile.Preset, len(presetNames))
+	for i, name := range presetNames {
+		dst.Presets[i].Name = name
+		all[name] = list(d, &dst.Presets[i].Buckets, d.presetBucket)
+	}
+	if d.read(n, all, "name") {
+		d.declare(n, kind, strings.ToLower(dst.Name))
+	}
+}
+
+// policyVariable matches the start of a variable that is not one of the environment, also if a second $ already escapes it.
+var policyVariable = regexp.MustCompile(`\$?(\$\{(?i:aws|jwt|ldap):\w)`)
+
 func (d *decoder) presetBucket(n node) (name string) {
+	if text, ok := n.value.(string); ok {
+		n.value = policyVariable.ReplaceAllString(text, "$$$1")
+	}
 	scalar(d, &name, parsePresetBucket)(n)
-	if name != iamclient.AllBuckets {
-		d.addFilter(n, keyfilter.Filter{Kind: keyfilter.Grant, Bucket: name})
+	if bucket, _, _ := strings.Cut(name, "/"); bucket != iamclient.AllBuckets {
+		d.addFilter(n, keyfilter.Filter{Kind: keyfilter.Grant, Bucket: bucket})
 	}
 	return name
 }

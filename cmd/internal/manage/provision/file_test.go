@@ -93,7 +93,7 @@ const (
 )
 
 var mistakes = map[string]string{
-	"bucket: [site]":                                                `f:1: unknown field "bucket"; want one of buckets, policies, targets, users`,
+	"bucket: [site]":                                                `f:1: unknown field "bucket"; want one of buckets, groups, policies, targets, users`,
 	"hush":                                                          "want lines of the form",
 	"buckets: [My_Site]":                                            "invalid bucket name",
 	"buckets:\n- site\n- site":                                      "f:3: this bucket is already declared in line 2",
@@ -159,4 +159,28 @@ func FuzzDecode(f *testing.F) {
 			require.NoError(t, b.Validate())
 		}
 	})
+}
+
+func TestGroupsHaveProviderGroupsAndFolders(t *testing.T) {
+	f, err := decode("f.yaml", `groups:
+- name: sales
+  provider-groups: ["ldap:CN=Sales, DC=example", openid:sales team]
+  readwrite: ["${HOMES}/${ldap:username}/", "docs/$${jwt:email}/"]
+users: {name: ann, groups: sales}
+`, input.Env{"HOMES=home"})
+	require.NoError(t, err)
+	group := f.identities.Groups[0]
+	require.Equal(t, []string{"ldap:cn=Sales,dc=example", "openid:sales team"}, group.ProviderGroups)
+	require.Contains(t, group.Presets, reconcile.Preset{Name: "readwrite", Buckets: []string{"home/${ldap:username}/", "docs/${jwt:email}/"}})
+	require.Equal(t, "home", f.filters[0].Bucket)
+	require.Equal(t, []string{"sales"}, f.identities.Users[0].Groups)
+
+	for field, reason := range map[string]string{
+		"provider-groups: [ldap:cn=sales,dc=example]": "a DN needs quotes", "provider-groups: sales": "ldap:DN or openid:NAME",
+		"readonly: home/${ldap:name}/": "never names", "readonly: home/ann": "end with a slash", "keys: []": "unknown field",
+	} {
+		_, err := decode("f.yaml", "groups:\n- name: sales\n  "+field+"\n", nil)
+		require.ErrorContains(t, err, reason, field)
+		require.ErrorContains(t, err, "f.yaml:3", field)
+	}
 }

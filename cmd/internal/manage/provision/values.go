@@ -9,9 +9,9 @@ import (
 	"unicode"
 
 	"catena/cmd/internal/base/input"
-	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/anonymous"
 	"catena/cmd/internal/manage/iamclient"
+	"catena/s3api/iam"
 	"catena/s3api/iam/query"
 )
 
@@ -85,13 +85,18 @@ func parsePolicyReference(text string) (string, error) {
 }
 
 func parsePresetBucket(text string) (string, error) {
-	if text == iamclient.AllBuckets {
-		return text, nil
-	}
 	if text == "true" || text == "false" {
 		return "", errors.New(`want a list of buckets, or ["*"] for all`)
 	}
-	return text, adminapi.CheckBucketNames(text)
+	return text, iamclient.CheckPresetBucket(text)
+}
+
+func parseProviderGroup(text string) (string, error) {
+	group, err := iam.ParseProviderGroup(text)
+	if err != nil && strings.Contains(text, "=") {
+		err = fmt.Errorf("%w; between brackets, a DN needs quotes", err)
+	}
+	return group, err
 }
 
 var errForeignPlaceholder = errors.New("this is a placeholder that nothing has replaced: write ${NAME} for an environment variable")
