@@ -56,7 +56,7 @@ func newRoot(env cli.Env) *cobra.Command {
 	addGroup(root, "Recover from a loss:", rescue.RecoverCommand(env), rescue.BackupCommand(env), rescue.RestoreCommand(env))
 	addGroup(root, "Work with buckets:", buckets.ApplyCommand(env), buckets.DuCommand(env), identities.QuotaCommand(env), buckets.BucketCommand(env), buckets.ObjectCommand(env), migration.MigrateCommand(env), replication.Command(env), mcclient.Command(env))
 	addGroup(root, "Follow changes:", events.Command(env), events.WatchCommand(env))
-	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.KMSCommand(env), secrets.Command(env))
+	addGroup(root, "Control access:", identities.AccountCommand(env), identities.UserCommand(env), identities.GroupCommand(env), identities.PolicyCommand(env), identities.KeyCommand(env), identities.SignInCommand(env), identities.KMSCommand(env), secrets.Command(env))
 	root.AddCommand(benchmark.BenchCommand(env), serve.VersionCommand(env), serve.ProbeCommand(), cli.ManCommand())
 	return root
 }

@@ -148,7 +148,7 @@ func checkPresets(t *testing.T, c console) {
 func checkUserMistakes(t *testing.T, c console) {
 	c.fails(2, "user add half --policy readwrite", "needs --bucket")
 	c.fails(2, "user add half --policy AdministratorAccess --bucket one", "applies only")
-	c.fails(2, "user add half --policy readonly --bucket one/*", "invalid bucket name")
+	c.fails(2, "user add half --policy readonly --bucket one/*", "write one for the whole bucket")
 	c.fails(2, "user add half --account=", "empty")
 	c.fails(1, "user add half --account nobody", "no account")
 	c.fails(1, "user add half --policy missing", "no managed policy")

@@ -55,7 +55,7 @@ func addKey(ctx context.Context, x *iamCall, owner string, spec iamclient.KeySpe
 	if owner == iamclient.Root && x.account == "" {
 		return cli.Usage(errors.New("--root needs --account; a key of the first root (--account root) stays valid when you replace the admin credentials"))
 	}
-	arn, err := x.ownerARN(ctx, owner)
+	e, err := x.findOwner(ctx, owner)
 	if err != nil {
 		return err
 	}
@@ -66,8 +66,8 @@ func addKey(ctx context.Context, x *iamCall, owner string, spec iamclient.KeySpe
 	result := struct {
 		iamclient.Key
 		Owner string `json:"owner"`
-	}{k, arn}
-	return x.printPair(result, "added key "+k.ID+" to "+arn, k.ID, k.Secret)
+	}{k, e.ARN}
+	return x.printPair(result, "added key "+k.ID+" to "+e.ARN+newKeyNote(e, k), k.ID, k.Secret)
 }
 
 func disableOwnerKeys(ctx context.Context, x *iamCall, owner string) error {
@@ -78,12 +78,12 @@ func disableOwnerKeys(ctx context.Context, x *iamCall, owner string) error {
 	return x.confirm(err, "disabled all stored keys of %s", arn)
 }
 
-func (x *iamCall) ownerARN(ctx context.Context, owner string) (string, error) {
+func (x *iamCall) findOwner(ctx context.Context, owner string) (iamclient.Entry, error) {
 	if owner == iamclient.Root {
-		return x.rootARN(ctx)
+		arn, err := x.rootARN(ctx)
+		return iamclient.Entry{ARN: arn}, err
 	}
-	e, err := x.users.Find(ctx, iamclient.Identity{Kind: iamclient.User, Name: owner})
-	return e.ARN, err
+	return x.users.Find(ctx, iamclient.Identity{Kind: iamclient.User, Name: owner})
 }
 
 func listKeys(ctx context.Context, x *iamCall, owner string) error {

@@ -128,5 +128,13 @@ func keyNotes(k iamclient.Key) (notes []string) {
 	} else if !k.Expires.IsZero() {
 		notes = append(notes, "expired "+k.Expires.Format(time.RFC3339))
 	}
+	if k.Lapses.After(time.Now()) {
+		notes = append(notes, "lapses "+k.Lapses.Format(time.RFC3339))
+	} else if !k.Lapses.IsZero() {
+		notes = append(notes, "lapsed "+k.Lapses.Format(time.RFC3339))
+	}
+	if !k.LastUsed.IsZero() {
+		notes = append(notes, "last used "+k.LastUsed.Format(time.RFC3339))
+	}
 	return notes
 }

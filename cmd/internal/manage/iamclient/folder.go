@@ -48,7 +48,7 @@ func CheckPresetBucket(text string) error {
 		return err
 	}
 	switch {
-	case folder == "" || strings.Contains(text, "//"): // a shell leaves this of a variable without single quotes
+	case folder == "" || folder == "*" || strings.Contains(text, "//"): // a shell leaves this of a variable without single quotes
 		return fmt.Errorf("%.100q has a folder without a name: write %s for the whole bucket; in a shell, a variable needs single quotes", text, bucket)
 	case !strings.HasSuffix(folder, "/"):
 		return fmt.Errorf("the folder %.100q must end with a slash; it needs no wildcard", text)

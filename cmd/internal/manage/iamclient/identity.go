@@ -56,6 +56,7 @@ type AddResult struct {
 }
 
 // Add creates a user or a group with its policies, and passes the result to deliver. A user also joins the groups and gets a key.
+// For a group, groups has the groups of providers whose people it admits.
 // A failure of deliver undoes the addition too, because the secret key is then lost.
 func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []string, deliver func(AddResult) error) error {
 	// If this call were canceled, its outcome would be unknown.
@@ -67,8 +68,12 @@ func (c Client) Add(ctx context.Context, id Identity, rights Rights, groups []st
 		return err
 	}
 	key, err := c.setUp(ctx, id, rights, groups)
+	added := AddResult{r.entry(), key.ID, key.Secret}
+	if id.Kind == Group {
+		added.ProviderGroups = groups
+	}
 	if err == nil {
-		err = deliver(AddResult{r.entry(), key.ID, key.Secret})
+		err = deliver(added)
 	}
 	if err == nil {
 		return nil
@@ -84,8 +89,15 @@ func mayHaveSucceeded(err error) bool {
 }
 
 func (c Client) setUp(ctx context.Context, id Identity, rights Rights, groups []string) (Key, error) {
-	if err := c.Attach(ctx, id, rights); err != nil || id.Kind != User {
+	if err := c.Attach(ctx, id, rights); err != nil {
 		return Key{}, err
+	}
+	if id.Kind != User {
+		s := sequence{client: c}
+		for _, group := range groups {
+			s.call(ctx, "AddProviderGroup", id.params("ProviderGroup", group))
+		}
+		return Key{}, s.err
 	}
 	for _, group := range groups {
 		if err := c.AddMember(ctx, group, id.Name); err != nil {
