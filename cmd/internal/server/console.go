@@ -73,7 +73,7 @@ func (g *gateway) startConsole() error {
 	c, access := g.srv.Config, g.srv.Access.Load()
 	console, err := web.New(web.Config{
 		Gateway: g.http, Directory: access.Directory, Authorizer: access.Authorizer, Audit: g.audit, MasterKey: g.srv.Keys.Current().ClusterSecret,
-		Region: c.Region, S3Address: c.S3[0], ConsoleURL: c.ConsoleURL, S3URL: c.S3URL, Log: g.srv.Log,
+		Region: c.Region, S3Address: c.S3[0], ConsoleURL: c.ConsoleURL, S3URL: c.S3URL, HasLDAP: access.People.HasLDAP(), Log: g.srv.Log,
 	}, g.consoleAreas()...)
 	g.srv.Console.started.Store(console)
 	return err

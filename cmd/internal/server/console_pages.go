@@ -8,8 +8,11 @@ import (
 )
 
 func (g *gateway) accessArea() web.Area {
-	k := g.srv.Keys.Current()
-	return access.Area(access.Config{API: g.srv.Admin, SSO: g.srv.Config.ConsoleOIDC, SSOAccount: iam.AccountID(k.FirstAccount()), RootKey: k.Access})
+	k, people := g.srv.Keys.Current(), g.srv.Access.Load().People
+	return access.Area(access.Config{
+		API: g.srv.Admin, SSO: g.srv.Config.ConsoleOIDC, SSOAccount: iam.AccountID(k.FirstAccount()), RootKey: k.Access,
+		HasLDAP: people.HasLDAP(), HasOpenID: people.HasOpenID(),
+	})
 }
 
 func (g *gateway) ssoArea() web.Area {

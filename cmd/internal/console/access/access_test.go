@@ -43,7 +43,7 @@ func TestNoRouteHasRightsOfItsOwn(t *testing.T) {
 	s := consoletest.Start(t)
 	key := s.AddUser(t, "ann", allow("s3:*"))
 	nobody := s.SignIn(t, s.AddUser(t, "nobody", ""))
-	query := "?name=ann&other=ann&user=ann&who=ann&session=1h&policy=test&bucket=data&do=Delete&key=" + key.Access +
+	query := "?name=ann&other=ann&provider-group=openid:x&user=ann&who=ann&session=1h&policy=test&bucket=data&do=Delete&key=" + key.Access +
 		"&arn=arn:aws:iam::aws:policy/IAMFullAccess&managed=arn:aws:iam::aws:policy/IAMFullAccess"
 	for _, route := range access.Area(access.Config{}).Routes {
 		if method, page, _ := strings.Cut(route.Pattern, " /"); page != "keys" && page != "policy-check" {

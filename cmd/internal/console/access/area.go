@@ -24,6 +24,8 @@ type Config struct {
 	// SSO is the console's client for single sign-on, which admits people to roles of the account with the id SSOAccount.
 	SSO        config.ConsoleOIDC
 	SSOAccount string
+	// HasLDAP and HasOpenID are set if people sign in through such a provider.
+	HasLDAP, HasOpenID bool
 	// RootKey is the access key in the servers' settings.
 	RootKey string
 }
@@ -52,7 +54,7 @@ func Area(cfg Config) web.Area {
 	return web.Area{
 		Name: "access", Files: files, Routes: routes,
 		Funcs: template.FuncMap{
-			"base": path.Base, "words": strings.Fields, "indent": indent, "isBuiltin": isBuiltin,
+			"base": path.Base, "words": strings.Fields, "indent": indent, "isBuiltin": isBuiltin, "stateOf": stateOf,
 			"isPast": isPast, "shortList": shortList, "presetLabels": func() map[string]string { return presetLabels },
 		},
 		Nav: []web.Link{

@@ -26,6 +26,9 @@ func (k identities) routes() []web.Route {
 	} else {
 		changes["join"], changes["leave"], changes["status"] = k.join, k.leave, k.setStatus
 	}
+	if k.kind == iamclient.Group {
+		changes["map"], changes["unmap"] = k.addProviderGroup, k.removeProviderGroup
+	}
 	routes := append(editor(k.inlineDocument).routes(one+"-policy", all),
 		web.Route{Pattern: "GET /" + all, Nav: all, Handle: k.list},
 		web.Route{Pattern: "POST /" + one + "-add", Nav: all, Handle: add, Form: k.list},
@@ -54,6 +57,8 @@ type choices struct {
 	MayAttach        bool
 	// HasCluster is set in the first account, whose administrators also operate the cluster.
 	HasCluster bool
+	// Providers is set only for groups.
+	Providers providers
 }
 
 func (k identities) choices(r *web.Request, may permits) choices {
@@ -69,6 +74,9 @@ func (k identities) choices(r *web.Request, may permits) choices {
 	if k.kind == iamclient.User && r.AllowsIAM("iam:ListGroups") {
 		c.Groups, _ = r.IAM().List(r.Context(), iamclient.Group)
 	}
+	if k.kind == iamclient.Group {
+		c.Providers = k.providers(r, may.target)
+	}
 	return c
 }
 
@@ -78,6 +86,11 @@ type listPage struct {
 	Kind, Title string
 	Choices     choices
 	SSO         *provider
+}
+
+// HasPeople reports whether the page has the user of a person.
+func (p listPage) HasPeople() bool {
+	return slices.ContainsFunc(p.Rows, func(s summary) bool { return s.Person != nil })
 }
 
 func (k identities) listName() string { return k.kind.String() + "s" }
@@ -115,7 +128,7 @@ func (p identityPage) HasPassword() bool { return passwordIndex(p.Name, p.Keys) 
 // MaySetPassword reports whether setPassword can succeed. IAM lets no limited key change a secret.
 func (p identityPage) MaySetPassword() bool {
 	mayReset := p.May.Do("UpdateAccessKey") && !p.May.r.User.Identity.IsRestricted()
-	return p.May.kind == iamclient.User && !p.KeyList.IsHidden && p.May.Do("CreateAccessKey") && (mayReset || !p.HasPassword())
+	return p.May.kind == iamclient.User && p.Person == nil && !p.KeyList.IsHidden && p.May.Do("CreateAccessKey") && (mayReset || !p.HasPassword())
 }
 
 func (k identities) show(r *web.Request) error {
@@ -165,7 +178,11 @@ func (k identities) add(r *web.Request) error {
 	err = c.Add(r.Context(), id, rights, groups, func(added iamclient.AddResult) error {
 		key = iamclient.Key{ID: added.AccessKey, Secret: added.SecretKey, Expires: r.User.Identity.KeyExpires}
 		key.Inherited = r.User.Identity.Inherit(r.User.Identity.Entity, iam.KeyOptions{}).Inherited
-		return addGrants(r, id, grants)
+		err := addGrants(r, id, grants)
+		if name := field(r, "provider-group"); err == nil && name != "" {
+			return r.IAM().AddProviderGroup(r.Context(), id.Name, name)
+		}
+		return err
 	})
 	switch {
 	case err != nil:
@@ -195,10 +212,16 @@ func (k identities) remove(r *web.Request) error {
 		return invalid("You are signed in as %s, so the deletion would stop halfway. Sign in as somebody else first.", id)
 	}
 	if !r.Confirmed() {
-		return r.Confirm(web.Confirmation{
+		ask := web.Confirmation{
 			Title: "Delete " + id.String() + "?", Text: "Buckets, objects and managed policies stay. You will lose:", Lost: losses(k.kind, d),
 			Action: "Delete " + k.kind.String(), Back: urlOf(id),
-		})
+		}
+		if d.Person != nil {
+			ask.Warnings = []string{"This does not keep " + d.Person.Name + " out: the next sign-in creates the user again, with the rights of their groups. " +
+				"To end their access, keep the user and disable it."}
+			ask.Lost = append(ask.Lost, "Their sign-ins and share links")
+		}
+		return r.Confirm(ask)
 	}
 	if err := removingClient(r, id).Remove(r.Context(), id); err != nil {
 		return err
@@ -216,6 +239,9 @@ func losses(kind iamclient.Kind, d iamclient.Details) []string {
 	}
 	if len(d.Members) > 0 {
 		lost = append(lost, "What it allows or denies its members: "+shortList(d.Members))
+	}
+	if len(d.ProviderGroups) > 0 {
+		lost = append(lost, "What it allows or denies the people in "+shortList(d.ProviderGroups))
 	}
 	if len(d.Groups) > 0 {
 		lost = append(lost, "The membership of "+shortList(d.Groups))
@@ -237,6 +263,11 @@ var effectsOfDisabling = map[iamclient.Kind][]string{
 	iamclient.Group: {"Its members are denied everything, even what their own policies allow, until you enable the group again."},
 }
 
+var effectsOfDisablingPerson = []string{
+	"This person cannot sign in, and none of their keys works, until you enable the user again.",
+	"Their sign-ins end now, with the temporary keys and share links from them. These do not come back.",
+}
+
 func (k identities) setStatus(r *web.Request) error {
 	id, disable, verb := k.named(r), r.FormValue("status") != "Active", "Enabled "
 	if disable {
@@ -244,8 +275,14 @@ func (k identities) setStatus(r *web.Request) error {
 	}
 	if disable && !r.Confirmed() {
 		ask := web.Confirmation{Title: "Disable " + id.String() + "?", Effects: effectsOfDisabling[k.kind], Action: "Disable " + k.kind.String(), Back: urlOf(id)}
-		self, target := r.User.Identity.Entity, permitsOn(r, id).target
-		if target != nil && (target.ID == self.ID || slices.Contains(self.Groups, target.ID)) {
+		target := permitsOn(r, id).target
+		if target != nil && target.Person != nil {
+			ask.Effects = effectsOfDisablingPerson
+			if k.hasRolesFor(r, target.Person) {
+				ask.Warnings = []string{"A role that trusts the provider may still admit this person through STS, and its sessions continue. Check the page Roles."}
+			}
+		}
+		if hasRightsFrom(r, target) {
 			ask.Text = "This locks you out. Only another administrator can undo it."
 		}
 		return r.Confirm(ask)

@@ -41,6 +41,14 @@ func (l keyList) IsPassword(key iamclient.Key) bool {
 	return owner != nil && owner.Kind == iam.KindUser && key.ID == owner.Name
 }
 
+// Person returns the owner's record, or nil if the owner is not a person.
+func (l keyList) Person() *iam.Person {
+	if l.May.target == nil {
+		return nil
+	}
+	return l.May.target.Person
+}
+
 // Rights describes what a key may do.
 func (l keyList) Rights(key iamclient.Key) string { return describeRights(l.May.r, key, l.Owner) }
 
@@ -55,7 +63,7 @@ func describeRights(r *web.Request, key iamclient.Key, owner string) string {
 }
 
 func hasOwnKeysPage(r *web.Request) bool {
-	return r.User.Identity.Entity.Kind == iam.KindRole || ownPermits(r).Do("ListAccessKeys")
+	return r.User.Identity.Entity.Kind == iam.KindRole || r.User.Person() != nil || ownPermits(r).Do("ListAccessKeys")
 }
 
 func ownerURL(owner string) string {
@@ -73,7 +81,7 @@ func (c Config) ownKeys(r *web.Request) error {
 	if err != nil && !web.IsDenied(err) {
 		return err
 	}
-	return r.Render("keys", object{"List": keyList{
+	return r.Render("keys", object{"MaySwitch": c.hasRolesFor(r, r.User.Person()), "List": keyList{
 		Page: "key", Keys: keys, IsHidden: err != nil, InUse: r.User.Principal.Origin, Configured: c.RootKey, May: ownPermits(r), Buckets: bucketFieldOf(r),
 	}})
 }

@@ -29,7 +29,11 @@ type entryList struct {
 func openList(r *web.Request, list string, kind iamclient.Kind, all []iamclient.Entry) entryList {
 	l := entryList{Search: field(r, "search"), May: permits{r: r, kind: kind}}
 	found := slices.DeleteFunc(all, func(e iamclient.Entry) bool {
-		return !strings.Contains(strings.ToLower(e.Name), strings.ToLower(l.Search))
+		names := e.Name
+		if e.Person != nil {
+			names += "\n" + e.Person.Name
+		}
+		return !strings.Contains(strings.ToLower(names), strings.ToLower(l.Search))
 	})
 	l.Matches, l.Pages = len(found), (len(found)+pageSize-1)/pageSize
 	// A deletion can remove the last page, so any number leads to the nearest page that exists.
@@ -95,6 +99,9 @@ func (s *summary) fill(snapshot *iam.Snapshot, may permits) {
 	}
 	if s.HasPassword {
 		s.Keys--
+	}
+	if p := s.Person; p != nil {
+		s.Groups, s.Policies = append(s.Groups, p.Groups...), append(s.Policies, p.Policies...)
 	}
 	if s.MayOpen {
 		s.Members = snapshot.CountReferrers(e.ID, e.Account)

@@ -52,6 +52,9 @@ func (k identities) setPassword(r *web.Request) error {
 	if err != nil {
 		return err
 	}
+	if user.Person != nil {
+		return invalid("%s signs in through a provider, so the password is set there.", user.Name)
+	}
 	id.Name = user.Name // the case of a key's id matters, and that of the request's name does not
 	if err := checkPassword(id.Name, password); err != nil {
 		return err

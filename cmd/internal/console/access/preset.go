@@ -25,22 +25,36 @@ func describePreset(r *web.Request, document string) string {
 	return presetLabels[name] + ": " + strings.Join(buckets, ", ")
 }
 
-func typedBuckets(r *web.Request) []string {
-	return r.Words("buckets")
+// typedBuckets returns the buckets and folders in a form. Only commas separate folders, whose names may have spaces.
+func typedBuckets(r *web.Request) (paths []string) {
+	for item := range strings.SplitSeq(r.FormValue("buckets"), ",") {
+		if strings.Contains(item, "/") {
+			paths = append(paths, strings.TrimSpace(item))
+		} else {
+			paths = append(paths, strings.Fields(item)...)
+		}
+	}
+	return paths
 }
 
 // presetOf returns the preset and the buckets in a form, if it has any.
 func presetOf(r *web.Request) (iamclient.Rights, error) {
-	preset, buckets := r.FormValue("preset"), typedBuckets(r)
+	preset, buckets, variable := r.FormValue("preset"), typedBuckets(r), r.FormValue("own-folder")
 	switch {
 	case r.FormValue(administrator.name) != "": // the form hides the preset, which would look like a limit
 		return iamclient.Rights{}, nil
-	case preset == "" && len(buckets) == 0:
+	case preset == "" && len(buckets) == 0 && variable == "":
 		return iamclient.Rights{}, nil
 	case !iamclient.IsPreset(preset):
 		return iamclient.Rights{}, invalid("Choose the kind of access to these buckets, or leave them empty.")
 	case len(buckets) == 0:
 		return iamclient.Rights{}, invalid("Name the buckets that this access is for, or write * for all.")
+	case variable != "" && slices.Contains(buckets, iamclient.AllBuckets):
+		return iamclient.Rights{}, invalid("Name the bucket that has the folders of the members, instead of *.")
+	case variable != "":
+		for i, path := range buckets {
+			buckets[i] = strings.TrimSuffix(path, "/") + "/${" + variable + "}/"
+		}
 	}
 	rights := iamclient.Rights{Policies: []string{preset}, Buckets: buckets}
 	if err := rights.Validate(); err != nil {
@@ -66,7 +80,11 @@ func bucketFieldOf(r *web.Request) bucketField {
 	if !isComplete && len(known) == 0 { // a user who manages only identities cannot tell
 		return f
 	}
-	unknown := slices.DeleteFunc(typedBuckets(r), func(name string) bool {
+	names := typedBuckets(r)
+	for i, path := range names {
+		names[i], _, _ = strings.Cut(path, "/")
+	}
+	unknown := slices.DeleteFunc(names, func(name string) bool {
 		return name == iamclient.AllBuckets || slices.Contains(known, name) || !isComplete && r.Allows("s3:ListBucket", name)
 	})
 	f.Unknown = strings.Join(unknown, ", ")

@@ -45,7 +45,7 @@ func (k identities) detach(r *web.Request) (err error) {
 	isManaged := strings.HasPrefix(name, "arn:")
 	if bucket != "" {
 		what += " on " + bucket
-		effects = []string{"The policy " + name + " no longer applies to the bucket " + bucket + "."}
+		effects = []string{"The policy " + name + " no longer applies to " + bucket + "."}
 	} else if !isManaged {
 		effects = append(effects, "Its text is deleted, and is stored nowhere else.")
 	}

@@ -30,7 +30,10 @@ func share(r *web.Request, o object) error {
 		return o.explain(r, err)
 	}
 	wanted := time.Now().Add(lifetime)
-	direct, expires := r.Presign(o.target(""), wanted)
+	direct, expires, err := r.Presign(o.target(""), wanted)
+	if err != nil {
+		return err
+	}
 	return r.RenderPart("share", "links", map[string]any{
 		"Permanent": permanentLink(r, o, h), "IsS3Local": isS3Local(r), "Expires": expires, "IsShortened": expires.Before(wanted),
 		"Direct": direct, "Relayed": web.URL("shared", "link", r.Seal(sharePurpose, direct, expires)),

@@ -31,7 +31,7 @@ type fixture struct {
 	key      ed25519.PrivateKey
 }
 
-func start(t *testing.T) fixture {
+func start(t *testing.T, changes ...func(*config.Config)) fixture {
 	public, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	p := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -47,14 +47,21 @@ func start(t *testing.T) fixture {
 	require.NoError(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw}), 0o600))
 	return fixture{provider: p, key: key, Server: consoletest.Start(t, func(c *config.Config) {
 		c.OIDCIssuer, c.OIDCCA, c.ConsoleOIDC = p.URL, ca, config.ConsoleOIDC{Issuer: p.URL, ClientID: "console"}
+		for _, change := range changes {
+			change(c)
+		}
 	})}
 }
 
 // begin starts a flow in a new browser. It returns the callback with a valid token, except for the given claims.
 func (f fixture) begin(t *testing.T, changes object) (*consoletest.Browser, string) {
+	return f.beginAt(t, "sso?next=//elsewhere.invalid", changes)
+}
+
+func (f fixture) beginAt(t *testing.T, page string, changes object) (*consoletest.Browser, string) {
 	b := f.Browser(t)
 	b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	auth, err := url.Parse(b.Get("sso?next=//elsewhere.invalid").Header.Get("Location"))
+	auth, err := url.Parse(b.Get(page).Header.Get("Location"))
 	require.NoError(t, err)
 	require.Equal(t, "S256", auth.Query().Get("code_challenge_method"))
 	claims := object{
@@ -94,15 +101,17 @@ func TestOnlyAValidResponseSignsIn(t *testing.T) {
 		refused(b, callback, "has not confirmed")
 	}
 	b, callback = f.begin(t, object{"realm": object{"roles": "${staff}s"}})
-	refused(b, callback, "No role admits you")
+	refused(b, callback, "You have no rights here yet")
 	f.key = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	b, callback = f.begin(t, nil)
 	refused(b, callback, "has not confirmed")
 }
 
 func TestKeysWorkWhileTheProviderIsDown(t *testing.T) {
-	f := start(t)
-	f.provider.Close()
+	// It is down from the start, because the server's first check would cache its document.
+	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	t.Cleanup(down.Close)
+	f := consoletest.Start(t, func(c *config.Config) { c.ConsoleOIDC = config.ConsoleOIDC{Issuer: down.URL, ClientID: "console"} })
 	require.Equal(t, http.StatusBadGateway, f.Browser(t).Get("sso").Status)
 	f.SignIn(t, consoletest.Root)
 }

@@ -1,12 +1,10 @@
 package oidc
 
 import (
-	"encoding/xml"
 	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/people/openid"
@@ -36,17 +34,20 @@ func assumeParams(t openid.Token, role *iam.Entity) map[string]string {
 	}
 }
 
+// Roles returns the roles of an account that may admit people through OpenID.
+func Roles(snapshot *iam.Snapshot, account string) (roles []*iam.Entity) {
+	for _, role := range snapshot.List(iam.KindRole, account, "") {
+		if strings.Contains(role.Trust, ":oidc-provider") {
+			roles = append(roles, role)
+		}
+	}
+	return roles
+}
+
 // admittingRoles returns the roles that a token can assume. It asks STS directly and discards the credentials, which are stored
 // nowhere. Through the gateway, each sign-in would fill the audit log with denials that nobody has caused.
-func (a *area) admittingRoles(r *web.Request, t openid.Token) (roles []*iam.Entity, err error) {
-	snapshot, err := a.Directory.Latest(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	for _, role := range snapshot.List(iam.KindRole, a.Account, "") {
-		if !strings.Contains(role.Trust, ":oidc-provider") {
-			continue
-		}
+func (a *area) admittingRoles(r *web.Request, snapshot *iam.Snapshot, t openid.Token) (roles []*iam.Entity, err error) {
+	for _, role := range Roles(snapshot, a.Account) {
 		params := url.Values{"Action": {assumeAction}}
 		for name, value := range assumeParams(t, role) {
 			params.Set(name, value)
@@ -54,28 +55,9 @@ func (a *area) admittingRoles(r *web.Request, t openid.Token) (roles []*iam.Enti
 		switch _, err := a.STS.Do(r.Context(), query.Call{Params: params, Context: r.Conditions()}); {
 		case err == nil:
 			roles = append(roles, role)
-		case !s3err.Is(err, s3err.AccessDenied):
+		case !s3err.Is(err, s3err.AccessDenied) && !s3err.Is(err, iam.InvalidIdentityToken): // IAM need not know each provider
 			return nil, err
 		}
 	}
 	return roles, nil
-}
-
-type credentials struct {
-	AccessKey string    `xml:"AccessKeyId"`
-	SecretKey string    `xml:"SecretAccessKey"`
-	Token     string    `xml:"SessionToken"`
-	Expires   time.Time `xml:"Expiration"`
-}
-
-// assume obtains a session through the gateway, for as long as the role allows.
-func assume(r *web.Request, t openid.Token, role *iam.Entity) (credentials, error) {
-	var response struct {
-		Credentials credentials `xml:"AssumeRoleWithWebIdentityResult>Credentials"`
-	}
-	body, err := r.Query(r.Context(), "sts", assumeAction, assumeParams(t, role))
-	if err == nil {
-		err = xml.Unmarshal([]byte(body), &response)
-	}
-	return response.Credentials, err
 }

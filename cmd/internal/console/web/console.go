@@ -30,7 +30,7 @@ const (
 	maxAnonymousForm = 16 << 10
 )
 
-// Config configures a Console. Only Audit and the URLs are optional.
+// Config configures a Console. Only Audit, HasLDAP and the URLs are optional.
 type Config struct {
 	Gateway    *edge.Server
 	Directory  *iam.Directory
@@ -43,7 +43,9 @@ type Config struct {
 	S3Address string
 	// ConsoleURL and S3URL are the addresses that browsers use. By default they follow from the request.
 	ConsoleURL, S3URL string
-	Log               *slog.Logger
+	// HasLDAP is set if the form also takes a name and a password of a directory.
+	HasLDAP bool
+	Log     *slog.Logger
 }
 
 // Console serves the pages of its areas.
@@ -91,7 +93,7 @@ func frameArea() Area {
 	return Area{Name: "web", Files: files, Routes: []Route{
 		{Pattern: "GET /{$}", Audience: Anybody, Handle: showSignIn},
 		{Pattern: "GET /sign-in", Audience: Anybody, Handle: showSignIn},
-		{Pattern: "POST /sign-in", Audience: Anybody, Handle: signInWithKey, Form: showSignIn},
+		{Pattern: "POST /sign-in", Audience: Anybody, Handle: signInWithForm, Form: showSignIn},
 		{Pattern: "POST /sign-out", Audience: Anybody, Handle: signOut},
 		{Pattern: "/{page}", Audience: Anybody, Handle: func(*Request) error { return Errorf(http.StatusNotFound, "The console has no such page.") }},
 	}}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 
 	"catena/s3api/access"
 	"catena/s3api/iam"
@@ -99,4 +100,15 @@ func (r *Request) NamedFolders() (paths []string) {
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)
+}
+
+// foldersIn returns the prefixes of the NamedFolders that lie below a prefix of a bucket.
+func (r *Request) foldersIn(bucket, prefix string) (folders []string) {
+	for _, path := range r.NamedFolders() {
+		name, folder, _ := strings.Cut(path, "/")
+		if name == bucket && folder != prefix && strings.HasPrefix(folder, prefix) {
+			folders = append(folders, folder)
+		}
+	}
+	return folders
 }

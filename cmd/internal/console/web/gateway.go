@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"catena/cmd/internal/manage/iamclient"
 	"catena/s3api/edge"
 	"catena/s3api/edge/head"
+	"catena/s3api/iam"
 	"catena/s3api/sigv4"
 )
 
@@ -88,8 +88,7 @@ func (r *Request) Send(ctx context.Context, service, method, target string, head
 	return r.Forward(req)
 }
 
-func (r *Request) signer(service string) sigv4.Signer {
-	c := r.credentials()
+func (r *Request) signer(c Credentials, service string) sigv4.Signer {
 	return sigv4.Signer{AccessKey: c.AccessKey, SecretKey: c.SecretKey, Region: r.Region(), Service: service, Time: time.Now()}
 }
 
@@ -102,7 +101,7 @@ func (r *Request) sign(req *http.Request, service string, body []byte) {
 		unsigned.Fields = append(unsigned.Fields, head.Field{Name: strings.ToLower(name), Value: strings.Join(values, ",")})
 	}
 	sum := sha256.Sum256(body)
-	fields, _ := r.signer(service).Header(unsigned, hex.EncodeToString(sum[:]))
+	fields, _ := r.signer(r.credentials(), service).Header(unsigned, hex.EncodeToString(sum[:]))
 	clear(req.Header)
 	for _, f := range fields {
 		req.Header.Set(f.Name, f.Value)
@@ -110,20 +109,37 @@ func (r *Request) sign(req *http.Request, service string, body []byte) {
 }
 
 // Presign returns the address of a GET at S3URL, and when it expires. That is earlier than wanted if the user's credentials expire first.
-func (r *Request) Presign(target string, wanted time.Time) (address string, expires time.Time) {
-	ends := []time.Time{wanted, r.User.Identity.KeyExpires}
-	if session := r.User.Identity.Session; session != nil {
+func (r *Request) Presign(target string, wanted time.Time) (address string, expires time.Time, err error) {
+	c, expires, err := r.linkCredentials(wanted)
+	if err != nil {
+		return "", expires, err
+	}
+	if c.Token != "" {
 		separator := "?"
 		if strings.Contains(target, "?") {
 			separator = "&"
 		}
-		ends, target = append(ends, session.Expires), target+separator+"X-Amz-Security-Token="+url.QueryEscape(r.credentials().Token)
+		target += separator + "X-Amz-Security-Token=" + url.QueryEscape(c.Token)
 	}
-	expires = slices.MinFunc(slices.DeleteFunc(ends, time.Time.IsZero), time.Time.Compare)
 	scheme, host, _ := strings.Cut(strings.ToLower(r.S3URL()), "://")
 	host = strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[scheme]) // as a browser sends it
 	unsigned := sigv4.Unsigned{Method: http.MethodGet, Target: target, Host: host}
-	return scheme + "://" + host + r.signer("s3").Presign(unsigned, time.Until(expires).Round(time.Second)), expires
+	return scheme + "://" + host + r.signer(c, "s3").Presign(unsigned, time.Until(expires).Round(time.Second)), expires, nil
+}
+
+// linkCredentials returns what signs a link, and until when it can. A person's link must outlast their sign-in, so it gets a session
+// of its own, which ends with the person's access. The secret of that session must stay in the server: it would be a long sign-in.
+func (r *Request) linkCredentials(wanted time.Time) (Credentials, time.Time, error) {
+	id := r.User.Identity
+	expires := id.LimitSession(wanted)
+	if id.IsSignIn() && !id.IsRestricted() {
+		key, token, err := r.console.cfg.Directory.Issue(id, iam.Session{Subject: id.Entity.ID, Issued: time.Now().UTC(), Expires: expires})
+		return Credentials{key.ID, key.Secret, token}, expires, err
+	}
+	if id.Session != nil && id.Session.Expires.Before(expires) {
+		expires = id.Session.Expires
+	}
+	return r.credentials(), expires, nil
 }
 
 // Forward sends a request to the gateway, whatever host it names. A status of 400 or more is an error.

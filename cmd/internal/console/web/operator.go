@@ -37,6 +37,9 @@ func (r *Request) Audit(action access.ClusterAction, err error) {
 		Principal: r.User.Identity.Principal.ARN, Credential: audit.Credential{AccessKey: r.User.Principal.AccessKey},
 		Verdict: audit.NewVerdict(string(action), r.URL.Path, r.Decide(action)), Params: map[string]string{},
 	}
+	if p := r.User.Identity.Person(); p != nil {
+		e.Person = p.Name
+	}
 	for _, name := range auditedFields {
 		if value := r.FormValue(name); value != "" {
 			e.Params[name] = value[:min(len(value), 1024)]

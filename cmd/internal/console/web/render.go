@@ -146,6 +146,7 @@ func (v *view) funcs() template.FuncMap {
 	return template.FuncMap{
 		"allows":    v.r.Allows,
 		"isInMenu":  v.r.isInMenu,
+		"foldersIn": v.r.foldersIn,
 		"include":   v.include,
 		"place":     v.r.Place,
 		"site":      v.r.site,

@@ -37,7 +37,7 @@ func (u *User) hasLimitedKey() bool {
 // Title names who has signed in. A limited key goes by its own label, because it does not stand for its owner.
 func (u *User) Title() string {
 	if !u.hasLimitedKey() {
-		return u.Name
+		return u.OwnName()
 	}
 	owner := u.Identity.Entity
 	key := owner.Keys[owner.KeyIndex(u.credentials.AccessKey)]
@@ -53,6 +53,8 @@ func (u *User) Subtitle() string {
 		return "Operator"
 	case u.Identity.Principal.Root:
 		return "Account root"
+	case u.Person() != nil:
+		return u.Name
 	case u.Identity.Session != nil:
 		return "Role " + u.Identity.Entity.Name
 	}
@@ -64,6 +66,8 @@ type session struct {
 	AccessKey string `json:"key"`
 	Token     string `json:"token,omitempty"`
 	Stamp     string `json:"stamp"`
+	// Owner is the id of the user or role. It only serves to explain why a session has ended.
+	Owner string `json:"owner,omitempty"`
 }
 
 // stamp changes when the key is disabled or gets another secret. So enabling a key does not revive its sign-ins.

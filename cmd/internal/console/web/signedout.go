@@ -22,21 +22,29 @@ func signedOutBecause(reason string) error {
 
 // explainEnd returns why a sign-in is no longer valid. Only the holder of its cookie learns that: a failed sign-in reveals nothing.
 func (r *Request) explainEnd(s session) error {
-	if s.Token != "" {
-		return signedOutBecause("your session has expired or was revoked")
-	}
 	snapshot, err := r.Identities()
 	if err != nil {
 		return errSignedOut
 	}
 	owner := snapshot.ByKey(s.AccessKey)
+	if s.Token != "" {
+		owner = snapshot.ByID(s.Owner)
+	}
 	switch {
 	case snapshot.IsConfiguredKey(s.AccessKey):
 		return signedOutBecause("the admin credentials were replaced")
+	case owner == nil && s.Token != "":
+		return signedOutBecause("your user or role was deleted")
 	case owner == nil:
 		return signedOutBecause("your user, password or key was deleted")
 	case owner.Disabled:
 		return signedOutBecause("your user was disabled. An administrator can enable it again")
+	case owner.Person != nil && !owner.Person.Left.IsZero():
+		return signedOutBecause("the directory no longer has you, or has disabled you")
+	case owner.Person != nil && owner.Person.HasLapsed(time.Now()):
+		return signedOutBecause("your access has lapsed. Signing in through your provider renews it, and your keys too")
+	case s.Token != "":
+		return signedOutBecause("your session has expired or was revoked")
 	}
 	key, what := owner.Keys[owner.KeyIndex(s.AccessKey)], "your key"
 	if key.ID == owner.Name {

@@ -12,7 +12,10 @@ import (
 // auditTimeout is short, because the first root must be able to sign in while the cluster is down.
 const auditTimeout = 2 * time.Second
 
-var errWrongKey = Errorf(http.StatusForbidden, "The name, the password or the secret key is wrong, or your access is disabled or has expired.")
+var (
+	errWrongKey       = Errorf(http.StatusForbidden, "The name, the password or the secret key is wrong, or your access is disabled or has expired.")
+	errTooManySignIns = Errorf(http.StatusTooManyRequests, "Too many sign-ins have failed. Try again in a minute.")
+)
 
 func showSignIn(r *Request) error {
 	next := r.FormValue("next")
@@ -33,19 +36,38 @@ func showSignIn(r *Request) error {
 	return r.Render("sign-in", data)
 }
 
-func signInWithKey(r *Request) error {
+// signInWithForm tries a name and a password as a key, and then at the directory. Whether the name is a key never changes a refusal.
+func signInWithForm(r *Request) error {
 	c := Credentials{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), SecretKey: r.PostFormValue("secret-key")}
 	refund, ok := r.console.attempts.Take(r.Client.Addr, c.AccessKey)
 	if !ok {
 		r.W.Header().Set("Retry-After", "60")
-		return Errorf(http.StatusTooManyRequests, "Too many sign-ins have failed. Try again in a minute.")
+		return errTooManySignIns
 	}
-	r.auditSignIn(c)
-	err := r.SignIn(c, r.FormValue("next"))
-	if !errors.Is(err, errWrongKey) {
+	err := r.beginSession(c)
+	isWrong, isForKey := errors.Is(err, errWrongKey), true
+	if isWrong && r.console.cfg.HasLDAP {
+		err = r.beginLDAPSession(c.AccessKey, c.SecretKey)
+		// Any failure counts as a guess. Otherwise keys could be guessed without limit while the directory is down.
+		isWrong = err != nil
+		isForKey = isWrong && r.isKey(c.AccessKey)
+	}
+	if isForKey {
+		r.auditSignIn(c)
+	}
+	if !isWrong {
 		refund()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return r.Redirect(r.console.pageOrHome(r.FormValue("next")))
+}
+
+// isKey reports whether a name may be the id of an access key.
+func (r *Request) isKey(name string) bool {
+	snapshot, err := r.Identities()
+	return err != nil || snapshot.ByKey(name) != nil
 }
 
 // auditSignIn makes a call with the credentials, so that the gateway records the attempt like any other use of a key.
@@ -54,7 +76,7 @@ func (r *Request) auditSignIn(c Credentials) {
 	defer cancel()
 	claimed := *r
 	claimed.User = &User{credentials: c}
-	_, _ = claimed.Query(ctx, "sts", "GetCallerIdentity", nil) // SignIn decides
+	_, _ = claimed.Query(ctx, "sts", "GetCallerIdentity", nil) // beginSession has decided
 }
 
 // SignIn checks credentials, sets the cookie, and redirects to next if that is a page of the console.
@@ -73,7 +95,7 @@ func (r *Request) beginSession(c Credentials) error {
 	if err != nil {
 		return err
 	}
-	sealed := r.console.cookies.seal(sessionCookie, session{c.AccessKey, c.Token, u.stamp()}, time.Now().Add(sessionLifetime))
+	sealed := r.console.cookies.seal(sessionCookie, session{c.AccessKey, c.Token, u.stamp(), u.Identity.Entity.ID}, time.Now().Add(sessionLifetime))
 	// The cookie outlasts its content, so that the form can say why the sign-in has ended.
 	r.setCookie(sessionCookie, sealed, 3*sessionLifetime)
 	return nil
