@@ -19,7 +19,7 @@ import (
 
 const unchanged = "nothing to change\n"
 
-var declaredPair = printedPair{"backup", "first-secret"}
+var declaredPair = printedPair{"backup", "kd83-Hq0w-zp1X"}
 
 // manualDeclaration writes the example of the manual, with replacements, to a file.
 func manualDeclaration(t *testing.T, oldNew ...string) string {
@@ -116,22 +116,22 @@ func TestProvisionByCommand(t *testing.T) {
 
 	for i, disable := range []string{"key disable backup", "key disable-all backup", "account disable-keys root"} {
 		c.run(disable)
-		next := printedPair{"backup", fmt.Sprint("next-secret-", i)}
+		next := printedPair{"backup", fmt.Sprint("vn27-Tb5c-yu9-", i)}
 		require.Contains(t, c.applyAsPreviewed(manualDeclaration(t, "${BACKUP_SECRET}", next.secret)), "key backup is disabled")
 		require.Equal(t, "InvalidAccessKeyId", c.write(next, "backups"), disable)
 		c.run("key enable backup")
 		require.Empty(t, c.write(next, "backups"), disable)
 	}
 
-	c.applyAsPreviewed(declaration(t, `users: {name: ci, readwrite: "*", keys: [{access-key: past, secret-key: 12345678, expires: 2020-01-01},
-  {access-key: narrow, secret-key: 12345678, expires: 2099-01-01, policy: {Statement: {Effect: Allow, Action: "s3:GetObject", Resource: "*"}}}]}`))
+	c.applyAsPreviewed(declaration(t, `users: {name: ci, readwrite: "*", keys: [{access-key: past, secret-key: gx64-Lm3e-rs8, expires: 2020-01-01},
+  {access-key: narrow, secret-key: gx64-Lm3e-rs8, expires: 2099-01-01, policy: {Statement: {Effect: Allow, Action: "s3:GetObject", Resource: "*"}}}]}`))
 	require.Empty(t, c.read(printedPair{"narrow", "12345678"}, "logs"))
 	require.Equal(t, "AccessDenied", c.write(printedPair{"narrow", "12345678"}, "logs"))
 	require.Contains(t, c.run("key list ci --json"), "2099-01-01")
 
 	refused := declaration(t, `users:
-- {name: ann, policies: typo, readwrite: logs, keys: {access-key: ann, secret-key: 12345678}}
-- {name: bob, readwrite: logs, keys: [{access-key: backup, secret-key: 12345678}, {access-key: bob, secret-key: 12345678}]}`)
+- {name: ann, policies: typo, readwrite: logs, keys: {access-key: ann, secret-key: gx64-Lm3e-rs8}}
+- {name: bob, readwrite: logs, keys: [{access-key: backup, secret-key: gx64-Lm3e-rs8}, {access-key: bob, secret-key: gx64-Lm3e-rs8}]}`)
 	for _, command := range []string{"apply --dry-run ", "apply "} {
 		c.fails(1, command+refused, "user ann: there is no policy typo")
 		c.fails(1, command+refused, ":user/backup")

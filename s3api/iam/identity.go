@@ -138,6 +138,13 @@ func (s *Snapshot) IdentityOf(arn string) (*Identity, error) {
 	}
 	id := new(Identity)
 	s.initIdentity(id, account, e, session, KeyLimits{})
+	switch p := e.Person; { // a real request fails before any policy is read
+	case p == nil:
+	case !p.Left.IsZero():
+		id.Policies = []policy.Named{{Name: "user " + e.Name + ", who has left the directory", Policy: denyEverything}}
+	case p.HasLapsed(s.dir.cfg.Now()):
+		id.Policies = []policy.Named{{Name: "user " + e.Name + ", whose keys have lapsed", Policy: denyEverything}}
+	}
 	return id, nil
 }
 

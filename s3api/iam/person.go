@@ -3,6 +3,7 @@ package iam
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -125,7 +126,11 @@ func (s *Snapshot) CheckPeople() error {
 const peoplePrefix = "people/"
 
 func subjectPrefix(account string, p *Person) string {
-	return "person/" + account + "/" + p.Provider + "\x00" + p.Issuer + "\x00" + p.Subject + "\x00"
+	return anyProviderPrefix(p.Issuer, p.Subject) + account + "/" + p.Provider + "\x00"
+}
+
+func anyProviderPrefix(issuer, subject string) string {
+	return "person/" + strconv.Quote(issuer) + strconv.Quote(subject)
 }
 
 func dnPrefix(account, dn string) string { return "dn/" + account + "/" + strings.ToLower(dn) + "\x00" }
@@ -200,6 +205,14 @@ func (s *Snapshot) FindPerson(p *Person) (user *Entity) {
 		}
 	}
 	return user
+}
+
+// OwnersOfToken returns the users that stand for the subject of an OpenID token. Each client at the issuer has its own.
+func (s *Snapshot) OwnersOfToken(issuer, subject string) (users []*Entity) {
+	for _, e := range s.scan(anyProviderPrefix(issuer, subject), "") {
+		users = append(users, e)
+	}
+	return users
 }
 
 // GroupsOf returns the groups that a person is in because of the provider's groups, sorted by id.

@@ -109,6 +109,7 @@ func TestKeysLapseUntilTheNextConfirmation(t *testing.T) {
 		g.latest()
 		require.Equal(t, s3err.InvalidAccessKeyId, g.lookup(key.ID, ""))
 		require.NotEmpty(t, g.lookup(link.AccessKey, link.Token))
+		require.Equal(t, policy.ExplicitDeny, readEffect(must(g.latest().IdentityOf(ann.ARN()))), "a simulation must agree")
 
 		later := annNow()
 		later.Confirmed, later.Lapses = first.Lapses, first.Lapses.Add(24*time.Hour)

@@ -25,8 +25,8 @@ type Session struct {
 	Name    string    `json:"name,omitempty"`
 	Issued  time.Time `json:"issued"`
 	Expires time.Time `json:"expires"`
-	// Requires lists the ids of the provider and the roles through which the session was obtained.
-	// Deleting one of them ends the session.
+	// Requires lists the ids of the provider, the person and the roles through which the session was obtained.
+	// Deleting or disabling one of them ends the session.
 	Requires []string `json:"requires,omitempty"`
 	// Generation is that of the role, if the subject is one.
 	Generation string `json:"generation,omitempty"`
@@ -155,8 +155,11 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 }
 
 func (s *Snapshot) isRevoked(content *tokenContent) bool {
-	missing := func(id string) bool { return s.accountOf(s.ByID(id)) == nil }
-	if missing(content.Subject) || slices.ContainsFunc(content.Requires, missing) {
+	isGone := func(id string) bool {
+		e := s.ByID(id)
+		return s.accountOf(e) == nil || e.Disabled
+	}
+	if isGone(content.Subject) || slices.ContainsFunc(content.Requires, isGone) {
 		return true
 	}
 	e := s.ByID(content.Subject)

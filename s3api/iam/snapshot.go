@@ -35,7 +35,7 @@ type Snapshot struct {
 //	ref/ID/ACCOUNT/KIND/NAME       a member of the group, or a holder of the policy, with this id
 //	duplicate/NAMEKEY\x00ID        an entity that has lost this name key to a newer one
 //	people/ACCOUNT/ID              the user of a person, or a group that admits people
-//	person/ACCOUNT/SUBJECT\x00ID   the user of a person; SUBJECT includes the provider
+//	person/SUBJECT\x00ID           the user of a person; SUBJECT includes the account and the provider
 //	dn/ACCOUNT/DN\x00ID            the user of a person with this DN in lower case
 //	admits/ACCOUNT/GROUP\x00ID     a group whose members are the people in this group of a provider
 //	count/PREFIX                   the number of keys with this namePrefix or refPrefix

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,6 +176,36 @@ func TestTheNewestTokenDecides(t *testing.T) {
 	f.restart(f.cfg)
 	require.True(t, f.check(t.Context(), f.snapshot()))
 	require.Equal(t, []string{"writeonly"}, f.policiesOf(robot))
+}
+
+func TestDisablingAPersonEndsTheirRoles(t *testing.T) {
+	f := start(t)
+	account := iam.AccountID("canonical")
+	asRoot := func(pairs ...string) {
+		form := url.Values{}
+		for i := 0; i < len(pairs); i += 2 {
+			form.Set(pairs[i], pairs[i+1])
+		}
+		_, err := f.sts.Do(t.Context(), query.Call{AsRoot: account, Params: form})
+		require.NoError(t, err)
+	}
+	provider := "arn:aws:iam::" + account + ":oidc-provider/" + strings.TrimPrefix(f.issuer, "http://")
+	asRoot("Action", "CreateOpenIDConnectProvider", "Url", f.issuer, "ClientIDList.member.1", "store")
+	asRoot("Action", "CreateRole", "RoleName", "web", "AssumeRolePolicyDocument",
+		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:*","Principal":{"Federated":"`+provider+`"}}]}`)
+	role := []string{"RoleArn", "arn:aws:iam::" + account + ":role/web", "RoleSessionName", "ann"}
+	f.mustSignIn(0, object{"policy": "readonly"})
+	session := f.mustSignIn(0, nil, role...)
+	id, err := f.snapshot().Identify(session)
+	require.NoError(t, err)
+	require.Equal(t, iam.KindRole, id.Entity.Kind)
+
+	asRoot("Action", "SetUserStatus", "UserName", "ann@openid", "Status", "Inactive")
+	_, err = f.snapshot().Identify(session)
+	require.True(t, s3err.Is(err, s3err.InvalidToken), err)
+	_, code := f.signIn(0, nil, role...)
+	require.Equal(t, s3err.AccessDenied, code)
+	f.mustSignIn(0, object{"sub": "2"}, role...)
 }
 
 func TestALapseIsAnnouncedAndWaitsForTheProvider(t *testing.T) {

@@ -37,8 +37,22 @@ func (r *request) identifyByWebToken() error {
 		return err
 	}
 	// The trust policy may have changed while the provider's keys were fetched.
-	r.snapshot, err = r.dir.Current(r.ctx)
-	return err
+	if r.snapshot, err = r.dir.Current(r.ctx); err != nil {
+		return err
+	}
+	return r.requireEnabledPerson(token)
+}
+
+// requireEnabledPerson lets an operator end the roles of a person together with all their other access.
+func (r *request) requireEnabledPerson(token *oidc.IDToken) error {
+	for _, user := range r.snapshot.OwnersOfToken(token.Issuer, token.Subject) {
+		r.result.person = user.Person.Name
+		if user.Disabled {
+			return r.refuse("the access of this person is disabled")
+		}
+		r.session.Requires = append(r.session.Requires, user.ID)
+	}
+	return nil
 }
 
 // acceptClaims sets the caller and the attributes of the session from a verified token.

@@ -49,20 +49,15 @@ func (f *simulateFlags) run(ctx context.Context, x *iamCall, args []string) (err
 	if s.SimulateRequest, err = f.request(args); err != nil {
 		return cli.Usage(err)
 	}
-	caller, err := f.caller(ctx, x)
-	if err != nil {
+	if s.Principal, err = f.principal(ctx, x); err != nil {
 		return err
 	}
-	s.Principal = caller.ARN
 	err = x.flags.Call(ctx, func(ctx context.Context, cl adminapi.Client) (err error) {
 		s.Decision, err = adminapi.OpSimulate.Call(ctx, cl, s.SimulateRequest)
 		return err
 	})
 	if err != nil {
 		return err
-	}
-	if reason := lockOutReason(caller); reason != "" { // a real request would fail before any policy is read
-		s.Decision = adminapi.Decision{Effect: policy.ExplicitDeny.String(), Reason: reason}
 	}
 	s.Allowed = s.Effect == policy.Allow.String()
 	if err := x.Print(s, s.text()); err != nil || s.Allowed {
@@ -86,19 +81,20 @@ func (f *simulateFlags) request(args []string) (adminapi.SimulateRequest, error)
 	return in, in.Validate()
 }
 
-// caller returns the zero value for an anonymous caller.
-func (f *simulateFlags) caller(ctx context.Context, x *iamCall) (iamclient.Entry, error) {
+// principal returns the ARN of the caller. It is empty for an anonymous one.
+func (f *simulateFlags) principal(ctx context.Context, x *iamCall) (string, error) {
 	switch ids, err := f.who.given(); {
 	case err != nil:
-		return iamclient.Entry{}, err
+		return "", err
 	case len(ids) == 1 && !f.root && !f.anonymous:
-		return x.users.Find(ctx, ids[0])
+		e, err := x.users.Find(ctx, ids[0])
+		return e.ARN, err
 	case len(ids) > 0 || f.root == f.anonymous:
-		return iamclient.Entry{}, cli.Usage(errors.New("want exactly one of --user, --role, --root and --anonymous"))
+		return "", cli.Usage(errors.New("want exactly one of --user, --role, --root and --anonymous"))
 	case f.anonymous:
-		return iamclient.Entry{}, nil
+		return "", nil
 	}
-	return x.findOwner(ctx, iamclient.Root)
+	return x.rootARN(ctx)
 }
 
 func (s simulation) text() string {

@@ -278,9 +278,6 @@ func (k identities) setStatus(r *web.Request) error {
 		target := permitsOn(r, id).target
 		if target != nil && target.Person != nil {
 			ask.Effects = effectsOfDisablingPerson
-			if k.hasRolesFor(r, target.Person) {
-				ask.Warnings = []string{"A role that trusts the provider may still admit this person through STS, and its sessions continue. Check the page Roles."}
-			}
 		}
 		if hasRightsFrom(r, target) {
 			ask.Text = "This locks you out. Only another administrator can undo it."

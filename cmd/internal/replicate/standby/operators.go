@@ -93,9 +93,12 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 			found[digestOfKey(snapshot, e, k)] = adminapi.NewOperator{ID: k.ID, Owner: e.ARN()}
 		}
 	}
+	hasPowers := func(e *iam.Entity) bool {
+		return slices.ContainsFunc(snapshot.PoliciesOf(e), func(p policy.Named) bool { return !isHarmless(p.Policy) })
+	}
 	isPowerful := func(e *iam.Entity) bool {
 		id, err := snapshot.IdentityOf(e.ARN())
-		return err != nil || id.Entity.ID != e.ID || slices.ContainsFunc(id.Policies, func(p policy.Named) bool { return !isHarmless(p.Policy) })
+		return err != nil || id.Entity.ID != e.ID || hasPowers(e)
 	}
 	addKeys(snapshot.ByID(first))
 	addRights := func(e *iam.Entity) {
@@ -111,8 +114,7 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 		}
 	}
 	for _, group := range snapshot.List(iam.KindGroup, first, "") {
-		isHarmful := func(p policy.Named) bool { return !isHarmless(p.Policy) }
-		if len(group.ProviderGroups) > 0 && slices.ContainsFunc(snapshot.PoliciesOf(group), isHarmful) {
+		if len(group.ProviderGroups) > 0 && hasPowers(group) {
 			addRights(group)
 		}
 	}

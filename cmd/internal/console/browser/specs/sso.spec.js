@@ -175,7 +175,6 @@ test("sso: a person has the rights of all groups, keys and lasting links", async
   await see(admin, "openid:sales");
   await check(admin, "person-user");
   await press(admin, "Disable user");
-  await see(admin, "may still admit this person through STS");
   await press(admin, "Disable user");
   assert.equal(await status("GET", "wiki/page.txt"), 403);
   assert.ok(!(await fetch(link)).ok);
