@@ -125,8 +125,8 @@ func TestProvisionByCommand(t *testing.T) {
 
 	c.applyAsPreviewed(declaration(t, `users: {name: ci, readwrite: "*", keys: [{access-key: past, secret-key: gx64-Lm3e-rs8, expires: 2020-01-01},
   {access-key: narrow, secret-key: gx64-Lm3e-rs8, expires: 2099-01-01, policy: {Statement: {Effect: Allow, Action: "s3:GetObject", Resource: "*"}}}]}`))
-	require.Empty(t, c.read(printedPair{"narrow", "12345678"}, "logs"))
-	require.Equal(t, "AccessDenied", c.write(printedPair{"narrow", "12345678"}, "logs"))
+	require.Empty(t, c.read(printedPair{"narrow", "gx64-Lm3e-rs8"}, "logs"))
+	require.Equal(t, "AccessDenied", c.write(printedPair{"narrow", "gx64-Lm3e-rs8"}, "logs"))
 	require.Contains(t, c.run("key list ci --json"), "2099-01-01")
 
 	refused := declaration(t, `users:
@@ -136,8 +136,8 @@ func TestProvisionByCommand(t *testing.T) {
 		c.fails(1, command+refused, "user ann: there is no policy typo")
 		c.fails(1, command+refused, ":user/backup")
 	}
-	require.Equal(t, "InvalidAccessKeyId", c.write(printedPair{"ann", "12345678"}, "logs"))
-	require.Empty(t, c.write(printedPair{"bob", "12345678"}, "logs"))
+	require.Equal(t, "InvalidAccessKeyId", c.write(printedPair{"ann", "gx64-Lm3e-rs8"}, "logs"))
+	require.Empty(t, c.write(printedPair{"bob", "gx64-Lm3e-rs8"}, "logs"))
 }
 
 func TestApplyAboveALimitChangesNothing(t *testing.T) {
