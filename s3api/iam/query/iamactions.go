@@ -41,7 +41,7 @@ var userActions = []iamAction{
 	{"TagUser", writes, resolveName, tagEntity, "UserName Tags"},
 	{"UntagUser", writes, resolveName, untagEntity, "UserName TagKeys"},
 	{"ListUserTags", reads, resolveName, listTags, "UserName" + paged},
-	{"ImportPerson", writes, noTarget, importPerson, "Person Tags?"},
+	{"ImportPerson", writes, noTarget, importPerson, "Person UserName? Tags? DryRun?"},
 
 	// Users have no other credentials, but Terraform asks for them before it deletes a user.
 	{"GetLoginProfile", reads, resolveName, noLoginProfile, "UserName?"},

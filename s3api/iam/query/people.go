@@ -1,7 +1,9 @@
 package query
 
 import (
+	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -89,7 +91,7 @@ func removeProviderGroup(r *request) error {
 }
 
 // importPerson creates the user of a person whom another store has known. Only the root may, because the record claims groups and
-// policies. It returns the user unchanged if the person has one.
+// policies. If the person has a user, it replaces those only until the provider has confirmed them.
 func importPerson(r *request) error {
 	if !r.caller.IsUnrestrictedRoot() {
 		return r.refuse("only the root can import people")
@@ -104,10 +106,33 @@ func importPerson(r *request) error {
 	if err := r.providers.Adopt(&p); err != nil {
 		return err
 	}
-	if r.target = r.snapshot.FindPerson(&p); r.target != nil {
-		return getEntity(r)
+	name, user := r.params.Get("UserName"), r.snapshot.FindPerson(&p)
+	isChanged, store := true, r.create
+	switch {
+	case user == nil:
+		r.target = iam.NewEntity(iam.KindUser, r.account(), "/", cmp.Or(name, r.snapshot.NewPersonName(&p)), r.now())
+		r.target.Person = &p
+	case name != "" && name != user.Name:
+		return iam.Errorf(iam.EntityAlreadyExists, "The person already has the user %s.", user.Name)
+	default:
+		r.target, store = user.Clone(), r.save
+		isChanged = replaceUnconfirmed(r.target.Person, &p)
 	}
-	r.target = iam.NewEntity(iam.KindUser, r.account(), "/", r.snapshot.NewPersonName(&p), r.now())
-	r.target.Person = &p
-	return createEntity(r)
+	if isChanged && !r.params.isTrue("DryRun") {
+		if err := store(); err != nil {
+			return err
+		}
+	}
+	r.out = element("User", r.describe(r.target), r.describeTags()) + text("Changed", isChanged)
+	return nil
+}
+
+// replaceUnconfirmed gives a record that only an import has written the rights of a newer import. It reports whether they differed.
+func replaceUnconfirmed(old, p *iam.Person) bool {
+	isSame := slices.Equal(old.Groups, p.Groups) && slices.Equal(old.Policies, p.Policies) && maps.EqualFunc(old.Claims, p.Claims, slices.Equal)
+	if isSame || !old.Confirmed.IsZero() {
+		return false
+	}
+	old.Groups, old.Policies, old.Claims = p.Groups, p.Policies, p.Claims
+	return true
 }

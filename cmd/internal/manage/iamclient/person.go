@@ -2,10 +2,7 @@ package iamclient
 
 import (
 	"context"
-	"encoding/json"
 	"time"
-
-	"catena/s3api/iam"
 )
 
 // Person describes somebody who signs in through LDAP or OpenID. iam.Person explains most fields.
@@ -52,12 +49,9 @@ func (c Client) RemoveProviderGroup(ctx context.Context, group, providerGroup st
 	return c.change(ctx, "RemoveProviderGroup", params{"GroupName": group, "ProviderGroup": providerGroup})
 }
 
-// ImportPerson returns the user of a person whom another store has known. It creates one unless the person already has one here.
-func (c Client) ImportPerson(ctx context.Context, p iam.Person) (Entry, error) {
-	record, err := json.Marshal(p)
-	if err != nil {
-		return Entry{}, err
-	}
-	r, err := c.call(ctx, "ImportPerson", params{"Person": string(record)})
-	return r.User.entry(), err
+// PreviewPerson returns the user that the action ImportPerson would give somebody whom another store has known, and whether the action
+// would create or change it.
+func (c Client) PreviewPerson(ctx context.Context, record string) (user Entry, changed bool, err error) {
+	r, err := c.call(ctx, "ImportPerson", params{"Person": record, "DryRun": "true"})
+	return r.User.entry(), r.Changed, err
 }
