@@ -87,6 +87,8 @@ func (f *Flags) Adapter(environ input.Env) config.Adapter {
 			t.applyEventTargets()
 			t.applyAuditReceivers()
 			t.applyMetricsAuth()
+			t.applyLDAP()
+			t.applyOpenID()
 			hasKeys := t.applyKeys()
 			if hasKeys || t.wantsDefaults() || t.isService() {
 				t.applyDefaults()
@@ -134,18 +136,23 @@ func (t *translation) sourceOf(setting string) string {
 
 func (t *translation) applyEquivalents() {
 	for _, e := range equivalents {
-		value := t.unused.take(e.variable)
-		texts := []string{value}
-		if e.split != nil {
-			texts = e.split(value)
-		}
-		switch source := t.sourceOf(e.setting); {
-		case value == "":
-		case source != "":
-			t.warn("%s has no effect: the setting %s comes from %s", e.variable, e.setting, source)
-		default:
-			t.set(e.setting, "environment "+e.variable, texts...)
-		}
+		t.applyVariable(e.variable, e.setting, e.split)
+	}
+}
+
+// applyVariable gives a setting the value of a variable, unless it has one. split may be nil.
+func (t *translation) applyVariable(name, setting string, split func(string) []string) {
+	value := t.unused.take(name)
+	texts := []string{value}
+	if split != nil {
+		texts = split(value)
+	}
+	switch source := t.sourceOf(setting); {
+	case value == "":
+	case source != "":
+		t.warn("%s has no effect: the setting %s comes from %s", name, setting, source)
+	default:
+		t.set(setting, "environment "+name, texts...)
 	}
 }
 

@@ -1,6 +1,7 @@
 package minioenv
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ func (t *translation) reportUnused() {
 		if missing := t.missingProtection(name); missing != "" {
 			t.errs = append(t.errs, fmt.Errorf("%s asks for %s; to start without that, remove the variable: see docs/minio.md#variables", name, missing))
 		} else {
-			t.warn("%s has no effect: %s", name, advice(name))
+			t.warn("%s has no effect: %s", name, cmp.Or(t.adviceOnPeople(name), advice(name)))
 		}
 	}
 }
@@ -26,14 +27,12 @@ func (t *translation) missingProtection(name string) string {
 	switch {
 	case name == "MINIO_API_ROOT_ACCESS" && isOff(value):
 		return "a root that cannot sign in, which Catena does not have"
-	case isOff(value), t.isDisabled(name):
+	case name == openIDPrefix+"JWKS_URL" && t.own.ConsoleOIDC.Issuer == "" && !t.isDisabled(name):
+		return "tokens of a provider without a discovery document, whereas Catena needs " + openIDPrefix + "CONFIG_URL"
+	case isOff(value), t.isDisabled(name), isIn(name, "IDENTITY_LDAP_", "IDENTITY_OPENID_"):
 	case isIn(name, "KMS_", "SSE_"):
 		if !t.hasOwnRootKey() {
 			return "a KMS root key outside the disks, for which Catena needs --kms-key-file or --kms-vault-key"
-		}
-	case isIn(name, "IDENTITY_OPENID_"):
-		if t.own.ConsoleOIDC.Issuer == "" {
-			return "sign-in with OpenID Connect, for which Catena needs --console-oidc-issuer and a role"
 		}
 	case isIn(name, "IDENTITY_", "POLICY_PLUGIN_", "POLICY_OPA_", "IAM_OPA_", "IAM_JWKS_"):
 		return "an outside source of identities or policies that Catena cannot use"
@@ -47,7 +46,7 @@ func (t *translation) missingProtection(name string) string {
 	return ""
 }
 
-// isDisabled reports whether a variable belongs to an identity provider that is turned off, as by MINIO_IDENTITY_LDAP_ENABLE=off.
+// isDisabled reports whether a variable belongs to an identity provider that is turned off, as by MINIO_IDENTITY_TLS_ENABLE=off.
 // The variables of a named provider end with its name.
 func (t *translation) isDisabled(name string) bool {
 	for other, value := range t.unused {
@@ -57,6 +56,33 @@ func (t *translation) isDisabled(name string) bool {
 		}
 	}
 	return false
+}
+
+// adviceOnPeople is like advice for the variables of LDAP and OpenID. It returns "" for others.
+func (t *translation) adviceOnPeople(name string) string {
+	isLDAP := strings.HasPrefix(name, ldapPrefix)
+	switch {
+	case !isLDAP && !strings.HasPrefix(name, openIDPrefix):
+		return ""
+	case isLDAP && t.own.IsSet("ldap-url"):
+		return "the directory comes from the setting ldap-url, and so from Catena's own settings"
+	case !isLDAP && t.own.ConsoleOIDC.Issuer != "":
+		return "the provider comes from the setting console-oidc-issuer, and so from Catena's own settings"
+	case t.isDisabled(name):
+		return "the provider is turned off"
+	case isLDAP && t.sourceOf("ldap-url") == "":
+		return "there is no " + ldapPrefix + "SERVER_ADDR"
+	case isIn(name, "IDENTITY_LDAP_COMMENT", "IDENTITY_OPENID_COMMENT"):
+		return "it is only a comment"
+	case name == ldapPrefix+"LOOKUP_BIND_DN":
+		return "without " + ldapPrefix + "LOOKUP_BIND_PASSWORD, searches are anonymous"
+	case name == ldapPrefix+"USER_DN_ATTRIBUTES":
+		return "Catena keeps no further attributes of people, and policies cannot use them"
+	case isIn(name, "IDENTITY_OPENID_VENDOR", "IDENTITY_OPENID_KEYCLOAK_"):
+		return fmt.Sprintf("Catena does not ask Keycloak who has left; instead, a person's keys pause %.3g days after their last sign-in (--console-oidc-lapse)",
+			t.own.OpenIDLapse.Hours()/24)
+	}
+	return "Catena does not know it, or no provider has its ending: see docs/reference/minio.md#ldap-and-openid"
 }
 
 // advice returns what takes the place of a variable.
