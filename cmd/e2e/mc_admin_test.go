@@ -91,6 +91,7 @@ idp ldap add s server_addr=none
 idp ldap update s server_addr=none
 idp ldap policy attach s readonly --user ann
 idp ldap policy detach s readonly --user ann
+idp openid accesskey list s --temp-only
 idp ldap accesskey sts-revoke s ann --all
 ilm tier add minio s COLD --endpoint URL --access-key key --secret-key secret --bucket cold
 ilm tier update s COLD --access-key key --secret-key secret

@@ -99,7 +99,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 	front := listeners.Attach(api.Attach(g.edgeConfig()))
 	front = mc.Attach(mc.Config{
 		Directory: directory, Query: api.Query(), Authorizer: api.Authorizer(), Cluster: g.srv.API, Targets: g.srv.Events, Remotes: replications,
-		Buckets: g.srv.Backend, PublicMetrics: g.srv.Config.PublicMinIOMetrics,
+		Buckets: g.srv.Backend, PublicMetrics: g.srv.Config.PublicMinIOMetrics, LDAP: providers,
 	}, front)
 	front = importer.Attach(importer.Config{Backend: g.srv.Backend, Directory: directory, Authorizer: api.Authorizer(), Events: g.srv.Events}, front)
 	front = sites.Attach(front)

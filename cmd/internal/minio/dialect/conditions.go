@@ -39,6 +39,8 @@ var (
 	holdsWithoutKey = regexp.MustCompile(`Not|Null|IfExists|ForAllValues`)
 	// distinguishedName matches a part of a DN, which is the aws:username of a person from LDAP only at MinIO.
 	distinguishedName = regexp.MustCompile(`(?i)\b(cn|uid|ou|dc)=`)
+	// escapedLetter matches a byte beyond ASCII in JSON, as MinIO writes it in the DNs of ldap:user and ldap:groups.
+	escapedLetter = regexp.MustCompile(`(?i)\\\\[89a-f][0-9a-f]`)
 )
 
 // checkKeys refuses a condition key or variable outside commonKeys, unless its failure to match can only allow less.
@@ -54,6 +56,9 @@ func (s statement) checkKeys() error {
 				keys, texts = append(keys, key), append(texts, string(values))
 				if strings.EqualFold(key, "aws:username") && distinguishedName.Match(values) {
 					return errors.New("aws:username is never a DN here, so the policy could allow more: use ldap:user")
+				}
+				if strings.HasPrefix(strings.ToLower(key), "ldap:") && escapedLetter.Match(values) {
+					return fmt.Errorf("%.100s has letters beyond ASCII as text here, so the policy could allow more: write them without escapes", key)
 				}
 			}
 		}

@@ -84,6 +84,7 @@ func TestRefusals(t *testing.T) {
 		`"Effect":"Deny","Action":"s3:*","Resource":"b"`: "must start with",
 
 		rule("Allow", "s3:*", "*") + `,"Condition":{"StringNotEquals":{"aws:groups":"guests"}}`: "aws:groups",
+		rule("Deny", "s3:*", "*") + `,"Condition":{"StringLike":{"ldap:user":"cn=\\c3\\b6,*"}}`: "without escapes",
 		rule("Deny", "s3:*", "*") + `,"Condition":{"StringLike":{"aws:username":"uid=ann,*"}}`:  "use ldap:user",
 	} {
 		_, err := Translate(documentOf(statement))

@@ -37,6 +37,7 @@ type Config struct {
 	Targets    Targets
 	Remotes    Remotes
 	Buckets    usage.Store
+	LDAP       LDAP
 	// PublicMetrics lets anybody scrape.
 	PublicMetrics bool
 }
@@ -162,12 +163,19 @@ func (a *adapter) serve(ctx context.Context, req *edge.Request) (res *edge.Respo
 		}
 		return err
 	}
-	switch batch := (query.Call{Principal: req.Principal, Context: c, Turn: a.turns.Turn}); {
+	batch := query.Call{Principal: req.Principal, Context: c, Turn: a.turns.Turn}
+	switch {
 	case p.endpoint.has(onCluster):
 		err = run(nil)
 	case req.Method == http.MethodGet:
 		p.results, err = a.Query.View(ctx, batch, run)
 	default:
+		p.results, err = a.Query.Update(ctx, batch, run)
+	}
+	if c.question != nil {
+		if c.answer, err = c.question(); err != nil {
+			return nil, err
+		}
 		p.results, err = a.Query.Update(ctx, batch, run)
 	}
 	if err != nil {

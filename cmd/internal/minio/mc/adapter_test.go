@@ -22,6 +22,7 @@ import (
 	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/minio/sealed"
+	"catena/cmd/internal/people"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
@@ -95,7 +96,7 @@ func newGateway(t *testing.T, isPublic bool) client {
 		require.NoError(t, err)
 		c.Audit, c.Domains = g.log, []string{"s3.test"}
 		c.Health = &edge.Health{Write: func(context.Context) error { return nil }}
-		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}, oneRemote{}, brokenBucket{g.store}, isPublic}, *c)
+		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}, oneRemote{}, brokenBucket{g.store}, people.New(people.Config{}), isPublic}, *c)
 	}})
 	return client{g, t, iam.Key{ID: s3test.AccessKey, Secret: s3test.SecretKey}}
 }

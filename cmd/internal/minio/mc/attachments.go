@@ -14,16 +14,25 @@ func (c *call) policiesOf(e *iam.Entity) ([]string, error) {
 	return c.describe(e.Attached, nameOf), c.on(e, "ListAttached%Policies")
 }
 
+// attachment is the body of a request that attaches or detaches policies.
+type attachment struct {
+	Policies    []string
+	User, Group string
+}
+
+func (c *call) decodeAttachment() (in attachment, err error) {
+	err = c.decode(&in)
+	if err == nil && (len(in.Policies) == 0 || (in.User == "") == (in.Group == "")) {
+		err = invalid("The request must name policies, and either a user or a group.")
+	}
+	return in, err
+}
+
 // readAttachment returns the user or group and the policies that the body names.
 func (c *call) readAttachment() (holder *iam.Entity, policies []string, err error) {
-	var in struct {
-		Policies    []string
-		User, Group string
-	}
-	switch err = c.decode(&in); {
+	in, err := c.decodeAttachment()
+	switch {
 	case err != nil:
-	case len(in.Policies) == 0 || (in.User == "") == (in.Group == ""):
-		err = invalid("The request must name policies, and either a user or a group.")
 	case in.User != "":
 		holder, err = c.find(iam.KindUser, in.User)
 	default:
@@ -33,7 +42,7 @@ func (c *call) readAttachment() (holder *iam.Entity, policies []string, err erro
 }
 
 func (c *call) attach(holder *iam.Entity, names []string) error {
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+	for _, name := range sortedSet(names) {
 		p, err := c.findPolicy(name)
 		if canned := dialect.Canned()[name]; err == nil && p == nil && canned != "" {
 			err = c.createPolicy(cannedPath, name, canned)
@@ -60,12 +69,17 @@ func attachPolicies(c *call) (any, error) {
 	return object{"policiesAttached": names, "updatedAt": time.Now().UTC()}, c.attach(holder, names)
 }
 
-// detachPolicies ignores a policy that is not attached. It refuses an inline one, whose rights would remain.
 func detachPolicies(c *call) (any, error) {
 	holder, names, err := c.readAttachment()
 	if err != nil {
 		return nil, err
 	}
+	_, err = c.detach(holder, names)
+	return object{"policiesDetached": names, "updatedAt": time.Now().UTC()}, err
+}
+
+// detach returns the names of the policies that were attached. It refuses an inline one, whose rights would remain.
+func (c *call) detach(holder *iam.Entity, names []string) (detached []string, err error) {
 	if err := c.on(holder, "ListAttached%Policies"); err != nil {
 		return nil, err
 	}
@@ -75,7 +89,10 @@ func detachPolicies(c *call) (any, error) {
 	arns := slices.DeleteFunc(c.describe(holder.Attached, (*iam.Entity).ARN), func(arn string) bool {
 		return !slices.Contains(names, iam.ParseARN(arn).Name)
 	})
-	return object{"policiesDetached": names, "updatedAt": time.Now().UTC()}, c.onEach(holder, "Detach%Policy", "PolicyArn", arns)
+	for _, arn := range arns {
+		detached = append(detached, iam.ParseARN(arn).Name)
+	}
+	return detached, c.onEach(holder, "Detach%Policy", "PolicyArn", arns)
 }
 
 func (c *call) detachAll(holder *iam.Entity) error {
@@ -109,7 +126,7 @@ func listAttachments(c *call) (_ any, err error) {
 		return nil, err
 	}
 	if policies != nil || users == nil && groups == nil {
-		out["policyMappings"], err = c.holdersOf(policies)
+		out["policyMappings"], err = c.holdersOf(policies, c.referrers)
 	}
 	return out, err
 }
@@ -132,20 +149,21 @@ func (c *call) attachmentsOf(kind iam.Kind, names []string) (all []object, err e
 	return all, nil
 }
 
-// holdersOf describes the policies with the names, or all if there are none.
-func (c *call) holdersOf(names []string) (all []object, err error) {
+// holdersOf describes the policies with the names, or all if there are none. It omits those for which holders returns nothing.
+func (c *call) holdersOf(names []string, holders func(*iam.Entity, iam.Kind) []string) (all []object, err error) {
 	if err := c.Do("ListPolicies"); err != nil {
 		return nil, err
 	}
 	for _, account := range []string{c.account(), iam.BuiltinAccount} {
 		for _, p := range c.List(iam.KindPolicy, account, "") {
-			if c.CountReferrers(p.ID, c.account()) == 0 || names != nil && !slices.Contains(names, p.Name) {
+			users, groups := holders(p, iam.KindUser), holders(p, iam.KindGroup)
+			if len(users)+len(groups) == 0 || names != nil && !slices.Contains(names, p.Name) {
 				continue
 			}
 			if err := c.Do("ListEntitiesForPolicy", "PolicyArn", p.ARN()); err != nil {
 				return nil, err
 			}
-			all = append(all, object{"policy": p.Name, "users": c.referrers(p, iam.KindUser), "groups": c.referrers(p, iam.KindGroup)})
+			all = append(all, object{"policy": p.Name, "users": users, "groups": groups})
 		}
 	}
 	return all, nil

@@ -27,6 +27,9 @@ type call struct {
 	principal sigv4.Principal
 	body      []byte
 	actions   []string // the values of dialect.ActionKey
+	// question is what the handler needs to know from the LDAP directory, and answer its result. See ask.
+	question func() (string, error)
+	answer   string
 }
 
 // object is a JSON object in a response.

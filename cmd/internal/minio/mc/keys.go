@@ -19,20 +19,45 @@ var never = time.Unix(0, 0).UTC()
 // accessDenied has the exact message on which `mc admin accesskey list` falls back to the caller's own keys.
 func accessDenied() error { return failure(http.StatusForbidden, s3err.AccessDenied, "Access Denied.") }
 
-// ownerName returns MinIO's name for the owner of keys. That of a root is its first key.
+// ownerName returns MinIO's name for the owner of keys. That of a root is its first key, and that of a person from LDAP the DN.
 func (c *call) ownerName(owner *iam.Entity) string {
 	if keys := c.AccessKeys(owner); owner.Kind == iam.KindAccount && len(keys) > 0 {
 		return keys[0].ID
 	}
+	if owner.Person != nil {
+		return cmp.Or(owner.Person.DN, owner.Name)
+	}
 	return owner.Name
+}
+
+// selfIfNamed returns the caller if a name is empty or its own, and otherwise nil. After a sign-in, mc names it by its temporary key.
+func (c *call) selfIfNamed(name string) *iam.Entity {
+	self := c.ByID(c.Caller.Entity.ID)
+	isOfSignIn := c.Caller.IsSignIn() && name == c.principal.AccessKey
+	if self.Kind != iam.KindRole && (name == "" || name == c.ownerName(self) || isOfSignIn || isNamed(self, name)) {
+		return self
+	}
+	return nil
+}
+
+// mayBeFromLDAP reports whether a name, which no user has, can be a login name or a DN.
+func (c *call) mayBeFromLDAP(name string) bool {
+	return c.named(iam.KindUser, name) == nil && c.requireLDAP() == nil
 }
 
 // findOwner returns a user, or the caller if the name is empty or its own. So only a root can manage the keys of a root.
 func (c *call) findOwner(name string) (*iam.Entity, error) {
-	if self := c.ByID(c.Caller.Entity.ID); self.Kind != iam.KindRole && (name == "" || name == c.ownerName(self)) {
+	if self := c.selfIfNamed(name); self != nil {
 		return self, nil
 	}
-	return c.find(iam.KindUser, name)
+	if c.mayBeFromLDAP(name) {
+		return c.findPerson(name)
+	}
+	user, err := c.find(iam.KindUser, name)
+	if s3err.Is(err, s3err.AccessDenied) && c.LDAP.HasLDAP() { // as for a name that no user has
+		return nil, accessDenied()
+	}
+	return user, err
 }
 
 // missingKeyText is exactly MinIO's message for a read. Terraform's provider compares it to notice that a key was deleted.
@@ -85,6 +110,15 @@ func (k keyChange) params(id string) ([]string, error) {
 }
 
 func addKey(c *call) (any, error) {
+	return c.addKey(func(name string) (*iam.Entity, error) {
+		if c.selfIfNamed(name) == nil && c.mayBeFromLDAP(name) {
+			return c.enroll(name, "CreateAccessKey")
+		}
+		return c.findOwner(name)
+	})
+}
+
+func (c *call) addKey(findOwner func(name string) (*iam.Entity, error)) (any, error) {
 	var in struct {
 		keyChange
 		TargetUser, AccessKey, Comment string
@@ -92,7 +126,7 @@ func addKey(c *call) (any, error) {
 	if err := c.decode(&in); err != nil {
 		return nil, err
 	}
-	owner, err := c.findOwner(in.TargetUser)
+	owner, err := findOwner(in.TargetUser)
 	if err != nil {
 		return nil, err
 	}
@@ -174,72 +208,113 @@ func showKey(c *call) (any, error) {
 	}
 	out := c.describeKey(owner, key)
 	out["policy"], out["userType"], out["userProvider"] = dialect.Source(cmp.Or(key.Policy, cmp.Or(key.Inherited...))), "Service Account", "builtin"
+	switch p := owner.Person; {
+	case p == nil:
+	case p.Provider == iam.LDAP:
+		out["userProvider"], out["ldapSpecificInfo"] = iam.LDAP, object{"username": p.Name}
+	default:
+		out["userProvider"], out["openIDSpecificInfo"] = iam.OpenID, object{"configName": configName(p.Provider), "userID": p.Subject, "userIDClaim": "sub"}
+	}
 	if key.Expires.IsZero() {
 		delete(out, "expiration")
 	}
 	return out, nil
 }
 
-// keysOf returns the name of an owner and its service accounts.
-func (c *call) keysOf(name string) (_ string, keys []object, err error) {
-	owner, err := c.findOwner(name)
-	if err != nil {
-		return "", nil, err
-	}
-	name = c.ownerName(owner)
+// keysOf returns the service accounts of an owner.
+func (c *call) keysOf(owner *iam.Entity) (keys []object, err error) {
+	name := c.ownerName(owner)
 	for _, k := range owner.Keys {
 		if k.ID != name {
 			keys = append(keys, c.describeKey(owner, k))
 		}
 	}
-	return name, keys, c.on(owner, "ListAccessKeys")
+	return keys, c.on(owner, "ListAccessKeys")
 }
 
 func listKeys(c *call) (any, error) {
-	_, keys, err := c.keysOf(c.param("user"))
-	return object{"accounts": keys}, err
-}
-
-// listKeysByOwner never lists temporary keys, which have no records.
-func listKeysByOwner(c *call) (any, error) {
-	if !slices.Contains([]string{"all", "users-only", "svcacc-only"}, c.param("listType")) {
-		return nil, notSupported("a list of only temporary keys", noSessionsAdvice)
-	}
-	names, err := c.selectOwners()
+	owner, err := c.findOwner(c.param("user"))
 	if err != nil {
 		return nil, err
 	}
-	out := object{}
-	for _, name := range names {
-		switch name, keys, err := c.keysOf(name); {
-		case err != nil:
-			return nil, err
-		case c.param("listType") == "users-only":
-			out[name] = object{}
-		case c.param("listType") == "all", c.param("listType") == "svcacc-only" && keys != nil:
-			out[name] = object{"serviceAccounts": keys}
-		}
-	}
-	return out, nil
+	keys, err := c.keysOf(owner)
+	return object{"accounts": keys}, err
 }
 
-// selectOwners returns the names that the query selects. The empty one stands for the caller.
-func (c *call) selectOwners() (names []string, err error) {
-	if names = c.params("users"); names != nil {
-		return names, nil
+func listKeysByOwner(c *call) (any, error) {
+	owners, err := c.selectOwners("users", c.findOwner)
+	if err != nil {
+		return nil, err
 	}
-	if c.param("all") != "true" {
-		return []string{""}, nil
+	return c.describeOwners(owners)
+}
+
+// describeOwners returns the results of describeOwner by name. A further person with the same DN appears under the name of the user.
+func (c *call) describeOwners(owners []*iam.Entity) (map[string]object, error) {
+	all := map[string]object{}
+	for _, owner := range owners {
+		out, err := c.describeOwner(owner)
+		if err != nil {
+			return nil, err
+		}
+		name := c.ownerName(owner)
+		if all[name] != nil {
+			name = owner.Name
+		}
+		if out != nil {
+			all[name] = out
+		}
 	}
+	return all, nil
+}
+
+// describeOwner returns what the query's listType selects of an owner, or nil.
+func (c *call) describeOwner(owner *iam.Entity) (object, error) {
+	switch keys, err := c.keysOf(owner); {
+	case err != nil, c.param("listType") == "svcacc-only" && keys == nil:
+		return nil, err
+	case c.param("listType") == "users-only":
+		return object{}, nil
+	default:
+		return object{"serviceAccounts": keys}, nil
+	}
+}
+
+// selectOwners returns the owners that the query selects with a parameter, or else all, or else the caller. It refuses a list of
+// temporary keys, which have no records.
+func (c *call) selectOwners(param string, find func(name string) (*iam.Entity, error)) (owners []*iam.Entity, err error) {
+	if !slices.Contains([]string{"all", "users-only", "svcacc-only"}, c.param("listType")) {
+		return nil, notSupported("a list of only temporary keys", noSessionsAdvice)
+	}
+	names := c.params(param)
+	if names == nil && c.param("all") == "true" {
+		return c.allOwners()
+	}
+	if names == nil {
+		names = []string{""}
+	}
+	for _, name := range names {
+		owner, err := find(name)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
+		}
+	}
+	return owners, nil
+}
+
+func (c *call) allOwners() (owners []*iam.Entity, err error) {
 	defer func(actions []string) { c.actions = actions }(c.actions)
 	if c.actions = []string{"admin:ListUsers"}; c.Do("ListUsers") != nil {
 		return nil, accessDenied()
 	}
 	if c.Caller.Principal.Root {
-		names = []string{""}
+		owners = append(owners, c.selfIfNamed(""))
 	}
 	for _, user := range c.List(iam.KindUser, c.account(), "") {
-		names = append(names, user.Name)
+		owners = append(owners, user)
 	}
-	return names, nil
+	return owners, nil
 }

@@ -27,8 +27,9 @@ var counterparts = []struct{ routes, advice string }{
 	{"site-replication/", "`catena migrate` moves a MinIO here. Between two Catenas, `catena replicate pair` sets up a standby, and `catena replicate site` shows it."},
 	{"bandwidth ?replication-check", replicationAdvice},
 	{"?replication-reset-cancel", "No command cancels a comparison. `catena replicate pause` stops the copying."},
-	{"idp/ldap/ idp-config/ldap", "There is no LDAP. `catena user add` creates a user, and `catena key add` a key."},
-	{"idp/openid/ idp-config", "OpenID Connect is set up with `catena server --console-oidc-issuer` and roles. Its sessions have no stored keys."},
+	{"idp/ldap/", "`catena key list` shows the keys of people, and so does a newer mc."},
+	{"idp-config/ldap", ldapAdvice},
+	{"idp/openid/ idp-config", "Start each server with the variables MINIO_IDENTITY_OPENID_CONFIG_URL, _CLIENT_ID and so on, or with `catena server --console-oidc-issuer`."},
 	{"temporary-account-info", noSessionsAdvice},
 	{"revoke-tokens/", "`catena key disable-all` ends the sessions of a user, together with its keys."},
 	{"kms/key/create", "Use `catena kms create`."},
@@ -43,6 +44,7 @@ var counterparts = []struct{ routes, advice string }{
 }
 
 const (
+	ldapAdvice        = "Start each server with the variables MINIO_IDENTITY_LDAP_SERVER_ADDR, _LOOKUP_BIND_DN and so on, or with `catena server --ldap-url`."
 	settingsAdvice    = "Settings come from flags, variables and a file, and `catena config` prints them. `catena events list` shows the targets of events."
 	replicationAdvice = "`catena replicate status` shows what is pending or has failed, and `catena replicate verify` compares a copy."
 	noSessionsAdvice  = "Temporary keys are not stored, so no command shows them. `catena key list` shows the others."

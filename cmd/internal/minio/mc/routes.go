@@ -60,6 +60,13 @@ var endpoints = map[string]endpoint{
 	"GET info-access-key":           {"admin:ListServiceAccounts", sealedResponse, showKey, "accessKey"},
 	"DELETE delete-service-account": {"admin:RemoveServiceAccount", noContent, removeKey, "accessKey"},
 
+	"POST idp/ldap/policy/attach":          {"admin:UpdatePolicyAssociation", sealedRequest | sealedResponse, attachToLDAP, ""},
+	"POST idp/ldap/policy/detach":          {"admin:UpdatePolicyAssociation", sealedRequest | sealedResponse, detachFromLDAP, ""},
+	"GET idp/ldap/policy-entities":         {"admin:ListUsers admin:ListGroups admin:ListUserPolicies", sealedResponse, listLDAPAttachments, "user group policy"},
+	"PUT idp/ldap/add-service-account":     {"admin:CreateServiceAccount", sealedRequest | sealedResponse, addKeyOfPerson, ""},
+	"GET idp/ldap/list-access-keys-bulk":   {"admin:ListServiceAccounts", sealedResponse, listKeysOfPeople, "listType userDNs all"},
+	"GET idp/openid/list-access-keys-bulk": {"admin:ListServiceAccounts", sealedResponse, listKeysOfOpenID, "listType users all configName allConfigs"},
+
 	"GET info":             {"admin:ServerInfo", onCluster, showCluster, "metrics no-cache"},
 	"GET datausageinfo":    {"admin:DataUsageInfo", onCluster, showUsage, "capacity"},
 	"PUT set-bucket-quota": {"admin:SetBucketQuota", onCluster, setQuota, "bucket"},
