@@ -7,4 +7,7 @@
 // A Follower owns what it has created, and marks that: a user with a tag, a group or policy with its path, and a key in its description.
 // It changes nothing else. It plans everything first, so that its caller can refuse the removals. It takes many transactions, and may end
 // after any of them. So a user is disabled before anything that gives it rights is changed, and enabled only after all of that has arrived.
+//
+// People can sign in at any time. So their users, and the groups that admit them, are also disabled while they are new or have a problem.
+// Of a person, a Follower owns only the marked keys and the attachments of the source's policies.
 package reconcile

@@ -46,12 +46,14 @@ type follower struct {
 	tasks  [phases][]*task
 	groups map[string]*task
 	tally  removal.Tally
+	// sourcePolicies has the standing of each policy of the state, by its name.
+	sourcePolicies map[string]standing
 }
 
 // Follow makes one pass.
 func (o Follower) Follow(ctx context.Context, cfg Config, want State) error {
 	source := strings.NewReplacer("[", "", "]", "", "%", "").Replace(strings.ToLower(o.Source)) // not valid in a tag
-	f := &follower{Follower: o, groups: map[string]*task{}}
+	f := &follower{Follower: o, groups: map[string]*task{}, sourcePolicies: map[string]standing{}}
 	f.planner = planner{Config: cfg, source: source, policies: map[string]managedPolicy{}, refusals: o.Refusals}
 	if err := f.plan(ctx, want); err != nil {
 		return err

@@ -29,7 +29,7 @@ func (f *follower) plan(ctx context.Context, want State) error {
 			f.lose(cleaning, "policy", e).revoke(Remove, func(ctx context.Context) error { return f.removePolicy(ctx, e.ARN) })
 		}
 	}
-	if err := f.planUsers(ctx, want.Users); err != nil {
+	if err := f.planUsers(ctx, want.Users, want.People); err != nil {
 		return err
 	}
 	for _, k := range want.Orphans {
@@ -96,14 +96,21 @@ func (f *follower) planPolicies(ctx context.Context, wanted []Policy) ([]iamclie
 	here := newListing(slices.DeleteFunc(all, isBuiltIn), validName)
 	for _, want := range wanted {
 		standing := f.standingByPath(here.unwanted[want.Name])
+		f.sourcePolicies[want.Name] = standing
 		if want.IsOptional && standing != followed {
 			continue
 		}
 		t := f.newTask(writing, "policy", want.Name)
 		stored := here.take(t)
+		hasValidName := t.problem == ""
 		t.refuse("%s", want.Problem)
 		if len(want.Document) > query.MaxManagedSize {
 			t.refuse("its translation has more than %d bytes", query.MaxManagedSize)
+		}
+		if t.problem != "" && want.StandIn != "" && hasValidName && standing <= followed {
+			if err := f.planPolicy(ctx, f.newTask(writing, "policy", want.Name), Policy{Document: want.StandIn}, stored.ARN); err != nil {
+				return nil, err
+			}
 		}
 		if err := f.planPolicy(ctx, t, want, stored.ARN); err != nil {
 			return nil, err
@@ -158,6 +165,13 @@ func (f *follower) planGroups(ctx context.Context, wanted []Identity) error {
 		if len(g.stored.Inline) > 0 {
 			g.refuse("it exists here with the inline policy %s, which its members would get", g.stored.Inline[0].Name)
 		}
+		f.groups[want.Name] = g.task
+		if len(want.ProviderGroups) > 0 {
+			if err := f.planGroupOfPeople(ctx, g, want); err != nil {
+				return err
+			}
+			continue
+		}
 		f.planIdentity(g, want)
 		switch {
 		case want.Disabled == g.stored.Disabled:
@@ -167,12 +181,15 @@ func (f *follower) planGroups(ctx context.Context, wanted []Identity) error {
 			g.add(Step{Op: SetStatus}, f.setDisabled(g.id, want.Disabled))
 		}
 		g.protect(g.standing)
-		f.groups[want.Name] = g.task
 	}
 	for _, e := range here.rest() {
-		if f.standingByPath(e) == followed {
-			f.lose(cleaning, "group", e).revoke(Remove, func(ctx context.Context) error { return f.removeGroup(ctx, e.Name) })
+		if f.standingByPath(e) != followed {
+			continue
 		}
+		if len(e.ProviderGroups) > 0 { // its Allow must not outlast the Deny of another group
+			f.newTask(revoking, "group", e.Name).add(Step{Op: silent}, f.setDisabled(iamclient.Identity{Kind: iamclient.Group, Name: e.Name}, true))
+		}
+		f.lose(cleaning, "group", e).revoke(Remove, func(ctx context.Context) error { return f.removeGroup(ctx, e.Name) })
 	}
 	return nil
 }

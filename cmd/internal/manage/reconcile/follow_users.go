@@ -14,7 +14,7 @@ import (
 
 const active = "Active"
 
-func (f *follower) planUsers(ctx context.Context, wanted []Identity) error {
+func (f *follower) planUsers(ctx context.Context, wanted []Identity, people []Person) error {
 	all, err := f.IAM.List(ctx, iamclient.User)
 	if err != nil {
 		return err
@@ -37,6 +37,9 @@ func (f *follower) planUsers(ctx context.Context, wanted []Identity) error {
 			return err
 		}
 	}
+	if err := f.planPeople(ctx, people, here); err != nil {
+		return err
+	}
 	for _, e := range here.rest() {
 		if err := f.planRemoval(ctx, e); err != nil {
 			return err
@@ -46,6 +49,9 @@ func (f *follower) planUsers(ctx context.Context, wanted []Identity) error {
 }
 
 func (f *follower) standingOfUser(ctx context.Context, e iamclient.Entry) (standing, error) {
+	if e.Person != nil { // planPeople decides
+		return local, nil
+	}
 	source, err := f.IAM.Tag(ctx, e.Name, sourceTag)
 	return f.standingOf(source == f.source, e.Created), err
 }
@@ -95,9 +101,10 @@ func (f *follower) planRemoval(ctx context.Context, e iamclient.Entry) error {
 // keyMark ends the description of each key but the one with its user's name.
 func (f *follower) keyMark() string { return "(" + sourceTag + " " + f.source + ")" }
 
-// standingOfKey takes all keys of a followed user for owned. So a revoked key cannot leave another one behind.
+// standingOfKey takes all keys of a followed user for owned. So a revoked key cannot leave another one behind. People create
+// keys only after a sign-in, so theirs count only with the mark.
 func (f *follower) standingOfKey(owner present, k iamclient.Key) standing {
-	if owner.name == iamclient.Root || owner.standing == inUse && k.ID != owner.name {
+	if owner.name == iamclient.Root || owner.stored.Person != nil || owner.standing == inUse && k.ID != owner.name {
 		return f.standingOf(strings.HasSuffix(k.Description, f.keyMark()), k.Created)
 	}
 	return owner.standing

@@ -21,6 +21,8 @@ const (
 	Leave       Op = "leave the group"
 	Admit       Op = "admit the people of"
 	Exclude     Op = "stop admitting the people of"
+	Adopt       Op = "follow the source from now on"
+	SetClaims   Op = "set the groups and claims"
 	UpdateKey   Op = "set its secret, expiry or policy"
 	ReplaceKey  Op = "set the secret, status and limits"
 	SetStatus   Op = "set the status"
@@ -33,7 +35,7 @@ const (
 
 // Step describes a write. It has no secret.
 type Step struct {
-	// Kind is policy, group, user or key.
+	// Kind is policy, group, user, person or key.
 	Kind, Name string
 	Op         Op
 	// Object is the policy, group or preset that Op refers to.

@@ -118,11 +118,13 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 		return nil
 	}
 	r.applied = nil
-	features, err := r.listFeatures(ctx)
+	features, providers, err := r.listFeatures(ctx)
 	if err != nil {
 		return err
 	}
-	srv := identities.Server{HasPlugin: slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa")}
+	srv := identities.Server{
+		HasPlugin: slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa"), Host: r.cfg.Source.URL.Host, Providers: providers,
+	}
 	r.advise(export, theirs.Access, theirs == ours)
 	if !slices.Contains(features, "root_access") {
 		srv.Roots = []string{theirs.Access, ours.Access}
@@ -143,7 +145,8 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 		return fmt.Errorf("import the identities: %w", err)
 	}
 	export.ListExternal(srv, r.addLeftover)
-	if len(r.Changes) == 0 && r.mode == Apply {
+	mayAwaitProvider := (providers.HasLDAP || providers.HasOpenID) && len(r.Leftovers) > 0
+	if len(r.Changes) == 0 && r.mode == Apply && !mayAwaitProvider {
 		r.applied = &appliedExport{*export, r.Result}
 	}
 	return nil
@@ -179,23 +182,27 @@ func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameR
 
 // listFeatures adds a leftover for each tier and each feature of the server that cannot move, and returns the features.
 // It carries the targets of events, which are in the same configuration.
-func (r *serverRun) listFeatures(ctx context.Context) (features []string, err error) {
+func (r *serverRun) listFeatures(ctx context.Context) (features []string, providers identities.Providers, err error) {
 	var targets []sourceTarget
 	err = r.read(ctx, "config", "configuration", func(body []byte) error {
 		text, err := sealed.Open(r.cfg.Source.Keys().Secret, body)
-		features, targets = enabledFeatures(string(text)), targetsOfMinIO(string(text))
+		features, providers, targets = enabledFeatures(string(text)), identities.ParseProviders(string(text)), targetsOfMinIO(string(text))
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, providers, err
 	}
 	if _, err := r.carryTargets(ctx, targets); err != nil {
-		return nil, err
+		return nil, providers, err
 	}
 	for _, name := range features {
-		r.addLeftover("server setting", name, "it does not move; see docs/from-minio.md#what-does-not-move")
+		if name == "identity_ldap" || name == "identity_openid" { // without the provider here, its people are leftovers
+			r.note("The setting %s does not move. People can sign in here only if each server has the same MINIO_%s_ variables, or its own settings.", name, strings.ToUpper(name))
+		} else {
+			r.addLeftover("server setting", name, "it does not move; see docs/from-minio.md#what-does-not-move")
+		}
 	}
-	return features, r.read(ctx, "tier", "tiers", func(body []byte) error {
+	return features, providers, r.read(ctx, "tier", "tiers", func(body []byte) error {
 		var tiers []struct{ Name string }
 		if json.Unmarshal(body, &tiers) != nil {
 			return errors.New("invalid JSON") // the cause may quote a secret

@@ -291,7 +291,7 @@ func TestWhatOnlyMinIOHasIsListed(t *testing.T) {
 		"# MINIO_AUDIT_KAFKA_ENABLE=off\n"
 	left := []string{
 		"key of-ldap", "key orphan", "policy mapping uid=ann", "part of the IAM export iam-assets/future.json", "tier COLD",
-		"event target notify_webhook:1", "server setting identity_openid",
+		"event target notify_webhook:1",
 	}
 	f.converge(f.identities, left...)
 	f.requireRights("ann=ab of-ldap= orphan=")

@@ -24,6 +24,7 @@ import (
 	"catena/cmd/internal/copying/s3client"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/minio/sealed"
+	"catena/cmd/internal/node/config"
 )
 
 type object = map[string]any
@@ -44,8 +45,8 @@ type fixture struct {
 	said    []string
 }
 
-func newFixture(t testing.TB, server string) *fixture {
-	f := &fixture{t: t, here: consoletest.Start(t), server: server, export: map[string]object{}, onAdmin: func() error { return nil }}
+func newFixture(t testing.TB, server string, changes ...func(*config.Config)) *fixture {
+	f := &fixture{t: t, here: consoletest.Start(t, changes...), server: server, export: map[string]object{}, onAdmin: func() error { return nil }}
 	f.answers = map[string]string{"get-bucket-quota": "{}", "tier": "null"}
 	for name := range strings.FieldsSeq("policies users groups svcaccts user_mappings group_mappings stsuser_mappings") {
 		f.export[name] = object{}

@@ -34,6 +34,7 @@ type Export struct {
 
 type serviceAccount struct {
 	Parent, SecretKey, Status, Name, Description string
+	Groups                                       []string
 	Claims                                       map[string]any
 	SessionPolicy                                document
 	Expiration                                   time.Time
@@ -87,6 +88,9 @@ func ParseExport(archive []byte) (*Export, error) {
 	for _, g := range e.groups {
 		slices.Sort(g.Members)
 	}
+	for _, a := range e.accounts {
+		slices.Sort(a.Groups)
+	}
 	return e, nil
 }
 
@@ -116,9 +120,9 @@ func (e *Export) PolicyText() string {
 	return b.String()
 }
 
-// isAttached reports whether a user or group has a policy.
+// isAttached reports whether a user, a group or a person has a policy.
 func (e *Export) isAttached(policy string) bool {
-	for _, all := range []map[string]mapping{e.userPolicies, e.groupPolicies} {
+	for _, all := range []map[string]mapping{e.userPolicies, e.groupPolicies, e.stsPolicies} {
 		for _, m := range all {
 			if slices.Contains(m.names(), policy) {
 				return true
@@ -137,6 +141,10 @@ func (a serviceAccount) expires() time.Time {
 		return time.Time{}
 	}
 	return a.Expiration
+}
+
+func (a serviceAccount) hasExpired() bool {
+	return !a.expires().IsZero() && !a.expires().After(time.Now())
 }
 
 // isExternal reports whether the key's rights come from an identity provider, and not from a user with its parent's name.

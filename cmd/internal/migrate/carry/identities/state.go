@@ -20,6 +20,9 @@ type Server struct {
 	Roots []string
 	// HasPlugin is set if the server asks another service instead of its policies.
 	HasPlugin bool
+	// Host tells its groups from those of other sources.
+	Host string
+	Providers
 }
 
 const decidedByPlugin = "a plugin decides its rights at the source, so its policies could allow more"
@@ -31,14 +34,29 @@ var (
 
 // State returns the identities as they should be here.
 func (e *Export) State(srv Server) (s reconcile.State) {
+	s.People, s.Groups = e.people(srv)
+	isAssigned := map[string]bool{}
+	for _, p := range s.People {
+		for _, name := range p.Assigned {
+			isAssigned[name] = true
+		}
+	}
 	for _, name := range sortedKeys(e.policies) {
 		document, err := dialect.Translate(string(e.policies[name]))
 		p := reconcile.Policy{Name: name, Document: document, OnlyAllows: dialect.OnlyAllows(string(e.policies[name]))}
-		p.IsOptional = isCanned(name, document) && !e.isAttached(name)
+		p.IsOptional = isCanned(name, document) && !e.isAttached(name) && !isAssigned[name]
 		if err != nil {
 			p.Problem = err.Error()
 		}
-		s.Policies = append(s.Policies, p)
+		position := len(s.Policies)
+		switch {
+		case !srv.HasOpenID:
+		case p.OnlyAllows:
+			p.StandIn = allowNothing
+		default: // a token can name it at any moment, so it comes before those that only allow
+			p.StandIn, position = denyEverything, 0
+		}
+		s.Policies = slices.Insert(s.Policies, position, p)
 	}
 	groups := map[string][]string{}
 	for _, name := range sortedKeys(e.groups) {
@@ -51,7 +69,7 @@ func (e *Export) State(srv Server) (s reconcile.State) {
 	for _, id := range sortedKeys(e.accounts) {
 		a := e.accounts[id]
 		switch problem := e.ownerProblem(a, srv); {
-		case !a.expires().IsZero() && !a.expires().After(time.Now()):
+		case a.hasExpired(), a.personID(srv) != "":
 		case problem != "":
 			s.Orphans = append(s.Orphans, reconcile.Key{KeySpec: iamclient.KeySpec{ID: id}, Problem: problem})
 		case has(e.users, a.Parent):
@@ -70,6 +88,8 @@ func (e *Export) State(srv Server) (s reconcile.State) {
 		}
 		if srv.HasPlugin {
 			u.Problem = decidedByPlugin
+		} else if srv.HasLDAP {
+			u.Problem = "it has no rights at the source, which turns its own users off beside LDAP"
 		}
 		s.Users = append(s.Users, u)
 	}
@@ -82,17 +102,20 @@ func isCanned(name, translated string) bool {
 	return err == nil && (name == "diagnostics" || dialect.SameStatements(canned, translated))
 }
 
-// identity omits a policy that does not exist, as MinIO does.
+// existing omits a policy that does not exist, as MinIO does.
+func (e *Export) existing(m mapping) []string {
+	return slices.DeleteFunc(m.names(), func(policy string) bool { return !has(e.policies, policy) })
+}
+
 func (e *Export) identity(name, status string, m mapping) reconcile.Identity {
-	policies := slices.DeleteFunc(m.names(), func(policy string) bool { return !has(e.policies, policy) })
-	return reconcile.Identity{Name: name, Disabled: !isEnabled(status), Policies: policies}
+	return reconcile.Identity{Name: name, Disabled: !isEnabled(status), Policies: e.existing(m)}
 }
 
 // ownerProblem returns "" if a service account belongs to a user or to the root.
 func (e *Export) ownerProblem(a serviceAccount, srv Server) string {
 	switch {
 	case a.isExternal():
-		return fmt.Sprintf("its owner %.200q is an identity of LDAP or OpenID", a.Parent)
+		return fmt.Sprintf("its owner %.200q is from a provider that the source no longer has, or that Catena cannot use", a.Parent)
 	case has(e.users, a.Parent):
 	case srv.HasPlugin:
 		return decidedByPlugin
@@ -125,19 +148,19 @@ func (a serviceAccount) key(id string, isOfRoot bool) reconcile.Key {
 	return k
 }
 
-// ListExternal calls leave for what belongs to an identity provider, or is unknown.
+// ListExternal calls leave for the mappings that State omits, and for what is unknown.
 func (e *Export) ListExternal(srv Server, leave func(kind, name, reason string)) {
-	list := func(all map[string]mapping, isBuiltIn func(string) bool) {
+	list := func(all map[string]mapping, isKnown func(string) bool) {
 		for _, name := range sortedKeys(all) {
-			if !isBuiltIn(name) && all[name].Policy != "" {
-				leave("policy mapping", name, fmt.Sprintf("it gives %.200q to an identity of LDAP or OpenID", all[name].Policy))
+			if !isKnown(name) && all[name].Policy != "" {
+				leave("policy mapping", name, fmt.Sprintf("it gives %.200q to an identity that is no user, and not from the source's LDAP or OpenID", all[name].Policy))
 			}
 		}
 	}
 	isUser := func(name string) bool { return has(e.users, name) || slices.Contains(srv.Roots, name) }
 	list(e.userPolicies, isUser)
-	list(e.stsPolicies, isUser)
-	list(e.groupPolicies, func(name string) bool { return has(e.groups, name) })
+	list(e.stsPolicies, func(name string) bool { return isUser(name) || srv.dn(name) != "" || hashedParent.MatchString(name) })
+	list(e.groupPolicies, func(name string) bool { return has(e.groups, name) || srv.dn(name) != "" })
 	for _, name := range e.unknownFiles {
 		leave("part of the IAM export", name, "Catena does not know it")
 	}
