@@ -91,7 +91,7 @@ func TestMCScriptsHaveTheSameEffectsWithOurClient(t *testing.T) {
 // TestOurMC checks what differs from MinIO's client on purpose, and what the image needs. Later steps use the objects of earlier ones.
 func TestOurMC(t *testing.T) {
 	srv := serveDirs(t, harness.Dirs(t.TempDir(), 1), true)
-	s := mcStore{t, "https://" + srv.S3, t.TempDir(), printedPair{srv.AccessKey, srv.SecretKey}}
+	s := mcStore{t, "https://" + srv.S3, t.TempDir(), printedPair{srv.AccessKey, srv.SecretKey}, nil}
 	path := ownMCPath(t)
 	const setAlias = `mc alias set s "$URL" "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD"`
 	const inImage = "unset MC_CONFIG_DIR; export MC_FALLBACK_DIR=$PWD/tmp; "

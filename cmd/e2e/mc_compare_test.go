@@ -64,7 +64,11 @@ func (s mcStore) try(keys printedPair, probe string) (status int, answer string,
 	if strings.HasPrefix(target, "/minio/admin/") {
 		region = ""
 	}
-	res, err := http.DefaultClient.Do(signer.SignV4(*req, keys.access, keys.secret, "", region))
+	session, ok := s.sessions[keys.access]
+	if ok {
+		keys = printedPair{session.AccessKeyID, session.SecretAccessKey}
+	}
+	res, err := http.DefaultClient.Do(signer.SignV4(*req, keys.access, keys.secret, session.SessionToken, region))
 	if err != nil {
 		return 0, "", err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -22,10 +23,12 @@ type mcStore struct {
 	t         *testing.T
 	url, home string
 	root      printedPair
+	// sessions has temporary keys under names, which probes use in place of an access key.
+	sessions map[string]credentials.Value
 }
 
 func newMCStore(t *testing.T, addr string, root printedPair) mcStore {
-	s := mcStore{t, "http://" + addr, t.TempDir(), root}
+	s := mcStore{t, "http://" + addr, t.TempDir(), root, map[string]credentials.Value{}}
 	require.NoError(t, os.WriteFile(filepath.Join(s.home, "config.json"), []byte(`{"version": "10", "aliases": {}}`), 0o600))
 	return s
 }
@@ -57,18 +60,23 @@ func startBoth(t *testing.T) (theirs, ours mcStore) {
 		t.Skip("needs MinIO's server and mc: run `.ci/long mc`")
 	}
 	srv := serveDirs(t, harness.Dirs(t.TempDir(), 1), false)
+	root := printedPair{srv.AccessKey, srv.SecretKey}
+	return startMinIOWith(t, root), newMCStore(t, srv.S3, root)
+}
+
+func startMinIOWith(t *testing.T, root printedPair, env ...string) mcStore {
 	addr, err := harness.FreeAddr()
 	require.NoError(t, err)
-	root := printedPair{srv.AccessKey, srv.SecretKey}
-	theirs = newMCStore(t, addr, root)
+	theirs := newMCStore(t, addr, root)
 	server := theirs.command(t.Context(), "minio", "server", t.TempDir(), "--address", addr)
+	server.Env = append(server.Env, env...)
 	require.NoError(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() }) // the end of the context kills it
 	require.Eventually(t, func() bool {
 		status, _, _ := theirs.try(root, "GET /minio/admin/v3/groups")
 		return status == 200
 	}, time.Minute, 100*time.Millisecond)
-	return theirs, newMCStore(t, srv.S3, root)
+	return theirs
 }
 
 // facts returns the words of mc's output in order and without dates, since MinIO lists in random order.
