@@ -31,6 +31,7 @@ func NewDirectory(t testing.TB, records objects.Records, now func() time.Time) *
 	d, err := iam.New(iam.Config{
 		Records: records, MasterKey: [32]byte{1}, Root: root, Now: now, ReloadInterval: time.Nanosecond,
 		KeyOptionsAllowed: func() bool { return true },
+		PeopleAllowed:     func() bool { return true },
 	})
 	require.NoError(t, err)
 	go d.Run(t.Context())

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,7 +23,6 @@ import (
 	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/minio/sealed"
-	"catena/cmd/internal/people"
 	"catena/s3api/access"
 	"catena/s3api/audit"
 	"catena/s3api/edge"
@@ -32,6 +32,31 @@ import (
 	"catena/s3api/s3test"
 	"catena/s3api/s3test/model"
 )
+
+// onePerson is a directory with the person victim and no groups. It counts the questions. cmd/e2e uses a real one.
+type onePerson struct {
+	users     *iam.Directory
+	questions *atomic.Int32
+}
+
+func (onePerson) HasLDAP() bool { return true }
+
+func (d onePerson) HasGroup(context.Context, string) (bool, error) {
+	d.questions.Add(1)
+	return false, nil
+}
+
+func (d onePerson) Enroll(ctx context.Context, name string) (user *iam.Entity, err error) {
+	d.questions.Add(1)
+	if name != "victim" {
+		return nil, nil
+	}
+	err = d.users.Update(ctx, nil, func(tx *iam.Tx) (err error) {
+		user, err = tx.Confirm(iam.Person{Provider: iam.LDAP, Name: name, DN: "uid=" + name})
+		return err
+	})
+	return user, err
+}
 
 // emptyCluster has no stores, and accepts every quota.
 type emptyCluster struct{}
@@ -70,6 +95,7 @@ func (oneRemote) Register(context.Context, adminapi.AddReplication, string) (str
 }
 
 type gateway struct {
+	questions atomic.Int32
 	s3test.Target
 	store   *model.Model
 	log     *audit.Log
@@ -96,7 +122,7 @@ func newGateway(t *testing.T, isPublic bool) client {
 		require.NoError(t, err)
 		c.Audit, c.Domains = g.log, []string{"s3.test"}
 		c.Health = &edge.Health{Write: func(context.Context) error { return nil }}
-		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}, oneRemote{}, brokenBucket{g.store}, people.New(people.Config{}), isPublic}, *c)
+		*c = Attach(Config{directory, service, authorizer, emptyCluster{}, oneTarget{}, oneRemote{}, brokenBucket{g.store}, onePerson{directory, &g.questions}, isPublic}, *c)
 	}})
 	return client{g, t, iam.Key{ID: s3test.AccessKey, Secret: s3test.SecretKey}}
 }
@@ -195,7 +221,7 @@ func (c client) populate() {
 
 // sample returns a valid request for an endpoint. All names in it begin with the given one.
 func sample(endpoint, name string) (line, body string) {
-	params := strings.Fields("action=restart arn=arn key=notify_webhook:@ bucket=@ group=@ user=@ users=@ listType=all userOrGroup=@ policyName=readonly name=@-spare status=disabled accessKey=@")
+	params := strings.Fields("action=restart arn=arn key=notify_webhook:@ bucket=@ group=@ user=@ users=@ userDNs=@ listType=all userOrGroup=@ policyName=readonly name=@-spare status=disabled accessKey=@")
 	line = endpoint + "?" + strings.Join(slices.DeleteFunc(params, func(param string) bool {
 		return !slices.Contains(strings.Fields(endpoints[endpoint].params), strings.Split(param, "=")[0])
 	}), "&")
@@ -233,8 +259,11 @@ func TestEachRouteNeedsItsAction(t *testing.T) {
 			}
 			_, key, err := root.Directory.CreateAccount(t.Context(), "tenant")
 			require.NoError(t, err)
-			before := root.stored()
 			line, body := sample(name, "victim")
+			if strings.Contains(name, "idp/ldap/") && !strings.HasSuffix(name, "attach") {
+				root.want(200, "POST idp/ldap/policy/attach", `{"user":"victim","policies":["victim"]}`)
+			}
+			before, questions := root.stored(), root.questions.Load()
 			message := func(answer string) string { return strings.Split(answer, "</Message>")[0] }
 			for _, c := range refused {
 				_, absent := c.do(sample(name, "absent"))
@@ -244,6 +273,7 @@ func TestEachRouteNeedsItsAction(t *testing.T) {
 				require.False(t, e.has(onCluster) || strings.Contains(answer, "victim"), answer)
 			}
 			require.Equal(t, before, root.stored())
+			require.Equal(t, questions, root.questions.Load())
 			status, answer := root.addUser("allowed", statement("Allow", actions[0])).do(line, body)
 			require.Less(t, status, 300, answer)
 		})

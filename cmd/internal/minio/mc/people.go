@@ -37,10 +37,15 @@ func (c *call) requireLDAP() error {
 	if !c.LDAP.HasLDAP() {
 		return notSupported("this command without an LDAP directory", ldapAdvice)
 	}
-	if !c.IsFirstAccount(c.account()) {
-		return invalid("People from LDAP belong to the first account.")
+	if c.PeopleAccount() != c.account() {
+		return invalid("People from LDAP belong to another account.")
 	}
 	return nil
+}
+
+// people returns those of the caller's account.
+func (c *call) people() []*iam.Entity {
+	return slices.DeleteFunc(c.People(), func(user *iam.Entity) bool { return user.Account != c.account() })
 }
 
 // isNamed reports whether a user is the person from LDAP with a login name or a DN.
@@ -54,7 +59,7 @@ func isNamed(user *iam.Entity, nameOrDN string) bool {
 
 // knownPerson returns the user of a person from LDAP, or nil. Somebody who has left yields to a successor with the same name or DN.
 func (c *call) knownPerson(nameOrDN string) (found *iam.Entity) {
-	for _, user := range c.People() {
+	for _, user := range c.people() {
 		if isNamed(user, nameOrDN) && (found == nil || !found.Person.Left.IsZero()) {
 			found = user
 		}
@@ -152,7 +157,7 @@ func configName(provider string) string {
 // listKeysOfOpenID serves `mc idp openid accesskey list`. The query names people by their user or their subject.
 func listKeysOfOpenID(c *call) (any, error) {
 	owners, err := c.selectOwners("users", func(name string) (*iam.Entity, error) {
-		people := c.People()
+		people := c.people()
 		if i := slices.IndexFunc(people, func(e *iam.Entity) bool { return e.Person.Subject == name }); i >= 0 && c.on(people[i], "GetUser") == nil {
 			return people[i], nil
 		}
