@@ -157,7 +157,7 @@ func TestALaterMigrationOnlyRevokesFromPeople(t *testing.T) {
 	f.requireRights("kept=ab revoked= deleted=")
 }
 
-// A Deny moves from a person to a new group, and a second new group allows. The import fails at each request in turn.
+// A Deny moves from the policy of one group to another group. The import fails at each request in turn.
 func TestAnInterruptedImportNeverAllowsPeopleMore(t *testing.T) {
 	f := newPeopleFixture(t)
 	stride := 1
@@ -165,18 +165,17 @@ func TestAnInterruptedImportNeverAllowsPeopleMore(t *testing.T) {
 		stride = 7
 	}
 	apply := func() error {
-		f.acceptsRemovals = true
 		_, err := f.identities(Apply)
 		return err
 	}
 	f.ldapKey("ann", "uid=ann,dc=test", staff, temps)
 	for limit, isComplete := 0, false; !isComplete; limit += stride {
-		f.remove(staff, temps)
-		f.export["stsuser_mappings"]["uid=ann,dc=test"] = object{"policy": "all,not-b"}
+		f.export["policies"]["all"] = policyOf(allowAll, denyB)
+		f.export["group_mappings"] = object{staff: object{"policy": "all"}, temps: object{"policy": "all"}}
 		require.NoError(t, apply())
 
-		f.remove("uid=ann,dc=test")
-		f.export["group_mappings"] = object{staff: object{"policy": "all"}, temps: object{"policy": "not-b"}}
+		f.export["policies"]["all"] = policyOf(allowAll)
+		f.export["group_mappings"][temps] = object{"policy": "not-b"}
 		calls := 0
 		f.onAdmin = func() error {
 			if calls++; calls > limit {
