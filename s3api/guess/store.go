@@ -2,8 +2,8 @@ package guess
 
 import "catena/s3api/sigv4"
 
-// generatedLength is the length of the secrets that Catena generates. One of that length is not guessed over a network.
-const generatedLength = 40
+// IsLong reports whether a secret is too long to be guessed over a network. Guesses then never delay its owner, even from the same address.
+func IsLong(secret string) bool { return len(secret) >= 20 }
 
 // Store passes on the lookups for one request, and notes whether its signature can be a guess.
 type Store struct {
@@ -15,7 +15,7 @@ type Store struct {
 // Lookup implements sigv4.CredentialStore.
 func (s *Store) Lookup(accessKey, token string) (sigv4.Credential, error) {
 	c, err := s.CredentialStore.Lookup(accessKey, token)
-	if err == nil && s.Key == "" && len(c.SecretKey) < generatedLength {
+	if err == nil && s.Key == "" && !IsLong(c.SecretKey) {
 		s.Key = accessKey
 	}
 	return c, err

@@ -2,6 +2,7 @@ package iam
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,7 +13,11 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// This file has the transactions that store what a provider says about people.
+// This file has the transactions that store what a provider says about people. They ignore the quotas for a user that exists,
+// because a person could otherwise keep their groups by filling their record with keys.
+
+// maxPersonBytes limits a confirmation instead. It has room for about a thousand groups.
+const maxPersonBytes = 128 << 10
 
 // Confirm stores what the provider has said about a person at p.Confirmed, and returns the user. It creates one if necessary.
 // It ignores a confirmation that is older than the record, so an old token brings back neither groups nor a person who has left.
@@ -20,11 +25,15 @@ func (tx *Tx) Confirm(p Person) (*Entity, error) {
 	if err := tx.CheckPeople(); err != nil {
 		return nil, err
 	}
+	if record, err := json.Marshal(p); err != nil || len(record) > maxPersonBytes {
+		return nil, Errorf(LimitExceeded, "The groups and claims of %.200s exceed %d bytes.", p.Name, maxPersonBytes)
+	}
 	user := tx.FindPerson(&p)
 	if user == nil {
 		user = NewEntity(KindUser, tx.accountOfPerson(&p), "/", tx.NewPersonName(&p), tx.dir.cfg.Now())
 		user.Person = &p
-		return tx.putPerson(user)
+		err := tx.Put(user)
+		return tx.ByID(user.ID), err
 	}
 	old := user.Person
 	p.Subject, p.Epoch, p.Used = cmp.Or(p.Subject, old.Subject), old.Epoch, old.Used
@@ -37,11 +46,7 @@ func (tx *Tx) Confirm(p Person) (*Entity, error) {
 	}
 	user = user.Clone()
 	user.Person = &p
-	return tx.putPerson(user)
-}
-
-func (tx *Tx) putPerson(user *Entity) (*Entity, error) {
-	err := tx.Put(user)
+	err := tx.putUnchecked(user)
 	return tx.ByID(user.ID), err
 }
 
@@ -55,11 +60,11 @@ func (p *Person) IsNewsTo(old *Person) bool {
 	isSame := p.Subject == old.Subject && p.DN == old.DN && (p.Name == old.Name || p.Provider == LDAP && strings.EqualFold(p.Name, old.Name)) &&
 		slices.Equal(p.Groups, old.Groups) && slices.Equal(p.Policies, old.Policies) && maps.EqualFunc(p.Claims, old.Claims, slices.Equal)
 	isRecent := p.Confirmed.Truncate(age).Equal(old.Confirmed.Truncate(age)) && p.Lapses.Sub(old.Lapses).Abs() < age
-	return !isSame || !isRecent || !old.Left.IsZero()
+	return !isSame || !isRecent || !old.Left.IsZero() || old.IsDoubtful
 }
 
 // MarkLeft suspends a person whom the provider did not have at the given time, unless it has confirmed them since. It ends their
-// sessions permanently. Their keys work again after a new confirmation. It ignores quotas.
+// sessions permanently. Their keys work again after a new confirmation.
 func (tx *Tx) MarkLeft(id string, at time.Time) error {
 	user := tx.ByID(id)
 	if user == nil || user.Person == nil || !user.Person.Left.IsZero() || user.Person.Confirmed.After(at) {
@@ -80,7 +85,7 @@ func (tx *Tx) ChangePerson(id string, change func(*Person)) error {
 	user = user.Clone()
 	change(user.Person)
 	maps.DeleteFunc(user.Person.Used, func(key string, _ time.Time) bool { return key != "" && user.KeyIndex(key) < 0 })
-	return tx.Put(user)
+	return tx.putUnchecked(user)
 }
 
 // HasRights reports whether any policy would apply to a person after a confirmation.

@@ -41,6 +41,8 @@ type Person struct {
 	Lapses time.Time `json:"lapses,omitzero"`
 	// Left is when the provider was found not to have the person any more. A new confirmation clears it.
 	Left time.Time `json:"left,omitzero"`
+	// IsDoubtful is set if the last token was refused, because it lacked a claim from which the person has rights.
+	IsDoubtful bool `json:"doubtful,omitempty"`
 	// Epoch grows whenever the person's sign-ins must end.
 	Epoch int `json:"epoch,omitempty"`
 	// Used has the last use of each key by its id, and that of any sign-in under "". It can be an hour early.
@@ -84,6 +86,17 @@ func (p *Person) ProviderGroups() (groups []string) {
 
 // values returns a condition key of ldap: or jwt:, which is in lower case.
 func (p *Person) values(key string) []string {
+	values := p.storedValues(key)
+	if slices.Contains(folderKeys, key) && slices.ContainsFunc(values, func(name string) bool { return strings.Contains(name, "/") }) {
+		return nil
+	}
+	return values
+}
+
+// folderKeys name the folders of people. With a slash, such as in ann/private, one would lead into the folder of somebody else.
+var folderKeys = []string{"ldap:username", "jwt:preferred_username", "jwt:email", "jwt:upn"}
+
+func (p *Person) storedValues(key string) []string {
 	if claim, ok := strings.CutPrefix(key, "jwt:"); ok {
 		return p.Claims[claim]
 	}
@@ -214,6 +227,9 @@ func (s *Snapshot) OwnersOfToken(issuer, subject string) (users []*Entity) {
 	}
 	return users
 }
+
+// Requirement returns an item of Session.Requires that ends a session together with the sign-ins of a person's user.
+func (e *Entity) Requirement() string { return e.ID + "/" + strconv.Itoa(e.Person.Epoch) }
 
 // GroupsOf returns the groups that a person is in because of the provider's groups, sorted by id.
 func (s *Snapshot) GroupsOf(p *Person) (groups []*Entity) {

@@ -119,6 +119,14 @@ func TestKeysLapseUntilTheNextConfirmation(t *testing.T) {
 	})
 }
 
+func TestAFullRecordDoesNotKeepItsGroups(t *testing.T) {
+	withPerson(t, func(t *testing.T, g *gateway, ann *Entity, key Key) {
+		g.update(edit(ann, func(e *Entity) { e.Description = strings.Repeat("x", maxRecordBytes-e.size-100) }))
+		g.confirm(strings.Repeat("another group", 100))
+		require.Equal(t, policy.ImplicitDeny, readEffect(g.identity(key)))
+	})
+}
+
 func TestADamagedGroupDeniesPeopleEverything(t *testing.T) {
 	withPerson(t, func(t *testing.T, g *gateway, _ *Entity, key Key) {
 		require.Equal(t, policy.Allow, readEffect(g.identity(key)))

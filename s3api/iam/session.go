@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"catena/s3api/s3err"
@@ -25,8 +26,8 @@ type Session struct {
 	Name    string    `json:"name,omitempty"`
 	Issued  time.Time `json:"issued"`
 	Expires time.Time `json:"expires"`
-	// Requires lists the ids of the provider, the person and the roles through which the session was obtained.
-	// Deleting or disabling one of them ends the session.
+	// Requires lists the ids of the provider and the roles through which the session was obtained.
+	// Deleting one of them ends the session. It may also have results of Entity.Requirement.
 	Requires []string `json:"requires,omitempty"`
 	// Generation is that of the role, if the subject is one.
 	Generation string `json:"generation,omitempty"`
@@ -155,9 +156,10 @@ func (s *Snapshot) resolveSession(accessKey, token string) (*login, error) {
 }
 
 func (s *Snapshot) isRevoked(content *tokenContent) bool {
-	isGone := func(id string) bool {
+	isGone := func(required string) bool {
+		id, _, isPerson := strings.Cut(required, "/")
 		e := s.ByID(id)
-		return s.accountOf(e) == nil || e.Disabled
+		return s.accountOf(e) == nil || isPerson && (e.Person == nil || e.Requirement() != required)
 	}
 	if isGone(content.Subject) || slices.ContainsFunc(content.Requires, isGone) {
 		return true

@@ -86,9 +86,9 @@ func (tx *Tx) size() (size int) {
 	return size
 }
 
-// hasRoomForRecord reports whether one more entity of any size fits into the transaction.
+// hasRoomForRecord reports whether one more person fits into the transaction. Their record can exceed its quota.
 func (tx *Tx) hasRoomForRecord() bool {
-	return len(tx.changes) < maxChanges && tx.size()+maxRecordBytes < maxChangeBytes
+	return len(tx.changes) < maxChanges && tx.size()+maxRecordBytes+maxPersonBytes*3/2 < maxChangeBytes
 }
 
 // records returns the last change of each record.

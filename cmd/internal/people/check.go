@@ -18,7 +18,7 @@ import (
 const (
 	// tick is the pause after a failed check, and how often the last uses of keys are saved.
 	tick = time.Minute
-	// minMassDeparture is the number of people from which it is more likely that the settings are wrong than that all have left.
+	// minMassDeparture is the number of people from which wrong settings are more likely than that they have all left at once.
 	minMassDeparture = 3
 	// outageGrace is the time that people have at least to sign in after their provider has returned.
 	outageGrace = 3 * 24 * time.Hour
@@ -65,7 +65,7 @@ func (s *Service) check(ctx context.Context, snapshot *iam.Snapshot) (isComplete
 		}
 	}
 	if s.HasLDAP() {
-		doubts, err := s.checkLDAP(ctx, users[iam.LDAP])
+		doubts, err := s.checkLDAP(ctx, snapshot, users[iam.LDAP])
 		record(iam.LDAP, doubts, err)
 	}
 	for _, client := range s.openID {
@@ -90,13 +90,22 @@ func (s *Service) setProblems(provider string, problems []string) {
 type answers struct {
 	// changes has the new record of each user whose record is outdated, or nil for one who has left.
 	changes map[string]*iam.Person
-	// present counts the people whom the directory has. gone counts those whom it lacks, if they still had access.
-	present, gone int
-	doubts        []string
+	// present counts the people whom the directory has.
+	present int
+	// gone has the names of the users who still have access, and whom it lacks. For hidden of them, an enabled entry is at their DN:
+	// the filter no longer admits it, or it has another id.
+	gone   []string
+	hidden int
+	doubts []string
 }
 
-// checkLDAP stores who has left or changed. It returns the reasons for which it has left single people unchanged.
-func (s *Service) checkLDAP(ctx context.Context, users []*iam.Entity) (doubts []string, err error) {
+// isImplausible reports whether the departures probably come from a wrong filter, another server, or a rebuilt directory.
+func (a *answers) isImplausible() bool {
+	return a.present == 0 && len(a.gone) >= minMassDeparture || a.hidden > a.present && a.hidden >= minMassDeparture
+}
+
+// checkLDAP stores who has left or changed. It returns the reasons for which it has left some people unchanged.
+func (s *Service) checkLDAP(ctx context.Context, snapshot *iam.Snapshot, users []*iam.Entity) (doubts []string, err error) {
 	conn, err := s.cfg.LDAP.Open(ctx)
 	if err != nil {
 		return nil, err
@@ -105,7 +114,7 @@ func (s *Service) checkLDAP(ctx context.Context, users []*iam.Entity) (doubts []
 	began := time.Now()
 	a := answers{changes: map[string]*iam.Person{}}
 	for _, user := range users {
-		if err := a.ask(conn, user); err != nil {
+		if err := a.ask(conn, user, groupsInUse(snapshot, user)); err != nil {
 			return a.doubts, err
 		}
 	}
@@ -113,8 +122,13 @@ func (s *Service) checkLDAP(ctx context.Context, users []*iam.Entity) (doubts []
 	if err := conn.CheckHasPeople(); err != nil {
 		return nil, err
 	}
-	if a.present == 0 && a.gone >= minMassDeparture {
-		return a.doubts, fmt.Errorf("the directory has none of the %d people who have signed in here, so its settings are probably wrong", a.gone)
+	switch names := fmt.Sprintf("%.500s", strings.Join(a.gone, ", ")); {
+	case a.isImplausible():
+		maps.DeleteFunc(a.changes, func(_ string, p *iam.Person) bool { return p == nil })
+		a.doubts = slices.Insert(a.doubts, 0, fmt.Sprintf("%d of %d people are missing at once, so the settings may be wrong, or the directory has been rebuilt: %s",
+			len(a.gone), len(a.gone)+a.present, names))
+	case len(a.gone) > 0 && snapshot.Site().CheckWrite() != nil:
+		a.doubts = slices.Insert(a.doubts, 0, "these users have left, but can read here until the other site has noticed it: "+names)
 	}
 	return a.doubts, s.cfg.Directory.UpdatePeople(ctx, slices.Sorted(maps.Keys(a.changes)), func(tx *iam.Tx, id string) error {
 		return s.applyAnswer(tx, id, a.changes[id], began)
@@ -123,31 +137,39 @@ func (s *Service) checkLDAP(ctx context.Context, users []*iam.Entity) (doubts []
 
 // ask adds the directory's answer about one person. It returns an error only if the connection has failed, so that one
 // odd entry cannot keep the others from being checked.
-func (a *answers) ask(conn *ldapdir.Conn, user *iam.Entity) error {
+func (a *answers) ask(conn *ldapdir.Conn, user *iam.Entity, earlierGroups []string) error {
 	old, asked := user.Person, time.Now().UTC()
-	hadAccess := old.Left.IsZero() && !user.Disabled
 	e, err := conn.FindAgain(old)
 	p := iam.Person{Account: user.Account, Provider: iam.LDAP, Subject: e.Subject, Name: strings.ToLower(e.Name), DN: e.DN, Confirmed: asked}
 	if err == nil {
 		a.present++
-		p.Groups, err = conn.Groups(e, old.Groups)
+		p.Groups, err = conn.Groups(e, earlierGroups)
 	}
 	switch {
 	case errors.Is(err, ldapdir.ErrNoSuchPerson):
-		if old.Left.IsZero() {
-			a.changes[user.ID] = nil
-		}
-		if hadAccess {
-			a.gone++
-		}
+		a.addDeparture(conn, user)
 	case conn.IsBroken(err):
 		return err
-	case err != nil && hadAccess:
+	case err != nil && old.Left.IsZero() && !user.Disabled:
 		a.doubts = append(a.doubts, fmt.Sprintf("user %s: %v", user.Name, err))
 	case err == nil && p.IsNewsTo(old):
 		a.changes[user.ID] = &p
 	}
 	return nil
+}
+
+func (a *answers) addDeparture(conn *ldapdir.Conn, user *iam.Entity) {
+	if !user.Person.Left.IsZero() {
+		return
+	}
+	a.changes[user.ID] = nil
+	if user.Disabled {
+		return
+	}
+	a.gone = append(a.gone, user.Name)
+	if _, err := conn.FindAnyAt(user.Person.DN); !errors.Is(err, ldapdir.ErrNoSuchPerson) {
+		a.hidden++
+	}
 }
 
 // applyAnswer stores one of answers.changes. A record that has only a DN counts as left if the entry there belongs to another user.
@@ -167,7 +189,7 @@ func (s *Service) applyAnswer(tx *iam.Tx, id string, p *iam.Person, asked time.T
 // checkOpenID applies a change of the policies that a provider gives everybody. While the provider is down, it postpones each lapse,
 // because nobody can sign in to prevent it.
 func (s *Service) checkOpenID(ctx context.Context, client *openid.Client, users []*iam.Entity) error {
-	_, outage := client.Discover(ctx)
+	_, outage := client.Check(ctx)
 	now, grace := time.Now().UTC(), min(outageGrace, s.cfg.Lapse)
 	needsTime := func(p *iam.Person) bool { return outage != nil && !p.HasLapsed(now) && p.HasLapsed(now.Add(grace*2/3)) }
 	policies := slices.Compact(slices.Sorted(slices.Values(client.Policies)))

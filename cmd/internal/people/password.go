@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// maxConnections limits what sign-ins, which need no key, can ask of the directory at once.
-	maxConnections = 16
+	// maxConnections limits what sign-ins, which need no key, can ask of the directory at once. It is below the guesses that
+	// an address has for a name, because attempts count until they have succeeded. So parallel jobs of one person wait, and do not fail.
+	maxConnections = 4
 	// refusalTime is how long a wrong name or password takes. The directory answers sooner for the first than for the second.
 	refusalTime = time.Second
 )
@@ -31,6 +32,8 @@ var (
 	// errDirectory omits the cause, which would tell a stranger about the servers' network.
 	errDirectory = iam.Errorf(iam.IDPCommunicationError, "The directory cannot be asked at the moment. Access keys still work. "+
 		"An operator can find the cause with `catena sign-in test`.")
+	errGroups = iam.Errorf(iam.IDPCommunicationError, "The password is right, but the directory has not confirmed this person's groups. "+
+		"An operator can find the cause with `catena sign-in test`.")
 )
 
 // SignInByPassword implements query.Providers.
@@ -38,29 +41,40 @@ func (s *Service) SignInByPassword(ctx context.Context, from netip.Addr, name, p
 	if !s.HasLDAP() {
 		return query.SignIn{}, errNoLDAP
 	}
-	refund, ok := s.guesses.Take(from, foldName(name))
-	if !ok {
-		return query.SignIn{}, errTooManyGuesses
-	}
-	refuseAt := time.Now().Add(refusalTime)
-	p, err := s.checkPassword(ctx, name, password)
+	var refuseAt time.Time
+	var p iam.Person
+	err := s.inTurn(ctx, func() (err error) {
+		refund, ok := s.guesses.Take(from, foldName(name))
+		if !ok {
+			return errTooManyGuesses
+		}
+		refuseAt = time.Now().Add(refusalTime)
+		p, err = s.checkPassword(ctx, name, password)
+		if !isRefusal(err) && ctx.Err() == nil { // otherwise a client could try passwords for free by leaving early
+			refund()
+		}
+		return err
+	})
 	in := query.SignIn{Name: p.Name}
-	if errors.Is(err, ldapdir.ErrNoSuchPerson) || errors.Is(err, ldapdir.ErrWrongPassword) || errors.Is(err, ldapdir.ErrAmbiguous) {
+	switch {
+	case err == nil:
+		in.User, err = s.store(ctx, p, nil)
+		return in, err
+	case isRefusal(err):
 		_ = stage.Sleep(ctx, time.Until(refuseAt)) // the answer is the same if the client has gone
 		return in, ErrWrongPassword
+	case errors.Is(err, errTooManyGuesses):
+		return in, err
 	}
-	if ctx.Err() == nil { // otherwise a client could try passwords for free by leaving early
-		refund()
+	s.cfg.Log.Warn("cannot ask the directory for a sign-in", "err", err)
+	if p.DN != "" {
+		return in, errGroups
 	}
-	if err != nil {
-		s.cfg.Log.Warn("cannot ask the directory for a sign-in", "err", err)
-		return in, errDirectory
-	}
-	user, err := s.store(ctx, p, true)
-	if err == nil {
-		in.User = user.ID
-	}
-	return in, err
+	return in, errDirectory
+}
+
+func isRefusal(err error) bool {
+	return errors.Is(err, ldapdir.ErrNoSuchPerson) || errors.Is(err, ldapdir.ErrWrongPassword) || errors.Is(err, ldapdir.ErrAmbiguous)
 }
 
 // foldName returns the same text for the spellings that a directory takes for one name.
@@ -68,37 +82,53 @@ func foldName(name string) string {
 	return strings.Join(strings.Fields(strings.ToLower(norm.NFKC.String(name))), " ")
 }
 
-// checkPassword returns the person with a name and a password. The result has the Name as soon as the directory has found it.
-func (s *Service) checkPassword(ctx context.Context, name, password string) (p iam.Person, err error) {
-	err = s.withDirectory(ctx, func(conn *ldapdir.Conn) error {
-		asked := time.Now()
-		e, err := conn.FindByName(name)
-		if err != nil {
-			return err
-		}
-		p.Name = e.Name
-		if err := conn.CheckPassword(e, password); err != nil {
-			return err
-		}
-		p, err = s.readPerson(ctx, conn, e, name, asked)
-		return err
-	})
-	return p, err
+// checkPassword returns the person with a name and a password. After an error, the result has the Name if the directory has found it,
+// and the DN if the password was right.
+func (s *Service) checkPassword(ctx context.Context, name, password string) (iam.Person, error) {
+	conn, err := s.cfg.LDAP.Open(ctx)
+	if err != nil {
+		return iam.Person{}, err
+	}
+	defer conn.Close()
+	asked := time.Now()
+	e, err := conn.FindByName(name)
+	if err != nil {
+		return iam.Person{}, err
+	}
+	if err := conn.CheckPassword(e, password); err != nil {
+		return iam.Person{Name: e.Name}, err
+	}
+	return s.readPerson(ctx, conn, e, name, asked)
 }
 
-// withDirectory calls f with a connection for a client's request.
-func (s *Service) withDirectory(ctx context.Context, f func(*ldapdir.Conn) error) error {
+// inTurn calls f once a client's request may connect to the directory.
+func (s *Service) inTurn(ctx context.Context, f func() error) error {
 	defer stage.BeginWait(ctx)()
 	if err := s.connections.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer s.connections.Release(1)
-	conn, err := s.cfg.LDAP.Open(ctx)
-	if err != nil {
-		return err
+	return f()
+}
+
+// withDirectory calls f with a connection for a client's request.
+func (s *Service) withDirectory(ctx context.Context, f func(*ldapdir.Conn) error) error {
+	return s.inTurn(ctx, func() error {
+		conn, err := s.cfg.LDAP.Open(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		return f(conn)
+	})
+}
+
+// groupsInUse returns a person's groups if any of them gives rights here. Otherwise their loss takes nothing away.
+func groupsInUse(snapshot *iam.Snapshot, user *iam.Entity) []string {
+	if user == nil || len(snapshot.GroupsOf(user.Person)) == 0 {
+		return nil
 	}
-	defer conn.Close()
-	return f(conn)
+	return user.Person.Groups
 }
 
 // readPerson adds the groups to an entry that was asked for at the given time.
@@ -114,11 +144,7 @@ func (s *Service) readPerson(ctx context.Context, conn *ldapdir.Conn, e ldapdir.
 	if err != nil {
 		return p, err
 	}
-	var earlier []string
-	if user := snapshot.FindPerson(&p); user != nil {
-		earlier = user.Person.Groups
-	}
-	p.Groups, err = conn.Groups(e, earlier)
+	p.Groups, err = conn.Groups(e, groupsInUse(snapshot, snapshot.FindPerson(&p)))
 	return p, err
 }
 

@@ -53,8 +53,8 @@ func (s *Service) reviewRecords(snapshot *iam.Snapshot, now time.Time) {
 		if p.LapsesSoon(now) && hasKeyInUse(user, now) {
 			s.review.Lapsing = append(s.review.Lapsing, adminapi.LapsingPerson{User: user.Name, Email: phrase.Printable(cmp.Or(p.Claims["email"]...), ""), Lapses: p.Lapses})
 		}
-		if s.incomplete[user.ID].After(p.Confirmed) {
-			s.review.Problems = append(s.review.Problems, fmt.Sprintf("%s: user %s: the last token had no claim of groups or policies", p.Provider, user.Name))
+		if p.IsDoubtful {
+			s.review.Problems = append(s.review.Problems, fmt.Sprintf("%s: user %s: the last token lacked the claim of groups or policies; they may have lost the last one", p.Provider, user.Name))
 		}
 	}
 	s.review.Problems = s.review.Problems[:min(len(s.review.Problems), maxProblems)]

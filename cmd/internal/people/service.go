@@ -47,8 +47,6 @@ type Service struct {
 	mu sync.Mutex
 	// problems has what the last check of each provider has found, by its name.
 	problems map[string][]string
-	// incomplete has the time of the last token without any claim of rights, by the id of its user.
-	incomplete map[string]time.Time
 	// review is the result of reviewRecords.
 	review adminapi.People
 }
@@ -57,7 +55,7 @@ var _ query.Providers = (*Service)(nil)
 
 // New returns a service. It needs Run.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, connections: semaphore.NewWeighted(maxConnections), problems: map[string][]string{}, incomplete: map[string]time.Time{}}
+	s := &Service{cfg: cfg, connections: semaphore.NewWeighted(maxConnections), problems: map[string][]string{}}
 	for _, settings := range cfg.OpenID {
 		s.openID = append(s.openID, openid.New(settings, cfg.OpenIDCAs(settings), cfg.Log))
 	}
@@ -73,35 +71,47 @@ func (s *Service) HasOpenID() bool { return len(s.openID) > 0 }
 // OpenID returns the clients of all OpenID providers.
 func (s *Service) OpenID() []*openid.Client { return s.openID }
 
-// store stores a confirmation, and returns the person's user if they have any rights. Without rights it changes only a record that
-// exists, and only if isComplete.
-func (s *Service) store(ctx context.Context, p iam.Person, isComplete bool) (user *iam.Entity, err error) {
-	var hasRights bool
+// store stores a confirmation, and returns the id of the person's user. It refuses somebody without rights, and creates no user for
+// them. lacksClaim, which may be nil, reports whether the confirmation is silent about rights that a known person has.
+func (s *Service) store(ctx context.Context, p iam.Person, lacksClaim func(*iam.Snapshot, *iam.Person) bool) (id string, err error) {
+	var refusal error // it does not undo the transaction
 	err = s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) (err error) {
-		user = tx.FindPerson(&p)
-		readOnly := tx.Site().CheckWrite()
-		if readOnly == nil {
-			err = s.addStandardPolicies(tx, p.Policies)
-		}
-		hasRights = tx.HasRights(&p)
-		switch {
-		case err != nil || !hasRights && (user == nil || !isComplete):
+		if err := tx.CheckPeople(); err != nil {
 			return err
-		case readOnly != nil && user == nil:
-			return readOnly
+		}
+		user, readOnly := tx.FindPerson(&p), tx.Site().CheckWrite()
+		if user != nil && lacksClaim != nil && lacksClaim(tx.Snapshot, user.Person) {
+			refusal = errLacksClaim
+			if readOnly != nil || user.Person.IsDoubtful || p.Confirmed.Before(user.Person.Confirmed) {
+				return nil
+			}
+			return tx.ChangePerson(user.ID, func(p *iam.Person) { p.IsDoubtful = true })
+		}
+		if readOnly == nil {
+			if err := s.addStandardPolicies(tx, p.Policies); err != nil {
+				return err
+			}
+		}
+		refusal = checkRights(tx.Snapshot, &p)
+		switch {
+		case user == nil && (refusal != nil || readOnly != nil):
+			return cmp.Or(refusal, readOnly)
 		case readOnly == nil:
 			user, err = tx.Confirm(p)
 		}
+		if err == nil {
+			id = user.ID
+		}
 		return err
 	})
-	if err != nil || hasRights {
-		return user, err
-	}
-	return user, noRights(&p)
+	return id, cmp.Or(err, refusal)
 }
 
-// noRights tells a person who has proven who they are what an administrator needs to know.
-func noRights(p *iam.Person) error {
+// checkRights tells a person who has proven who they are, but has no rights, what an administrator needs to know.
+func checkRights(snapshot *iam.Snapshot, p *iam.Person) error {
+	if snapshot.HasRights(p) {
+		return nil
+	}
 	groups := cmp.Or(strings.Join(p.ProviderGroups(), "; "), "none")
 	return iam.Errorf(iam.InvalidParameterValue, "No policy applies to %.200s. An administrator can give rights to one of their groups, which are: %.2000s", p.Name, groups)
 }
@@ -127,7 +137,7 @@ func (s *Service) addStandardPolicies(tx *iam.Tx, names []string) error {
 // Adopt implements query.Providers. A person from LDAP needs only a DN, which the next check confirms. One from OpenID needs Issuer,
 // Subject and the client's id in the claim aud or client_id. Their keys lapse as if they had signed in now.
 func (s *Service) Adopt(p *iam.Person) error {
-	p.Confirmed, p.Lapses, p.Left, p.Epoch, p.Used = time.Time{}, time.Time{}, time.Time{}, 0, nil
+	p.Confirmed, p.Lapses, p.Left, p.IsDoubtful, p.Epoch, p.Used = time.Time{}, time.Time{}, time.Time{}, false, 0, nil
 	if p.Issuer == "" {
 		return s.adoptFromLDAP(p)
 	}

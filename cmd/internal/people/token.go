@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"catena/cmd/internal/people/openid"
 	"catena/s3api/iam"
@@ -12,6 +11,11 @@ import (
 	"catena/s3api/iam/webid"
 	"catena/s3api/s3err"
 )
+
+// errLacksClaim refuses a token that cannot be stored. The person may have left their last group, or the provider may have stopped
+// sending the claim. Dropping their groups would stop their keys in the second case, and could lift a Deny.
+var errLacksClaim = iam.Errorf(iam.InvalidParameterValue, "The token lacks the claim of groups or policies that this person's earlier tokens had. "+
+	"Their keys keep their rights until they lapse, or until an administrator disables them.")
 
 // SignInByToken implements query.Providers.
 func (s *Service) SignInByToken(ctx context.Context, in query.WebToken) (query.SignIn, error) {
@@ -24,15 +28,11 @@ func (s *Service) SignInByToken(ctx context.Context, in query.WebToken) (query.S
 		return query.SignIn{}, s.tokenError(client, err)
 	}
 	p := client.Person(token, s.cfg.Lapse)
-	isComplete := client.HasClaimOfRights(token)
-	user, err := s.store(ctx, p, isComplete)
-	if user != nil {
-		s.noteToken(user.ID, isComplete || err == nil)
-	}
-	if err != nil {
-		return query.SignIn{Name: p.Name}, err
-	}
-	return query.SignIn{User: user.ID, Name: p.Name}, nil
+	user, err := s.store(ctx, p, func(snapshot *iam.Snapshot, old *iam.Person) bool {
+		return token.Claims[client.GroupsClaim] == nil && len(snapshot.GroupsOf(old)) > 0 ||
+			client.PolicyClaim != "" && token.Claims[client.PolicyClaim] == nil && len(snapshot.AssignedPolicies(old)) > 0
+	})
+	return query.SignIn{User: user, Name: p.Name}, err
 }
 
 // selectOpenID returns the provider whose role an ARN names, or else the one without a role, or nil.
@@ -60,16 +60,4 @@ func (s *Service) tokenError(client *openid.Client, err error) error {
 	}
 	return iam.Errorf(iam.InvalidIdentityToken, "The token is not a valid token of the provider for this store. "+
 		"An operator can find the cause with `catena sign-in test`.")
-}
-
-// noteToken records whether the last token of a known person could be used. One without any claim of rights cannot: the person may
-// have left their last group, or the provider may have stopped sending the claim.
-func (s *Service) noteToken(user string, isUsable bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if isUsable {
-		delete(s.incomplete, user)
-	} else {
-		s.incomplete[user] = time.Now()
-	}
 }

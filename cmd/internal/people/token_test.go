@@ -167,7 +167,7 @@ func TestTheNewestTokenDecides(t *testing.T) {
 	require.Equal(t, iam.InvalidParameterValue, code)
 	require.Equal(t, []string{"writeonly"}, f.policiesOf(session))
 	f.reviewRecords(f.snapshot(), time.Now())
-	require.Equal(t, []string{"openid: user ann@openid: the last token had no claim of groups or policies"}, f.Report().Problems)
+	require.Equal(t, []string{"openid: user ann@openid: the last token lacked the claim of groups or policies; they may have lost the last one"}, f.Report().Problems)
 	_, code = f.signIn(0, object{"policy": ""})
 	require.Equal(t, iam.InvalidParameterValue, code)
 	require.Empty(t, f.policiesOf(session))
@@ -206,6 +206,12 @@ func TestDisablingAPersonEndsTheirRoles(t *testing.T) {
 	_, code := f.signIn(0, nil, role...)
 	require.Equal(t, s3err.AccessDenied, code)
 	f.mustSignIn(0, object{"sub": "2"}, role...)
+
+	asRoot("Action", "SetUserStatus", "UserName", "ann@openid", "Status", "Active")
+	_, err = f.snapshot().Identify(session)
+	require.Error(t, err, "a stolen session must not come back")
+	_, code = f.signIn(0, object{"policy": "readonly"}, "RoleArn", "arn:aws:iam::111122223333:role/web", "RoleSessionName", "ann")
+	require.Equal(t, iam.InvalidIdentityToken, code, "a mistyped account must not give the person's own rights")
 }
 
 func TestALapseIsAnnouncedAndWaitsForTheProvider(t *testing.T) {
@@ -233,6 +239,13 @@ func TestALapseIsAnnouncedAndWaitsForTheProvider(t *testing.T) {
 
 	f.isDown.Store(false)
 	f.restart(f.cfg)
+	left()
+	require.Empty(t, f.Report().Problems)
+	f.isDown.Store(true) // the document is cached, so only the keys are missing
+	left()
+	require.Contains(t, f.Report().Problems[0], "read the keys")
+
+	f.isDown.Store(false)
 	f.mustSignIn(0, rights)
 	require.Equal(t, 30*day, left())
 	require.Zero(t, f.Report())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/people/ldapdir"
 	"catena/cmd/internal/people/openid"
 	"catena/s3api/iam"
 )
@@ -55,16 +56,19 @@ func (s *Service) Test(ctx context.Context, in adminapi.SignInTestRequest) (out 
 
 // testLDAP returns nil after a failure.
 func (s *Service) testLDAP(ctx context.Context, t *trial, in adminapi.SignInTestRequest) *iam.Person {
-	conn, err := s.cfg.LDAP.Dial(ctx)
-	if err != nil {
+	conn, err := s.cfg.LDAP.Open(ctx)
+	switch {
+	case errors.Is(err, ldapdir.ErrBind):
+		t.step("connect", nil)
+		t.step("bind for searches", err)
+		return nil
+	case err != nil:
 		t.step("connect", err)
 		return nil
 	}
 	defer conn.Close()
 	t.step("connect", nil, conn.Server)
-	if !t.step("bind for searches", conn.BindForSearches(), fmt.Sprintf("as %q", s.cfg.LDAP.BindDN)) {
-		return nil
-	}
+	t.step("bind for searches", nil, fmt.Sprintf("as %q", s.cfg.LDAP.BindDN))
 	bases, filter := s.cfg.LDAP.Users()
 	if !t.step("search for people", conn.CheckHasPeople(), filter, "below "+strings.Join(bases, "; ")) {
 		return nil
@@ -99,8 +103,8 @@ func groupLines(p *iam.Person, none string) []string {
 
 // testOpenID returns nil after a failure, or if there is nothing to go on with.
 func (s *Service) testOpenID(ctx context.Context, t *trial, client *openid.Client, snapshot *iam.Snapshot, in adminapi.SignInTestRequest) *iam.Person {
-	issuer, err := client.Discover(ctx)
-	if !t.step("read the provider's document", err, client.DiscoveryURL, "issuer "+issuer) {
+	issuer, err := client.Check(ctx)
+	if !t.step("read the provider's document and keys", err, client.DiscoveryURL, "issuer "+issuer) {
 		return nil
 	}
 	var p *iam.Person

@@ -53,7 +53,14 @@ func (r *request) selectsPerson() (bool, error) {
 		return false, nil
 	}
 	snapshot, err := r.latest()
-	return err == nil && !namesAccount(snapshot, r.call.Params.Get("RoleArn")), err
+	if err != nil {
+		return false, err
+	}
+	// A caller who has mistyped the account of a role expects its rights, and must not get all of the person's.
+	arn := r.call.Params.Get("RoleArn")
+	named := iam.ParseARN(arn)
+	isMistyped := named != nil && named.Kind == iam.KindRole && snapshot.ByName(iam.KindRole, snapshot.PeopleAccount(), named.Name) != nil
+	return !isMistyped && !namesAccount(snapshot, arn), nil
 }
 
 // identifyByProvider makes the person the caller. A signature on the request is irrelevant.

@@ -50,7 +50,7 @@ func (r *request) requireEnabledPerson(token *oidc.IDToken) error {
 		if user.Disabled {
 			return r.refuse("the access of this person is disabled")
 		}
-		r.session.Requires = append(r.session.Requires, user.ID)
+		r.session.Requires = append(r.session.Requires, user.Requirement())
 	}
 	return nil
 }

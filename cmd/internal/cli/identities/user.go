@@ -171,7 +171,15 @@ func statusCommand(env cli.Env, kind iamclient.Kind, verb, short string) *cobra.
 	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cli.WantArgs(1, 1)}
 	return iamCommand(env, c, func(ctx context.Context, x *iamCall, args []string) error {
 		id := iamclient.Identity{Kind: kind, Name: args[0]}
-		return x.confirm(x.users.SetDisabled(ctx, id, verb == "disable"), "%sd %s", verb, id)
+		err := x.users.SetDisabled(ctx, id, verb == "disable")
+		if err != nil || verb == "disable" {
+			return x.confirm(err, "%sd %s", verb, id)
+		}
+		e, err := x.users.Find(ctx, id)
+		if reason := lockOutReason(e); reason != "" {
+			return x.confirm(err, "enabled %s, but %s", id, reason)
+		}
+		return x.confirm(err, "enabled %s", id)
 	})
 }
 

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"catena/s3api/guess"
 )
 
 // auditTimeout is short, because the first root must be able to sign in while the cluster is down.
@@ -40,6 +42,10 @@ func showSignIn(r *Request) error {
 func signInWithForm(r *Request) error {
 	c := Credentials{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), SecretKey: r.PostFormValue("secret-key")}
 	refund, ok := r.console.attempts.Take(r.Client.Addr, c.AccessKey)
+	if !ok && guess.IsLong(c.SecretKey) && r.beginSession(c) == nil {
+		r.auditSignIn(c)
+		return r.Redirect(r.console.pageOrHome(r.FormValue("next")))
+	}
 	if !ok {
 		r.W.Header().Set("Retry-After", "60")
 		return errTooManySignIns

@@ -36,21 +36,11 @@ type Conn struct {
 	unwatch  func() bool
 }
 
-// Open returns a connection that is ready for searches. It ends with ctx.
-func (c Client) Open(ctx context.Context) (*Conn, error) {
-	conn, err := c.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := conn.BindForSearches(); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
-}
+// ErrBind means that a server has refused the account that searches.
+var ErrBind = errors.New("the directory has refused the account for searches")
 
-// Dial connects to the first server that answers.
-func (c Client) Dial(ctx context.Context) (*Conn, error) {
+// Open returns a connection to the first server that answers, which is ready for searches. It ends with ctx.
+func (c Client) Open(ctx context.Context) (*Conn, error) {
 	var failures []string
 	for _, text := range c.URLs {
 		host, port, isTLS, _ := config.ParseLDAPURL(text) // it has been checked
@@ -60,8 +50,8 @@ func (c Client) Dial(ctx context.Context) (*Conn, error) {
 		}
 		for _, address := range addresses {
 			conn, err := c.dial(ctx, address, isTLS)
-			if err == nil {
-				return conn, nil
+			if err == nil || errors.Is(err, ErrBind) { // the others would refuse it too, and might lock the account
+				return conn, err
 			}
 			failures = append(failures, fmt.Sprintf("connect to %s: %v", address, err))
 		}
@@ -85,7 +75,7 @@ func (c Client) dial(ctx context.Context, address string, isTLS bool) (*Conn, er
 	if err != nil {
 		return nil, err
 	}
-	// go-ldap has no limit for a handshake, so a server that only accepts connections would hold it.
+	// The limit covers the handshake and the bind, so that a server that only accepts connections is passed over.
 	abort := func() { _ = raw.Close() }
 	timer := time.AfterFunc(dialTimeout, abort)
 	defer timer.Stop()
@@ -112,6 +102,10 @@ func (c Client) dial(ctx context.Context, address string, isTLS bool) (*Conn, er
 		conn.Close()
 		return nil, fmt.Errorf("start TLS: %w", err)
 	}
+	if err := conn.bindForSearches(); err != nil {
+		conn.Close()
+		return nil, err
+	}
 	return conn, nil
 }
 
@@ -126,13 +120,13 @@ func (c *Conn) IsBroken(err error) bool {
 	return err != nil && (c.ldap.IsClosing() || ldap.IsErrorAnyOf(err, ldap.ErrorNetwork, ldap.LDAPResultBusy, ldap.LDAPResultUnavailable))
 }
 
-// BindForSearches signs in as the account that searches.
-func (c *Conn) BindForSearches() error {
+func (c *Conn) bindForSearches() error {
 	request := &ldap.SimpleBindRequest{Username: c.settings.BindDN, Password: c.settings.BindPassword, AllowEmptyPassword: c.settings.BindDN == ""}
-	if _, err := c.ldap.SimpleBind(request); err != nil {
-		return fmt.Errorf("bind as %q: %w", c.settings.BindDN, err)
+	_, err := c.ldap.SimpleBind(request)
+	if err == nil || c.IsBroken(err) {
+		return err
 	}
-	return nil
+	return fmt.Errorf("%w, %q: %w", ErrBind, c.settings.BindDN, err)
 }
 
 // CheckPassword returns ErrWrongPassword for any refusal, because its cause would reveal that the name exists. After a success, the
@@ -145,7 +139,7 @@ func (c *Conn) CheckPassword(e Entry, password string) error {
 	refusal, isAnswer := errors.AsType[*ldap.Error](err)
 	switch {
 	case err == nil:
-		return c.BindForSearches()
+		return c.bindForSearches()
 	case isAnswer && refusal.ResultCode < ldap.ErrorNetwork:
 		return fmt.Errorf("%w: %s", ErrWrongPassword, ldap.LDAPResultCodeMap[refusal.ResultCode])
 	}

@@ -31,7 +31,7 @@ const binaryID = "objectGUID"
 
 var (
 	idAttributes    = []string{"entryUUID", binaryID, "nsUniqueId"}
-	stateAttributes = []string{"userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"}
+	stateAttributes = []string{"userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime", "shadowExpire"}
 	// nameTest matches a part of a filter that compares an attribute with the whole name.
 	nameTest = regexp.MustCompile(`\(([A-Za-z][\w-]*)=%s\)`)
 )
@@ -104,13 +104,16 @@ func isDisabled(found *ldap.Entry, now time.Time) bool {
 		lockedForGood  = "000001010000Z" // a value of pwdAccountLockedTime
 		// accountExpires counts steps of 100 ns since the year 1601, and is 0 for never.
 		stepsPerSecond, secondsBefore1970 = 10_000_000, 11_644_473_600
+		// shadowExpire counts days since 1970.
+		secondsPerDay = 24 * 60 * 60
 	)
 	number := func(attribute string) int64 {
 		n, _ := strconv.ParseInt(found.GetEqualFoldAttributeValue(attribute), 10, 64) // 0 if it is absent
 		return n
 	}
-	expires := number("accountExpires")
-	return number("userAccountControl")&accountDisable != 0 || expires > 0 && expires/stepsPerSecond-secondsBefore1970 < now.Unix() ||
+	steps, days := number("accountExpires"), number("shadowExpire")
+	hasExpired := steps > 0 && steps/stepsPerSecond-secondsBefore1970 < now.Unix() || days > 0 && days <= now.Unix()/secondsPerDay
+	return hasExpired || number("userAccountControl")&accountDisable != 0 ||
 		strings.EqualFold(found.GetEqualFoldAttributeValue("nsAccountLock"), "true") || found.GetEqualFoldAttributeValue("pwdAccountLockedTime") == lockedForGood
 }
 

@@ -114,15 +114,26 @@ func (c *Conn) checkBases(p *iam.Person) error {
 	if bases, _ := c.settings.Users(); isBelow(p.DN, bases) {
 		return nil
 	}
-	found, err := c.read(p.DN, "(objectClass=*)", c.attributes()...)
-	if err != nil || found == nil {
-		return err
+	e, err := c.FindAnyAt(p.DN)
+	if err == nil && e.is(p) {
+		return fmt.Errorf("%s still exists, but is not below the base for people", p.DN)
 	}
-	e, err := c.enabledEntry(found, p.Name)
-	if err != nil || !e.is(p) {
+	if errors.Is(err, ErrNoSuchPerson) {
 		return nil
 	}
-	return fmt.Errorf("%s still exists, but is not below the base for people", p.DN)
+	return err
+}
+
+// FindAnyAt returns the enabled entry with a DN, whether or not the settings let it sign in.
+func (c *Conn) FindAnyAt(dn string) (Entry, error) {
+	found, err := c.read(dn, "(objectClass=*)", c.attributes()...)
+	if err != nil {
+		return Entry{}, err
+	}
+	if found == nil {
+		return Entry{}, ErrNoSuchPerson
+	}
+	return c.enabledEntry(found, "")
 }
 
 // CheckHasPeople returns an error if nobody could sign in. The account that searches does not count, because it can always see itself.
@@ -177,7 +188,7 @@ func (c *Conn) checkLossOfGroups(e Entry, earlier []string) error {
 	bases, _ := c.settings.Groups()
 	others, err := c.search(bases, ldap.ScopeWholeSubtree, "(|(member=*)(uniqueMember=*)(memberUid=*))", 1, noAttributes)
 	if err == nil && len(others) == 0 {
-		return fmt.Errorf("%s is in no group any more, but no group shows any members", e.Name)
+		return fmt.Errorf("%s is in no group any more, but no group shows any members; if the last one was deleted, run `catena group remove-people`", e.Name)
 	}
 	return err
 }

@@ -28,7 +28,9 @@ const (
 	providerTimeout = 10 * time.Second
 	// Anybody can start a sign-in, so the outcome of discovery is cached, and a failure too.
 	discoveryAge, failureAge = 5 * time.Minute, 3 * time.Second
-	maxDocumentBytes         = 256 << 10
+	// refusalAge is how long a refusal of the client counts as an outage. Only a sign-in can show that it has ended.
+	refusalAge       = 3 * 24 * time.Hour
+	maxDocumentBytes = 256 << 10
 )
 
 // Client talks to a provider. It makes no request before it is used, so a server starts while the provider is down.
@@ -39,6 +41,8 @@ type Client struct {
 	http   *http.Client
 	flight singleflight.Group
 	cached atomic.Pointer[discovery]
+	// refused is when the provider has refused the client itself, or nil if it has accepted it since.
+	refused atomic.Pointer[time.Time]
 }
 
 // discovery is the outcome of reading the provider's document. After a failure, it keeps the fields of the last success.
@@ -65,16 +69,23 @@ func New(settings config.ConsoleOIDC, roots *x509.CertPool, log *slog.Logger) *C
 	}}
 }
 
-// Discover returns the provider's issuer, or why the provider cannot be used.
-func (c *Client) Discover(ctx context.Context) (issuer string, err error) {
+// Check returns the provider's issuer, or why nobody can sign in there.
+func (c *Client) Check(ctx context.Context) (issuer string, err error) {
 	d, err := c.discovered(ctx)
 	if err != nil {
 		return "", err
 	}
+	var set struct{ Keys []json.RawMessage }
+	if err := c.getJSON(ctx, d.JWKSURL, &set); err != nil || len(set.Keys) == 0 {
+		return "", fmt.Errorf("read the keys at %s: %.300s", d.JWKSURL, cmp.Or(err, errors.New("there are none")))
+	}
+	if refused := c.refused.Load(); refused != nil && time.Since(*refused) < refusalAge {
+		return "", errors.New("at the last sign-in, the provider has refused the client's id or secret")
+	}
 	return d.IssuerURL, nil
 }
 
-// KnownIssuer is like Discover, but does no I/O. It returns "" if the provider has never answered.
+// KnownIssuer returns the issuer without any I/O, or "" if the provider has never named it.
 func (c *Client) KnownIssuer() string {
 	return cmp.Or(c.Issuer, cmp.Or(c.cached.Load(), &discovery{}).IssuerURL)
 }
@@ -113,17 +124,25 @@ func (c *Client) refresh() (any, error) {
 	return nil, nil
 }
 
-func (c *Client) readDocument() (*discovery, error) {
-	res, err := c.http.Get(c.DiscoveryURL)
+func (c *Client) getJSON(ctx context.Context, url string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	res, err := c.http.Do(req)
+	if err != nil {
+		return err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %d", res.StatusCode)
+		return fmt.Errorf("status %d", res.StatusCode)
 	}
+	return json.NewDecoder(io.LimitReader(res.Body, maxDocumentBytes)).Decode(into)
+}
+
+func (c *Client) readDocument() (*discovery, error) {
 	d := new(discovery)
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxDocumentBytes)).Decode(d); err != nil {
+	if err := c.getJSON(context.Background(), c.DiscoveryURL, d); err != nil {
 		return nil, err
 	}
 	hasTLS := func(url string) bool { return strings.HasPrefix(url, "https://") || url == "" }

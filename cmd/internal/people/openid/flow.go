@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
@@ -60,11 +61,15 @@ func (c *Client) Exchange(ctx context.Context, a Attempt, code string) (Token, e
 	}
 	response, err := c.oauth(d, a).Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(a.Verifier))
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // the rest of the response may repeat the request
+		if refusal.ErrorCode == "invalid_client" || refusal.ErrorCode == "unauthorized_client" {
+			c.refused.Store(new(time.Now()))
+		}
 		return Token{}, fmt.Errorf("redeem code: status %d, error %.50q", refusal.Response.StatusCode, refusal.ErrorCode)
 	}
 	if err != nil {
 		return Token{}, fmt.Errorf("redeem code: %w", err)
 	}
+	c.refused.Store(nil)
 	raw, _ := response.Extra("id_token").(string)
 	t, err := c.Verify(ctx, raw, response.AccessToken, nil)
 	if err != nil {

@@ -129,11 +129,6 @@ func (c *Client) Person(t Token, lapse time.Duration) iam.Person {
 	return p
 }
 
-// HasClaimOfRights reports whether a token has a claim of groups or of policies, even an empty one.
-func (c *Client) HasClaimOfRights(t Token) bool {
-	return t.Claims[c.GroupsClaim] != nil || c.PolicyClaim != "" && t.Claims[c.PolicyClaim] != nil
-}
-
 // sorted returns a set without the empty text.
 func sorted(texts []string) []string {
 	texts = slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == "" })

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,6 +22,12 @@ func TestGuessesLearnNothingAndLockNobodyOut(t *testing.T) {
 	d.Add("cn=twin,"+People, "objectClass", "inetOrgPerson", "uid", "twin", "sn", "twin", "userPassword", password)
 	d.AddPerson("twin", password)
 	key := c.addKey(c.signIn("ann"))
+
+	var jobs errgroup.Group
+	for range 20 {
+		jobs.Go(func() error { return c.try("ann") })
+	}
+	require.NoError(t, jobs.Wait(), "right passwords at once are no guesses")
 
 	requireCode(t, "MissingParameter", c.tryFrom("127.0.0.1", "ann", ""))
 	want := requireCode(t, "InvalidParameterValue", c.tryFrom("127.0.0.1", "ann", "wrong"))
@@ -118,7 +125,18 @@ func TestABrokenDirectoryRemovesNothing(t *testing.T) {
 	c.signIn("bo")
 	c.signIn("cy")
 	c.restart(append(d.Env(), "CATENA_LDAP_USER_FILTER=(&(uid=%s)(sn=guest))")...)
-	c.awaitStatus("none of the 3 people")
+	c.awaitStatus("3 of 3 people are missing")
+	requireUnchanged()
+
+	// A rebuilt directory has new ids. That one person has signed in since does not prove that the others have left.
+	c.Kill()
+	for i, name := range []string{"ann", "bo", "cy"} {
+		d.Delete(members[i])
+		d.AddPerson(name, password)
+	}
+	c.restart(d.Env()...)
+	c.signIn("bo")
+	c.awaitStatus("3 of 4 people are missing")
 	requireUnchanged()
 
 	c.Kill()
@@ -128,4 +146,22 @@ func TestABrokenDirectoryRemovesNothing(t *testing.T) {
 	c.restart(d.Env()...)
 	c.awaitStatus("finds nobody")
 	requireUnchanged()
+}
+
+func TestAHungReplicaIsPassedOver(t *testing.T) {
+	t.Parallel()
+	d := StartOpenLDAP(t)
+	c := startCatena(t, d.Server)
+	ann := d.AddPerson("ann", password)
+	c.share("sales", d.AddGroup("sales", ann, d.AddPerson("bo", password)))
+	hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nothing answers
+	require.NoError(t, err)
+	defer hung.Close()
+	c.restart(append(d.Env(), "CATENA_LDAP_INSECURE=true", "CATENA_LDAP_URL=ldap://"+hung.Addr().String()+","+d.URL)...)
+	key := c.addKey(c.signIn("ann"))
+	require.NoError(t, c.put(key, "sales/file"))
+
+	d.Set(ann, "objectClass", "inetOrgPerson", "shadowAccount")
+	d.Set(ann, "shadowExpire", "1")
+	c.await(key, []string{"sales"})
 }

@@ -198,13 +198,14 @@ func TestAFolderForEachPerson(t *testing.T) {
 	t.Parallel()
 	d := StartOpenLDAP(t)
 	c := startCatena(t, d.Server)
-	staff := d.AddGroup("staff", d.AddPerson("ann", password), d.AddPerson("*", password), d.AddPerson("Zoë", password))
+	staff := d.AddGroup("staff", d.AddPerson("ann", password), d.AddPerson("*", password), d.AddPerson("Zoë", password), d.AddPerson("ann/x", password))
 	c.share("staff", staff)
 	require.NoError(t, c.s3(c.root).MakeBucket(t.Context(), "home", minio.MakeBucketOptions{}))
 	_, err := c.iam.Send(t.Context(), "PutGroupPolicy", map[string]string{
 		"GroupName": "staff", "PolicyName": "home", "PolicyDocument": allow("s3:PutObject", "arn:aws:s3:::home/${ldap:username}/*"),
 	})
 	require.NoError(t, err)
+	require.Error(t, c.put(c.signIn("ann/x"), "home/ann/x/file"))
 	names := []string{"ann", "*", "Zoë"}
 	for _, name := range names {
 		key := c.addKey(c.signIn(name))
