@@ -14,6 +14,44 @@ import (
 	"catena/s3api/iam"
 )
 
+// pausedTag marks a person whom a Follower has disabled. The source cannot disable people, so any other one who is disabled has been
+// locked out by an operator here, and must stay so.
+const pausedTag = "migration-paused"
+
+func (f *follower) pause(user iamclient.Identity) write {
+	return inOrder(f.call("TagUser", "UserName", user.Name, "Tags.member.1.Key", pausedTag, "Tags.member.1.Value", "true"), f.setDisabled(user, true))
+}
+
+func (f *follower) resume(user iamclient.Identity) write {
+	return inOrder(f.setDisabled(user, false), f.call("UntagUser", "UserName", user.Name, "TagKeys.member.1", pausedTag))
+}
+
+func inOrder(first, second write) write {
+	return func(ctx context.Context) error {
+		if err := first(ctx); err != nil {
+			return err
+		}
+		return second(ctx)
+	}
+}
+
+// planStatusOfPerson is planStatus for a person who is to be enabled, unless an operator has disabled them.
+func (f *follower) planStatusOfPerson(ctx context.Context, u present, isNew bool) error {
+	isPaused := isNew
+	if !isNew {
+		tag, err := f.IAM.Tag(ctx, u.name, pausedTag)
+		if err != nil {
+			return err
+		}
+		isPaused = tag != ""
+	}
+	if isPaused && !u.stored.Disabled { // an earlier pass has ended within resume
+		f.newTask(revoking, u.kind, u.name).add(Step{Op: silent}, f.resume(u.id))
+	}
+	f.planStatus(u, isPaused || !u.stored.Disabled)
+	return nil
+}
+
 // preview is what the account would make of a person's record.
 type preview struct {
 	iamclient.Entry
@@ -122,14 +160,14 @@ func (f *follower) planPerson(ctx context.Context, want Person, p preview, here 
 	store := f.call("ImportPerson", append([]string{"Person", want.Record}, mark...)...)
 	if e.ARN == "" {
 		first.add(Step{Op: Create}, store)
-		first.add(Step{Op: silent}, f.setDisabled(u.id, true))
+		first.add(Step{Op: silent}, f.pause(u.id))
 		u.standing, u.stored.Disabled, u.stored.Person = followed, true, p.Person
 	} else {
 		source, err := f.readPerson(ctx, &u, e)
 		if err != nil {
 			return err
 		}
-		if source == "" && !e.Disabled { // they have signed in here first
+		if source == "" && !e.Disabled && f.standingOf(true, e.Created) == followed { // they have signed in here first
 			first.add(Step{Op: Adopt}, f.call("TagUser", mark...))
 			u.standing = followed
 		}
@@ -147,7 +185,9 @@ func (f *follower) planPerson(ctx context.Context, want Person, p preview, here 
 	}
 	f.planIdentity(u, Identity{Policies: want.Policies, Problem: want.Problem})
 	u.protect(u.standing)
-	f.planStatus(u, true)
+	if err := f.planStatusOfPerson(ctx, u, e.ARN == ""); err != nil {
+		return err
+	}
 	return f.planKeys(ctx, u, want.Keys)
 }
 
@@ -179,7 +219,9 @@ func (f *follower) planRelease(ctx context.Context, e iamclient.Entry, waiting m
 	f.planRights(u, Identity{}, nil)
 	u.protect(u.standing)
 	if u.standing == followed {
-		f.planStatus(u, true)
+		if err := f.planStatusOfPerson(ctx, u, false); err != nil {
+			return err
+		}
 		f.newTask(enabling, u.kind, u.name, u.task).add(Step{Op: silent}, f.call("UntagUser", "UserName", u.name, "TagKeys.member.1", sourceTag))
 	} else { // no later pass would enable such a key again
 		u.stored.Keys = slices.DeleteFunc(u.stored.Keys, func(k iamclient.Key) bool { return waiting[k.ID] })

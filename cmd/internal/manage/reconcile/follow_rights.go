@@ -183,7 +183,11 @@ func (f *follower) planGroups(ctx context.Context, wanted []Identity) error {
 		g.protect(g.standing)
 	}
 	for _, e := range here.rest() {
-		if f.standingByPath(e) != followed {
+		standing := f.standingByPath(e)
+		if standing == inUse && len(e.ProviderGroups) > 0 && !e.Disabled { // disabling it would deny its people everything
+			f.newTask(writing, "group", e.Name).refuse("the source no longer gives %s any policy, but the group is in use here; remove it with `catena group remove`", e.ProviderGroups[0])
+		}
+		if standing != followed {
 			continue
 		}
 		if len(e.ProviderGroups) > 0 { // its Allow must not outlast the Deny of another group

@@ -59,6 +59,9 @@ func (f *follower) standingOfUser(ctx context.Context, e iamclient.Entry) (stand
 // planStatus keeps a user disabled while its rights are incomplete. A new user has no key until then.
 func (f *follower) planStatus(u present, want bool) {
 	disable, enable := f.setDisabled(u.id, true), f.setDisabled(u.id, false)
+	if u.stored.Person != nil {
+		disable, enable = f.pause(u.id), f.resume(u.id)
+	}
 	switch is := !u.stored.Disabled; {
 	case u.standing == absent && !want:
 		u.add(Step{Op: Disable}, disable)

@@ -157,6 +157,45 @@ func TestALaterMigrationOnlyRevokesFromPeople(t *testing.T) {
 	f.requireRights("kept=ab revoked= deleted=")
 }
 
+func TestALaterMigrationListsAGroupThatTheSourceHasDropped(t *testing.T) {
+	f := newPeopleFixture(t)
+	f.export["group_mappings"][staff] = object{"policy": "all"}
+	f.converge(f.identities)
+	f.remove(staff)
+	f.converge(func(m Mode) (Result, error) { return f.Identities(t.Context(), m, time.Now()) }, "group "+dialect.GroupName("cn=büro,dc=test", "source.test"))
+}
+
+func TestAnUnreadableConfigurationTakesNothingFromPeople(t *testing.T) {
+	f := newPeopleFixture(t)
+	f.export["group_mappings"][staff] = object{"policy": "all"}
+	f.ldapKey("ann", "uid=ann,dc=test", staff)
+	f.converge(f.identities)
+	f.Carrier, f.answers["config"] = New(f.cfg), `403 {"Code":"AccessDenied"}`
+	result, err := f.identities(Apply)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(result.Leftovers), "cannot move without its configuration")
+	f.requireRights("ann=ab")
+}
+
+func TestAPersonWhomTheOperatorHasDisabledStaysSo(t *testing.T) {
+	f := newPeopleFixture(t)
+	f.export["group_mappings"][staff] = object{"policy": "all"}
+	f.ldapKey("ann", "uid=ann,dc=test", staff)
+	f.converge(f.identities)
+	ann := iamclient.Identity{Kind: iamclient.User, Name: "ann@ldap"}
+	require.NoError(t, f.here.IAM.SetDisabled(t.Context(), ann, true))
+	for _, change := range []func(){
+		func() { f.export["stsuser_mappings"]["uid=ann,dc=test"] = object{"policy": "not-b"} },
+		func() { f.remove("ann", "uid=ann,dc=test") },
+	} {
+		change()
+		f.converge(f.identities)
+		e, err := f.here.IAM.Find(t.Context(), ann)
+		require.NoError(t, err)
+		require.True(t, e.Disabled)
+	}
+}
+
 // A Deny moves from the policy of one group to another group. The import fails at each request in turn.
 func TestAnInterruptedImportNeverAllowsPeopleMore(t *testing.T) {
 	f := newPeopleFixture(t)

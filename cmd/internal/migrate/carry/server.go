@@ -122,6 +122,11 @@ func (r *serverRun) carry(ctx context.Context, finished time.Time) error {
 	if err != nil {
 		return err
 	}
+	if export.NeedsConfiguration(providers) { // its people would look as if the source had removed them
+		r.addLeftover("server setting", "users, groups, policies and service accounts", "the source has people from LDAP or OpenID, who cannot move without its configuration")
+		r.Unknown = append(r.Unknown, otherOwners)
+		return nil
+	}
 	srv := identities.Server{
 		HasPlugin: slices.Contains(features, "policy_plugin") || slices.Contains(features, "policy_opa"), Host: r.cfg.Source.URL.Host, Providers: providers,
 	}

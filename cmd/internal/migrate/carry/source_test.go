@@ -103,7 +103,7 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	var status int
 	if answer == "cut" {
 		return nil, errors.New("connection reset")
-	} else if _, err := fmt.Sscanf(answer, "%3d ", &status); err == nil && name != "config" {
+	} else if _, err := fmt.Sscanf(answer, "%3d ", &status); err == nil && (name != "config" || f.answers[name] != "") {
 		w.WriteHeader(status)
 		answer = answer[4:]
 	}

@@ -28,7 +28,11 @@ func (t *translation) applyOpenID() {
 	var providers []config.ConsoleOIDC
 	for _, name := range t.unused.names() {
 		m := openIDProvider.FindStringSubmatch(name)
-		if m == nil || t.unused[name] == "" || isOff(t.unused[openIDPrefix+"ENABLE"+m[1]]) {
+		if m == nil || t.unused[name] == "" {
+			continue
+		}
+		// For release 0.4, the switch without an ending turned all providers off. An update must not turn one on.
+		if isOff(cmp.Or(t.unused[openIDPrefix+"ENABLE"+m[1]], t.unused[openIDPrefix+"ENABLE"])) {
 			continue
 		}
 		p, err := t.takeOpenID(m[1])

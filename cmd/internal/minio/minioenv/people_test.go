@@ -63,7 +63,8 @@ func TestOpenIDVariables(t *testing.T) {
 		Provider: "openid-ci", DiscoveryURL: "http://ci.test", ClientID: "c2", Policies: []string{"a", "b"}, HasExactScopes: true,
 		RoleID: "ax9TMDpzLMyMaq5mQDmYJ8FSUOM", // as MinIO prints it
 	}}, l.OpenIDProviders())
-	require.Len(t, mustLoad(t, "", append(environ, openIDPrefix+"ENABLE=off")...).OpenIDProviders(), 1)
+	require.Empty(t, mustLoad(t, "", append(environ, openIDPrefix+"ENABLE=off")...).OpenIDProviders())
+	require.Len(t, mustLoad(t, "", append(environ, openIDPrefix+"ENABLE=off", openIDPrefix+"ENABLE_CI=on")...).OpenIDProviders(), 1)
 
 	l = mustLoad(t, "--console-oidc-issuer https://own.test --console-oidc-client-id own", environ...)
 	require.Equal(t, []config.ConsoleOIDC{{Issuer: "https://own.test", ClientID: "own"}}, l.OpenIDProviders())

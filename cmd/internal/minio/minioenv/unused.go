@@ -69,7 +69,7 @@ func (t *translation) adviceOnPeople(name string) string {
 	case !isLDAP && t.own.ConsoleOIDC.Issuer != "":
 		return "the provider comes from the setting console-oidc-issuer, and so from Catena's own settings"
 	case t.isDisabled(name):
-		return "the provider is turned off"
+		return "the provider is turned off; beside ENABLE=off, a named one needs its own ENABLE_NAME=on"
 	case isLDAP && t.sourceOf("ldap-url") == "":
 		return "there is no " + ldapPrefix + "SERVER_ADDR"
 	case isIn(name, "IDENTITY_LDAP_COMMENT", "IDENTITY_OPENID_COMMENT"):
