@@ -70,10 +70,17 @@ func TestFailedSignInsAreLimited(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, p.Status)
 		require.NotRegexp(t, "a-wrong-secret|<b>", p.Body)
 	}
-	for range 4 {
+	s.AddUser(t, "ann", "")
+	short := consoletest.Key{Access: "ann", Secret: "short-one"}
+	_, err := s.IAM.CreateKey(t.Context(), "ann", iamclient.KeySpec{ID: short.Access, Secret: short.Secret})
+	require.NoError(t, err)
+	for range 5 {
 		b.SignIn(consoletest.Key{Access: consoletest.Root.Access})
+		b.SignIn(consoletest.Key{Access: short.Access})
 	}
-	require.Equal(t, http.StatusTooManyRequests, b.SignIn(consoletest.Root).Status)
+	require.Equal(t, http.StatusTooManyRequests, b.SignIn(short).Status)
+	require.Equal(t, http.StatusTooManyRequests, b.SignIn(consoletest.Key{Access: consoletest.Root.Access, Secret: strings.Repeat("wrong", 8)}).Status)
+	s.SignIn(t, consoletest.Root) // nobody guesses a long secret, so its owner is never locked out
 	s.SignIn(t, s.AddUser(t, "neighbour", ""))
 }
 
