@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/protocol"
 	"catena/cmd/internal/copying/s3client"

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 )
 

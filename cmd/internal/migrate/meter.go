@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/manage/adminapi"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/people/ldapdir"
 	"catena/cmd/internal/people/openid"
 	"catena/s3api/iam"

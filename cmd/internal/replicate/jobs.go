@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/copying/s3client"
 	"catena/cmd/internal/manage/adminapi"

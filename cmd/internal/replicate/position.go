@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/replica"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/events/registry"
 	"catena/cmd/internal/replicate/local"

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/local"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/status"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/master/state"

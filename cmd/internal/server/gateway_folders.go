@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/provision"
 	"catena/cmd/internal/node/datadir"
 )

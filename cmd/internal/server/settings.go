@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/status"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/node/config"
 	"catena/objectd/expiry"

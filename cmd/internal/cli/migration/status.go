@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/protocol"

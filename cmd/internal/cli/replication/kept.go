@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 )

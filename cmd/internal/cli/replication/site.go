@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/cli"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/health"

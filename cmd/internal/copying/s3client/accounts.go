@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/protocol"
 	"catena/cmd/internal/events/target"
 	"catena/cmd/internal/manage/adminapi"

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 )
 

@@ -24,7 +24,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/protocol"
 	"catena/cmd/internal/copying/provider"
 	"catena/cmd/internal/copying/traffic"

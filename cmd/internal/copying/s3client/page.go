@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/plan"
 )
 

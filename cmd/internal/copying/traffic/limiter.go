@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 const (

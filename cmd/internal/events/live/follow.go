@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/message"
 	"catena/cmd/internal/events/pump"
 	"catena/cmd/internal/events/registry"

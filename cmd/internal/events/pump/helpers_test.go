@@ -14,7 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/s3api/cluster"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"

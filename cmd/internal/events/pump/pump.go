@@ -10,7 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 // Store reads and removes change rows. *cluster.Cluster implements it.

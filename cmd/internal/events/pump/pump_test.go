@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/s3api/cluster/clustertest"
 	"catena/s3api/objects"
 )

@@ -8,7 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 const (

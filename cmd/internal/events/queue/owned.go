@@ -8,7 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/pump"
 	"catena/s3api/iam"
 )

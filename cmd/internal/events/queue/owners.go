@@ -10,7 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/base/phrase"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/copying/accounts"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/protocol"

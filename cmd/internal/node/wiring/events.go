@@ -8,7 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/notify"
 	"catena/cmd/internal/events/pump"
 )

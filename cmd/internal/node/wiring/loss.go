@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 )
 
 // This file starts the work that follows from an upgrade, a forced start or a loss. Each step follows from the map and can be repeated.

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"slices"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/s3client"
 	"catena/cmd/internal/replicate/local"

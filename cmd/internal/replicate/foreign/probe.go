@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/copying/provider"

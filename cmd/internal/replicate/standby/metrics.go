@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/base/gauge"
-	"catena/cmd/internal/base/retry"
 	"catena/cmd/internal/manage/adminapi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/base/retry"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"

@@ -123,27 +123,22 @@ func TestPurePackagesImportOnlyPurePackages(t *testing.T) {
 
 // TestOnlyTheTransportIsImpureBelowChain also keeps the transport ignorant of what it carries.
 func TestOnlyTheTransportIsImpureBelowChain(t *testing.T) {
-	const (
-		transport = "chain/transport"
-		ticks     = transport + "/ticks"
-		workers   = transport + "/workers"
-		hugePages = transport + "/hugepages"
-	)
-	all := imports(t)
-	for pkg, imps := range all {
+	const transport = "chain/transport"
+	parts := []string{transport, transport + "/ticks", transport + "/retry", transport + "/workers", transport + "/hugepages"}
+	for pkg, imps := range imports(t) {
 		// The names of packages for tests end in "test".
-		if top(pkg) != "chain" || pkg == transport || pkg == ticks || pkg == hugePages || strings.HasSuffix(pkg, "test") || strings.Contains(pkg, "test/") {
+		if top(pkg) != "chain" || strings.HasSuffix(pkg, "test") || strings.Contains(pkg, "test/") {
 			continue
 		}
+		isTransport := slices.Contains(parts, pkg)
 		for _, imp := range imps {
-			if slices.Contains(impure, imp) || imp == "catena/"+transport || imp == "catena/"+ticks || imp == "catena/"+hugePages {
+			rest, isOurs := strings.CutPrefix(imp, "catena/")
+			if isTransport && isOurs && rest != "chain" && !slices.Contains(parts, rest) {
+				t.Errorf("%s imports %s: it must not know what it carries", pkg, imp)
+			}
+			if !isTransport && (slices.Contains(impure, imp) || slices.Contains(parts, rest)) {
 				t.Errorf("%s imports %s: below chain, only %s may do I/O", pkg, imp, transport)
 			}
-		}
-	}
-	for _, imp := range slices.Concat(all[transport], all[ticks], all[workers], all[hugePages]) {
-		if strings.HasPrefix(imp, "catena/") && imp != "catena/chain" && imp != "catena/"+ticks && imp != "catena/"+workers && imp != "catena/"+hugePages {
-			t.Errorf("%s imports %s: it must not know what it carries", transport, imp)
 		}
 	}
 }

@@ -1,2 +1,0 @@
-// Package retry repeats requests while a server throttles or restarts, and pauses between the rounds of a loop.
-package retry
