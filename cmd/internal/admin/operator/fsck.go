@@ -3,37 +3,20 @@ package operator
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"sync"
 	"time"
 
 	"catena/chain"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/polled"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/objectd/fsck"
 )
 
 func init() { bind(adminapi.OpFsck, (*Operator).Fsck) }
 
-const (
-	// fsckWait is how long a request waits for the end of its check.
-	fsckWait = 2 * time.Second
-	// fsckIdle is the time without a request after which a check is cancelled.
-	fsckIdle = 30 * time.Second
-	maxFscks = 4
-)
-
-// fsckJobs has the checks whose results have not been fetched. A check outlasts the time limit of a request.
-type fsckJobs struct {
-	mu   sync.Mutex
-	byID map[string]*fsckJob
-}
-
-type fsckJob struct {
-	check  *fsck.Checker
-	done   chan struct{}
-	idle   *time.Timer
-	cancel context.CancelFunc
+// newFsckJobs returns the table of running checks. A check outlasts the time limit of a request, so its client polls it.
+func newFsckJobs() *polled.Jobs[*fsck.Checker] {
+	return &polled.Jobs[*fsck.Checker]{Limit: 4, Wait: 2 * time.Second, Expiry: 30 * time.Second}
 }
 
 // Fsck handles adminapi.OpFsck.
@@ -49,67 +32,28 @@ func (o *Operator) Fsck(ctx context.Context, in adminapi.FsckRequest) (out admin
 		if err != nil {
 			return out, adminapi.Temporary(err)
 		}
-		if in.Job, err = o.fscks.begin(srv.Context, check); err != nil {
-			return out, err
+		in.Job, err = srv.fscks.Start(srv.Context, check, func(ctx context.Context) { check.Run(ctx) })
+		if err != nil {
+			return out, &adminapi.Refusal{Reason: "too many checks run on this node: wait for one to end"}
 		}
 	}
-	report, isDone, err := o.fscks.await(in.Job)
+	check, isDone, err := srv.fscks.Poll(ctx, in.Job)
+	if err != nil {
+		return out, &adminapi.Refusal{Reason: "this process does not run that check, perhaps because it has restarted: begin a new one"}
+	}
+	report := check.Report()
 	out = fsckFor(&report)
-	if out.Job, out.Done = in.Job, isDone; isDone && len(report.Findings) > 0 {
+	out.Job, out.Done = in.Job, isDone
+	if isDone {
+		srv.fscks.Remove(in.Job)
+	}
+	if isDone && len(report.Findings) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, bucketNamesTimeout)
 		defer cancel()
 		buckets, _ := srv.Backend.BucketIDs(ctx) // the ids stand in for the names
 		out.Findings = fsckFindingsFor(report.Findings, buckets)
 	}
-	return out, err
-}
-
-func (js *fsckJobs) begin(ctx context.Context, check *fsck.Checker) (string, error) {
-	js.mu.Lock()
-	defer js.mu.Unlock()
-	if len(js.byID) >= maxFscks {
-		return "", &adminapi.Refusal{Reason: "too many checks run on this node: wait for one to end"}
-	}
-	if js.byID == nil {
-		js.byID = map[string]*fsckJob{}
-	}
-	id := rand.Text()
-	j := &fsckJob{check: check, done: make(chan struct{}), idle: time.AfterFunc(fsckIdle, func() { js.end(id) })}
-	ctx, j.cancel = context.WithCancel(ctx)
-	js.byID[id] = j
-	go func() {
-		defer close(j.done)
-		check.Run(ctx)
-	}()
-	return id, nil
-}
-
-// await returns the report of a check when it is done, or after fsckWait.
-func (js *fsckJobs) await(id string) (r fsck.Report, isDone bool, err error) {
-	js.mu.Lock()
-	j := js.byID[id]
-	js.mu.Unlock()
-	if j == nil {
-		return r, false, &adminapi.Refusal{Reason: "this process does not run that check, perhaps because it has restarted: begin a new one"}
-	}
-	j.idle.Reset(fsckIdle)
-	select {
-	case <-j.done:
-		js.end(id)
-		return j.check.Report(), true, nil
-	case <-time.After(fsckWait):
-		return j.check.Report(), false, nil
-	}
-}
-
-func (js *fsckJobs) end(id string) {
-	js.mu.Lock()
-	defer js.mu.Unlock()
-	if j := js.byID[id]; j != nil {
-		j.idle.Stop()
-		j.cancel()
-		delete(js.byID, id)
-	}
+	return out, nil
 }
 
 // fsckFor converts a report without its list of findings.

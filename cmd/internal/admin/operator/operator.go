@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/polled"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
@@ -17,6 +18,7 @@ import (
 	"catena/cmd/internal/secrets/keyring"
 	"catena/master"
 	"catena/master/state"
+	"catena/objectd/fsck"
 	"catena/s3api/kms"
 	"catena/s3api/rewind"
 )
@@ -27,7 +29,6 @@ type Operator struct {
 	server atomic.Pointer[Server]
 	// rewinds is set only on a gateway, after server.
 	rewinds atomic.Pointer[rewind.Runner]
-	fscks   fsckJobs
 }
 
 // Server has the parts of a running server that an operator uses.
@@ -51,6 +52,7 @@ type Server struct {
 
 	tracer  *activity.Tracer
 	history *activity.History
+	fscks   *polled.Jobs[*fsck.Checker]
 	paths   knownPaths
 }
 
@@ -70,6 +72,7 @@ func (srv *Server) has(roles chain.Roles) bool { return srv.Config.Roles.HasAny(
 // SetServer makes the operator available, also to those of other nodes. Masters and stores must have started.
 func (o *Operator) SetServer(srv *Server) {
 	srv.tracer, srv.history = activity.NewTracer(network.HostName(srv.Config)), activity.NewHistory()
+	srv.fscks = newFsckJobs()
 	if srv.Network != nil {
 		srv.serveActivity()
 		srv.serveView()
