@@ -15,32 +15,32 @@ func (r *Replica) onClone(ev Clone) {
 	case r.inUse(ev.Header.ID):
 		ref = r.refusal(chain.RefusedInvalid, "chunk %s is being written", ev.Header.ID)
 	case r.tooManyRequests():
-		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", len(r.ops))
-	case r.leastFree() <= -ev.Kept:
+		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", r.ops.len())
+	case r.links.leastFree() <= -ev.Kept:
 		ref = r.refusal(chain.RefusedFull, "a member of the chain has no space for creates")
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	o := r.newOp(opClone, 0, ev.Header)
 	o.old, o.from = ev.Old, ev.Offset
 	o.req = request{id: ev.ID, set: true}
-	r.cloning[o.old]++
+	r.removals.beginClone(o.old)
 	r.makeClone(o)
 }
 
 func (r *Replica) handleClone(m MsgClone) {
-	if m.Op == 0 || r.byUp[m.Op] != nil {
+	if m.Op == 0 || r.ops.fromUp(m.Op) != nil {
 		return
 	}
 	if m.Header.validate() != "" || r.inUse(m.Header.ID) {
-		r.send(r.up, nil, MsgFailed{Op: m.Op, Kind: chain.RefusedInvalid, Detail: "the chunk is being written"})
+		r.links.send(r.links.up, nil, MsgFailed{Op: m.Op, Kind: chain.RefusedInvalid, Detail: "the chunk is being written"})
 		return
 	}
 	o := r.newOp(opClone, m.Op, m.Header)
 	o.old, o.from = m.Old, m.Offset
-	if r.isJoiner() && !r.isCompared(o.old) {
+	if r.role.isJoiner() && !r.join.isCompared(o.old) {
 		// This joiner does not know yet whether its copy of the old chunk equals the source's. The
 		// source sends the clone's bytes as part of the backlog instead.
 		r.fail(o, chain.RefusedGone, "the old chunk has not been compared with the source's yet", notifyUp)
@@ -52,39 +52,33 @@ func (r *Replica) handleClone(m MsgClone) {
 
 func (r *Replica) makeClone(o *op) {
 	o.committed = true
-	r.emit(MakeClone{Token: r.nextToken(), Header: o.hdr, Old: o.old, Offset: o.from})
+	token := r.disk.newToken(wait{kind: waitOp, op: o.n})
+	r.out.emit(MakeClone{Token: token, Header: o.hdr, Old: o.old, Offset: o.from})
 	s := sealingChunk{chunk: Chunk{Header: o.hdr}, op: o.n, awaitingCloned: true}
 	if o.up == 0 {
 		s.old = o.old
 	}
-	r.sealing[r.token] = s
-	r.await(wait{kind: waitOp, op: o.n})
+	r.sealing[token] = s
 }
 
 func (r *Replica) onCloned(ev Cloned) {
 	s, ok := r.sealing[ev.Token]
 	if !ok {
-		r.copyCloned(ev)
+		r.copier.onCloned(ev)
 		return
 	}
 	if !s.awaitingCloned {
 		return
 	}
 	if s.old != (chain.ChunkID{}) {
-		if r.cloning[s.old]--; r.cloning[s.old] <= 0 {
-			delete(r.cloning, s.old)
-		}
+		r.removals.endClone(s.old)
 	}
 	if ev.Err == nil {
 		r.cloneAccepted(ev.Token, s)
 	} else {
 		delete(r.sealing, ev.Token)
-		for i, w := range r.waits {
-			if w.token == ev.Token { // nothing is left to do when the token is durable
-				r.waits[i].kind, r.waits[i].op = waitOther, 0
-			}
-		}
-		if o := r.ops[s.op]; o != nil {
+		r.disk.cancel(ev.Token)
+		if o := r.ops.get(s.op); o != nil {
 			r.cloneRefused(o, refusalKind(ev.Err), ev.Err.Error())
 		}
 	}
@@ -96,7 +90,7 @@ func (r *Replica) onCloned(ev Cloned) {
 func (r *Replica) cloneAccepted(token uint64, s sealingChunk) {
 	s.awaitingCloned = false
 	r.sealing[token] = s
-	if o := r.ops[s.op]; o != nil && o.up == 0 {
+	if o := r.ops.get(s.op); o != nil && o.up == 0 {
 		r.startDownstream(o, MsgClone{Op: o.n, Header: o.hdr, Old: o.old, Offset: o.from})
 	}
 	if s.durable {
@@ -115,16 +109,15 @@ func (r *Replica) cloneRefused(o *op, kind chain.RefusalKind, detail string) {
 	case o.up == 0:
 		// Only the head of the current epoch can tell that a chunk does not exist, so the rest of
 		// the chain has to confirm that this is the head.
-		delete(r.byChunk, o.hdr.ID)
-		o.kind, o.confirmGone = opProbe, true
-		o.hdr.ID = chain.ChunkID{}
+		r.ops.turnIntoProbe(o)
+		o.confirmGone = true
 		r.startProbe(o)
-	case r.isJoiner():
+	case r.role.isJoiner():
 		r.fail(o, kind, detail, notifyUp)
 	default:
 		// The head has the old chunk, so this replica should have it too. Either its copy was
 		// damaged, or the chunk was never acknowledged. Copy it from the predecessor.
-		r.repairForClone(o)
+		r.copier.repairForClone(o)
 	}
 }
 
@@ -132,10 +125,10 @@ func (r *Replica) cloneRefused(o *op, kind chain.RefusalKind, detail string) {
 func (r *Replica) onProbe(ev Probe) {
 	ref := r.refuseNew(&ev.Epoch)
 	if ref == nil && r.tooManyRequests() {
-		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", len(r.ops))
+		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", r.ops.len())
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	o := r.newOp(opProbe, 0, Header{})
@@ -144,7 +137,7 @@ func (r *Replica) onProbe(ev Probe) {
 }
 
 func (r *Replica) handleProbe(m MsgProbe) {
-	if m.Op != 0 && r.byUp[m.Op] == nil {
+	if m.Op != 0 && r.ops.fromUp(m.Op) == nil {
 		r.startProbe(r.newOp(opProbe, m.Op, Header{}))
 	}
 }
@@ -152,7 +145,7 @@ func (r *Replica) handleProbe(m MsgProbe) {
 // startProbe asks the Serving replicas after this one to confirm the epoch. It skips joiners.
 func (r *Replica) startProbe(o *op) {
 	o.synced = true
-	if r.isTail() {
+	if r.role.isTail() {
 		r.finish(o)
 		return
 	}

@@ -6,6 +6,44 @@ import (
 	"catena/chain"
 )
 
+// copier copies chunks from a neighbour, a few at a time. Joins, reviews, repairs and clones add them, and learn of their end through
+// a copyUser. turn.go paces the copies, share.go clones where it can, and refused.go decides when to give up.
+//
+// Invariants:
+//   - A chunk has at most one copy, which does not start while an operation writes that chunk.
+//   - A copy never undoes a removal: see stop.
+type copier struct {
+	cfg   *Config
+	out   *outbox
+	role  *role
+	lost  *lostSet
+	disk  *persister
+	links *links
+	ops   *opTable
+	late  lateAnswers
+	user  copyUser
+
+	// byID has all copies, and queue has the same, oldest first.
+	byID   map[chain.ChunkID]*chunkCopy
+	queue  []*chunkCopy
+	shares shares
+	// lowSpace is set once the store had no room for a copy. From then on, a joiner copies one
+	// chunk at a time, because all joiners on the store continue when it has room.
+	lowSpace bool
+}
+
+// copyUser is what a copier needs from its replica.
+type copyUser interface {
+	// copyEnded continues what has waited for a copy. have is false if the chunk no longer exists, or is lost.
+	copyEnded(c *chunkCopy, have bool)
+	// passCopyWritten is called when a copy of a pass has all its bytes, and only waits for its sync.
+	passCopyWritten()
+	// readFromSelf answers the request of a single member, which has no neighbour to ask.
+	readFromSelf(m MsgFetch)
+	// fail fails a clone whose old chunk cannot be copied.
+	fail(o *op, kind chain.RefusalKind, detail string, who notify)
+}
+
 // chunkCopy is a chunk that is being copied from a neighbour, because a scan listed it, because it
 // is in the source's backlog, or because this replica's own copy is missing or damaged. It is
 // sealed only if the bytes written have the source's checksums.
@@ -43,9 +81,6 @@ type chunkCopy struct {
 	cloned bool
 }
 
-// maxCopies limits the repairs that wait, because each copy takes time in proportion to their number.
-const maxCopies = 1024
-
 // maxFailures is how often a damaged chunk is requested before it counts as lost. A source may find an
 // intact copy in the meantime.
 const maxFailures = 10
@@ -64,69 +99,77 @@ const (
 	copyRecordingLoss
 )
 
-// addCopy schedules a copy, or returns the one already scheduled.
-func (r *Replica) addCopy(c Chunk) *chunkCopy {
+// add schedules a copy, or returns the one already scheduled.
+func (cp *copier) add(c Chunk) *chunkCopy {
 	id := c.Header.ID
-	if c := r.copies[id]; c != nil {
+	if c := cp.byID[id]; c != nil {
 		return c
 	}
 	added := &chunkCopy{want: c, hasSums: len(c.Sums) > 0}
-	r.copies[id] = added
-	r.copyOrder = append(r.copyOrder, added)
+	cp.byID[id] = added
+	cp.queue = append(cp.queue, added)
 	return added
 }
 
-// copySource returns the neighbour from which this replica copies missing chunks. It returns nil for a single
-// member, which asks itself: its driver may find a copy that belongs to no member.
-func (r *Replica) copySource() *link {
-	if r.up != nil {
-		return r.up
+// get returns the copy of a chunk, or nil.
+func (cp *copier) get(id chain.ChunkID) *chunkCopy { return cp.byID[id] }
+
+func (cp *copier) len() int { return len(cp.byID) }
+
+// appendNewChunks appends the chunks that are being copied and that the store does not list. So it omits the repairs.
+func (cp *copier) appendNewChunks(ids []chain.ChunkID) []chain.ChunkID {
+	for _, c := range cp.queue {
+		if !c.repair {
+			ids = append(ids, c.want.Header.ID)
+		}
 	}
-	if r.isTail() {
-		return nil
-	}
-	return r.down
+	return ids
+}
+
+// passNeedsBytes reports whether a copy that only a pass wants is not completely written.
+func (cp *copier) passNeedsBytes() bool {
+	return slices.ContainsFunc(cp.queue, func(c *chunkCopy) bool { return c.isOptional() && c.state != copySealing })
 }
 
 // sourceOf returns the neighbour from which a chunk is copied.
-func (r *Replica) sourceOf(c *chunkCopy) *link {
-	if c.useOther && r.up != nil && r.down != nil && !r.isTail() && !r.isJoiner() {
-		return r.down
+func (cp *copier) sourceOf(c *chunkCopy) *link {
+	if c.useOther && cp.links.up != nil && cp.links.down != nil && !cp.role.isTail() && !cp.role.isJoiner() {
+		return cp.links.down
 	}
-	return r.copySource()
+	return cp.links.copySource()
 }
 
-// startCopies starts copies up to the configured number. Of chunks with the same content, it starts only
+// start starts copies up to the configured number. Of chunks with the same content, it starts only
 // one at a time, because the others can then be cloned.
-func (r *Replica) startCopies() {
-	if !r.active {
+func (cp *copier) start() {
+	if !cp.role.isActive {
 		return
 	}
 	busy, contents := 0, map[ContentID]bool{}
-	for _, c := range r.copyOrder {
+	for _, c := range cp.queue {
 		if c.state != copyWaiting {
 			busy += c.weight()
 			contents[c.want.Content] = true
 		}
 	}
-	most := r.cfg.Copies * smallCopies
-	if r.join.lowSpace && r.isJoiner() {
+	most := cp.cfg.Copies * smallCopies
+	if cp.lowSpace && cp.role.isJoiner() {
 		most = 1
 	}
-	for _, c := range r.copyOrder {
+	for _, c := range cp.queue {
 		if busy >= most {
 			return
 		}
 		content := c.want.Content
-		if !r.mayStart(c) || content != (ContentID{}) && contents[content] {
+		if !cp.mayStart(c) || content != (ContentID{}) && contents[content] {
 			continue
 		}
 		busy += c.weight()
 		contents[content] = true
-		if c.hasSums && !r.canClone(c) {
-			r.reserveCopy(c)
+		if c.hasSums && !cp.canClone(c) {
+			cp.reserve(c)
 		} else {
-			r.ask(c, copyAsking)
+			cp.ask(c, copyAsking)
 		}
 	}
 }
@@ -147,42 +190,41 @@ func (c *chunkCopy) weight() int {
 }
 
 // mayStart reports whether a copy waits for nothing but its turn.
-func (r *Replica) mayStart(c *chunkCopy) bool {
+func (cp *copier) mayStart(c *chunkCopy) bool {
 	id := c.want.Header.ID
-	o := r.byChunk[id]
-	return c.state == copyWaiting && r.now >= c.retryAt && (o == nil || o.kind != opChunk) && r.unanswered[id].n == 0
+	o := cp.ops.creating(id)
+	return c.state == copyWaiting && cp.out.now >= c.retryAt && (o == nil || o.kind != opChunk) && !cp.late.has(id)
 }
 
-func (r *Replica) reserveCopy(c *chunkCopy) {
+func (cp *copier) reserve(c *chunkCopy) {
 	c.state = copyReserving
-	r.emit(Reserve{Header: c.want.Header})
+	cp.out.emit(Reserve{Header: c.want.Header})
 }
 
 // ask asks the source for the chunk's bytes if state is copyFetching, or only for its description if
 // state is copyAsking.
-func (r *Replica) ask(c *chunkCopy, state copyState) {
+func (cp *copier) ask(c *chunkCopy, state copyState) {
 	c.state = state
-	r.reqs++
-	c.req = r.reqs
-	r.sendFetch(c)
+	c.req = cp.out.newRequest()
+	cp.sendFetch(c)
 }
 
 // sendFetch sends or repeats a copy's request. A repeat keeps its number, so that a slow response stays valid.
-func (r *Replica) sendFetch(c *chunkCopy) {
-	c.askedAt = r.now
+func (cp *copier) sendFetch(c *chunkCopy) {
+	c.askedAt = cp.out.now
 	m := MsgFetch{Req: c.req, Chunk: c.want.Header.ID, From: c.got, NoBytes: c.state == copyAsking, Paced: c.turn != 0}
 	if c.until < c.want.Header.Size {
 		m.Until = c.until
 	}
-	if l := r.sourceOf(c); l != nil {
-		r.datagram(l, m)
+	if l := cp.sourceOf(c); l != nil {
+		cp.links.datagram(l, m)
 	} else {
-		r.readFor(nil, m)
+		cp.user.readFromSelf(m)
 	}
 }
 
-// copyReserved continues a copy once there is space, or ends it if the store already has the chunk.
-func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
+// onReserved continues a copy once there is space, or ends it if the store already has the chunk.
+func (cp *copier) onReserved(c *chunkCopy, ev Reserved) {
 	if c.state != copyReserving {
 		return
 	}
@@ -190,17 +232,17 @@ func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
 	switch {
 	case ev.Err == nil:
 		c.reserved = true
-		r.fetch(c)
+		cp.fetch(c)
 	case ev.Existing != nil && sameChunk(ev.Existing, &c.want):
-		r.endCopy(c, true)
-	case ev.Existing != nil && (r.isJoiner() && !c.isOptional() || c.cloned):
+		cp.end(c, true)
+	case ev.Existing != nil && (cp.role.isJoiner() && !c.isOptional() || c.cloned):
 		// The store has a different chunk with this id. The source's takes precedence.
 		c.state, c.repair = copyQuarantining, false
-		r.quarantine([]chain.ChunkID{c.want.Header.ID})
+		cp.disk.quarantine([]chain.ChunkID{c.want.Header.ID})
 	default:
-		r.join.lowSpace = r.join.lowSpace || refusalKind(ev.Err) == chain.RefusedFull
-		r.retryCopy(c)
-		r.failClones(c, refusalKind(ev.Err), "no space to copy the old chunk")
+		cp.lowSpace = cp.lowSpace || refusalKind(ev.Err) == chain.RefusedFull
+		cp.retry(c)
+		cp.failClones(c, refusalKind(ev.Err), "no space to copy the old chunk")
 	}
 }
 
@@ -208,244 +250,194 @@ func (r *Replica) copyReserved(c *chunkCopy, ev Reserved) {
 func (c *chunkCopy) isAsking() bool { return c.state == copyAsking || c.state == copyFetching }
 
 // handlePiece continues a copy with its source's response: a description, or bytes to write.
-func (r *Replica) handlePiece(l *link, m MsgPiece) {
-	c := r.copies[m.Info.Header.ID]
-	if c == nil || !c.isAsking() || m.Req != c.req || l != r.sourceOf(c) {
+func (cp *copier) handlePiece(l *link, m MsgPiece) {
+	c := cp.byID[m.Info.Header.ID]
+	if c == nil || !c.isAsking() || m.Req != c.req || l != cp.sourceOf(c) {
 		return
 	}
 	if m.Kind != 0 {
-		r.countRefusal(c, &m)
+		cp.countRefusal(c, &m)
 	}
 	switch {
 	case m.Kind == chain.RefusedGone && !c.backlog:
 		// The source is a Serving replica of this epoch, so this can be trusted. For a backlog chunk, the
 		// response may predate the chunk, and a removal would stop the copy.
-		r.endLoss(c.want.Header.ID)
-		r.release(c)
-		r.failClones(c, chain.RefusedGone, "the old chunk does not exist")
-		r.endCopy(c, false)
+		cp.lost.remove(c.want.Header.ID)
+		cp.release(c)
+		cp.failClones(c, chain.RefusedGone, "the old chunk does not exist")
+		cp.end(c, false)
 		return
-	case m.Kind != 0 && r.mayDoWithout(c, m.Lost):
-		r.doWithout(c)
+	case m.Kind != 0 && cp.mayDoWithout(c, m.Lost):
+		cp.doWithout(c)
 		return
-	case m.Kind != 0 && r.endsSearch(c):
-		r.release(c)
-		r.endCopy(c, false)
+	case m.Kind != 0 && cp.endsSearch(c):
+		cp.release(c)
+		cp.end(c, false)
 		return
 	case m.Kind != 0 || len(m.Bytes) > chain.MaxFrame || len(m.Info.Sums) != Blocks(m.Info.Header.Size):
-		r.retryCopy(c)
+		cp.retry(c)
 		return
 	case c.state == copyAsking || !sameChunk(&m.Info, &c.want):
-		r.release(c)
+		cp.release(c)
 		c.want, c.hasSums, c.got = m.Info, true, 0
-		r.obtain(c)
+		cp.obtain(c)
 		return
 	case len(m.Bytes) == 0 || m.Offset != c.got || uint64(m.Offset)+uint64(len(m.Bytes)) > uint64(c.want.Header.Size):
 		return
 	}
-	r.writePiece(c, m.Bytes)
+	cp.writePiece(c, m.Bytes)
 }
 
 // writePiece writes the next bytes of a copy.
-func (r *Replica) writePiece(c *chunkCopy, b []byte) {
+func (cp *copier) writePiece(c *chunkCopy, b []byte) {
 	hadTurn := !c.awaitsTurn()
-	r.emit(WriteFrame{Chunk: c.want.Header.ID, Offset: c.got, Bytes: b})
+	cp.out.emit(WriteFrame{Chunk: c.want.Header.ID, Offset: c.got, Bytes: b})
 	c.got += uint32(len(b))
-	c.askedAt = r.now
+	c.askedAt = cp.out.now
 	if c.got == c.want.Header.Size {
 		c.state = copyComputing
 	} else if hadTurn && c.awaitsTurn() {
-		r.askTurn(c)
+		cp.askTurn(c)
 	}
 }
 
-func (r *Replica) copyComputed(c *chunkCopy, sums Sums) {
+func (cp *copier) onComputed(c *chunkCopy, sums Sums) {
 	if c.state != copyComputing {
 		return
 	}
 	c.state = copyWaiting
 	if !slices.Equal(sums, c.want.Sums) {
-		r.retryCopy(c)
+		cp.retry(c)
 		return
 	}
 	c.state = copySealing
-	r.emit(PersistSeal{Token: r.nextToken(), Header: c.want.Header, Sums: c.want.Sums})
-	c.token = r.token
-	r.await(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+	c.token = cp.disk.newToken(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+	cp.out.emit(PersistSeal{Token: c.token, Header: c.want.Header, Sums: c.want.Sums})
 	if c.isOrdered {
-		r.startCopies()
-		r.checkPage()
+		cp.start()
+		cp.user.passCopyWritten()
 	}
 }
 
 // quarantineSynced continues the copies that waited for a quarantine.
-func (r *Replica) quarantineSynced(ids []chain.ChunkID) {
+func (cp *copier) quarantineSynced(ids []chain.ChunkID) {
 	for _, id := range ids {
-		if c := r.copies[id]; c != nil && c.state == copyQuarantining {
-			r.reserveCopy(c)
+		if c := cp.byID[id]; c != nil && c.state == copyQuarantining {
+			cp.reserve(c)
 		}
 	}
 }
 
-// copySynced ends a copy that is sealed and durable. After a clone, it first asks the store for the
+// onSynced ends a copy that is sealed and durable. After a clone, it first asks the store for the
 // chunk's checksums, to compare them with the source's.
-func (r *Replica) copySynced(w wait) {
-	c := r.copies[w.ids[0]]
+func (cp *copier) onSynced(w wait) {
+	c := cp.byID[w.ids[0]]
 	switch {
 	case c == nil || c.token != w.token:
 	case c.state == copySealing:
-		r.endCopy(c, true)
+		cp.end(c, true)
 	case c.state == copyRecordingLoss:
-		r.endCopy(c, false)
+		cp.end(c, false)
 	case c.state == copyCloning:
 		c.cloned = true
-		r.reserveCopy(c)
+		cp.reserve(c)
 	}
 }
 
-// endCopy notifies everything that waits for the copy. have is false if the chunk no longer exists, or is lost.
-func (r *Replica) endCopy(c *chunkCopy, have bool) {
-	r.forgetCopy(c)
+// end notifies everything that waits for the copy. have is false if the chunk no longer exists, or is lost.
+func (cp *copier) end(c *chunkCopy, have bool) {
+	cp.forget(c)
 	if c.backlog && (have || c.state == copyRecordingLoss) {
-		r.send(r.up, nil, MsgBacklogDone{Copied: []chain.ChunkID{c.want.Header.ID}})
+		cp.links.send(cp.links.up, nil, MsgBacklogDone{Copied: []chain.ChunkID{c.want.Header.ID}})
 	}
 	if have {
-		r.endLoss(c.want.Header.ID)
-		r.shares.add(&c.want)
-		for _, o := range c.clones {
-			if r.ops[o.n] == o {
-				r.makeClone(o)
-			}
-		}
-		// The joiner's list may lack a chunk that the tail has just recovered.
-		r.addToBacklog(c.want, 0)
+		cp.lost.remove(c.want.Header.ID)
+		cp.shares.add(&c.want)
 	}
-	if c.page {
-		r.join.left--
-		r.checkPage()
-	}
-	if c.review {
-		r.review.left--
-		r.checkReview()
-	}
-	r.startCopies()
+	cp.user.copyEnded(c, have)
+	cp.start()
 }
 
-func (r *Replica) forgetCopy(c *chunkCopy) {
-	r.endTurn(c)
-	delete(r.copies, c.want.Header.ID)
-	r.copyOrder = slices.DeleteFunc(r.copyOrder, func(o *chunkCopy) bool { return o == c })
+func (cp *copier) forget(c *chunkCopy) {
+	cp.endTurn(c)
+	delete(cp.byID, c.want.Header.ID)
+	cp.queue = slices.DeleteFunc(cp.queue, func(o *chunkCopy) bool { return o == c })
 }
 
-// retryCopy restarts a copy after a delay. The delay grows if the chunk is probably lost, because each
+// retry restarts a copy after a delay. The delay grows if the chunk is probably lost, because each
 // attempt makes the source read its damaged copy.
-func (r *Replica) retryCopy(c *chunkCopy) {
-	r.release(c)
+func (cp *copier) retry(c *chunkCopy) {
+	cp.release(c)
 	if c.isOptional() {
-		r.endCopy(c, false)
+		cp.end(c, false)
 		return
 	}
 	c.state, c.got = copyWaiting, 0
 	c.useOther = c.repair && !c.useOther
-	c.retryAt = r.now.Add(5 * r.cfg.ResendAfter * int64(1+min(max(c.failures-maxFailures, 0), 60)))
+	c.retryAt = cp.out.now.Add(5 * cp.cfg.ResendAfter * int64(1+min(max(c.failures-maxFailures, 0), 60)))
 }
 
 // release frees the copy's space, unless a seal or clone is in progress.
-func (r *Replica) release(c *chunkCopy) {
-	r.endTurn(c)
+func (cp *copier) release(c *chunkCopy) {
+	cp.endTurn(c)
 	id := c.want.Header.ID
 	switch {
 	case c.state == copySealing, c.state == copyCloning:
 		return
 	case c.state == copyReserving, c.state == copyComputing:
-		r.emit(Release{Chunk: id})
-		r.noteUnanswered(id)
+		cp.out.emit(Release{Chunk: id})
+		cp.late.expect(id, cp.out.now)
 	case c.reserved:
-		r.emit(Release{Chunk: id})
+		cp.out.emit(Release{Chunk: id})
 	}
 	c.reserved = false
 }
 
-// dropCopies drops all copies, because their source or feed has changed.
-func (r *Replica) dropCopies() {
-	for _, c := range slices.Clone(r.copyOrder) {
-		r.release(c)
-		r.forgetCopy(c)
+// dropAll drops all copies, because their source or feed has changed.
+func (cp *copier) dropAll() {
+	for _, c := range slices.Clone(cp.queue) {
+		cp.release(c)
+		cp.forget(c)
 	}
+	cp.lowSpace = false
 }
 
-// stopCopying stops a copy that would undo a removal. A copy that starts later asks the source,
+// stop stops a copy that would undo a removal. A copy that starts later asks the source,
 // which removed the chunk before it notified this replica, and learns that the chunk no longer
 // exists.
-func (r *Replica) stopCopying(id chain.ChunkID) {
-	r.endLoss(id)
-	c := r.copies[id]
+func (cp *copier) stop(id chain.ChunkID) {
+	cp.lost.remove(id)
+	c := cp.byID[id]
 	if c == nil {
 		return
 	}
-	r.release(c)
-	r.failClones(c, chain.RefusedGone, "the old chunk was removed")
+	cp.release(c)
+	cp.failClones(c, chain.RefusedGone, "the old chunk was removed")
 	c.backlog = false
-	r.endCopy(c, false)
+	cp.end(c, false)
 }
 
-func (r *Replica) failClones(c *chunkCopy, kind chain.RefusalKind, detail string) {
+func (cp *copier) failClones(c *chunkCopy, kind chain.RefusalKind, detail string) {
 	clones := c.clones
 	c.clones = nil
 	for _, o := range clones {
-		r.fail(o, kind, detail, notifyBoth)
+		cp.user.fail(o, kind, detail, notifyBoth)
 	}
 }
 
 // repairForClone first copies the source chunk of a clone from the predecessor.
-func (r *Replica) repairForClone(o *op) {
-	c := r.addCopy(Chunk{Header: Header{ID: o.old}})
+func (cp *copier) repairForClone(o *op) {
+	c := cp.add(Chunk{Header: Header{ID: o.old}})
 	c.clones = append(c.clones, o)
-	r.startCopies()
+	cp.start()
 }
 
-// onRepair copies chunks whose local copies are damaged or lost.
-func (r *Replica) onRepair(ids []chain.ChunkID) {
-	if !r.active || r.current.Position(r.self) < 0 {
-		return
-	}
-	for _, id := range ids {
-		if len(r.copies) >= maxCopies {
-			break // the driver repeats the request
-		}
-		if r.byChunk[id] == nil && !r.beingRemoved(id) {
-			r.addCopy(Chunk{Header: Header{ID: id}}).repair = true
+// tick repeats the requests that were not answered, and starts the copies whose delay has ended.
+func (cp *copier) tick() {
+	for _, c := range cp.queue {
+		if c.isAsking() && !c.awaitsTurn() && cp.out.now >= c.askedAt.Add(5*cp.cfg.ResendAfter) {
+			cp.sendFetch(c)
 		}
 	}
-	r.startCopies()
-}
-
-// beingRemoved reports whether a removal of the chunk is incomplete on some replica. Without this
-// check, a head could copy back from its successor what it has just removed.
-func (r *Replica) beingRemoved(id chain.ChunkID) bool {
-	if r.removing[id] > 0 {
-		return true
-	}
-	for _, o := range r.ops {
-		if o.kind == opRemove && slices.Contains(o.ids, id) {
-			return true
-		}
-	}
-	return false
-}
-
-// tickCopies repeats requests that were not answered.
-func (r *Replica) tickCopies() {
-	if !r.active {
-		return
-	}
-	r.searchLost()
-	r.tickScan(&r.join.scan, r.up)
-	r.tickScan(&r.review.scan, r.copySource())
-	for _, c := range r.copyOrder {
-		if c.isAsking() && !c.awaitsTurn() && r.now >= c.askedAt.Add(5*r.cfg.ResendAfter) {
-			r.sendFetch(c)
-		}
-	}
-	r.startCopies()
+	cp.start()
 }

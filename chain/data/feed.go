@@ -6,8 +6,35 @@ import (
 	"catena/chain"
 )
 
-// This file is the tail's side of joining. A feed is an unbroken stream of the changes that a
-// joiner needs: every operation after MsgFeed is either sent to it or recorded in the backlog.
+// feeder is the tail's side of joining. It keeps the joiner's feed, puts the joiner on the commit path, and reports it in sync.
+//
+// Invariant: it reports a joiner only if that is durably on the commit path, and has confirmed all that was acknowledged without it.
+type feeder struct {
+	cfg      *Config
+	out      *outbox
+	role     *role
+	disk     *persister
+	links    *links
+	ops      *opTable
+	removals *removals
+	// isReviewed reports whether the replica's review is done.
+	isReviewed func() bool
+	// onWithdrawn is called for an operation that no longer waits for the joiner.
+	onWithdrawn func(*op)
+
+	// feed is nil without a joiner. feeds is the number of feeds in this start.
+	feed  *feed
+	feeds uint64
+	// deferredJoin is a joiner's request that waits for the end of the review.
+	deferredJoin *MsgJoin
+	// pathDurable is set once the state record with CommitPath is durable.
+	pathDurable      bool
+	inSyncReported   bool
+	inSyncReportedAt chain.Instant
+}
+
+// A feed is an unbroken stream of the changes that a joiner needs: every operation after MsgFeed is
+// either sent to it or recorded in the backlog.
 //
 // Invariant, from MsgFeed on: a chunk that is sealed here and that the joiner has not confirmed is
 // in the backlog, or belongs to an unanswered operation in ops whose seal is not durable here yet.
@@ -54,75 +81,95 @@ func (f *feed) addRemoval(o *op) {
 	}
 }
 
-// chunks returns the ids of the chunks that an operation creates or removes.
-func (o *op) chunks() []chain.ChunkID {
-	switch o.kind {
-	case opRemove:
-		return o.ids
-	case opChunk, opClone:
-		return []chain.ChunkID{o.hdr.ID}
+func (fd *feeder) hasFeed() bool { return fd.feed != nil }
+
+// beginEpoch is called when a configuration becomes active. Only a recovered state has a commit path then, and that is durable.
+func (fd *feeder) beginEpoch() { fd.pathDurable = !fd.disk.state.CommitPath.IsZero() }
+
+// endEpoch takes the joiner off the commit path. The feed stays if both sides keep their roles in the next configuration.
+func (fd *feeder) endEpoch(next *chain.Config) {
+	fd.disk.state.CommitPath = chain.ReplicaID{}
+	fd.deferredJoin, fd.pathDurable, fd.inSyncReported = nil, false, false
+	fd.disconnect()
+	if fd.feed != nil && (next.Tail() != fd.role.self || !next.IsSyncing(fd.feed.joiner)) {
+		fd.feed = nil
 	}
-	return nil
+}
+
+// disconnect stops sending until the joiner asks for its feed again.
+func (fd *feeder) disconnect() {
+	if fd.feed != nil {
+		fd.feed.disconnect()
+	}
 }
 
 // handleJoin starts a feed or resumes the one that the joiner names.
-func (r *Replica) handleJoin(m MsgJoin) {
-	if !r.isTail() || r.down == nil || !r.current.IsSyncing(r.down.peer) {
+func (fd *feeder) handleJoin(m MsgJoin) {
+	if !fd.role.isTail() || fd.links.down == nil || !fd.role.config.IsSyncing(fd.links.down.peer) {
 		return
 	}
 	// A review cannot end while the predecessor is silent. The joiner may have to take its place, so it starts to copy.
-	if !r.review.done && !r.isSilent(r.up) {
-		r.review.deferredJoin = &m
+	if !fd.isReviewed() && !fd.links.isSilent(fd.links.up) {
+		fd.deferredJoin = &m
 		return
 	}
-	r.review.deferredJoin = nil
-	if r.feed != nil && r.feed.joiner == r.down.peer && r.feed.id == m.Feed && r.feed.isEarly == !r.review.done {
-		r.feed.disconnect()
-		r.startFeed(true)
+	fd.deferredJoin = nil
+	if fd.feed != nil && fd.feed.joiner == fd.links.down.peer && fd.feed.id == m.Feed && fd.feed.isEarly == !fd.isReviewed() {
+		fd.feed.disconnect()
+		fd.startFeed(true)
 		return
 	}
-	r.newFeed()
-	r.startFeed(false)
+	fd.newFeed()
+	fd.startFeed(false)
 }
 
 // retryJoin handles a deferred request again.
-func (r *Replica) retryJoin() {
-	if m := r.review.deferredJoin; m != nil {
-		r.handleJoin(*m)
+func (fd *feeder) retryJoin() {
+	if m := fd.deferredJoin; m != nil {
+		fd.handleJoin(*m)
+	}
+}
+
+// reviewEnded answers a deferred request, and replaces an early feed, whose list may have lacked chunks.
+func (fd *feeder) reviewEnded() {
+	fd.retryJoin()
+	if f := fd.feed; f != nil && f.isEarly && (f.started || f.paused) {
+		fd.newFeed()
+		fd.startFeed(false)
 	}
 }
 
 // newFeed starts a feed with the operations in progress, whose chunks may be missing from the first
 // list.
-func (r *Replica) newFeed() {
-	r.feeds++
-	r.inSyncReported = false
-	r.feed = &feed{
-		id:      FeedID{Source: r.self, Boot: r.state.Boot, N: r.feeds},
-		joiner:  r.down.peer,
-		isEarly: !r.review.done,
+func (fd *feeder) newFeed() {
+	fd.feeds++
+	fd.inSyncReported = false
+	fd.feed = &feed{
+		id:      FeedID{Source: fd.role.self, Boot: fd.disk.state.Boot, N: fd.feeds},
+		joiner:  fd.links.down.peer,
+		isEarly: !fd.isReviewed(),
 		backlog: map[chain.ChunkID]change{}, ops: map[uint64][]chain.ChunkID{},
 	}
-	for _, o := range r.opsInOrder() {
+	for _, o := range fd.ops.inOrder() {
 		if o.forwarded {
 			// The joiner drops the operation. In the new feed, it is in the backlog or not needed
 			// at all.
-			r.down.purge(o)
+			fd.links.down.purge(o)
 		}
 		o.forwarded, o.downOpened = false, false
 		switch {
 		case o.kind == opRemove && o.committed:
-			r.feed.addRemoval(o) // without a limit, because starting over would add it again
+			fd.feed.addRemoval(o) // without a limit, because starting over would add it again
 		case (o.kind == opChunk || o.kind == opClone) && o.synced && !o.removed:
-			r.feed.backlog[o.hdr.ID] = change{chunk: Chunk{Header: o.hdr, Sums: o.sums}, n: o.n}
+			fd.feed.backlog[o.hdr.ID] = change{chunk: Chunk{Header: o.hdr, Sums: o.sums}, n: o.n}
 		}
 	}
 }
 
-func (r *Replica) startFeed(resume bool) {
-	f := r.feed
+func (fd *feeder) startFeed(resume bool) {
+	f := fd.feed
 	f.started, f.paused = true, false
-	r.send(r.down, nil, MsgFeed{Feed: f.id, Resume: resume})
+	fd.links.send(fd.links.down, nil, MsgFeed{Feed: f.id, Resume: resume})
 	ids := make([]chain.ChunkID, 0, len(f.backlog))
 	for id := range f.backlog {
 		ids = append(ids, id)
@@ -137,113 +184,118 @@ func (r *Replica) startFeed(resume bool) {
 				m.Copy = append(m.Copy, d.chunk)
 			}
 		}
-		r.send(r.down, nil, m)
+		fd.links.send(fd.links.down, nil, m)
 	}
 }
 
-// addToBacklog records a chunk that became durable here and that the joiner has not confirmed. If
+// admit reports whether a new operation is sent to the joiner, and records that. A joiner that is not on the commit path gets
+// it only while it keeps up.
+func (fd *feeder) admit(o *op) bool {
+	fd.pauseIfBehind()
+	if fd.feed == nil || !fd.feed.started {
+		return false
+	}
+	if !fd.links.ackNeedsNext() && fd.links.down.outstanding() > fd.cfg.ReplicaInflight/2 {
+		return false
+	}
+	fd.feed.ops[o.n] = o.chunks()
+	return true
+}
+
+// addChunk records a chunk that became durable here and that the joiner has not confirmed. If
 // no operation sends it to the joiner, the joiner is told to copy it.
 //
 // Records become durable in order, so a removal that is not durable yet came later and undoes the chunk. The
 // joiner could never copy it.
-func (r *Replica) addToBacklog(c Chunk, n uint64) {
-	r.pauseFeed()
-	f := r.feed
-	if f == nil || r.removing[c.Header.ID] > 0 {
+func (fd *feeder) addChunk(c Chunk, n uint64) {
+	fd.pauseIfBehind()
+	f := fd.feed
+	if f == nil || fd.removals.isWriting(c.Header.ID) {
 		return
 	}
 	f.backlog[c.Header.ID] = change{chunk: c, n: n}
 	if _, coming := f.ops[n]; !coming && f.started {
-		r.send(r.down, nil, MsgBacklog{Copy: []Chunk{c}})
+		fd.links.send(fd.links.down, nil, MsgBacklog{Copy: []Chunk{c}})
 	}
-	r.limitBacklog()
+	fd.limitBacklog()
 }
 
-// hasInBacklog reports whether the joiner has yet to confirm a chunk that is durable here.
-func (r *Replica) hasInBacklog(id chain.ChunkID) bool {
-	if r.feed == nil {
-		return false
+// unconfirmed returns a chunk that is durable here, if the joiner has yet to confirm it.
+func (fd *feeder) unconfirmed(id chain.ChunkID) (h Header, ok bool) {
+	if fd.feed == nil {
+		return Header{}, false
 	}
-	d, ok := r.feed.backlog[id]
-	return ok && !d.removed
+	d, ok := fd.feed.backlog[id]
+	return d.chunk.Header, ok && !d.removed
 }
 
-// restoreBacklogChunk handles a chunk that the store lacks, although it was in the backlog before the read. Unless it was
-// removed since, the store has lost it. The predecessor may have it, and then the joiner gets it too.
-func (r *Replica) restoreBacklogChunk(id chain.ChunkID) {
-	if r.hasInBacklog(id) {
-		r.addLost(r.feed.backlog[id].chunk.Header)
-		r.onRepair([]chain.ChunkID{id})
-	}
-}
-
-// addRemovalToBacklog records a removal until the joiner has confirmed it.
-func (r *Replica) addRemovalToBacklog(o *op) {
-	f := r.feed
+// addRemoval records a removal until the joiner has confirmed it.
+func (fd *feeder) addRemoval(o *op) {
+	f := fd.feed
 	if f == nil {
 		return
 	}
 	f.addRemoval(o)
 	if !o.forwarded && f.started {
-		r.send(r.down, nil, MsgBacklog{Removed: o.ids})
+		fd.links.send(fd.links.down, nil, MsgBacklog{Removed: o.ids})
 	}
-	r.limitBacklog()
+	fd.limitBacklog()
 }
 
 // limitBacklog starts over with a joiner that does not keep up. Scanning the list again takes less
 // memory than an unbounded backlog.
-func (r *Replica) limitBacklog() {
-	if len(r.feed.backlog) <= r.cfg.MaxBacklog {
+func (fd *feeder) limitBacklog() {
+	if len(fd.feed.backlog) <= fd.cfg.MaxBacklog {
 		return
 	}
-	started := r.feed.started
-	r.newFeed()
+	started := fd.feed.started
+	fd.newFeed()
 	if started {
-		r.startFeed(false)
+		fd.startFeed(false)
 	}
 }
 
-// pauseFeed stops sending to a joiner that is not on the commit path and does not respond. What it
-// misses goes to the backlog. resumeFeed continues once the joiner's queue is empty.
-func (r *Replica) pauseFeed() {
-	if r.feed == nil || !r.feed.started || r.ackNeedsNext() || len(r.down.queue) < maxQueue {
+// pauseIfBehind stops sending to a joiner that is not on the commit path and does not respond. What it
+// misses goes to the backlog. resume continues once the joiner's queue is empty.
+func (fd *feeder) pauseIfBehind() {
+	if fd.feed == nil || !fd.feed.started || fd.links.ackNeedsNext() || len(fd.links.down.queue) < maxQueue {
 		return
 	}
-	for _, o := range r.opsInOrder() {
-		r.down.purge(o)
+	for _, o := range fd.ops.inOrder() {
+		fd.links.down.purge(o)
 		o.forwarded, o.downOpened = false, false
-		r.checkOpened(o)
+		fd.onWithdrawn(o)
 	}
-	r.feed.disconnect()
-	r.feed.paused = true
+	fd.feed.disconnect()
+	fd.feed.paused = true
 }
 
-func (r *Replica) resumeFeed() {
-	if r.feed != nil && r.feed.paused && r.down != nil && len(r.down.queue) == 0 {
-		r.startFeed(true)
+func (fd *feeder) resume() {
+	if fd.feed != nil && fd.feed.paused && fd.links.down != nil && len(fd.links.down.queue) == 0 {
+		fd.startFeed(true)
 	}
 }
 
 // withdraw stops sending an operation to the joiner. Its chunk goes to the backlog instead.
-func (r *Replica) withdraw(o *op) {
-	r.down.purge(o)
-	r.send(r.down, nil, MsgAbort{Op: o.n})
+func (fd *feeder) withdraw(o *op) {
+	fd.links.down.purge(o)
+	fd.links.send(fd.links.down, nil, MsgAbort{Op: o.n})
 	o.forwarded, o.downOpened = false, false
-	r.replaceWithBacklog(o.n)
-	r.checkOpened(o)
+	fd.replaceWithBacklog(o.n)
+	fd.onWithdrawn(o)
 }
 
 // replaceWithBacklog handles an operation n that the joiner will not answer. Durable changes of the
 // operation are already in the backlog, but the joiner has to be told.
-func (r *Replica) replaceWithBacklog(n uint64) {
-	if r.feed == nil {
+func (fd *feeder) replaceWithBacklog(n uint64) {
+	if fd.feed == nil {
 		return
 	}
-	ids := r.feed.ops[n]
-	delete(r.feed.ops, n)
+	ids := fd.feed.ops[n]
+	delete(fd.feed.ops, n)
 	var missed MsgBacklog
 	for _, id := range ids {
-		if d, ok := r.feed.backlog[id]; ok && d.n == n {
+		if d, ok := fd.feed.backlog[id]; ok && d.n == n {
 			if d.removed {
 				missed.Removed = append(missed.Removed, id)
 			} else {
@@ -251,78 +303,57 @@ func (r *Replica) replaceWithBacklog(n uint64) {
 			}
 		}
 	}
-	if r.feed.started && len(missed.Removed)+len(missed.Copy) > 0 {
-		r.send(r.down, nil, missed)
+	if fd.feed.started && len(missed.Removed)+len(missed.Copy) > 0 {
+		fd.links.send(fd.links.down, nil, missed)
 	}
 }
 
-// feedDone records that the joiner has completed operation n.
-func (r *Replica) feedDone(n uint64) {
-	if r.feed == nil {
+// confirmOp records that the joiner has completed operation n.
+func (fd *feeder) confirmOp(n uint64) {
+	if fd.feed == nil {
 		return
 	}
-	for _, id := range r.feed.ops[n] {
-		if r.feed.backlog[id].n == n {
-			delete(r.feed.backlog, id)
+	for _, id := range fd.feed.ops[n] {
+		if fd.feed.backlog[id].n == n {
+			delete(fd.feed.backlog, id)
 		}
 	}
-	delete(r.feed.ops, n)
-	r.reportInSync()
+	delete(fd.feed.ops, n)
+	fd.reportInSync()
 }
 
-// feedFailed handles an operation that the joiner gave up. Its chunk goes to the backlog, unless
-// the operation itself can still fail without effect.
-func (r *Replica) feedFailed(m MsgFailed, o *op) {
-	if r.feed == nil {
-		return
-	}
-	if o != nil {
-		o.forwarded = false
-		r.down.purge(o)
-		if r.ackNeedsNext() && o.kind == opChunk && !o.committed {
-			delete(r.feed.ops, m.Op)
-			r.fail(o, m.Kind, "the joiner: "+m.Detail, notifyUp)
-			return
-		}
-		r.checkOpened(o)
-	}
-	r.replaceWithBacklog(m.Op)
-}
+// forgetOp records that the joiner has given up operation n, which has changed nothing.
+func (fd *feeder) forgetOp(n uint64) { delete(fd.feed.ops, n) }
 
-// handleBacklogDone records the changes that are durable on the joiner.
-func (r *Replica) handleBacklogDone(m MsgBacklogDone) {
-	if r.feed == nil || !r.feed.started {
-		return
+// confirmBacklog removes the changes that are durable on the joiner from the backlog. It reports false if no feed is running.
+func (fd *feeder) confirmBacklog(m MsgBacklogDone) bool {
+	f := fd.feed
+	if f == nil || !f.started {
+		return false
 	}
 	for _, id := range m.Copied {
-		if d, ok := r.feed.backlog[id]; ok && !d.removed {
-			delete(r.feed.backlog, id)
+		if d, ok := f.backlog[id]; ok && !d.removed {
+			delete(f.backlog, id)
 		}
 	}
 	for _, id := range m.Removed {
-		if r.feed.backlog[id].removed {
-			delete(r.feed.backlog, id)
+		if f.backlog[id].removed {
+			delete(f.backlog, id)
 		}
 	}
-	for _, o := range r.opsInOrder() {
-		if !o.forwarded && !o.downDone && r.doneByBacklog(o) {
-			o.downDone = true
-			r.checkDone(o)
-		}
-	}
-	r.reportInSync()
+	return true
 }
 
 // doneByBacklog reports whether the joiner has confirmed, as part of its backlog, an operation that
 // was not sent to it.
-func (r *Replica) doneByBacklog(o *op) bool {
+func (fd *feeder) doneByBacklog(o *op) bool {
 	if o.kind == opProbe || !o.committed || o.kind != opRemove && !o.synced {
 		return false
 	}
 	for _, id := range o.chunks() {
 		// The id may be recorded for a later removal of the same chunk. That one then covers this
 		// removal too.
-		if d := r.feed.backlog[id]; d.n == o.n || o.kind == opRemove && d.removed {
+		if d := fd.feed.backlog[id]; d.n == o.n || o.kind == opRemove && d.removed {
 			return false
 		}
 	}
@@ -332,47 +363,60 @@ func (r *Replica) doneByBacklog(o *op) bool {
 // handleScanned puts a joiner that has everything listed on the commit path. From now on, this tail
 // acknowledges only what the joiner has. This is made durable before the joiner is reported in
 // sync.
-func (r *Replica) handleScanned(m MsgScanned) {
-	if !r.isTail() || r.feed == nil || r.feed.id != m.Feed || r.feed.isEarly {
+func (fd *feeder) handleScanned(m MsgScanned) {
+	if !fd.role.isTail() || fd.feed == nil || fd.feed.id != m.Feed || fd.feed.isEarly {
 		return
 	}
-	r.feed.scanned, r.feed.scannedBy = true, r.down.boot
-	if r.state.CommitPath != r.feed.joiner {
-		r.state.CommitPath = r.feed.joiner
-		r.pathDurable = false
-		r.persistState(waitPath)
+	fd.feed.scanned, fd.feed.scannedBy = true, fd.links.down.boot
+	if fd.disk.state.CommitPath != fd.feed.joiner {
+		fd.disk.state.CommitPath = fd.feed.joiner
+		fd.pathDurable = false
+		fd.disk.saveState(waitPath)
 	}
-	r.reportInSync()
+	fd.reportInSync()
+}
+
+// pathSynced is called when the record that has put the joiner on the commit path is durable.
+func (fd *feeder) pathSynced() {
+	fd.pathDurable = true
+	fd.reportInSync()
+}
+
+// repeatReport calls reportInSync if that is due.
+func (fd *feeder) repeatReport() {
+	if fd.out.now >= fd.inSyncReportedAt.Add(fd.cfg.ReportEvery) {
+		fd.reportInSync()
+	}
 }
 
 // reportInSync repeatedly reports to the master that the joiner may be promoted in this epoch. The
 // joiner is then durably on the commit path and has everything that was acknowledged before.
-func (r *Replica) reportInSync() {
-	f := r.feed
-	if f == nil || !f.scanned || !r.isTail() {
+func (fd *feeder) reportInSync() {
+	f := fd.feed
+	if f == nil || !f.scanned || !fd.role.isTail() {
 		return
 	}
-	if !r.pathDurable || r.state.CommitPath != f.joiner {
+	if !fd.pathDurable || fd.disk.state.CommitPath != f.joiner {
 		return
 	}
-	if r.inSyncReported && r.now < r.inSyncReportedAt.Add(r.cfg.ReportEvery) {
+	if fd.inSyncReported && fd.out.now < fd.inSyncReportedAt.Add(fd.cfg.ReportEvery) {
 		return
 	}
-	if !r.inSyncReported && r.hasUnprotectedBacklog() {
+	if !fd.inSyncReported && fd.hasUnprotectedBacklog() {
 		return
 	}
-	r.inSyncReported = true
-	r.inSyncReportedAt = r.now
-	r.emit(Report{Report: chain.Report{
-		Kind: chain.ReportInSync, Chain: r.chain, Epoch: r.current.Epoch, From: r.self, Replica: f.joiner, Boot: f.scannedBy,
-	}})
+	fd.inSyncReported = true
+	fd.inSyncReportedAt = fd.out.now
+	report := fd.role.newReport(chain.ReportInSync, f.joiner)
+	report.Boot = f.scannedBy
+	fd.out.emit(Report{Report: report})
 }
 
 // hasUnprotectedBacklog reports whether the backlog has a change that may already have been
 // acknowledged, because no operation is waiting for it.
-func (r *Replica) hasUnprotectedBacklog() bool {
-	for _, d := range r.feed.backlog {
-		if r.ops[d.n] == nil {
+func (fd *feeder) hasUnprotectedBacklog() bool {
+	for _, d := range fd.feed.backlog {
+		if fd.ops.get(d.n) == nil {
 			return true
 		}
 	}

@@ -6,108 +6,164 @@ import (
 	"catena/chain"
 )
 
-// join is the joiner's side of joining. It compares its own chunks with its source's, page by page
-// (see scan.go). A chunk that it has and that the source neither lists nor is creating does not
-// exist on the source.
-type join struct {
+// joiner is the joiner's side of joining. It compares its own chunks with its source's, page by page (see scan.go), has the copier
+// fetch what is missing, and records its progress in the state. order.go has its passes.
+//
+// Invariant: the scan runs only within a feed. So a chunk that the joiner has, and that the source neither lists nor is creating,
+// does not exist on the source.
+type joiner struct {
+	cfg    *Config
+	out    *outbox
+	role   *role
+	lost   *lostSet
+	disk   *persister
+	links  *links
+	ops    *opTable
+	copier *copier
+
+	scan scan
+	feedProgress
+	// mayHaveRemoved is set if this replica may have missed removals, because it is older than its feed.
+	mayHaveRemoved bool
+	// hasStartedFullScan is set if a scan from the beginning has started in this start, and hasEndedFullScan once it has ended.
+	hasStartedFullScan, hasEndedFullScan bool
+}
+
+// feedProgress is the part of a joiner's state that ends with its feed.
+type feedProgress struct {
 	// feeding is set once this replica receives all changes. Only then does the scan start;
 	// otherwise it would miss a chunk sealed between the list and the feed.
 	feeding bool
 	// awaitsQuarantine is set from then on until the scan begins.
 	awaitsQuarantine bool
-	// lowSpace is set once the store had no room for a copy. From then on, the joiner copies one
-	// chunk at a time, because all joiners on the store continue when it has room.
-	lowSpace bool
 	// comparedAll is set once the scan has compared all chunks that this replica had before the feed. Later pages only add chunks.
 	comparedAll bool
-	// reportedAt is when reportJoining last ran.
+	// reportedAt is when report last ran.
 	reportedAt chain.Instant
 	order      order
-	scan
 }
+
+// leaveFeed forgets all that is not in the state record. The copies must have been dropped.
+func (j *joiner) leaveFeed() {
+	j.feedProgress = feedProgress{}
+	j.scan.reset()
+}
+
+// endEpoch keeps the recorded progress only if this replica is a joiner in the next configuration.
+func (j *joiner) endEpoch(next *chain.Config) {
+	j.leaveFeed()
+	if s := &j.disk.state; !next.IsSyncing(j.role.self) {
+		s.Feed, s.SyncedTo, s.SyncDone, s.PassedTo = FeedID{}, chain.ChunkID{}, false, 0
+	}
+}
+
+// takeFullScan reports, once, whether a scan from the beginning has filled this replica.
+func (j *joiner) takeFullScan() bool {
+	hasEnded := j.hasEndedFullScan
+	j.hasEndedFullScan = false
+	return hasEnded
+}
+
+// mayHaveExtraChunks reports whether the joiner may have missed removals that the scan has not found yet.
+func (j *joiner) mayHaveExtraChunks() bool {
+	return j.mayHaveRemoved && !(j.feeding && (j.comparedAll || j.disk.state.SyncDone))
+}
+
+func (j *joiner) tick() { j.scan.tick() }
 
 // askFeed asks the source to start a feed.
-func (r *Replica) askFeed() {
-	r.dropCopies()
-	r.join = join{}
-	r.send(r.up, nil, MsgJoin{Feed: r.state.Feed})
-	r.reportJoining()
+func (j *joiner) askFeed() {
+	j.copier.dropAll()
+	j.leaveFeed()
+	j.links.send(j.links.up, nil, MsgJoin{Feed: j.disk.state.Feed})
+	j.report()
 }
 
-// reportJoining reports to the master which start of this joiner is the current one.
-func (r *Replica) reportJoining() {
-	r.join.reportedAt = r.now
-	r.emit(Report{Report: chain.Report{
-		Kind: chain.ReportJoining, Chain: r.chain, Epoch: r.current.Epoch, From: r.self, Replica: r.self, Boot: r.state.Boot,
-	}})
+// report reports to the master which start of this joiner is the current one.
+func (j *joiner) report() {
+	j.reportedAt = j.out.now
+	report := j.role.newReport(chain.ReportJoining, j.role.self)
+	report.Boot = j.disk.state.Boot
+	j.out.emit(Report{Report: report})
 }
 
-func (r *Replica) handleFeed(m MsgFeed) {
-	if !r.isJoiner() {
-		return
+// repeatReport calls report if that is due.
+func (j *joiner) repeatReport() {
+	if j.role.isJoiner() && j.out.now >= j.reportedAt.Add(j.cfg.ReportEvery) {
+		j.report()
 	}
-	// Everything before the feed is in its backlog or invalid.
-	for _, o := range r.opsInOrder() {
-		r.fail(o, chain.RefusedUnknown, "the source started a new feed", notifyNone)
-	}
-	r.dropCopies()
-	r.join = join{feeding: true}
+}
+
+// enterFeed starts or resumes the scan, once the source sends all changes.
+func (j *joiner) enterFeed(m MsgFeed) {
+	j.copier.dropAll()
+	j.leaveFeed()
+	j.feeding = true
+	s := &j.disk.state
 	if !m.Resume {
-		r.review.scanStarted, r.review.scanComplete = true, false
-		r.mayHaveRemoved = r.mayHaveRemoved || r.state.Feed != FeedID{}
-		clear(r.shares) // the scan adds what it needs
-		if m.Feed.Source != r.state.Feed.Source {
-			r.state.PassedTo = 0
+		j.hasStartedFullScan, j.hasEndedFullScan = true, false
+		j.mayHaveRemoved = j.mayHaveRemoved || s.Feed != FeedID{}
+		j.copier.forgetShares()
+		if m.Feed.Source != s.Feed.Source {
+			s.PassedTo = 0
 		}
-		r.state.Feed, r.state.SyncedTo, r.state.SyncDone = m.Feed, chain.ChunkID{}, false
-		r.persistState(waitOther)
+		s.Feed, s.SyncedTo, s.SyncDone = m.Feed, chain.ChunkID{}, false
+		j.disk.saveState(waitOther)
 	}
-	if r.state.SyncDone {
-		r.join.phase = scanEnd
-		r.scanDone()
+	if s.SyncDone {
+		j.scan.phase = scanEnd
+		j.scanDone()
 		return
 	}
-	r.join.awaitsQuarantine = true
-	r.startFirstPage()
+	j.awaitsQuarantine = true
+	j.startFirstPage()
 }
 
 // startFirstPage begins the scan of a feed, once the quarantines of earlier feeds are durable. Until then the store still lists their
 // chunks, and the source may have got these back since.
-func (r *Replica) startFirstPage() {
-	if r.join.awaitsQuarantine && !slices.ContainsFunc(r.waits, func(w wait) bool { return w.kind == waitQuarantine }) {
-		r.join.awaitsQuarantine = false
-		r.startPage()
+func (j *joiner) startFirstPage() {
+	if j.awaitsQuarantine && !j.disk.isQuarantining() {
+		j.awaitsQuarantine = false
+		j.startPage()
 	}
 }
 
-func (r *Replica) startPage() { r.startScan(&r.join.scan, r.state.SyncedTo) }
+func (j *joiner) startPage() { j.scan.startPage(j.disk.state.SyncedTo) }
 
-// handlePage compares the two lists in the range that they share.
-func (r *Replica) handlePage(m MsgPage) {
-	if r.join.isOrdered {
-		r.handleOrderedPage(m)
-		return
+// handlePage continues the scan with a response of the source.
+func (j *joiner) handlePage(m MsgPage) {
+	switch {
+	case j.scan.awaitsDigests(&m):
+		j.order.listed += j.scan.compareDigests(&m)
+	case j.scan.isOrdered:
+		j.handleOrderedPage(m)
+	default:
+		j.comparePage(m)
 	}
-	listed := len(r.join.local)
-	theirs, ours, ok := r.join.matchPage(m)
+}
+
+// comparePage compares the two lists in the range that they share.
+func (j *joiner) comparePage(m MsgPage) {
+	listed := len(j.scan.local)
+	theirs, ours, ok := j.scan.matchPage(m)
 	if !ok {
 		return
 	}
-	if !r.join.more && len(ours) == listed {
-		r.join.comparedAll = true
+	if !j.scan.more && len(ours) == listed {
+		j.comparedAll = true
 	}
 	have := byID(ours)
-	unlisted := r.unlisted(&r.join.scan, &m, have)
-	r.forgetDeleted(theirs, unlisted)
-	r.countAbsent(theirs, func(c *Chunk) bool { return have[c.Header.ID] == nil && !unlisted[c.Header.ID] })
-	r.compare(theirs, ours, have, unlisted)
-	r.startCopies()
-	r.checkPage()
+	unlisted := j.scan.unlisted(&m, have)
+	j.forgetDeleted(theirs, unlisted)
+	j.countAbsent(theirs, func(c *Chunk) bool { return have[c.Header.ID] == nil && !unlisted[c.Header.ID] })
+	j.compare(theirs, ours, have, unlisted)
+	j.copier.start()
+	j.checkPage()
 }
 
 // compare keeps chunks whose header and checksums match, copies missing ones, and quarantines those
 // that the source does not have.
-func (r *Replica) compare(theirs, ours []Chunk, have map[chain.ChunkID]*Chunk, pending map[chain.ChunkID]bool) {
+func (j *joiner) compare(theirs, ours []Chunk, have map[chain.ChunkID]*Chunk, pending map[chain.ChunkID]bool) {
 	var quarantined []chain.ChunkID
 	for i := range theirs {
 		c := &theirs[i]
@@ -115,18 +171,18 @@ func (r *Replica) compare(theirs, ours []Chunk, have map[chain.ChunkID]*Chunk, p
 		own := have[id]
 		delete(have, id)
 		if own != nil && sameChunk(own, c) {
-			r.shares.add(c)
+			j.copier.offerForClones(c)
 			continue
 		}
-		if pending[id] || r.byChunk[id] != nil {
+		if pending[id] || j.ops.creating(id) != nil {
 			continue
 		}
-		if own == nil && r.join.order.isDue {
+		if own == nil && j.order.isDue {
 			continue
 		}
 		// If there is a different chunk with this id here, the copy quarantines it.
-		r.addCopy(*c).page = true
-		r.join.left++
+		j.copier.add(*c).page = true
+		j.scan.left++
 	}
 	for i := range ours {
 		id := ours[i].Header.ID
@@ -135,77 +191,71 @@ func (r *Replica) compare(theirs, ours []Chunk, have map[chain.ChunkID]*Chunk, p
 		}
 	}
 	if len(quarantined) > 0 {
-		r.quarantine(quarantined)
+		j.disk.quarantine(quarantined)
+	}
+}
+
+// forgetDeleted ends the loss of chunks in a joiner's page that the source neither has nor lacks. They were
+// removed while this replica was away. Its neighbours would otherwise learn from it that they are lost.
+func (j *joiner) forgetDeleted(theirs []Chunk, unlisted map[chain.ChunkID]bool) {
+	if j.lost.len() == 0 {
+		return
+	}
+	exists := byID(theirs)
+	for _, h := range j.lost.sorted() {
+		if exists[h.ID] == nil && !unlisted[h.ID] && j.scan.covers(h.ID) {
+			j.lost.remove(h.ID)
+		}
 	}
 }
 
 func sameChunk(a, b *Chunk) bool { return a.Header == b.Header && slices.Equal(a.Sums, b.Sums) }
 
-// quarantine quarantines chunks. Writes become durable in token order, so this is durable before
-// the page's SyncedTo or SyncDone.
-func (r *Replica) quarantine(ids []chain.ChunkID) {
-	r.emit(Quarantine{Token: r.nextToken(), Chunks: ids})
-	r.await(wait{kind: waitQuarantine, ids: ids})
+// copyEnded counts the end of a copy that a page has added.
+func (j *joiner) copyEnded() {
+	j.scan.left--
+	j.checkPage()
 }
 
 // checkPage continues with the next page once all chunks of this one are here.
-func (r *Replica) checkPage() {
-	j := &r.join
+func (j *joiner) checkPage() {
 	switch {
-	case !r.isJoiner():
-	case j.isOrdered:
-		r.checkPass()
-	case j.phase != scanCopy || j.left > 0:
+	case !j.role.isJoiner():
+	case j.scan.isOrdered:
+		j.checkPass()
+	case j.scan.phase != scanCopy || j.scan.left > 0:
 	case j.order.isDue && j.comparedAll:
-		r.startPass()
+		j.startPass()
 	case j.order.isDue:
-		r.startScan(&j.scan, j.limit)
-	case j.last:
-		j.phase = scanEnd
-		r.state.SyncDone = true
-		r.persistState(waitDone)
+		j.scan.startPage(j.scan.limit)
+	case j.scan.last:
+		j.scan.phase = scanEnd
+		j.disk.state.SyncDone = true
+		j.disk.saveState(waitDone)
 	default:
-		r.state.SyncedTo = j.limit
-		r.persistState(waitOther)
-		r.startPage()
+		j.disk.state.SyncedTo = j.scan.limit
+		j.disk.saveState(waitOther)
+		j.startPage()
 	}
 }
 
 // scanDone reports to the source that everything it listed is durable here.
-func (r *Replica) scanDone() {
-	if r.isJoiner() && r.join.feeding && r.join.phase == scanEnd && r.state.SyncDone {
-		r.review.scanComplete = r.review.scanStarted
-		r.send(r.up, nil, MsgScanned{Feed: r.state.Feed})
+func (j *joiner) scanDone() {
+	if j.role.isJoiner() && j.feeding && j.scan.phase == scanEnd && j.disk.state.SyncDone {
+		j.hasEndedFullScan = j.hasStartedFullScan
+		j.links.send(j.links.up, nil, MsgScanned{Feed: j.disk.state.Feed})
 	}
 }
 
 // isCompared reports whether the joiner's copy of a chunk, if it has one, was compared with the
 // source's in this feed.
-func (r *Replica) isCompared(id chain.ChunkID) bool {
-	return r.state.SyncDone || id.Compare(r.state.SyncedTo) <= 0 || r.join.order.hasBegun && r.copies[id] == nil
+func (j *joiner) isCompared(id chain.ChunkID) bool {
+	return j.disk.state.SyncDone || id.Compare(j.disk.state.SyncedTo) <= 0 || j.order.hasBegun && j.copier.get(id) == nil
 }
 
-// handleBacklog handles chunks that were not sent as operations, and removals that did not reach
-// this replica.
-func (r *Replica) handleBacklog(m MsgBacklog) {
-	if !r.isJoiner() {
-		return
-	}
-	if len(m.Removed) > 0 {
-		for _, id := range m.Removed {
-			r.stopWriting(id)
-		}
-		r.persistRemove(wait{kind: waitBacklog, ids: m.Removed})
-	}
-	for _, c := range m.Copy {
-		r.addCopy(c).backlog = true
-	}
-	r.startCopies()
-}
-
-// backlogRemovalSynced confirms removals from the backlog that are durable.
-func (r *Replica) backlogRemovalSynced(w wait) {
-	if w.epoch == r.newest().Epoch && r.isJoiner() && r.join.feeding {
-		r.send(r.up, nil, MsgBacklogDone{Removed: w.ids})
+// confirmRemovals confirms removals from the backlog that are durable.
+func (j *joiner) confirmRemovals(ids []chain.ChunkID) {
+	if j.role.isJoiner() && j.feeding {
+		j.links.send(j.links.up, nil, MsgBacklogDone{Removed: ids})
 	}
 }

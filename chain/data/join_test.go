@@ -345,7 +345,7 @@ func TestBacklogIsSentForAbortedOperation(t *testing.T) {
 	g.restart(0)
 	g.syncHeld[2] = false
 	g.pass(chain.Second)
-	require.Empty(t, g.nodes[1].r.feed.backlog)
+	require.Empty(t, g.nodes[1].r.feeder.feed.backlog)
 	g.reports = nil
 	g.pass(2 * chain.Second)
 	require.True(t, g.reported(2, 2))
@@ -368,7 +368,7 @@ func TestChunkOpenAtFeedRestartIsCopied(t *testing.T) {
 	for i := range 6 {
 		require.NoError(t, g.put(0, 2, 30+i, 100))
 	}
-	require.Greater(t, g.nodes[1].r.feed.id.N, uint64(1), "the backlog was full")
+	require.Greater(t, g.nodes[1].r.feeder.feed.id.N, uint64(1), "the backlog was full")
 	g.lose = nil
 	g.step(g.nodes[0], Frame{ID: 700, Chunk: cid(1), Offset: 50, Bytes: b[50:]})
 	s := g.seal(0, cid(1), crc(b))
@@ -602,7 +602,7 @@ func TestReportWaitsForUnprotectedBacklog(t *testing.T) {
 	require.Equal(t, []int{0, 1}, g.has(1, 100))
 	g.lose = piece
 	g.pass(3 * chain.Second)
-	require.True(t, g.nodes[2].r.state.SyncDone)
+	require.True(t, g.nodes[2].r.disk.state.SyncDone)
 	require.False(t, g.reported(2, 2))
 	g.lose = nil
 	g.pass(3 * chain.Second)
@@ -620,7 +620,7 @@ func TestUnresponsiveJoinerIsPausedAndCatchesUp(t *testing.T) {
 	for i := range 20 {
 		require.NoError(t, g.put(0, 2, 100+i, 1000))
 	}
-	require.Less(t, tail.down.outstanding(), 9000, "its queue is limited")
+	require.Less(t, tail.links.down.outstanding(), 9000, "its queue is limited")
 	g.lose = nil
 	g.pass(5 * chain.Second)
 	require.True(t, g.reported(2, 2))

@@ -38,6 +38,27 @@ type link struct {
 	waitingSince chain.Instant
 }
 
+// links has a replica's links to its neighbours in the current epoch. It numbers, resends and acknowledges their packets, and
+// knows nothing of the bodies except their size. loss.go has its timers.
+//
+// Invariant: both links are nil while the role is not active, so nothing is sent under a configuration that is not durable.
+type links struct {
+	cfg  *Config
+	out  *outbox
+	role *role
+	// state is read only, for Boot and CommitPath.
+	state *State
+
+	// up leads to the predecessor, and down to the successor or the joiner. Either may be nil.
+	up, down *link
+	// releasedSent is Released in the last Ack sent to the previous replica.
+	releasedSent uint64
+	// configSentAt limits how often a replica of an older epoch is sent the configuration.
+	configSentAt map[chain.ReplicaID]chain.Instant
+	// free is the store's free space, as last reported by the driver.
+	free int64
+}
+
 type item struct {
 	seq   uint64
 	body  Body
@@ -48,8 +69,34 @@ type item struct {
 	mark   uint64
 }
 
-func (r *Replica) newLink(peer chain.ReplicaID) *link {
-	return &link{peer: peer, free: math.MaxInt64, waitingSince: r.now, heardAt: r.now}
+// open greets the neighbours of a configuration that has just become active.
+func (ls *links) open() {
+	ls.releasedSent = 0
+	up, down := ls.role.neighbours()
+	if !up.IsZero() {
+		ls.up = ls.newLink(up)
+	}
+	if !down.IsZero() {
+		ls.down = ls.newLink(down)
+	}
+	for _, l := range [...]*link{ls.up, ls.down} {
+		if l != nil {
+			ls.sendHello(l)
+		}
+	}
+}
+
+// close drops the links of an epoch that ends.
+func (ls *links) close() {
+	ls.up, ls.down = nil, nil
+	clear(ls.configSentAt)
+}
+
+// boot returns the number of this start of the replica.
+func (ls *links) boot() uint64 { return ls.state.Boot }
+
+func (ls *links) newLink(peer chain.ReplicaID) *link {
+	return &link{peer: peer, free: math.MaxInt64, waitingSince: ls.out.now, heardAt: ls.out.now}
 }
 
 // outstanding returns the number of frame bytes passed to the link that the peer has not released.
@@ -60,29 +107,29 @@ func (l *link) outstanding() int {
 	return int(l.sent - min(l.released, l.sent))
 }
 
-func (r *Replica) header(l *link) LinkHeader {
-	h := LinkHeader{Epoch: r.current.Epoch, From: r.state.Boot, To: l.boot, Ack: l.in, Released: l.taken, Free: r.free, Mark: l.mark, Echo: l.echo}
-	if l == r.up && r.ackNeedsNext() {
+func (ls *links) header(l *link) LinkHeader {
+	h := LinkHeader{Epoch: ls.role.config.Epoch, From: ls.boot(), To: l.boot, Ack: l.in, Released: l.taken, Free: ls.free, Mark: l.mark, Echo: l.echo}
+	if l == ls.up && ls.ackNeedsNext() {
 		// Bytes that the next replica still holds count against this replica's sender too.
-		h.Released -= min(uint64(r.down.outstanding()), h.Released)
-		h.Free = min(h.Free, r.down.free)
-	} else if l == r.up && r.down != nil && r.down.boot != 0 {
-		h.Free = min(h.Free, r.down.free)
+		h.Released -= min(uint64(ls.down.outstanding()), h.Released)
+		h.Free = min(h.Free, ls.down.free)
+	} else if l == ls.up && ls.down != nil && ls.down.boot != 0 {
+		h.Free = min(h.Free, ls.down.free)
 	}
 	return h
 }
 
-func (r *Replica) transmit(to chain.ReplicaID, msg any) {
-	r.emit(Send{Env: chain.Envelope{Chain: r.chain, From: r.self, To: to, Msg: msg}})
+func (ls *links) transmit(to chain.ReplicaID, msg any) {
+	ls.out.emit(Send{Env: chain.Envelope{Chain: ls.role.chain, From: ls.role.self, To: to, Msg: msg}})
 }
 
-func (r *Replica) sendHello(l *link) {
-	l.helloAt = r.now
-	r.transmit(l.peer, Hello{LinkHeader: r.header(l), Config: r.current})
+func (ls *links) sendHello(l *link) {
+	l.helloAt = ls.out.now
+	ls.transmit(l.peer, Hello{LinkHeader: ls.header(l), Config: ls.role.config})
 }
 
 // send queues a body for the neighbour and transmits it if the link is up.
-func (r *Replica) send(l *link, o *op, body Body) {
+func (ls *links) send(l *link, o *op, body Body) {
 	if l == nil {
 		return
 	}
@@ -95,24 +142,24 @@ func (r *Replica) send(l *link, o *op, body Body) {
 	}
 	l.queue = append(l.queue, it)
 	if l.waitingSince == 0 {
-		l.waitingSince = r.now
+		l.waitingSince = ls.out.now
 	}
 	if l.boot != 0 {
-		r.transmitPacket(l, &l.queue[len(l.queue)-1])
+		ls.transmitPacket(l, &l.queue[len(l.queue)-1])
 		l.ackDue = false
 	}
 }
 
-func (r *Replica) transmitPacket(l *link, it *item) {
-	l.mark, l.markSentAt = l.mark+1, r.now
-	it.mark, it.sentAt = l.mark, r.now
-	r.transmit(l.peer, Packet{LinkHeader: r.header(l), Seq: it.seq, Body: it.body})
+func (ls *links) transmitPacket(l *link, it *item) {
+	l.mark, l.markSentAt = l.mark+1, ls.out.now
+	it.mark, it.sentAt = l.mark, ls.out.now
+	ls.transmit(l.peer, Packet{LinkHeader: ls.header(l), Seq: it.seq, Body: it.body})
 }
 
-func (r *Replica) datagram(l *link, body Body) {
+func (ls *links) datagram(l *link, body Body) {
 	if l != nil && l.boot != 0 {
-		l.mark, l.markSentAt = l.mark+1, r.now
-		r.transmit(l.peer, Datagram{LinkHeader: r.header(l), Body: body})
+		l.mark, l.markSentAt = l.mark+1, ls.out.now
+		ls.transmit(l.peer, Datagram{LinkHeader: ls.header(l), Body: body})
 	}
 }
 
@@ -133,7 +180,7 @@ func (l *link) purge(o *op) {
 }
 
 // onAck processes the neighbour's acknowledgement of this side's stream.
-func (r *Replica) onAck(l *link, h LinkHeader) {
+func (ls *links) onAck(l *link, h LinkHeader) {
 	l.free = h.Free
 	l.echoed = max(l.echoed, min(h.Echo, l.mark))
 	l.released = max(l.released, min(h.Released, l.sent))
@@ -144,7 +191,7 @@ func (r *Replica) onAck(l *link, h LinkHeader) {
 	for _, it := range l.queue[:n] {
 		if it.op != nil {
 			it.op.inflight -= it.bytes
-			it.op.progressAt = r.now
+			it.op.progressAt = ls.out.now
 		}
 	}
 	clear(l.queue[:n])
@@ -152,135 +199,112 @@ func (r *Replica) onAck(l *link, h LinkHeader) {
 	l.acked = h.Ack
 	l.waitingSince = 0
 	if len(l.queue) > 0 {
-		l.waitingSince = r.now
+		l.waitingSince = ls.out.now
 	} else {
 		l.queue = nil
 	}
 }
 
-// deliver checks a message's chain, epoch and starts before it takes effect.
-func (r *Replica) deliver(env chain.Envelope) {
-	h, ok := headerOf(env.Msg)
-	if !ok || env.Chain != r.chain || env.To != r.self {
-		return
-	}
-	newest := r.newest()
-	switch c := h.Epoch.Compare(newest.Epoch); {
-	case c > 0:
-		if m, ok := env.Msg.(Hello); ok && m.Config.Epoch == h.Epoch {
-			r.configure(m.Config)
-		}
-		return
-	case c < 0:
-		r.sendConfig(env.From)
-		return
-	}
-	if !r.active {
-		return
-	}
-	l := r.linkTo(env.From)
-	if l == nil || !r.checkStarts(l, h) {
-		return
-	}
-	l.heardAt = r.now
-	switch m := env.Msg.(type) {
+// receive applies the header of a message that has passed checkStarts. It reports false if the message must be ignored.
+func (ls *links) receive(l *link, h LinkHeader, msg any) bool {
+	l.heardAt = ls.out.now
+	switch m := msg.(type) {
 	case Hello:
 		if h.To == 0 {
-			r.sendHello(l)
+			ls.sendHello(l)
 		}
 	case Packet:
 		if h.To == 0 {
-			return
+			return false
 		}
-		r.onAck(l, h)
+		ls.onAck(l, h)
 		l.echo, l.ackDue = max(l.echo, h.Mark), true
-		r.takePacket(l, m)
 	case Ack:
-		r.onAck(l, h)
+		ls.onAck(l, h)
 	case Datagram:
-		r.onAck(l, h)
-		l.echo = max(l.echo, h.Mark)
+		ls.onAck(l, h)
+		_, isPoll := m.Body.(MsgPoll)
+		l.echo, l.ackDue = max(l.echo, h.Mark), l.ackDue || isPoll
 		l.forgetResponses(h.Echo)
-		r.handleDatagram(l, m.Body)
 	}
-	r.wakeFrames()
+	return true
 }
 
 // maxEarly limits how many packets ahead of its turn a packet is kept. It must cover the sender's window, which also
 // bounds their bytes. Otherwise the packets after a loss are dropped too, and a busy link stays at the rate of resends.
 const maxEarly = 4096
 
-// takePacket handles a packet when its turn comes, and then those that waited for it.
-func (r *Replica) takePacket(l *link, m Packet) {
+// accept reports whether a packet is the next one in order. It keeps a packet that has arrived before its turn.
+func (l *link) accept(m Packet) (isNext bool) {
 	if m.Seq > l.in+1 && m.Seq <= l.in+maxEarly {
 		if l.early == nil {
 			l.early = map[uint64]Body{}
 		}
 		l.early[m.Seq] = m.Body
 	}
-	body, ok := m.Body, m.Seq == l.in+1
-	// A body may reconfigure the replica or reset the link, so check the link each time.
-	for ok && r.linkTo(l.peer) == l {
-		l.in++
-		delete(l.early, l.in)
-		r.handle(l, body)
-		body, ok = l.early[l.in+1]
-	}
+	return m.Seq == l.in+1
 }
 
-// checkStarts reports whether the message belongs to the current starts of both sides. It adopts a
-// newer start of the neighbour.
-func (r *Replica) checkStarts(l *link, h LinkHeader) bool {
+// advance counts the next packet as received.
+func (l *link) advance() {
+	l.in++
+	delete(l.early, l.in)
+}
+
+// nextEarly returns the body of the next packet, if that has already arrived.
+func (l *link) nextEarly() (Body, bool) {
+	body, ok := l.early[l.in+1]
+	return body, ok
+}
+
+// checkStarts reports whether a message belongs to this start of the replica, and to the latest known start of the neighbour or
+// a later one.
+func (ls *links) checkStarts(l *link, h LinkHeader) bool {
 	if h.From < l.boot || h.From == 0 {
 		return false
 	}
-	if h.To != 0 && h.To != r.state.Boot {
-		if h.To < r.state.Boot {
-			r.sendHello(l)
-		}
-		return false
+	if h.To != 0 && h.To < ls.boot() {
+		ls.sendHello(l)
 	}
-	if h.From > l.boot {
-		r.adoptStart(l, h.From)
-	}
-	return true
+	return h.To == 0 || h.To == ls.boot()
 }
 
-// adoptStart adopts the boot number of a neighbour. If the neighbour restarted, it resets the link.
+// adoptStart adopts the boot number of a neighbour. If the neighbour has restarted, it resets the link.
 // Otherwise this is the first contact, and it transmits what is queued.
-func (r *Replica) adoptStart(l *link, boot uint64) {
-	defer r.sourceStarted(l)
-	if l.boot != 0 {
-		*l = *r.newLink(l.peer)
-		l.boot, l.waitingSince = boot, 0
-		r.peerRestarted(l)
-		return
+func (ls *links) adoptStart(l *link, boot uint64) (hasRestarted bool) {
+	hasRestarted = l.boot != 0
+	if hasRestarted {
+		*l = *ls.newLink(l.peer)
+	}
+	if hasRestarted && l == ls.up {
+		ls.releasedSent = 0
 	}
 	l.boot, l.waitingSince = boot, 0
 	for i := range l.queue {
-		l.waitingSince = r.now
-		r.transmitPacket(l, &l.queue[i])
+		l.waitingSince = ls.out.now
+		ls.transmitPacket(l, &l.queue[i])
 	}
+	return hasRestarted
 }
 
 // sendConfig sends the current configuration to a replica of an older epoch, with a rate limit.
-func (r *Replica) sendConfig(to chain.ReplicaID) {
-	if !r.active {
+func (ls *links) sendConfig(to chain.ReplicaID) {
+	if !ls.role.isActive {
 		return
 	}
-	if at, ok := r.configSentAt[to]; ok && r.now < at.Add(r.cfg.ResendAfter) {
+	if at, ok := ls.configSentAt[to]; ok && ls.out.now < at.Add(ls.cfg.ResendAfter) {
 		return
 	}
-	r.configSentAt[to] = r.now
-	r.transmit(to, Hello{LinkHeader: LinkHeader{Epoch: r.current.Epoch, From: r.state.Boot, Free: r.free}, Config: r.current})
+	ls.configSentAt[to] = ls.out.now
+	ls.transmit(to, Hello{LinkHeader: LinkHeader{Epoch: ls.role.config.Epoch, From: ls.boot(), Free: ls.free}, Config: ls.role.config})
 }
 
-func (r *Replica) linkTo(peer chain.ReplicaID) *link {
+func (ls *links) to(peer chain.ReplicaID) *link {
 	switch {
-	case r.up != nil && r.up.peer == peer:
-		return r.up
-	case r.down != nil && r.down.peer == peer:
-		return r.down
+	case ls.up != nil && ls.up.peer == peer:
+		return ls.up
+	case ls.down != nil && ls.down.peer == peer:
+		return ls.down
 	}
 	return nil
 }
@@ -300,34 +324,63 @@ func headerOf(msg any) (LinkHeader, bool) {
 }
 
 // flushAcks acknowledges what this step received, unless a packet already did.
-func (r *Replica) flushAcks() {
-	for _, l := range [...]*link{r.up, r.down} {
+func (ls *links) flushAcks() {
+	for _, l := range [...]*link{ls.up, ls.down} {
 		if l != nil && l.ackDue && l.boot != 0 {
-			r.sendAck(l)
+			ls.sendAck(l)
 		}
 	}
 	// Once the next replica has released bytes, the previous one may send more.
-	if r.up != nil && r.up.boot != 0 && r.ackNeedsNext() {
-		released := r.header(r.up).Released
-		if released >= r.releasedSent+uint64(r.cfg.ReplicaInflight/32) || released > r.releasedSent && r.down.outstanding() == 0 {
-			r.sendAck(r.up)
+	if ls.up != nil && ls.up.boot != 0 && ls.ackNeedsNext() {
+		released := ls.header(ls.up).Released
+		if released >= ls.releasedSent+uint64(ls.cfg.ReplicaInflight/32) || released > ls.releasedSent && ls.down.outstanding() == 0 {
+			ls.sendAck(ls.up)
 		}
 	}
 }
 
-func (r *Replica) sendAck(l *link) {
-	h := r.header(l)
-	r.transmit(l.peer, Ack{LinkHeader: h})
-	l.ackDue, l.ackSentAt = false, r.now
-	if l == r.up {
-		r.releasedSent = h.Released
+func (ls *links) sendAck(l *link) {
+	h := ls.header(l)
+	ls.transmit(l.peer, Ack{LinkHeader: h})
+	l.ackDue, l.ackSentAt = false, ls.out.now
+	if l == ls.up {
+		ls.releasedSent = h.Released
 	}
 }
 
 // keepAlive sends an Ack on an idle link. It shows that the link works, and keeps the previous
 // replica's view of the free space current.
-func (r *Replica) keepAlive(l *link) {
-	if l.boot != 0 && r.now >= l.ackSentAt.Add(r.cfg.KeepAliveAfter) {
-		r.sendAck(l)
+func (ls *links) keepAlive(l *link) {
+	if l.boot != 0 && ls.out.now >= l.ackSentAt.Add(ls.cfg.KeepAliveAfter) {
+		ls.sendAck(l)
 	}
+}
+
+// ackNeedsNext reports whether this replica may acknowledge only after the next one did. That is
+// always the case in the middle of the chain, and at the tail if a joiner is on the commit path.
+func (ls *links) ackNeedsNext() bool {
+	if !ls.role.isActive || ls.down == nil {
+		return false
+	}
+	return !ls.role.isTail() || ls.state.CommitPath == ls.down.peer
+}
+
+// leastFree returns the least free space among this replica and those after it, including a joiner.
+func (ls *links) leastFree() int64 {
+	if ls.down != nil && ls.down.boot != 0 {
+		return min(ls.free, ls.down.free)
+	}
+	return ls.free
+}
+
+// copySource returns the neighbour from which this replica copies missing chunks. It returns nil for a single
+// member, which asks itself: its driver may find a copy that belongs to no member.
+func (ls *links) copySource() *link {
+	if ls.up != nil {
+		return ls.up
+	}
+	if ls.role.isTail() {
+		return nil
+	}
+	return ls.down
 }

@@ -6,36 +6,47 @@ import "maps"
 // a copy that is sent too early waits behind its original and makes the queue longer. A message counts as lost only
 // if the neighbour has echoed its mark or a later one.
 
+// tick sends what is due on both links.
+func (ls *links) tick() {
+	for _, l := range [...]*link{ls.up, ls.down} {
+		if l != nil {
+			ls.resend(l)
+			ls.poll(l)
+			ls.keepAlive(l)
+		}
+	}
+}
+
 // resend retransmits a limited number of lost packets.
-func (r *Replica) resend(l *link) {
+func (ls *links) resend(l *link) {
 	if l.boot == 0 {
-		if r.now >= l.helloAt.Add(r.cfg.ResendAfter) {
-			r.sendHello(l)
+		if ls.out.now >= l.helloAt.Add(ls.cfg.ResendAfter) {
+			ls.sendHello(l)
 		}
 		return
 	}
 	bytes := 0
 	for i := range l.queue {
 		it := &l.queue[i]
-		if it.mark > l.echoed || r.now < it.sentAt.Add(r.cfg.ResendAfter) || bytes > 1<<20 || i >= 256 {
+		if it.mark > l.echoed || ls.out.now < it.sentAt.Add(ls.cfg.ResendAfter) || bytes > 1<<20 || i >= 256 {
 			return
 		}
 		bytes += it.bytes
-		r.transmitPacket(l, it)
+		ls.transmitPacket(l, it)
 	}
 }
 
 // poll asks for an echo if the last messages have none. Nothing else would show that they were lost.
-func (r *Replica) poll(l *link) {
-	if l.echoed < l.mark && r.now >= l.markSentAt.Add(r.cfg.ResendAfter) {
-		l.markSentAt = r.now
-		r.transmit(l.peer, Datagram{LinkHeader: r.header(l), Body: MsgPoll{}})
+func (ls *links) poll(l *link) {
+	if l.echoed < l.mark && ls.out.now >= l.markSentAt.Add(ls.cfg.ResendAfter) {
+		l.markSentAt = ls.out.now
+		ls.transmit(l.peer, Datagram{LinkHeader: ls.header(l), Body: MsgPoll{}})
 	}
 }
 
 // respond sends a response to a request, or a part of it.
-func (r *Replica) respond(l *link, req uint64, body Body) {
-	r.datagram(l, body)
+func (ls *links) respond(l *link, req uint64, body Body) {
+	ls.datagram(l, body)
 	if l.responses == nil {
 		l.responses = map[uint64]uint64{}
 	}
@@ -55,26 +66,20 @@ func (l *link) forgetResponses(echo uint64) {
 // isStuck reports whether the neighbour has not acknowledged anything for too long. No new operations are then started,
 // because its queue would grow until the master reconfigures the chain. While the neighbour is heard, the packets
 // may only be queued behind those of other chains, and they get as much time as an operation.
-func (r *Replica) isStuck(l *link) bool {
-	if l == nil || l.waitingSince == 0 || r.now < l.waitingSince.Add(r.cfg.UnreachableAfter) {
+func (ls *links) isStuck(l *link) bool {
+	if l == nil || l.waitingSince == 0 || ls.out.now < l.waitingSince.Add(ls.cfg.UnreachableAfter) {
 		return false
 	}
-	return r.isSilent(l) || r.now >= l.waitingSince.Add(r.cfg.FinishWithin)
+	return ls.isSilent(l) || ls.out.now >= l.waitingSince.Add(ls.cfg.FinishWithin)
 }
 
 // isSilent reports whether nothing has arrived from the neighbour for too long. A chain that is
 // stuck at one link uses no other, but the master must learn of every link that has failed.
-func (r *Replica) isSilent(l *link) bool {
-	return l != nil && r.now >= l.heardAt.Add(max(r.cfg.UnreachableAfter, 2*r.cfg.ReportEvery))
-}
-
-// IsIdle reports whether the replica has no deadline within ReportEvery, apart from testing its links.
-func (r *Replica) IsIdle() bool {
-	hasWork := len(r.ops) > 0 || len(r.copies) > 0 || len(r.lost) > 0 || r.lostChanged || r.feed != nil
-	return r.active && r.review.done && !r.isJoiner() && !hasWork && r.isQuiet(r.up) && r.isQuiet(r.down)
+func (ls *links) isSilent(l *link) bool {
+	return l != nil && ls.out.now >= l.heardAt.Add(max(ls.cfg.UnreachableAfter, 2*ls.cfg.ReportEvery))
 }
 
 // isQuiet reports whether the neighbour has confirmed everything, and has not missed a test of the link.
-func (r *Replica) isQuiet(l *link) bool {
-	return l == nil || l.boot != 0 && len(l.queue) == 0 && l.echoed == l.mark && r.now < l.heardAt.Add(r.cfg.ReportEvery*3/2)
+func (ls *links) isQuiet(l *link) bool {
+	return l == nil || l.boot != 0 && len(l.queue) == 0 && l.echoed == l.mark && ls.out.now < l.heardAt.Add(ls.cfg.ReportEvery*3/2)
 }

@@ -1,8 +1,6 @@
 package data
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 
 	"catena/chain"
@@ -73,16 +71,6 @@ type parkedFrame struct {
 	id uint64
 }
 
-type failedChunk struct {
-	refusal *chain.Refusal
-	at      chain.Instant
-}
-
-type unanswered struct {
-	n  int
-	at chain.Instant
-}
-
 type sealingChunk struct {
 	chunk Chunk
 	op    uint64
@@ -103,20 +91,7 @@ const (
 )
 
 func (r *Replica) newOp(kind opKind, up uint64, hdr Header) *op {
-	r.lastOp++
-	o := &op{n: r.lastOp, up: up, kind: kind, epoch: r.current.Epoch, hdr: hdr, progressAt: r.now}
-	r.ops[o.n] = o
-	if up != 0 {
-		r.byUp[up] = o
-	}
-	if kind == opChunk || kind == opClone {
-		r.byChunk[hdr.ID] = o
-	}
-	return o
-}
-
-func (r *Replica) opsInOrder() []*op {
-	return slices.SortedFunc(maps.Values(r.ops), func(a, b *op) int { return cmp.Compare(a.n, b.n) })
+	return r.ops.add(&op{up: up, kind: kind, epoch: r.role.config.Epoch, hdr: hdr, progressAt: r.out.now})
 }
 
 // refuseNew returns the reason why a head accepts no new operation, or nil if it does.
@@ -124,135 +99,97 @@ func (r *Replica) refuseNew(epoch *chain.Epoch) *chain.Refusal {
 	switch {
 	case epoch != nil && *epoch != r.newest().Epoch:
 		return r.refusal(chain.RefusedEpoch, "the request names epoch %s", *epoch)
-	case !r.active:
+	case !r.role.isActive:
 		return r.refusal(chain.RefusedNotReady, "a new configuration is being installed")
-	case !r.isHead():
-		return r.refusal(chain.RefusedNotHead, "the head is %s", r.current.Head())
-	case !r.current.Writable():
-		return r.refusal(chain.RefusedBelowMinAck, "%d replicas serve, want at least %d", len(r.current.Serving), r.current.MinAck)
-	case r.down != nil && r.down.boot == 0 && r.ackNeedsNext():
-		return r.refusal(chain.RefusedNotReady, "%s has not responded yet", r.down.peer)
-	case r.ackNeedsNext() && r.isStuck(r.down):
-		return r.refusal(chain.RefusedNotReady, "%s does not respond", r.down.peer)
+	case !r.role.isHead():
+		return r.refusal(chain.RefusedNotHead, "the head is %s", r.role.config.Head())
+	case !r.role.config.Writable():
+		return r.refusal(chain.RefusedBelowMinAck, "%d replicas serve, want at least %d", len(r.role.config.Serving), r.role.config.MinAck)
+	case r.links.down != nil && r.links.down.boot == 0 && r.links.ackNeedsNext():
+		return r.refusal(chain.RefusedNotReady, "%s has not responded yet", r.links.down.peer)
+	case r.links.ackNeedsNext() && r.links.isStuck(r.links.down):
+		return r.refusal(chain.RefusedNotReady, "%s does not respond", r.links.down.peer)
 	}
 	return nil
 }
 
 // tooManyRequests reports whether a head accepts no further clones, removals and probes. Open
 // chunks leave room for MaxRequests of them.
-func (r *Replica) tooManyRequests() bool { return len(r.ops) >= r.cfg.MaxOpen+r.cfg.MaxRequests }
+func (r *Replica) tooManyRequests() bool { return r.ops.len() >= r.cfg.MaxOpen+r.cfg.MaxRequests }
 
 // fail aborts an operation. It notifies the caller or the predecessor, and the next replica
 // releases its resources. A chunk that is already sealed stays. It was not acknowledged and nothing
 // refers to it, so the orphan scan removes it.
 func (r *Replica) fail(o *op, kind chain.RefusalKind, detail string, who notify) {
-	if _, ok := r.ops[o.n]; !ok {
+	if !r.ops.has(o) {
 		return
 	}
 	r.drop(o, who&notifyDown != 0)
 	if o.up != 0 {
 		if who&notifyUp != 0 {
-			r.send(r.up, nil, MsgFailed{Op: o.up, Kind: kind, Detail: detail})
+			r.links.send(r.links.up, nil, MsgFailed{Op: o.up, Kind: kind, Detail: detail})
 		}
 		return
 	}
 	ref := r.refusal(kind, "%s", detail)
 	if o.open.set {
-		r.reply(o.open.id, ref)
+		r.out.reply(o.open.id, ref)
 	}
 	r.parked = slices.DeleteFunc(r.parked, func(p parkedFrame) bool {
 		if p.op == o {
-			r.reply(p.id, ref)
+			r.out.reply(p.id, ref)
 		}
 		return p.op == o
 	})
 	if o.req.set {
 		if o.committed {
-			r.reply(o.req.id, r.refusal(chain.RefusedUnknown, "%s", detail))
+			r.out.reply(o.req.id, r.refusal(chain.RefusedUnknown, "%s", detail))
 		} else {
-			r.reply(o.req.id, ref)
+			r.out.reply(o.req.id, ref)
 		}
 	} else if o.kind == opChunk {
-		r.recordFailure(o.hdr.ID, ref)
-	}
-}
-
-// recordFailure stores why a chunk failed, for a caller that has not asked yet.
-func (r *Replica) recordFailure(id chain.ChunkID, ref *chain.Refusal) {
-	if len(r.failed) < 2*r.cfg.MaxOpen {
-		r.failed[id] = failedChunk{refusal: ref, at: r.now}
-	}
-}
-
-// forgetOp removes an operation from the replica's maps.
-func (r *Replica) forgetOp(o *op) {
-	delete(r.ops, o.n)
-	if o.up != 0 {
-		delete(r.byUp, o.up)
-	}
-	if r.byChunk[o.hdr.ID] == o {
-		delete(r.byChunk, o.hdr.ID)
+		r.ops.recordFailure(o.hdr.ID, failedChunk{refusal: ref, at: r.out.now}, 2*r.cfg.MaxOpen)
 	}
 }
 
 // drop removes an operation and releases its resources here and, if notifyNext is set, downstream.
 func (r *Replica) drop(o *op, notifyNext bool) {
-	r.forgetOp(o)
+	r.ops.forget(o)
 	if o.kind == opChunk && !o.committed {
-		r.emit(Release{Chunk: o.hdr.ID})
+		r.out.emit(Release{Chunk: o.hdr.ID})
 		if !o.reserved || (o.got == o.hdr.Size && o.computed == nil) {
-			r.noteUnanswered(o.hdr.ID)
+			r.late.expect(o.hdr.ID, r.out.now)
 		}
 	}
-	r.waitingRemoves = slices.DeleteFunc(r.waitingRemoves, func(w *op) bool { return w == o })
-	r.down.purge(o)
+	r.removals.dequeue(o)
+	r.links.down.purge(o)
 	if notifyNext && o.forwarded {
-		r.send(r.down, nil, MsgAbort{Op: o.n})
-		r.replaceWithBacklog(o.n)
+		r.links.send(r.links.down, nil, MsgAbort{Op: o.n})
+		r.feeder.replaceWithBacklog(o.n)
 	}
 	o.held = nil
 }
 
-// noteUnanswered prevents an id from being reopened until the driver has responded for its earlier
-// use.
-func (r *Replica) noteUnanswered(id chain.ChunkID) {
-	r.unanswered[id] = unanswered{n: r.unanswered[id].n + 1, at: r.now}
-}
-
-// dropLateAnswer reports whether an answer belongs to a dropped chunk, and counts it.
-func (r *Replica) dropLateAnswer(id chain.ChunkID) bool {
-	u, ok := r.unanswered[id]
-	if !ok {
-		return false
-	}
-	if u.n--; u.n == 0 {
-		delete(r.unanswered, id)
-	} else {
-		r.unanswered[id] = u
-	}
-	return true
-}
-
 // finish answers an operation that is complete here and downstream.
 func (r *Replica) finish(o *op) {
-	r.forgetOp(o)
+	r.ops.forget(o)
 	switch {
 	case o.up != 0:
-		r.send(r.up, nil, MsgDone{Op: o.up})
+		r.links.send(r.links.up, nil, MsgDone{Op: o.up})
 	case o.confirmGone:
-		r.reply(o.req.id, r.refusal(chain.RefusedGone, "chunk %s does not exist", o.old))
+		r.out.reply(o.req.id, r.refusal(chain.RefusedGone, "chunk %s does not exist", o.old))
 	case o.req.set:
-		r.reply(o.req.id, nil)
+		r.out.reply(o.req.id, nil)
 	}
-	r.reportInSync()
+	r.feeder.reportInSync()
 }
 
 // checkDone finishes an operation that is durable here and, if required, downstream.
 func (r *Replica) checkDone(o *op) {
-	if _, ok := r.ops[o.n]; !ok || !o.synced {
+	if !r.ops.has(o) || !o.synced {
 		return
 	}
-	if r.ackNeedsNext() && !o.downDone {
+	if r.links.ackNeedsNext() && !o.downDone {
 		return
 	}
 	r.finish(o)
@@ -267,17 +204,17 @@ func (r *Replica) opSynced(w wait) {
 		return
 	}
 	delete(r.sealing, w.token)
-	o := r.ops[w.op]
+	o := r.ops.get(w.op)
 	if o == nil || o.synced {
 		if isChunk {
-			r.addToBacklog(s.chunk, w.op)
+			r.feeder.addChunk(s.chunk, w.op)
 		}
 		return
 	}
 	o.synced = true
-	o.progressAt = r.now
+	o.progressAt = r.out.now
 	if isChunk && !o.downDone {
-		r.addToBacklog(s.chunk, o.n)
+		r.feeder.addChunk(s.chunk, o.n)
 	}
 	r.checkDone(o)
 }
@@ -285,8 +222,8 @@ func (r *Replica) opSynced(w wait) {
 // expire fails operations that have waited for too long and drops records that are no longer
 // needed.
 func (r *Replica) expire() {
-	for _, o := range r.opsInOrder() {
-		if r.now < o.progressAt.Add(r.timeout(o)) {
+	for _, o := range r.ops.inOrder() {
+		if r.out.now < o.progressAt.Add(r.timeout(o)) {
 			continue
 		}
 		switch {
@@ -296,16 +233,19 @@ func (r *Replica) expire() {
 			r.fail(o, chain.RefusedUnknown, "the chain did not respond in time", notifyBoth)
 		}
 	}
-	for id, d := range r.failed {
-		if r.now >= d.at.Add(r.cfg.AbandonAfter) {
-			delete(r.failed, id)
-		}
+	r.ops.expireFailures(r.out.now, r.cfg.AbandonAfter)
+	r.late.expire(r.out.now, r.cfg.AbandonAfter)
+}
+
+// chunks returns the ids of the chunks that an operation creates or removes.
+func (o *op) chunks() []chain.ChunkID {
+	switch o.kind {
+	case opRemove:
+		return o.ids
+	case opChunk, opClone:
+		return []chain.ChunkID{o.hdr.ID}
 	}
-	for id, u := range r.unanswered {
-		if r.now >= u.at.Add(r.cfg.AbandonAfter) {
-			delete(r.unanswered, id)
-		}
-	}
+	return nil
 }
 
 // waiting reports whether a caller at the head is waiting for this operation.

@@ -26,13 +26,13 @@ func (r *Replica) onOpen(ev Open) {
 		ref = r.refusal(chain.RefusedInvalid, "%s", ev.Header.validate())
 	case r.inUse(ev.Header.ID):
 		ref = r.refusal(chain.RefusedInvalid, "chunk %s is being written", ev.Header.ID)
-	case len(r.byChunk) >= r.cfg.MaxOpen:
-		ref = r.refusal(chain.RefusedBusy, "%d chunks are open", len(r.byChunk))
-	case r.leastFree() < int64(ev.Header.Size)-ev.Kept:
+	case r.ops.countCreating() >= r.cfg.MaxOpen:
+		ref = r.refusal(chain.RefusedBusy, "%d chunks are open", r.ops.countCreating())
+	case r.links.leastFree() < int64(ev.Header.Size)-ev.Kept:
 		ref = r.refusal(chain.RefusedFull, "a member of the chain has no space for creates")
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	o := r.newOp(opChunk, 0, ev.Header)
@@ -42,34 +42,21 @@ func (r *Replica) onOpen(ev Open) {
 
 // inUse reports whether a chunk with this id is being created, or was until recently.
 func (r *Replica) inUse(id chain.ChunkID) bool {
-	if r.byChunk[id] != nil || r.copies[id] != nil {
-		return true
-	}
-	_, failed := r.failed[id]
-	_, late := r.unanswered[id]
-	return failed || late
-}
-
-// leastFree returns the least free space among this replica and those after it, including a joiner.
-func (r *Replica) leastFree() int64 {
-	if r.down != nil && r.down.boot != 0 {
-		return min(r.free, r.down.free)
-	}
-	return r.free
+	return r.ops.creating(id) != nil || r.copier.get(id) != nil || r.ops.failureOf(id) != nil || r.late.has(id)
 }
 
 func (r *Replica) handleOpen(m MsgOpen) {
 	refuse := func(kind chain.RefusalKind, detail string) {
-		r.send(r.up, nil, MsgFailed{Op: m.Op, Kind: kind, Detail: detail})
+		r.links.send(r.links.up, nil, MsgFailed{Op: m.Op, Kind: kind, Detail: detail})
 	}
 	switch bad := m.Header.validate(); {
-	case m.Op == 0 || r.byUp[m.Op] != nil:
+	case m.Op == 0 || r.ops.fromUp(m.Op) != nil:
 		return
 	case bad != "":
 		refuse(chain.RefusedInvalid, bad)
 	case r.inUse(m.Header.ID):
 		refuse(chain.RefusedInvalid, "the chunk is being written")
-	case len(r.byChunk) >= 2*r.cfg.MaxOpen:
+	case r.ops.countCreating() >= 2*r.cfg.MaxOpen:
 		refuse(chain.RefusedBusy, "too many chunks are open")
 	default:
 		r.startOpen(r.newOp(opChunk, m.Op, m.Header))
@@ -78,18 +65,18 @@ func (r *Replica) handleOpen(m MsgOpen) {
 
 func (r *Replica) startOpen(o *op) {
 	r.startDownstream(o, MsgOpen{Op: o.n, Header: o.hdr})
-	r.emit(Reserve{Header: o.hdr})
+	r.out.emit(Reserve{Header: o.hdr})
 }
 
 func (r *Replica) onReserved(ev Reserved) {
-	if r.dropLateAnswer(ev.Chunk) {
+	if r.late.drop(ev.Chunk) {
 		return
 	}
-	if c := r.copies[ev.Chunk]; c != nil {
-		r.copyReserved(c, ev)
+	if c := r.copier.get(ev.Chunk); c != nil {
+		r.copier.onReserved(c, ev)
 		return
 	}
-	o := r.byChunk[ev.Chunk]
+	o := r.ops.creating(ev.Chunk)
 	if o == nil || o.kind != opChunk || o.reserved {
 		return
 	}
@@ -100,7 +87,7 @@ func (r *Replica) onReserved(ev Reserved) {
 	}
 	o.reserved = true
 	for _, p := range o.held {
-		r.emit(WriteFrame{Chunk: o.hdr.ID, Offset: p.offset, Bytes: p.bytes})
+		r.out.emit(WriteFrame{Chunk: o.hdr.ID, Offset: p.offset, Bytes: p.bytes})
 	}
 	o.held, o.heldBytes = nil, 0
 	r.checkOpened(o)
@@ -109,16 +96,16 @@ func (r *Replica) onReserved(ev Reserved) {
 
 // checkOpened reports the chunk as open once it is open here and, if required, downstream.
 func (r *Replica) checkOpened(o *op) {
-	if o.openedSent || !o.reserved || r.ackNeedsNext() && o.forwarded && !o.downOpened {
+	if o.openedSent || !o.reserved || r.links.ackNeedsNext() && o.forwarded && !o.downOpened {
 		return
 	}
 	o.openedSent = true
-	o.progressAt = r.now
+	o.progressAt = r.out.now
 	if o.up != 0 {
-		r.send(r.up, nil, MsgOpened{Op: o.up})
+		r.links.send(r.links.up, nil, MsgOpened{Op: o.up})
 		return
 	}
-	r.reply(o.open.id, nil)
+	r.out.reply(o.open.id, nil)
 	o.open.set = false
 }
 

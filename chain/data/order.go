@@ -1,7 +1,5 @@
 package data
 
-import "slices"
-
 // order is the state of a joiner that copies in the order of its source's disk. Older ids are random, so the scan would seek for each
 // chunk. A scan that finds many chunks absent therefore stops copying them. It compares the rest of the joiner's own chunks, and
 // waits for a pass over the source's disk. Then it continues from SyncedTo.
@@ -24,68 +22,61 @@ type order struct {
 const absentShare = 8
 
 // countAbsent decides from a page of the scan whether a pass is due. A store without room needs the scan, which finds what it can delete.
-func (r *Replica) countAbsent(theirs []Chunk, isAbsent func(*Chunk) bool) {
-	o := &r.join.order
+func (j *joiner) countAbsent(theirs []Chunk, isAbsent func(*Chunk) bool) {
+	o := &j.order
 	o.listed += len(theirs)
 	for i := range theirs {
-		if _, _, canClone := r.shares.find(&theirs[i]); isAbsent(&theirs[i]) && !canClone {
+		if isAbsent(&theirs[i]) && !j.copier.hasBytesOf(&theirs[i]) {
 			o.absent++
 		}
 	}
-	isWorthwhile := o.absent >= r.cfg.MinOrdered && (o.absent >= o.listed/absentShare || r.state.PassedTo > 0)
-	if isWorthwhile && r.cfg.MinOrdered > 0 && !o.hasBegun && !r.join.lowSpace {
+	isWorthwhile := o.absent >= j.cfg.MinOrdered && (o.absent >= o.listed/absentShare || j.disk.state.PassedTo > 0)
+	if isWorthwhile && j.cfg.MinOrdered > 0 && !o.hasBegun && !j.copier.lowSpace {
 		o.isDue = true
 	}
 }
 
-func (r *Replica) startPass() {
-	r.join.order = order{hasBegun: true}
-	r.askOrdered()
+func (j *joiner) startPass() {
+	j.order = order{hasBegun: true}
+	j.askOrdered()
 }
 
 // askOrdered requests the next page of the pass. That also tells the source that the bytes of the previous page have arrived.
-func (r *Replica) askOrdered() {
-	r.reqs++
-	r.join.scan = scan{phase: scanRemote, req: r.reqs, isOrdered: true, left: r.join.left}
-	r.askPage(&r.join.scan, r.up)
-}
+func (j *joiner) askOrdered() { j.scan.startOrderedPage(j.disk.state.PassedTo) }
 
 // handleOrderedPage copies the chunks of a page. The store refuses space for those that it already has.
-func (r *Replica) handleOrderedPage(m MsgPage) {
-	j := &r.join
-	if j.phase != scanRemote || m.Req != j.req {
+func (j *joiner) handleOrderedPage(m MsgPage) {
+	if j.scan.phase != scanRemote || m.Req != j.scan.req {
 		return
 	}
 	if !m.InDiskOrder { // the source runs an older release
 		m = MsgPage{}
 	}
-	j.phase, j.last, j.order.reached = scanCopy, !m.More, m.Reached
+	j.scan.phase, j.scan.last, j.order.reached = scanCopy, !m.More, m.Reached
 	for _, c := range m.Chunks {
-		if id := c.Header.ID; id.Compare(r.state.SyncedTo) > 0 && r.copies[id] == nil && r.byChunk[id] == nil {
-			added := r.addCopy(c)
+		if id := c.Header.ID; id.Compare(j.disk.state.SyncedTo) > 0 && j.copier.get(id) == nil && j.ops.creating(id) == nil {
+			added := j.copier.add(c)
 			added.page, added.isOrdered = true, true
-			j.left++
+			j.scan.left++
 		}
 	}
-	r.startCopies()
-	r.checkPass()
+	j.copier.start()
+	j.checkPass()
 }
 
 // checkPass requests the next page while the chunks of this one are being synced. After the last page, it continues the scan.
-func (r *Replica) checkPass() {
-	j := &r.join
-	needsBytes := func(c *chunkCopy) bool { return c.isOptional() && c.state != copySealing }
+func (j *joiner) checkPass() {
 	switch {
-	case j.phase != scanCopy || slices.ContainsFunc(r.copyOrder, needsBytes):
-	case !j.last && !j.lowSpace:
-		if j.order.reached > r.state.PassedTo {
-			r.state.PassedTo = j.order.reached
-			r.persistState(waitOther)
+	case j.scan.phase != scanCopy || j.copier.passNeedsBytes():
+	case !j.scan.last && !j.copier.lowSpace:
+		if j.order.reached > j.disk.state.PassedTo {
+			j.disk.state.PassedTo = j.order.reached
+			j.disk.saveState(waitOther)
 		}
-		r.askOrdered()
-	case j.left == 0:
-		r.state.PassedTo = 0
-		r.startPage()
+		j.askOrdered()
+	case j.scan.left == 0:
+		j.disk.state.PassedTo = 0
+		j.startPage()
 	}
 }
 

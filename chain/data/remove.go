@@ -14,41 +14,28 @@ func (r *Replica) onRemove(ev Remove) {
 	case len(ev.Chunks) == 0 || len(ev.Chunks) > r.cfg.MaxRemove:
 		ref = r.refusal(chain.RefusedInvalid, "removal of %d chunks, want 1 to %d", len(ev.Chunks), r.cfg.MaxRemove)
 	case r.tooManyRequests():
-		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", len(r.ops))
+		ref = r.refusal(chain.RefusedBusy, "%d operations are in flight", r.ops.len())
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	o := r.newOp(opRemove, 0, Header{})
 	o.ids = slices.Clone(ev.Chunks)
 	o.req = request{id: ev.ID, set: true}
-	r.waitingRemoves = append(r.waitingRemoves, o)
+	r.removals.enqueue(o)
 	r.startWaitingRemovals()
 }
 
-// startWaitingRemovals starts the removals that do not wait for a clone at this head. A clone is
-// sent down the chain only after this store has accepted it. A removal that overtook it would reach
-// the other replicas in the wrong order.
+// startWaitingRemovals starts the removals that do not wait for a clone at this head.
 func (r *Replica) startWaitingRemovals() {
-	if len(r.waitingRemoves) == 0 {
-		return
-	}
-	var start []*op
-	r.waitingRemoves = slices.DeleteFunc(r.waitingRemoves, func(o *op) bool {
-		held := slices.ContainsFunc(o.ids, func(id chain.ChunkID) bool { return r.cloning[id] > 0 })
-		if !held {
-			start = append(start, o)
-		}
-		return !held
-	})
-	for _, o := range start {
+	for _, o := range r.removals.takeReady() {
 		r.startRemove(o)
 	}
 }
 
 func (r *Replica) handleRemove(m MsgRemove) {
-	if m.Op == 0 || r.byUp[m.Op] != nil || len(m.Chunks) > maxIDs {
+	if m.Op == 0 || r.ops.fromUp(m.Op) != nil || len(m.Chunks) > maxIDs {
 		return
 	}
 	o := r.newOp(opRemove, m.Op, Header{})
@@ -65,47 +52,34 @@ func (r *Replica) startRemove(o *op) {
 	}
 	r.persistRemove(wait{kind: waitRemove, op: o.n, ids: o.ids})
 	r.startDownstream(o, MsgRemove{Op: o.n, Chunks: o.ids})
-	r.addRemovalToBacklog(o)
+	r.feeder.addRemoval(o)
 }
 
 // stopWriting stops a write or copy of a chunk that is being removed, so that the chunk is not
 // sealed afterwards. A joiner that is not on the commit path may still be writing a chunk whose seal
 // was already acknowledged.
 func (r *Replica) stopWriting(id chain.ChunkID) {
-	if o := r.byChunk[id]; o != nil && !o.committed {
+	if o := r.ops.creating(id); o != nil && !o.committed {
 		r.fail(o, chain.RefusedGone, "the chunk was removed", notifyBoth)
 	} else if o != nil {
 		o.removed = true
 	}
-	r.stopCopying(id)
+	r.copier.stop(id)
 }
 
 func (r *Replica) persistRemove(w wait) {
-	if r.lostChanged {
-		// Once the removal is durable, nobody repeats it. So the chunks must not count as lost after a crash.
-		r.persistState(waitOther)
-	}
-	r.emit(PersistRemove{Token: r.nextToken(), Chunks: w.ids})
-	for _, id := range w.ids {
-		r.removing[id]++
-	}
-	r.await(w)
-}
-
-// endRemoving records that the removal of these chunks is durable here.
-func (r *Replica) endRemoving(ids []chain.ChunkID) {
-	for _, id := range ids {
-		if r.removing[id]--; r.removing[id] <= 0 {
-			delete(r.removing, id)
-		}
-	}
+	// Once the removal is durable, nobody repeats it. So the chunks must not count as lost after a crash.
+	r.disk.saveLost()
+	token := r.disk.newToken(w)
+	r.out.emit(PersistRemove{Token: token, Chunks: w.ids})
+	r.removals.beginWrite(w.ids)
 }
 
 // removeOpSynced continues the operation that requested the removal.
 func (r *Replica) removeOpSynced(w wait) {
-	if o := r.ops[w.op]; o != nil {
+	if o := r.ops.get(w.op); o != nil {
 		o.synced = true
-		o.progressAt = r.now
+		o.progressAt = r.out.now
 		r.checkDone(o)
 	}
 }

@@ -14,6 +14,17 @@ import "catena/chain"
 // Until the review is done, this replica brings no joiner in sync, and a head does not report a chunk as
 // gone. Chunks that only this replica has are kept.
 type review struct {
+	lost     *lostSet
+	links    *links
+	ops      *opTable
+	removals *removals
+	copier   *copier
+	// onDone is called when a review has compared the last page.
+	onDone func()
+
+	scan scan
+	// startedEmpty is set if this is the replica's first start.
+	startedEmpty bool
 	// done is set once everything was compared in this epoch, or if there is no neighbour to
 	// compare with. Every epoch needs a new review: a disk that has lost its latest epochs starts
 	// in an older one, together with members that missed them too.
@@ -21,85 +32,95 @@ type review struct {
 	// unneeded is set if this start needs no review, because a scan from the beginning filled this
 	// replica, or because it started empty and completed one review.
 	unneeded bool
-	// scanStarted is set if a joiner's scan started in this start, scanComplete once it has ended.
-	scanStarted, scanComplete bool
-	scan
-	// deferredJoin is a joiner's request that waits for the end of the review.
-	deferredJoin *MsgJoin
 }
 
-// startReview starts the review of a new epoch. dropEpoch has reset its state.
-func (r *Replica) startReview() {
-	v := &r.review
-	if r.current.Position(r.self) < 0 {
-		v.unneeded = false
+func (v *review) isDone() bool { return v.done }
+
+func (v *review) tick() { v.scan.tick() }
+
+// start starts the review of a Serving replica in a new epoch. isFilled reports that a joiner's scan has just filled the replica.
+func (v *review) start(isFilled bool) {
+	v.unneeded = v.unneeded || isFilled
+	v.done = v.unneeded || v.links.copySource() == nil
+	if !v.done {
+		v.scan.startPage(chain.ChunkID{})
+	}
+}
+
+// requireAgain is called in an epoch in which the replica does not serve, and so may miss chunks.
+func (v *review) requireAgain() { v.unneeded = false }
+
+func (v *review) endEpoch() {
+	v.done = false
+	v.scan.reset()
+}
+
+func (v *review) end() {
+	v.scan.phase, v.done = scanEnd, true
+	v.unneeded = v.unneeded || v.startedEmpty
+	v.onDone()
+}
+
+// handlePage continues the review with a response of the neighbour.
+func (v *review) handlePage(m MsgPage) {
+	if v.scan.awaitsDigests(&m) {
+		v.scan.compareDigests(&m)
 		return
 	}
-	v.unneeded = v.unneeded || v.scanComplete
-	v.scanComplete = false
-	if v.done = v.unneeded || r.copySource() == nil; !v.done {
-		v.scan = scan{}
-		r.startScan(&v.scan, chain.ChunkID{})
-	}
-	r.searchedAt = 0 // a new neighbour may have the lost chunks
+	v.comparePage(m)
 }
 
-func (r *Replica) endReview() {
-	v := &r.review
-	v.phase, v.done = scanEnd, true
-	v.unneeded = v.unneeded || r.cfg.Recovered.State == nil
-	r.retryJoin()
-	if f := r.feed; f != nil && f.isEarly && (f.started || f.paused) { // its list may have lacked chunks
-		r.newFeed()
-		r.startFeed(false)
-	}
-}
-
-// reviewPage copies the chunks that the neighbour lists and this replica lacks.
-func (r *Replica) reviewPage(m MsgPage) {
-	theirs, ours, ok := r.review.matchPage(m)
+// comparePage copies the chunks that the neighbour lists and this replica lacks.
+func (v *review) comparePage(m MsgPage) {
+	theirs, ours, ok := v.scan.matchPage(m)
 	if !ok {
 		return
 	}
 	have := byID(ours)
 	// A pending chunk is not acknowledged yet, and this replica takes part in the operation.
-	pending := r.unlisted(&r.review.scan, &m, have)
+	pending := v.scan.unlisted(&m, have)
 	for i := range theirs {
 		id := theirs[i].Header.ID
 		switch own := have[id]; {
 		case own != nil && sameChunk(own, &theirs[i]):
-			r.shares.add(&theirs[i])
-		case own == nil && !pending[id] && !r.doesWithout(id) && r.byChunk[id] == nil && !r.beingRemoved(id):
-			r.addReviewed(theirs[i])
+			v.copier.offerForClones(&theirs[i])
+		case own == nil && !pending[id] && !v.lost.has(id) && v.ops.creating(id) == nil && !v.removals.isInProgress(id):
+			v.addMissing(theirs[i])
 		}
 	}
-	r.startCopies()
-	r.checkReview()
+	v.copier.start()
+	v.checkPage()
 }
 
-func (r *Replica) addReviewed(c Chunk) {
-	if added := r.addCopy(c); !added.review {
+func (v *review) addMissing(c Chunk) {
+	if added := v.copier.add(c); !added.review {
 		added.review = true
-		r.review.left++
+		v.scan.left++
 	}
 }
 
-// checkReview continues once all chunks of the page are here.
-func (r *Replica) checkReview() {
-	v := &r.review
-	if v.phase != scanCopy || v.left > 0 {
+// stopWaitingFor continues without a copy that addMissing has added. That has ended, or its chunk is lost.
+func (v *review) stopWaitingFor(c *chunkCopy) {
+	c.review = false
+	v.scan.left--
+	v.checkPage()
+}
+
+// checkPage continues once all chunks of the page are here.
+func (v *review) checkPage() {
+	if v.scan.phase != scanCopy || v.scan.left > 0 {
 		return
 	}
-	if v.last {
-		r.endReview()
+	if v.scan.last {
+		v.end()
 		return
 	}
-	r.startScan(&v.scan, v.limit)
+	v.scan.startPage(v.scan.limit)
 }
 
 // sourceStarted repeats the page request, because the source's earlier start has lost it.
-func (r *Replica) sourceStarted(l *link) {
-	if l == r.copySource() && r.review.phase == scanRemote {
-		r.askPage(&r.review.scan, l)
+func (v *review) sourceStarted(l *link) {
+	if l == v.links.copySource() && v.scan.phase == scanRemote {
+		v.scan.askPage()
 	}
 }

@@ -10,6 +10,16 @@ import (
 // It reads its own list first. A chunk that only the source lists is therefore missing here or was
 // created later. The scan begins with the digests of both, in the same order, and skips the ranges that are equal.
 type scan struct {
+	cfg   *Config
+	out   *outbox
+	lost  *lostSet
+	links *links
+
+	page
+}
+
+// page is the position of a scan, and what it knows about the current range of ids.
+type page struct {
 	// hasDifferences is set once the digests were compared, or have turned out to be unknown.
 	hasDifferences bool
 	differences    *Differences
@@ -29,6 +39,8 @@ type scan struct {
 	left  int
 	// isOrdered is set if the page belongs to a pass: see order.go.
 	isOrdered bool
+	// passFrom is the position on the source's disk at which the pass would continue.
+	passFrom uint64
 }
 
 type scanPhase uint8
@@ -41,13 +53,24 @@ const (
 	scanEnd
 )
 
-// startScan starts the next page after a chunk that may differ.
-func (r *Replica) startScan(s *scan, after chain.ChunkID) {
-	r.reqs++
+// reset forgets the position and the digests.
+func (s *scan) reset() { s.page = page{} }
+
+// startPage starts the next page after a chunk that may differ.
+func (s *scan) startPage(after chain.ChunkID) {
 	after, _ = s.differences.Skip(after)
-	*s = scan{hasDifferences: s.hasDifferences, differences: s.differences, phase: scanLocal, after: after, req: r.reqs}
-	r.emit(List{ID: s.req, After: after, Max: r.cfg.PageSize, Digests: !s.hasDifferences})
+	s.page = page{hasDifferences: s.hasDifferences, differences: s.differences, phase: scanLocal, after: after, req: s.out.newRequest()}
+	s.out.emit(List{ID: s.req, After: after, Max: s.cfg.PageSize, Digests: !s.hasDifferences})
 }
+
+// startOrderedPage requests the next page of a pass. The copies of the previous page may still wait for their sync.
+func (s *scan) startOrderedPage(from uint64) {
+	s.page = page{phase: scanRemote, req: s.out.newRequest(), isOrdered: true, passFrom: from, left: s.left}
+	s.askPage()
+}
+
+// awaitsList reports whether the scan waits for the store's response with this id.
+func (s *scan) awaitsList(id uint64) bool { return s.phase == scanLocal && s.req == id }
 
 // awaitsDigests reports whether a page answers the request for the source's digests.
 func (s *scan) awaitsDigests(m *MsgPage) bool {
@@ -56,37 +79,37 @@ func (s *scan) awaitsDigests(m *MsgPage) bool {
 
 // compareDigests starts the first page, and returns the number of chunks that the scan will skip. Digests do not cover the chunks
 // that either side has recorded as lost, so the ranges of these are listed too.
-func (r *Replica) compareDigests(s *scan, m *MsgPage) (skipped int) {
+func (s *scan) compareDigests(m *MsgPage) (skipped int) {
 	s.hasDifferences, s.differences = true, differentContents(s.digests, m.Digests)
 	if d := s.differences; d != nil {
 		d.add(m.Lost)
-		d.add(r.lostChunks())
+		d.add(s.lost.sorted())
 		skipped = d.equalChunks
 	}
-	r.startScan(s, s.after)
+	s.startPage(s.after)
 	return skipped
 }
 
 // onLocalPage stores this replica's own list and requests the source's.
-func (r *Replica) onLocalPage(s *scan, source *link, ev Listed) {
+func (s *scan) onLocalPage(ev Listed) {
 	s.local, s.more, s.phase = ev.Chunks, ev.More, scanRemote
 	s.digests, s.hasDifferences = ev.Digests, ev.Digests == nil
-	r.askPage(s, source)
+	s.askPage()
 }
 
-func (r *Replica) askPage(s *scan, source *link) {
-	s.askedAt = r.now
-	m := MsgList{Req: s.req, After: s.after, Max: r.cfg.PageSize, Digests: s.digests != nil}
+func (s *scan) askPage() {
+	s.askedAt = s.out.now
+	m := MsgList{Req: s.req, After: s.after, Max: s.cfg.PageSize, Digests: s.digests != nil}
 	if s.isOrdered {
-		m.InDiskOrder, m.From = true, r.state.PassedTo
+		m.InDiskOrder, m.From = true, s.passFrom
 	}
-	r.datagram(source, m)
+	s.links.datagram(s.links.copySource(), m)
 }
 
-// tickScan repeats the request for a page that did not arrive.
-func (r *Replica) tickScan(s *scan, source *link) {
-	if s.phase == scanRemote && r.now >= s.askedAt.Add(r.cfg.ResendAfter) {
-		r.askPage(s, source)
+// tick repeats the request for a page that did not arrive.
+func (s *scan) tick() {
+	if s.phase == scanRemote && s.out.now >= s.askedAt.Add(s.cfg.ResendAfter) {
+		s.askPage()
 	}
 }
 
@@ -134,7 +157,7 @@ func (s *scan) covers(id chain.ChunkID) bool {
 
 // unlisted returns the chunks about which a page says nothing, although they may exist. If the source
 // lacks one of them and this replica does too, it is lost for both.
-func (r *Replica) unlisted(s *scan, m *MsgPage, have map[chain.ChunkID]*Chunk) map[chain.ChunkID]bool {
+func (s *scan) unlisted(m *MsgPage, have map[chain.ChunkID]*Chunk) map[chain.ChunkID]bool {
 	ids := map[chain.ChunkID]bool{}
 	for _, id := range m.Pending {
 		ids[id] = true
@@ -142,7 +165,7 @@ func (r *Replica) unlisted(s *scan, m *MsgPage, have map[chain.ChunkID]*Chunk) m
 	for _, h := range m.Lost {
 		ids[h.ID] = true
 		if s.covers(h.ID) && have[h.ID] == nil {
-			r.addLost(h)
+			s.lost.add(h)
 		}
 	}
 	return ids

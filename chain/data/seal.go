@@ -20,17 +20,17 @@ func (r *Replica) onSeal(ev Seal) {
 		ref = r.refusal(chain.RefusedInvalid, "%d checksums for %d blocks", len(ev.Sums), Blocks(o.hdr.Size))
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	o.sums = ev.Sums
 	o.req = request{id: ev.ID, set: true}
-	o.progressAt = r.now
+	o.progressAt = r.out.now
 	r.trySeal(o)
 }
 
 func (r *Replica) handleSeal(m MsgSeal) {
-	o := r.byUp[m.Op]
+	o := r.ops.fromUp(m.Op)
 	if o == nil || o.kind != opChunk || o.sums != nil {
 		return
 	}
@@ -39,21 +39,21 @@ func (r *Replica) handleSeal(m MsgSeal) {
 		return
 	}
 	o.sums = m.Sums
-	o.progressAt = r.now
+	o.progressAt = r.out.now
 	// The rest of the chain can work while this replica finishes its last write.
 	r.forward(o, MsgSeal{Op: o.n, Sums: m.Sums})
 	r.trySeal(o)
 }
 
 func (r *Replica) onComputed(id chain.ChunkID, sums Sums) {
-	if r.dropLateAnswer(id) {
+	if r.late.drop(id) {
 		return
 	}
-	if c := r.copies[id]; c != nil {
-		r.copyComputed(c, sums)
+	if c := r.copier.get(id); c != nil {
+		r.copier.onComputed(c, sums)
 		return
 	}
-	o := r.byChunk[id]
+	o := r.ops.creating(id)
 	if o == nil || o.kind != opChunk || o.computed != nil || o.got != o.hdr.Size {
 		return
 	}
@@ -80,15 +80,15 @@ func (r *Replica) trySeal(o *op) {
 	if o.up == 0 {
 		r.forward(o, MsgSeal{Op: o.n, Sums: o.sums})
 	}
-	r.emit(PersistSeal{Token: r.nextToken(), Header: o.hdr, Sums: o.sums})
-	r.sealing[r.token] = sealingChunk{chunk: Chunk{Header: o.hdr, Sums: o.sums}, op: o.n}
-	r.await(wait{kind: waitOp, op: o.n})
+	token := r.disk.newToken(wait{kind: waitOp, op: o.n})
+	r.out.emit(PersistSeal{Token: token, Header: o.hdr, Sums: o.sums})
+	r.sealing[token] = sealingChunk{chunk: Chunk{Header: o.hdr, Sums: o.sums}, op: o.n}
 }
 
 // onAbort releases an open chunk that its caller has abandoned.
 func (r *Replica) onAbort(id chain.ChunkID) {
-	if o := r.byChunk[id]; o != nil && o.kind == opChunk && o.up == 0 && o.sums == nil {
+	if o := r.ops.creating(id); o != nil && o.kind == opChunk && o.up == 0 && o.sums == nil {
 		r.fail(o, chain.RefusedGone, "aborted by the caller", notifyBoth)
 	}
-	delete(r.failed, id)
+	r.ops.forgetFailure(id)
 }

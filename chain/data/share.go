@@ -59,44 +59,46 @@ func (s shares) forget(content ContentID, id chain.ChunkID) {
 	}
 }
 
-// name completes the ContentID of a chunk that this replica describes to another one. Without the boot
-// number, a store that was restored from an older image could use an id again.
-func (r *Replica) name(c *Chunk) {
-	if c.Content != (ContentID{}) {
-		c.Content.Source, c.Content.Boot = r.self, r.state.Boot
-	}
+// offerForClones records that this replica has a chunk as its source describes it.
+func (cp *copier) offerForClones(c *Chunk) { cp.shares.add(c) }
+
+// forgetShares precedes a scan from the beginning, which offers the chunks again.
+func (cp *copier) forgetShares() { clear(cp.shares) }
+
+// hasBytesOf reports whether this replica has a chunk from which a source's chunk could be cloned.
+func (cp *copier) hasBytesOf(c *Chunk) bool {
+	_, _, ok := cp.shares.find(c)
+	return ok
 }
 
 // canClone reports whether a chunk may be cloned instead of copied.
-func (r *Replica) canClone(c *chunkCopy) bool {
-	_, _, ok := r.shares.find(&c.want)
-	return ok && !c.cloned
+func (cp *copier) canClone(c *chunkCopy) bool {
+	return cp.hasBytesOf(&c.want) && !c.cloned
 }
 
 // obtain clones or copies a chunk that the source has just described. A clone needs no bytes from the
 // source, but without this question it could undo a removal. If the chunk here is damaged, the store
 // refuses a clone of the same damaged bytes.
-func (r *Replica) obtain(c *chunkCopy) {
-	old, offset, ok := r.shares.find(&c.want)
+func (cp *copier) obtain(c *chunkCopy) {
+	old, offset, ok := cp.shares.find(&c.want)
 	if !ok || c.cloned {
-		r.reserveCopy(c)
+		cp.reserve(c)
 		return
 	}
 	c.state, c.old = copyCloning, old
-	r.emit(MakeClone{Token: r.nextToken(), Header: c.want.Header, Old: old, Offset: offset})
-	c.token = r.token
-	r.await(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+	c.token = cp.disk.newToken(wait{kind: waitCopy, ids: []chain.ChunkID{c.want.Header.ID}})
+	cp.out.emit(MakeClone{Token: c.token, Header: c.want.Header, Old: old, Offset: offset})
 }
 
-// copyCloned continues a copy whose clone the store has refused. The old chunk may have been removed.
-func (r *Replica) copyCloned(ev Cloned) {
+// onCloned continues a copy whose clone the store has refused. The old chunk may have been removed.
+func (cp *copier) onCloned(ev Cloned) {
 	if ev.Err == nil {
 		return
 	}
-	for _, c := range r.copyOrder {
+	for _, c := range cp.queue {
 		if c.state == copyCloning && c.token == ev.Token {
-			r.shares.forget(c.want.Content, c.old)
-			r.obtain(c)
+			cp.shares.forget(c.want.Content, c.old)
+			cp.obtain(c)
 			return
 		}
 	}

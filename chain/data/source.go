@@ -2,16 +2,41 @@ package data
 
 import (
 	"maps"
-	"slices"
 
 	"catena/chain"
 )
 
-// source holds the requests of neighbours that copy from this replica. Only a Serving replica of
-// the current epoch answers, because its answer that a chunk does not exist is final.
+// source answers the requests of neighbours that copy from this replica, and holds them while the store works.
+//
+// Invariant: only a Serving replica of the current epoch answers, because its answer that a chunk does not exist is final.
 type source struct {
+	cfg      *Config
+	out      *outbox
+	role     *role
+	lost     *lostSet
+	links    *links
+	removals *removals
+	chunks   chunkFacts
+	// answerSelf takes the response to this replica's own request. Its link is nil.
+	answerSelf func(*link, MsgPiece)
+
+	// lists and reads are keyed by the ids of the requests to the store.
 	lists map[uint64]listing
 	reads map[uint64]reading
+}
+
+// chunkFacts is what a source needs to know about the chunks that its store does not list, or cannot read.
+type chunkFacts interface {
+	// pendingChunks returns the chunks that the replica is creating, in order.
+	pendingChunks() []chain.ChunkID
+	// mayLack reports whether a chunk may exist although the replica does not have it.
+	mayLack(id chain.ChunkID) bool
+	// isLost reports whether the replica has no source for an intact copy of a chunk.
+	isLost(id chain.ChunkID) bool
+	// hasInBacklog reports whether the joiner has yet to confirm a chunk that is durable here.
+	hasInBacklog(id chain.ChunkID) bool
+	// restoreBacklogChunk handles a chunk that the store lacks, although it was in the backlog before the read.
+	restoreBacklogChunk(id chain.ChunkID)
 }
 
 type listing struct {
@@ -45,157 +70,108 @@ func (s *source) forgetPeer(l *link) {
 	maps.DeleteFunc(s.reads, func(_ uint64, q reading) bool { return q.to == l })
 }
 
-func (r *Replica) handleDatagram(l *link, body Body) {
-	switch m := body.(type) {
-	case MsgPoll:
-		l.ackDue = true
-	case MsgList:
-		r.listFor(l, m)
-	case MsgFetch:
-		r.readFor(l, m)
-	case MsgPage:
-		switch {
-		case l == r.up && r.isJoiner() && r.join.awaitsDigests(&m):
-			r.join.order.listed += r.compareDigests(&r.join.scan, &m)
-		case l == r.up && r.isJoiner():
-			r.handlePage(m)
-		case l == r.copySource() && r.review.awaitsDigests(&m):
-			r.compareDigests(&r.review.scan, &m)
-		case l == r.copySource():
-			r.reviewPage(m)
-		}
-	case MsgPiece:
-		r.handlePiece(l, m)
-	}
-}
-
-func (r *Replica) listFor(l *link, m MsgList) {
-	if r.current.Position(r.self) < 0 || m.Max <= 0 || len(r.source.lists) >= r.cfg.MaxReads || l.isResponding(m.Req) {
+func (s *source) listFor(l *link, m MsgList) {
+	if !s.role.isServing() || m.Max <= 0 || len(s.lists) >= s.cfg.MaxReads || l.isResponding(m.Req) {
 		return
 	}
-	for _, q := range r.source.lists {
+	for _, q := range s.lists {
 		if q.to == l && q.req == m.Req { // repeated, because the list takes long
 			return
 		}
 	}
-	r.reqs++
+	id := s.out.newRequest()
 	if m.InDiskOrder {
-		r.source.lists[r.reqs] = listing{to: l, req: m.Req, isOrdered: true}
-		r.emit(ListInDiskOrder{ID: r.reqs, From: m.From, Removing: slices.SortedFunc(maps.Keys(r.removing), chain.ChunkID.Compare)})
+		s.lists[id] = listing{to: l, req: m.Req, isOrdered: true}
+		s.out.emit(ListInDiskOrder{ID: id, From: m.From, Removing: s.removals.beingWritten()})
 		return
 	}
-	r.source.lists[r.reqs] = listing{to: l, req: m.Req, pending: r.pendingChunks(), lost: r.lostChunks()}
-	r.emit(List{ID: r.reqs, After: m.After, Max: min(m.Max, maxPage), Digests: m.Digests})
+	s.lists[id] = listing{to: l, req: m.Req, pending: s.chunks.pendingChunks(), lost: s.lost.sorted()}
+	s.out.emit(List{ID: id, After: m.After, Max: min(m.Max, maxPage), Digests: m.Digests})
 }
 
-// pendingChunks returns the ids of the chunks that this replica is creating. A damaged chunk that is being
-// repaired is none of them: the store lists it, and a replica that lacks it must wait for the repair.
-func (r *Replica) pendingChunks() []chain.ChunkID {
-	var ids []chain.ChunkID
-	for id := range r.byChunk {
-		ids = append(ids, id)
-	}
-	for _, s := range r.sealing {
-		ids = append(ids, s.chunk.Header.ID)
-	}
-	for id, c := range r.copies {
-		if !c.repair {
-			ids = append(ids, id)
-		}
-	}
-	slices.SortFunc(ids, chain.ChunkID.Compare)
-	return slices.Compact(ids)
-}
-
-func (r *Replica) onListed(ev Listed) {
-	if ev.ID == r.join.req && r.join.phase == scanLocal {
-		r.onLocalPage(&r.join.scan, r.up, ev)
-		return
-	}
-	if ev.ID == r.review.req && r.review.phase == scanLocal {
-		r.onLocalPage(&r.review.scan, r.copySource(), ev)
-		return
-	}
-	q, ok := r.source.lists[ev.ID]
+func (s *source) onListed(ev Listed) {
+	q, ok := s.lists[ev.ID]
 	if !ok {
 		return
 	}
-	delete(r.source.lists, ev.ID)
+	delete(s.lists, ev.ID)
 	for i := range ev.Chunks {
-		r.name(&ev.Chunks[i])
+		s.name(&ev.Chunks[i])
 	}
-	r.respond(q.to, q.req, MsgPage{
+	s.links.respond(q.to, q.req, MsgPage{
 		Req: q.req, Chunks: ev.Chunks, More: ev.More, Pending: q.pending, Lost: q.lost, InDiskOrder: q.isOrdered, Reached: ev.Reached,
 		Digests: ev.Digests,
 	})
 }
 
-func (r *Replica) readFor(l *link, m MsgFetch) {
-	if r.current.Position(r.self) < 0 {
+func (s *source) readFor(l *link, m MsgFetch) {
+	if !s.role.isServing() {
 		return
 	}
-	if r.removing[m.Chunk] > 0 {
+	if s.removals.isWriting(m.Chunk) {
 		// The store may still have the chunk until the removal is durable. The requester may
 		// already have removed it, and a copy would undo that.
-		r.datagram(l, MsgPiece{Req: m.Req, Info: Chunk{Header: Header{ID: m.Chunk}}, Kind: chain.RefusedGone})
+		s.links.datagram(l, MsgPiece{Req: m.Req, Info: Chunk{Header: Header{ID: m.Chunk}}, Kind: chain.RefusedGone})
 		return
 	}
-	if len(r.source.reads) >= r.cfg.MaxReads || l.isResponding(m.Req) {
+	if len(s.reads) >= s.cfg.MaxReads || l.isResponding(m.Req) {
 		return
 	}
-	for _, q := range r.source.reads {
+	for _, q := range s.reads {
 		if q.to == l && q.req == m.Req { // repeated, because the read takes long
 			return
 		}
 	}
-	r.reqs++
-	read := ReadChunk{ID: r.reqs, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: r.doesWithout(m.Chunk), Paced: m.Paced}
-	r.source.reads[r.reqs] = reading{to: l, req: m.Req, read: read, wasInBacklog: r.hasInBacklog(m.Chunk)}
-	r.emit(read)
+	id := s.out.newRequest()
+	read := ReadChunk{ID: id, Chunk: m.Chunk, From: m.From, Until: m.Until, NoBytes: m.NoBytes, Lost: s.lost.has(m.Chunk), Paced: m.Paced}
+	s.reads[id] = reading{to: l, req: m.Req, read: read, wasInBacklog: s.chunks.hasInBacklog(m.Chunk)}
+	s.out.emit(read)
 }
 
-func (r *Replica) onChunkRead(ev ChunkRead) {
-	q, ok := r.source.reads[ev.ID]
+func (s *source) onChunkRead(ev ChunkRead) {
+	q, ok := s.reads[ev.ID]
 	if !ok {
 		return
 	}
-	delete(r.source.reads, ev.ID)
+	delete(s.reads, ev.ID)
 	info, id := ev.Chunk, q.read.Chunk
 	info.Header.ID = id
-	r.name(&info)
+	s.name(&info)
 	if ev.Err == nil && q.read.NoBytes {
-		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info})
+		s.sendPiece(q.to, MsgPiece{Req: q.req, Info: info})
 		return
 	}
 	from, until := q.read.Span(info.Header.Size)
 	if ev.Err != nil || ev.Offset > from || int(ev.Offset)+len(ev.Bytes) < int(until) {
 		kind, isGone := chain.RefusedFailed, ev.Err != nil && refusalKind(ev.Err) == chain.RefusedGone
 		if isGone && q.wasInBacklog && q.to != nil {
-			r.restoreBacklogChunk(id)
+			s.chunks.restoreBacklogChunk(id)
 		}
-		if isGone && !r.mayLack(id) {
+		if isGone && !s.chunks.mayLack(id) {
 			kind = chain.RefusedGone
 		}
-		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Kind: kind, Lost: kind == chain.RefusedFailed && r.isLost(id)})
+		s.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Kind: kind, Lost: kind == chain.RefusedFailed && s.chunks.isLost(id)})
 		return
 	}
 	for at := int(from - ev.Offset); at < len(ev.Bytes); at += chain.MaxFrame {
 		end := min(at+chain.MaxFrame, len(ev.Bytes))
-		r.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Offset: ev.Offset + uint32(at), Bytes: ev.Bytes[at:end]})
+		s.sendPiece(q.to, MsgPiece{Req: q.req, Info: info, Offset: ev.Offset + uint32(at), Bytes: ev.Bytes[at:end]})
 	}
 }
 
 // sendPiece sends a piece to a neighbour, or to this replica if l is nil.
-func (r *Replica) sendPiece(l *link, m MsgPiece) {
+func (s *source) sendPiece(l *link, m MsgPiece) {
 	if l == nil {
-		r.handlePiece(nil, m)
+		s.answerSelf(nil, m)
 		return
 	}
-	r.respond(l, m.Req, m)
+	s.links.respond(l, m.Req, m)
 }
 
-// isLost reports whether this replica, which cannot read a chunk, also has no source for an intact copy.
-func (r *Replica) isLost(id chain.ChunkID) bool {
-	c := r.copies[id]
-	return r.doesWithout(id) || r.copySource() == nil || c != nil && c.failures >= maxFailures
+// name completes the ContentID of a chunk that this replica describes to another one. Without the boot
+// number, a store that was restored from an older image could use an id again.
+func (s *source) name(c *Chunk) {
+	if c.Content != (ContentID{}) {
+		c.Content.Source, c.Content.Boot = s.role.self, s.links.boot()
+	}
 }

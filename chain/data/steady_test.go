@@ -23,7 +23,7 @@ func TestSealIsOnEveryReplica(t *testing.T) {
 		require.Equal(t, []int{0, 1, 2}, g.has(1, size))
 		for _, n := range g.nodes {
 			require.Empty(t, n.open)
-			require.Empty(t, n.r.ops)
+			require.Empty(t, n.r.ops.byNumber)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestFrameBeyondTwiceTheWindowIsRefused(t *testing.T) {
 	g.open(0, 1, header(1, len(b)))
 	ids := g.frames(0, cid(1), b)
 	g.requireRefused(g.replies[ids[len(ids)-1]], chain.RefusedBusy)
-	require.LessOrEqual(t, int(g.nodes[0].r.byChunk[cid(1)].got), 4<<20+chain.MaxFrame)
+	require.LessOrEqual(t, int(g.nodes[0].r.ops.byChunk[cid(1)].got), 4<<20+chain.MaxFrame)
 }
 
 func TestWrongChecksumsFailTheChunk(t *testing.T) {
@@ -423,7 +423,7 @@ func TestRepairCopiesFromANeighbour(t *testing.T) {
 		g.step(g.nodes[who], Repair{Chunks: []chain.ChunkID{cid(1), cid(77)}})
 		g.pump()
 		require.Equal(t, []int{0, 1, 2}, g.has(1, 500000))
-		require.Empty(t, g.nodes[who].r.copies)
+		require.Empty(t, g.nodes[who].r.copier.byID)
 	}
 }
 
@@ -446,7 +446,7 @@ func TestRepairAsksTheOtherNeighbour(t *testing.T) {
 		g.pass(20 * chain.Second)
 		for _, n := range g.nodes {
 			require.False(t, n.sealed[cid(1)].damaged(), "intact copy at %d", good)
-			require.Empty(t, n.r.copies)
+			require.Empty(t, n.r.copier.byID)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func TestAJoinerMayHaveExtraChunksUntilItsLastPage(t *testing.T) {
 	require.Equal(t, []int{0, 1, 2}, g.has(16, 1000))
 	stopAfterPages(g, 1)
 	loseLaterPages := g.lose
-	g.lose = func(e chain.Envelope) bool { return e.To == g.nodes[2].r.self && loseLaterPages(e) } // the source's review needs its pages
+	g.lose = func(e chain.Envelope) bool { return e.To == g.nodes[2].id && loseLaterPages(e) } // the source's review needs its pages
 	g.restart(1)
 	g.pass(chain.Second)
 	require.True(t, g.nodes[2].r.MayHaveExtraChunks(), "it has compared three of its seven chunks")

@@ -11,7 +11,7 @@ import (
 func (r *Replica) onFrame(ev Frame) {
 	o, ref := r.openChunk(ev.Chunk)
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	end := uint64(ev.Offset) + uint64(len(ev.Bytes))
@@ -26,12 +26,12 @@ func (r *Replica) onFrame(ev Frame) {
 		ref = r.refusal(chain.RefusedInvalid, "frame ends at %d, but the chunk has %d bytes", end, o.hdr.Size)
 	}
 	if ref != nil {
-		r.reply(ev.ID, ref)
+		r.out.reply(ev.ID, ref)
 		return
 	}
 	r.takeFrame(o, ev.Offset, ev.Bytes)
 	if r.hasRoom(o) {
-		r.reply(ev.ID, nil)
+		r.out.reply(ev.ID, nil)
 		return
 	}
 	r.parked = append(r.parked, parkedFrame{op: o, id: ev.ID})
@@ -39,20 +39,20 @@ func (r *Replica) onFrame(ev Frame) {
 
 // openChunk returns a chunk that a caller may write to and seal.
 func (r *Replica) openChunk(id chain.ChunkID) (*op, *chain.Refusal) {
-	if o := r.byChunk[id]; o != nil && o.kind == opChunk && o.up == 0 {
+	if o := r.ops.creating(id); o != nil && o.kind == opChunk && o.up == 0 {
 		if o.sums != nil {
 			return nil, r.refusal(chain.RefusedInvalid, "chunk %s is being sealed", id)
 		}
 		return o, nil
 	}
-	if d, ok := r.failed[id]; ok {
-		return nil, d.refusal
+	if ref := r.ops.failureOf(id); ref != nil {
+		return nil, ref
 	}
 	return nil, r.refusal(chain.RefusedGone, "chunk %s is not open here", id)
 }
 
 func (r *Replica) handleFrame(m MsgFrame) {
-	o := r.byUp[m.Op]
+	o := r.ops.fromUp(m.Op)
 	if o == nil || o.kind != opChunk || o.sums != nil {
 		return
 	}
@@ -67,15 +67,15 @@ func (r *Replica) handleFrame(m MsgFrame) {
 // driver while the next replica could already work.
 func (r *Replica) takeFrame(o *op, offset uint32, bytes []byte) {
 	next := MsgFrame{Op: o.n, Offset: offset, Bytes: bytes}
-	if o.forwarded && r.isTail() {
+	if o.forwarded && r.role.isTail() {
 		// The caller reuses the bytes after the seal, which need not wait for a joiner.
 		next.Bytes = slices.Clone(bytes)
 	}
 	r.forward(o, next)
 	o.got += uint32(len(bytes))
-	o.progressAt = r.now
+	o.progressAt = r.out.now
 	if o.reserved {
-		r.emit(WriteFrame{Chunk: o.hdr.ID, Offset: offset, Bytes: bytes})
+		r.out.emit(WriteFrame{Chunk: o.hdr.ID, Offset: offset, Bytes: bytes})
 		return
 	}
 	o.held = append(o.held, piece{offset: offset, bytes: bytes})
@@ -87,18 +87,18 @@ func (r *Replica) hasRoom(o *op) bool {
 	if o.heldBytes >= r.cfg.ChunkInflight {
 		return false
 	}
-	if !r.ackNeedsNext() {
+	if !r.links.ackNeedsNext() {
 		return true
 	}
-	return o.inflight < r.cfg.ChunkInflight && r.down.outstanding() < r.cfg.ReplicaInflight
+	return o.inflight < r.cfg.ChunkInflight && r.links.down.outstanding() < r.cfg.ReplicaInflight
 }
 
 // Outstanding returns the number of bytes that this replica has forwarded, and that have not reached the end of the commit path.
 func (r *Replica) Outstanding() int {
-	if !r.ackNeedsNext() {
+	if !r.links.ackNeedsNext() {
 		return 0
 	}
-	return r.down.outstanding()
+	return r.links.down.outstanding()
 }
 
 // wakeFrames answers the parked frames for which there is room now, oldest first.
@@ -109,8 +109,8 @@ func (r *Replica) wakeFrames() {
 	keep := r.parked[:0]
 	for _, p := range r.parked {
 		if r.hasRoom(p.op) {
-			r.reply(p.id, nil)
-			p.op.progressAt = r.now
+			r.out.reply(p.id, nil)
+			p.op.progressAt = r.out.now
 		} else {
 			keep = append(keep, p)
 		}
