@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // Real servers have connections that do little: pools of idle clients, and clients on bad links. A run can
@@ -106,7 +108,7 @@ func (b *background) idle(ctx context.Context, open chan<- error) {
 			open <- err
 		}
 		if err != nil {
-			pause(ctx, redial)
+			retry.Pause(ctx, redial)
 			continue
 		}
 		stop := context.AfterFunc(ctx, func() { conn.Close() })
@@ -149,7 +151,7 @@ func (b *background) upload(ctx context.Context, o Object) {
 			b.slowDone.Add(1)
 		case ctx.Err() == nil:
 			b.slowFailed.Add(1)
-			pause(ctx, redial)
+			retry.Pause(ctx, redial)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // limit ends a slice at a time or after a number of operations.
@@ -17,8 +19,7 @@ type limit struct {
 // pacer spaces the operations of all workers. It does not make up for missed turns.
 type pacer struct {
 	interval time.Duration
-	mu       sync.Mutex
-	next     time.Time
+	turns    retry.Pacer
 }
 
 // newPacer returns the pacer for a rate, or nil for 0.
@@ -30,16 +31,7 @@ func newPacer(rate int) *pacer {
 }
 
 // turn returns when the caller's next operation begins.
-func (p *pacer) turn() time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	at := p.next
-	if now := time.Now(); at.Before(now) {
-		at = now
-	}
-	p.next = at.Add(p.interval)
-	return at
-}
+func (p *pacer) turn() time.Time { return p.turns.Reserve(p.interval, 0).Add(-p.interval) }
 
 // counter limits the number of operations of all workers.
 type counter struct {
@@ -76,7 +68,7 @@ func (l limit) wait(ctx context.Context) bool {
 		return false
 	}
 	if l.pacer != nil {
-		pause(ctx, time.Until(at))
+		retry.Pause(ctx, time.Until(at))
 	}
 	return ctx.Err() == nil
 }

@@ -6,23 +6,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // errDrained is returned if a worker has no objects left.
 var errDrained = errors.New("bench: no objects left")
 
 // errorPause waits after an error, to avoid a busy loop while a server is down.
-func errorPause(ctx context.Context) { pause(ctx, 50*time.Millisecond) }
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
+func errorPause(ctx context.Context) { retry.Pause(ctx, 50*time.Millisecond) }
 
 // worker performs operations one after the other, on its own keys.
 type worker struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/master/raftlog"
 
 	"github.com/hashicorp/raft"
@@ -114,7 +115,7 @@ const (
 // awaitResetBackoff doubles the backoff, and waits that long or until the server stops.
 func (l *localVoters) awaitResetBackoff() {
 	l.mu.Lock()
-	l.resetBackoff = min(max(2*l.resetBackoff, minResetBackoff), maxResetBackoff)
+	l.resetBackoff = retry.Backoff(l.resetBackoff, minResetBackoff, maxResetBackoff)
 	backoff := l.resetBackoff
 	l.mu.Unlock()
 	sleep(backoff, l.stopping)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/master/state"
 
 	"github.com/hashicorp/raft"
@@ -61,7 +62,7 @@ func (l *localVoters) lockList() (unlock func()) {
 // awaitListed waits until each listed voter has an entry that v is about to apply, or was struck. It returns false if v dies first.
 func (l *localVoters) awaitListed(v *voter, e *raft.Log) bool {
 	var waited time.Duration
-	for pause := time.Millisecond; !v.isDead(); pause = min(2*pause, maxListedPause) {
+	for pause := time.Millisecond; !v.isDead(); pause = retry.Backoff(pause, time.Millisecond, maxListedPause) {
 		if l.cfg.Witness == nil || l.tryPass(v, e, waited >= strikeAfter) {
 			return true
 		}

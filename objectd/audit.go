@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/chain/transport/retry"
 	"catena/objectd/store"
 )
 
@@ -110,25 +111,25 @@ func (a *auditor) result(e chain.Epoch) (lacksChunks, isKnown bool) {
 
 // run audits the chain until the node stops, or the chain is retired.
 func (a *auditor) run() {
-	var retry <-chan time.Time
+	var nextAttempt <-chan time.Time
 	for failures := 0; ; {
 		select {
 		case <-a.wake:
 			failures = 0
-		case <-retry:
+		case <-nextAttempt:
 		case <-a.stop:
 			return
 		}
 		if a.auditorOf(a.chain) != a {
 			return
 		}
-		retry = nil
+		nextAttempt = nil
 		if took, decoded, complete := a.attempt(); !complete {
 			if decoded > 0 { // a rebuild that has run for hours must not pause for as long
 				took, failures = 0, 0
 			}
 			failures++
-			retry = time.After(max(took, time.Second) * time.Duration(min(failures, maxAuditBackoff)))
+			nextAttempt = time.After(max(took, time.Second) * time.Duration(min(failures, maxAuditBackoff)))
 		}
 	}
 }
@@ -196,7 +197,8 @@ func (a *auditor) report(c *chain.Config) {
 func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 	began, silence := time.Now(), silenceWatch{auditor: a}
 	defer silence.end()
-	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, comparePause) {
+	var backoff time.Duration
+	for {
 		c = a.Map().Chains[a.chain]
 		if !a.comparesReplicas(&c) && !a.hasQuarantined() {
 			return c, true
@@ -209,6 +211,7 @@ func (a *auditor) awaitReviews() (c chain.Config, ok bool) {
 		if review.Done || review.Stalled && time.Since(began) >= reviewStallTimeout {
 			return c, true
 		}
+		backoff = retry.Backoff(backoff, 10*time.Millisecond, comparePause)
 		if !a.pause(backoff) {
 			return c, false
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/chain/wire"
 
 	"golang.org/x/sync/errgroup"
@@ -48,13 +49,8 @@ func (o *diskOrder) count(ctx context.Context) ([]int64, error) {
 // keepAlive keeps the store from dropping the list until ctx ends. A caller with several lists needs that while it waits for the
 // sort of one. Otherwise each could expire during the next sort of another, after only one page.
 func (o *diskOrder) keepAlive(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(orderLife / 4):
-			_, _ = o.count(ctx) // next notices a failed store
-		case <-ctx.Done():
-			return
-		}
+	for retry.Pause(ctx, orderLife/4) {
+		_, _ = o.count(ctx) // next notices a failed store
 	}
 }
 

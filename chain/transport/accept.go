@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 // Serve accepts connections until the endpoint or the listener is closed. It returns nil after
@@ -56,10 +57,8 @@ func (e *Endpoint) acceptLoop(l net.Listener) error {
 			return err
 		}
 		e.log.warn("accept failed", chain.NodeID{}, err)
-		delay = nextBackoff(delay)
-		select {
-		case <-time.After(delay):
-		case <-e.ctx.Done():
+		delay = retry.Backoff(delay, minBackoff, maxBackoff)
+		if !retry.Pause(e.ctx, delay) {
 			return nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -16,8 +17,6 @@ const (
 	maxBackoff   = 500 * time.Millisecond
 	maxAddresses = 4 // of one peer
 )
-
-func nextBackoff(d time.Duration) time.Duration { return min(max(2*d, minBackoff), maxBackoff) }
 
 // peerState is what an endpoint knows about another node. Endpoint.mu guards it.
 type peerState struct {
@@ -172,7 +171,7 @@ func (e *Endpoint) dialFailed(c *conn, err error, refused bool) []func(chain.Nod
 	p.conns[outbound][c.lane], p.failedAt = nil, time.Now()
 	// Lanes that fail together count once.
 	if now := time.Now(); !now.Before(p.retryAt) {
-		p.backoff = nextBackoff(p.backoff)
+		p.backoff = retry.Backoff(p.backoff, minBackoff, maxBackoff)
 		p.retryAt, p.dialErr = now.Add(p.backoff), fmt.Errorf("%w: %v", errBackoff, err)
 	}
 	if !refused || p.reported || e.closed {

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -142,7 +143,7 @@ func (a *minioApps) keepWriting() (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for i := 0; harness.Sleep(ctx, 100*time.Millisecond); i++ {
+		for i := 0; retry.Pause(ctx, 100*time.Millisecond); i++ {
 			path := fmt.Sprintf("/%s/busy/%d", []string{"photos", "vault", "paused"}[i%3], i%7)
 			probe := fmt.Sprint("PUT ", path, " ", i)
 			if i%5 == 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -99,7 +100,7 @@ func (p *minioPage) await(condition func() bool) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 	for !condition() {
-		require.True(p.t, harness.Sleep(ctx, 200*time.Millisecond), "timed out")
+		require.True(p.t, retry.Pause(ctx, 200*time.Millisecond), "timed out")
 	}
 }
 

@@ -143,15 +143,3 @@ func (c *Client) Close() {
 	case <-time.After(saveWait):
 	}
 }
-
-// pause waits for d. It returns false if the context ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

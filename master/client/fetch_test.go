@@ -15,6 +15,7 @@ import (
 	"catena/chain/mapcodec"
 	"catena/chain/mapcodec/maptest"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/chain/transport/transporttest"
 )
 
@@ -115,7 +116,7 @@ func TestMapsPassBetweenReleases(t *testing.T) {
 			if r.After < m.Version {
 				return m, nil
 			}
-			pause(ctx, time.Second)
+			retry.Pause(ctx, time.Second)
 			return nil, nil
 		})
 		c := start(t, net, 2, 1, nil)

@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/master"
 	"catena/master/state"
 )
@@ -82,7 +83,7 @@ func (c *Client) sendHeartbeats(ctx context.Context, l *link) {
 		}
 		sent := time.Now()
 		c.awaitHeartbeat(ctx, l, t, wake)
-		if left := minPause - time.Since(sent); ctx.Err() != nil || left > 0 && !pause(ctx, left) {
+		if left := minPause - time.Since(sent); ctx.Err() != nil || left > 0 && !retry.Pause(ctx, left) {
 			return
 		}
 	}

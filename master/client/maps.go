@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -100,7 +101,7 @@ func (c *Client) WaitCurrent(ctx context.Context) *chain.Map {
 		if l := c.leader.Load(); l != nil {
 			return c.current.after(ctx, l.Version-1)
 		}
-		if !pause(ctx, c.cfg.Every/5) {
+		if !retry.Pause(ctx, c.cfg.Every/5) {
 			return nil
 		}
 	}
@@ -129,7 +130,7 @@ func (c *Client) use(m *chain.Map) {
 func (c *Client) watchMap(ctx context.Context, from chain.NodeID) {
 	for ctx.Err() == nil {
 		if c.fetchMap(ctx, from, true) != nil {
-			pause(ctx, c.cfg.Every)
+			retry.Pause(ctx, c.cfg.Every)
 		}
 	}
 }
@@ -137,7 +138,7 @@ func (c *Client) watchMap(ctx context.Context, from chain.NodeID) {
 // askOthers asks a random node with the master role for its map every askEvery. So this node finds the voters even if
 // all of them have moved while it was away, and gets new maps while it cannot reach them.
 func (c *Client) askOthers() {
-	for pause(c.ctx, askEvery) {
+	for retry.Pause(c.ctx, askEvery) {
 		m := c.Map()
 		if m == nil {
 			continue

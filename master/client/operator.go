@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/master"
 	"catena/master/state"
 )
@@ -153,7 +154,7 @@ func (o Operator) execute(ctx context.Context, order master.Order) (master.Outco
 				return out, err
 			}
 		}
-		if !pause(search, o.Client.cfg.Every) {
+		if !retry.Pause(search, o.Client.cfg.Every) {
 			return master.Outcome{}, master.ErrNoLeader
 		}
 	}

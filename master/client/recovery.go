@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/master/state"
 )
 
@@ -69,7 +70,7 @@ func (c *Client) AskForMap(ctx context.Context, from chain.NodeID) error {
 // announce contacts the nodes that send no heartbeats to a restored leader. Their maps may list only masters that
 // no longer exist.
 func (c *Client) announce() {
-	for pause(c.ctx, announceEvery) {
+	for retry.Pause(c.ctx, announceEvery) {
 		for _, id := range c.cfg.Masters.Unheard() {
 			c.tasks.Go(func() {
 				ctx, cancel := context.WithTimeout(c.ctx, callTimeout)

@@ -7,6 +7,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/master"
 )
 
@@ -50,7 +51,7 @@ func (c *Client) WaitMap(ctx context.Context, done func(*chain.Map) bool) {
 // acknowledges a map by asking for the next one.
 func (c *Client) WaitDelivered(ctx context.Context) {
 	m := c.Map()
-	for !c.isDelivered(m) && pause(ctx, minPause) {
+	for !c.isDelivered(m) && retry.Pause(ctx, minPause) {
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -53,10 +55,8 @@ func (n *network) readPackets() {
 	for n.ctx.Err() == nil {
 		size, from, err := n.cfg.Packets.ReadFrom(buf)
 		if err != nil {
-			select {
-			case <-time.After(readBackoff):
+			if retry.Pause(n.ctx, readBackoff) {
 				n.cfg.Logger.Debug("cannot read packet", "err", err)
-			case <-n.ctx.Done():
 			}
 		} else if size > 0 && buf[0] == encryptionVersion {
 			select {

@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/chain/transport/workers"
 )
 
@@ -205,15 +206,8 @@ type backoff struct{ d time.Duration }
 
 // wait waits before the next attempt. It returns false if the context ends first.
 func (b *backoff) wait(ctx context.Context) bool {
-	b.d = min(max(2*b.d, time.Millisecond), 100*time.Millisecond)
-	t := time.NewTimer(b.d/2 + rand.N(b.d))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	b.d = retry.Backoff(b.d, time.Millisecond, 100*time.Millisecond)
+	return retry.Pause(ctx, b.d/2+rand.N(b.d))
 }
 
 // configOf returns the newest known configuration of a chain.

@@ -8,6 +8,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // A call waits for a silent member because the masters will remove it. A node that is cut off would wait in vain, while
@@ -81,10 +82,8 @@ func (c *cuts) watch(ctx context.Context, s service) (context.Context, func()) {
 	timer := time.AfterFunc(cutOffTry, func() {
 		defer cancel()
 		for !c.isCutOff(s) {
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, cutOffPoll) {
 				return
-			case <-time.After(cutOffPoll):
 			}
 		}
 	})

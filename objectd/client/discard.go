@@ -3,10 +3,10 @@ package client
 import (
 	"context"
 	"sync"
-	"time"
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // maxDiscard is the number of chunks that are discarded at once. A store removes them in a few milliseconds, while all
@@ -62,9 +62,7 @@ func (c *Client) removeEventually(on chain.ChainID, ids []chain.ChunkID) {
 		if err := c.Remove(c.background, on, ids); err == nil || isFinal(err) {
 			return
 		}
-		select {
-		case <-time.After(c.tryFor):
-		case <-c.background.Done():
+		if !retry.Pause(c.background, c.tryFor) {
 			return
 		}
 	}

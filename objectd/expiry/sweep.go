@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // sweepsPerIdle is the number of sweeps within the time of the rule. With a day, an upload is aborted up to an hour late.
@@ -69,7 +70,7 @@ func (w *Worker) sweepTablet(ctx context.Context, t chain.Tablet, end time.Time)
 			return abortErr == nil
 		}
 		aborted, bytes = aborted+1, bytes+u.Bytes
-		sleep(ctx, min(restFactor*time.Since(began), maxRest))
+		retry.Pause(ctx, min(restFactor*time.Since(began), maxRest))
 		isDone = time.Now().Before(end)
 		return isDone
 	})

@@ -10,6 +10,7 @@ import (
 	"catena/chain"
 	"catena/chain/lifecycle"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // Worker applies lifecycle rules and the UploadRule. Except for Status, its methods are not safe for concurrent use.
@@ -46,14 +47,14 @@ const maxRest = 5 * time.Second
 
 // Run works until ctx ends. It logs errors and retries the work after the next poll.
 func (w *Worker) Run(ctx context.Context) {
-	for next := time.Now().Add(w.cfg.Every); sleep(ctx, time.Until(next)); {
+	for next := time.Now().Add(w.cfg.Every); retry.Pause(ctx, time.Until(next)); {
 		errs := []error{w.poll(ctx, false)}
 		next = time.Now().Add(w.cfg.Every)
 		sweepErr := w.sweepUploads(ctx)
 		for len(w.queue) > 0 && time.Now().Before(next) && w.disks.Await(ctx) == nil && ctx.Err() == nil {
 			began := time.Now()
 			errs = append(errs, w.turn(ctx))
-			sleep(ctx, min(restFactor*time.Since(began), maxRest))
+			retry.Pause(ctx, min(restFactor*time.Since(began), maxRest))
 		}
 		err := errors.Join(errs...)
 		if ctx.Err() != nil {
@@ -67,17 +68,6 @@ func (w *Worker) Run(ctx context.Context) {
 			w.cfg.Logger.WarnContext(ctx, "cannot abort idle multipart uploads; retrying later", "err", sweepErr)
 		}
 	}
-}
-
-// sleep waits, and reports whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // Pass scans all buckets with rules from the start and without a rest, even those that are done for the day. It skips those

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -39,7 +40,7 @@ func (c *Checker) call(ctx context.Context, q Request) (Reply, error) {
 	began := time.Now()
 	reply, err := c.cfg.Cluster.Examine(ctx, q)
 	if c.cfg.Yield && reply.Busy {
-		sleep(ctx, min(restFactor*time.Since(began), maxRest))
+		retry.Pause(ctx, min(restFactor*time.Since(began), maxRest))
 	}
 	if err == nil && (q.Op == OpCopies && len(reply.Copies) != len(q.Chunks) || q.Op == OpClaims && len(reply.Claims) != len(q.Chunks)) {
 		err = errors.New("incomplete reply")
@@ -71,23 +72,15 @@ func (c *Checker) askAll(ctx context.Context, cfg *chain.Config, q Request) ([]R
 	return replies, cmp.Or(errs...)
 }
 
-// sleep reports whether d has passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // poll calls isDone with backoff until it returns true, for a limited time after the first call. It returns the last result.
 func poll(ctx context.Context, limit time.Duration, isDone func() bool) bool {
 	if isDone() {
 		return true
 	}
-	for began, pause := time.Now(), 2*time.Millisecond; time.Since(began) < limit; pause = min(2*pause, limit/20) {
-		if !sleep(ctx, pause) {
+	var pause time.Duration
+	for began := time.Now(); time.Since(began) < limit; {
+		pause = retry.Backoff(pause, 2*time.Millisecond, limit/20)
+		if !retry.Pause(ctx, pause) {
 			return false
 		}
 		if isDone() {

@@ -10,6 +10,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // RemoveOrphans scans this worker's data chains once and removes the chunks that no row refers to.
@@ -130,7 +131,7 @@ func (w *Worker) scanEarlier(ctx context.Context) {
 // endEarlierScan records the result of a scan. The backoff starts short, because chains may not serve yet.
 func (w *Worker) endEarlierScan(succeeded bool) {
 	s := &w.earlier
-	s.hasBegun, s.backoff = succeeded, min(max(2*s.backoff, fullCheckEvery), w.cfg.Every)
+	s.hasBegun, s.backoff = succeeded, retry.Backoff(s.backoff, fullCheckEvery, w.cfg.Every)
 	now := w.cfg.Now()
 	s.next = now.Add(s.backoff)
 	if took := now.Sub(s.began); took > 10*w.cfg.Every { // a large server must not scan without a pause because one tablet is down

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // A client that overwrites one object again and again can fill a small disk between two passes. If it also begins to read
@@ -106,10 +107,7 @@ func (w *Worker) makeRoom(ctx context.Context) {
 	}
 	close(passDone)
 	w.scanEarlier(ctx)
-	select {
-	case <-time.After(roomPause):
-	case <-ctx.Done():
-	}
+	retry.Pause(ctx, roomPause)
 }
 
 // passForRoom is Pass for a full disk. It also ends the grace of objects that are being read, if their space is needed.

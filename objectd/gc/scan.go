@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/data"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/objectd/disksort"
 )
 
@@ -184,10 +185,7 @@ func (s *scan) rest(ctx context.Context) {
 	if time.Since(s.restedAt) < scanStep {
 		return
 	}
-	select {
-	case <-time.After(scanRest * scanStep):
-	case <-ctx.Done():
-	}
+	retry.Pause(ctx, scanRest*scanStep)
 	s.restedAt = time.Now()
 }
 

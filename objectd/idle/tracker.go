@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -123,9 +125,7 @@ func (t *Tracker) Await(ctx context.Context) error {
 // AwaitBusy waits until something else uses the disks. It fails only if ctx ends first.
 func (t *Tracker) AwaitBusy(ctx context.Context) error {
 	for !t.IsBusy() {
-		select {
-		case <-time.After(BusyFor / 3):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, BusyFor/3) {
 			return ctx.Err()
 		}
 	}
@@ -157,12 +157,7 @@ func (t *Tracker) Changes() (n uint64, ok bool) {
 // RunDailyCheck wakes the disks each midnight UTC, until ctx ends. That finds a disk that has died in its sleep, and lets recurring
 // work run. Lifecycle rules are due at the same time, so both need only one wake.
 func (t *Tracker) RunDailyCheck(ctx context.Context, now func() time.Time) {
-	for checked := now().Truncate(day); t != nil; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(clockEvery):
-		}
+	for checked := now().Truncate(day); t != nil && retry.Pause(ctx, clockEvery); {
 		if today := now().Truncate(day); !today.Equal(checked) && t.Await(ctx) == nil {
 			checked = today
 			t.NoteChange(ctx)

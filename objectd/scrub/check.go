@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 // Check verifies something that belongs to a store but that the store cannot verify itself, such as the masters' files in
@@ -51,7 +52,7 @@ func (s *Scrubber) runChecks(ctx context.Context, isDue func(Check) bool) error 
 		s.countDamage(c, res)
 		s.record(c.Name, res, err)
 	}
-	s.checkBackoff = min(max(2*s.checkBackoff, pollEvery, time.Since(began)), maxCheckBackoff)
+	s.checkBackoff = retry.Backoff(s.checkBackoff, max(pollEvery, time.Since(began)), maxCheckBackoff)
 	s.retryAt = time.Now().Add(s.checkBackoff)
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/objectd/store"
 )
 
@@ -235,7 +236,7 @@ func (s *Scrubber) step(ctx context.Context) error {
 	}
 	s.stepErr = err
 	if err != nil {
-		s.stepBackoff = min(max(2*s.stepBackoff, pollEvery), planEvery)
+		s.stepBackoff = retry.Backoff(s.stepBackoff, pollEvery, planEvery)
 		s.publish()
 		return s.sleep(ctx, s.stepBackoff)
 	}

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // EMFILE and ENFILE are not disk failures: the same call succeeds once another file
@@ -38,7 +40,7 @@ func WithDescriptor(open func() error) error {
 		return err
 	}
 	descriptors.waits.Add(1)
-	for backoff := minDescriptorBackoff; IsNoDescriptor(err); backoff = min(2*backoff, maxDescriptorBackoff) {
+	for backoff := minDescriptorBackoff; IsNoDescriptor(err); backoff = retry.Backoff(backoff, minDescriptorBackoff, maxDescriptorBackoff) {
 		// Only the pause counts as waiting for a descriptor. The call itself may hang because
 		// of a broken disk, which would not be detected while a call counts as waiting.
 		descriptors.waiting.Add(1)

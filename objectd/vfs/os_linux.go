@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// retry repeats a system call while it fails with EINTR.
-func retry(op, name string, call func() error) error {
+// ignoringEINTR repeats a system call while it fails with EINTR.
+func ignoringEINTR(op, name string, call func() error) error {
 	for {
 		err := call()
 		if err == nil {
@@ -28,11 +28,11 @@ func countsInodes(st *syscall.Statfs_t) bool { return st.Ffree > 0 || st.Type !=
 func blockUnit(st *syscall.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }
 
 func (f *osFile) SyncData() error {
-	return retry("fdatasync", f.f.Name(), func() error { return unix.Fdatasync(int(f.f.Fd())) })
+	return ignoringEINTR("fdatasync", f.f.Name(), func() error { return unix.Fdatasync(int(f.f.Fd())) })
 }
 
 func (f *osFile) WriteBack(off, n int64) {
-	err := retry("sync_file_range", f.f.Name(), func() error {
+	err := ignoringEINTR("sync_file_range", f.f.Name(), func() error {
 		return unix.SyncFileRange(int(f.f.Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE)
 	})
 	if err != nil && IsRefused(err) { // the next sync reports other errors
@@ -41,7 +41,7 @@ func (f *osFile) WriteBack(off, n int64) {
 }
 
 func (f *osFile) Uncache(off, n int64) {
-	err := retry("fadvise", f.f.Name(), func() error { return unix.Fadvise(int(f.f.Fd()), off, n, unix.FADV_DONTNEED) })
+	err := ignoringEINTR("fadvise", f.f.Name(), func() error { return unix.Fadvise(int(f.f.Fd()), off, n, unix.FADV_DONTNEED) })
 	if err != nil && IsRefused(err) { // the file can be used after other errors too
 		f.fs.note("the file system does not support fadvise: checks for damage may read the cache instead of the disk")
 	}
@@ -69,7 +69,7 @@ func (f *osFile) Preallocate(size int64) error {
 		piece = btrfsPiece
 	}
 	for off := int64(0); off < size; off += piece {
-		err := retry("fallocate", f.f.Name(), func() error { return unix.Fallocate(int(f.f.Fd()), 0, off, min(piece, size-off)) })
+		err := ignoringEINTR("fallocate", f.f.Name(), func() error { return unix.Fallocate(int(f.f.Fd()), 0, off, min(piece, size-off)) })
 		if err != nil && IsRefused(err) {
 			f.fs.note("the file system does not support fallocate: syncs are slower, and writes may fail on a full disk")
 			return f.f.Truncate(size)
@@ -82,7 +82,7 @@ func (f *osFile) Preallocate(size int64) error {
 }
 
 func (f *osFile) PunchHole(off, n int64) error {
-	err := retry("fallocate", f.f.Name(), func() error {
+	err := ignoringEINTR("fallocate", f.f.Name(), func() error {
 		return unix.Fallocate(int(f.f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
 	})
 	if err != nil && IsRefused(err) {

@@ -6,6 +6,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 // holdAttempts is the maximum number of attempts to renew a hold within its interval.
@@ -44,9 +45,6 @@ func (c *Cluster) renewHold(ctx context.Context, q tablet.Query, every time.Dura
 		if res, err := c.index.Query(ctx, q.Owner(), q); err != nil || res.Status != tablet.StatusOK {
 			pause /= holdAttempts
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, pause)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"catena/chain"
 	"catena/chain/codec"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -78,8 +79,8 @@ func (b *backlog) scan(ctx context.Context, add func([]byte)) error {
 			record := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(written)), v.Rev)
 			add(codec.Append(record, &versionID{bucket, v}, waitingSchema))
 		}
-		_ = sleep(ctx, min(restFactor*time.Since(began), maxRest)) // the scan checks ctx
-		b.w.scanning.release()                                     // a long scan must not delay the other backlogs
+		retry.Pause(ctx, min(restFactor*time.Since(began), maxRest)) // the scan checks ctx
+		b.w.scanning.release()                                       // a long scan must not delay the other backlogs
 		b.w.scanning.acquire()
 		began = time.Now()
 		return true

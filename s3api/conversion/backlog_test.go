@@ -16,6 +16,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/objectd/disksort"
 	"catena/objectd/vfs"
 	"catena/s3api/cluster"
@@ -92,7 +93,7 @@ func (b *diskBackend) Convert(ctx context.Context, _ string, v tablet.NamedVersi
 	}
 	wait := time.Until(b.nextSync)
 	b.mu.Unlock()
-	err := sleep(ctx, wait)
+	err := retry.Sleep(ctx, wait)
 	b.mu.Lock()
 	b.inFlight, b.converted[v.Rev] = b.inFlight-v.Size, err == nil
 	b.mu.Unlock()

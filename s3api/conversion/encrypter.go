@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/s3api/objects"
 )
 
@@ -64,7 +65,7 @@ func (e *Encrypter) Run(ctx context.Context) {
 	if e.cfg.Eraser != nil {
 		erasures.Go(func() { e.runErasures(ctx) })
 	}
-	for sleep(ctx, pollEvery) == nil {
+	for retry.Pause(ctx, pollEvery) {
 		revs := e.listJobs(ctx)
 		if revs == nil {
 			continue

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 )
 
 // The pass of an EncryptionJob leaves the plaintext in the files of the stores. The stages after it remove that. Each stage waits for a
@@ -187,7 +188,7 @@ func (j *storedJob) waits(ctx context.Context, e Eraser, bucket string) (waits [
 // runErasures advances the stages of all jobs until ctx ends. It runs beside the passes, so that a long pass delays no other job.
 func (e *Encrypter) runErasures(ctx context.Context) {
 	idle := map[string]uint64{} // the revs of the jobs that have no stage to wait for
-	for sleep(ctx, pollEvery) == nil {
+	for retry.Pause(ctx, pollEvery) {
 		stillIdle := map[string]uint64{}
 		for bucket, rev := range e.listJobs(ctx) {
 			if idle[bucket] == rev {

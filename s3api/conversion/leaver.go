@@ -14,6 +14,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/s3api/objects"
 )
 
@@ -84,7 +85,7 @@ func (l *Leaver) Remainder() *Remainder { return l.remainder.Load() }
 
 // Run works until ctx ends. It logs errors and retries the work later.
 func (l *Leaver) Run(ctx context.Context) {
-	for rest := time.Second; sleep(ctx, rest) == nil; {
+	for rest := time.Second; retry.Pause(ctx, rest); {
 		m, began := l.Map(), time.Now()
 		if m == nil || len(m.Coding.Leaving) == 0 {
 			l.remainder.Store(nil)

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
 )
@@ -99,7 +100,7 @@ type Marker struct {
 
 // Run works until ctx ends. It logs errors and retries the work later.
 func (m *Marker) Run(ctx context.Context) {
-	for rest := pollEvery; sleep(ctx, rest) == nil; {
+	for rest := pollEvery; retry.Pause(ctx, rest); {
 		began := time.Now()
 		rest = 0
 		if hasMarked := m.round(ctx); !hasMarked {

@@ -13,6 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
 )
@@ -86,7 +87,7 @@ func New(cfg Config) (*Worker, error) {
 func (w *Worker) Run(ctx context.Context) {
 	var passes sync.WaitGroup
 	defer passes.Wait()
-	for rest := w.cfg.Every; sleep(ctx, rest) == nil; {
+	for rest := w.cfg.Every; retry.Pause(ctx, rest); {
 		began := time.Now()
 		for _, b := range w.findBacklogs(ctx) {
 			passes.Go(func() { b.run(ctx) })
@@ -114,16 +115,6 @@ func (w *Worker) forgetFailures(isGone func(v versionID, seenAt time.Time) bool)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.backoffs, func(v versionID, b backoff) bool { return isGone(v, b.seenAt) })
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 // findBacklogs returns new passes for the buckets that have work and no pass. The buckets of an owner share one. Those whose
@@ -210,9 +201,9 @@ func (w *Worker) step(ctx context.Context, v versionID) (more bool) {
 	case errors.Is(err, cluster.ErrSuperseded):
 		w.counters.superseded.Add(1)
 	case errors.Is(err, cluster.ErrNoRoom):
-		_ = sleep(ctx, w.cfg.Every) // the caller checks ctx. A smaller version may fit, and a later scan finds this one again
+		retry.Pause(ctx, w.cfg.Every) // the caller checks ctx. A smaller version may fit, and a later scan finds this one again
 	case !errors.Is(err, cluster.ErrNoGroup):
-		pause := min(max(2*last.pause, w.cfg.Every), maxBackoff)
+		pause := retry.Backoff(last.pause, w.cfg.Every, maxBackoff)
 		next = backoff{pause: pause, until: time.Now().Add(pause), err: err}
 		w.fail(ctx, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
 )
@@ -32,11 +33,11 @@ type listener struct {
 // Accept returns the next admitted connection. It returns an error only when the listener is
 // closed. All other errors of accept(2) are treated as temporary.
 func (l *listener) Accept() (net.Conn, error) {
-	wait := minAcceptWait
+	var wait time.Duration
 	for {
 		raw, err := l.Listener.Accept()
 		if err == nil {
-			wait = minAcceptWait
+			wait = 0
 			if c := l.srv.admit(raw); c != nil {
 				c.(*conn).sites = l.sites
 				return c, nil
@@ -50,8 +51,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		for _, c := range l.srv.conns.evict(evictOnFailure) {
 			l.srv.closeEvicted(c)
 		}
+		wait = retry.Backoff(wait, minAcceptWait, maxAcceptWait)
 		time.Sleep(wait)
-		wait = min(2*wait, maxAcceptWait)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // The kernel accepts a response of 100 KiB at once and keeps it until the client has received it.
@@ -49,7 +51,7 @@ func (c *conn) awaitReader(limit int, timeout, first time.Duration) {
 	}
 	giveUp := c.srv.clock() + timeout
 	open := true
-	for pause := first; unread > limit; pause = min(2*pause, maxPauses*first) {
+	for pause := first; unread > limit; pause = retry.Backoff(pause, first, maxPauses*first) {
 		switch {
 		case c.interruptedIn(waitWrite):
 			c.fail(errInterrupted)

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 const (
@@ -88,9 +90,7 @@ func (p *Pacer) wait(ctx context.Context, q *queue, isWrong bool) error {
 	p.mu.Lock()
 	delay := q.delay()
 	p.mu.Unlock()
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
+	if !retry.Pause(ctx, delay) {
 		return ctx.Err()
 	}
 	p.mu.Lock()

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"strconv"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // Stage is a part of the work on a request.
@@ -156,10 +158,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 // SleepInSlot is like Sleep, but the request keeps its slot, and the time counts for the current stage.
 func SleepInSlot(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	retry.Pause(ctx, d)
 	return ctx.Err()
 }
 

@@ -1,4 +1,4 @@
-// Package retry sleeps until a context ends, computes exponential backoff, and repeats attempts that fail temporarily.
+// Package retry sleeps until a context ends, computes exponential backoff, repeats attempts that fail temporarily, and paces work.
 //
 // It uses only the timers of package time, so it follows the fake clock of package synctest.
 package retry

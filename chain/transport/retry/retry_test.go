@@ -77,3 +77,14 @@ func TestDoEndsWithItsContext(t *testing.T) {
 		require.ErrorIs(t, Do(ctx, time.Hour, isBusy, func() error { return errBusy }), errStopped)
 	})
 }
+
+func TestAPacerQueuesTurnsAndLimitsItsCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Pacer
+		require.Equal(t, 2*time.Second, time.Until(p.Reserve(3*time.Second, time.Second)))
+		require.Equal(t, 5*time.Second, time.Until(p.Reserve(3*time.Second, time.Second)))
+		require.Equal(t, 5*time.Second, time.Until(p.BusyUntil()))
+		time.Sleep(time.Hour)
+		require.Equal(t, 2*time.Second, time.Until(p.Reserve(3*time.Second, time.Second)))
+	})
+}

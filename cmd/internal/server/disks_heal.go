@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/node/datadir"
 )
 
@@ -28,7 +29,7 @@ func (b *healBackoff) isDue(now time.Time) bool {
 }
 
 func (b *healBackoff) record(now time.Time) {
-	b.attempts, b.last, b.pause = b.attempts+1, now, min(max(2*b.pause, minHealPause), maxHealPause)
+	b.attempts, b.last, b.pause = b.attempts+1, now, retry.Backoff(b.pause, minHealPause, maxHealPause)
 }
 
 // canHeal reports whether the store is down for damage that the server can repair now.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/manage/provision"
@@ -86,7 +87,8 @@ func (g *gateway) startProvisioning() (stop func()) {
 func keepApplying(ctx context.Context, log *slog.Logger, apply func() error, ready func()) bool {
 	defer ready()
 	begin := time.Now()
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, provisionPatience) {
+	var pause time.Duration
+	for {
 		err := apply()
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -98,10 +100,9 @@ func keepApplying(ctx context.Context, log *slog.Logger, apply func() error, rea
 			ready()
 		}
 		log.Warn("provisioning will be retried", "err", err)
-		select {
-		case <-ctx.Done():
+		pause = retry.Backoff(pause, 100*time.Millisecond, provisionPatience)
+		if !retry.Pause(ctx, pause) {
 			return false
-		case <-time.After(pause):
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/manage/adminapi"
@@ -47,10 +47,7 @@ func addRemovalNotice(group *rungroup.Group, api *operator.Operator) {
 		Start: func(context.Context) error { return nil },
 		Stop: func(ctx context.Context) error {
 			if api.IsRemoved() {
-				select {
-				case <-time.After(4 * adminapi.PollEvery):
-				case <-ctx.Done():
-				}
+				retry.Pause(ctx, 4*adminapi.PollEvery)
 			}
 			return nil
 		},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/base/dirfile"
 	"catena/cmd/internal/node/datadir"
 	"catena/master/raftlog"
@@ -69,12 +70,7 @@ func verifyDetached(ctx context.Context, u datadir.Use, verify func(datadir.Use)
 
 // verifyFilesPeriodically runs fileChecks for a directory until ctx ends.
 func (srv *server) verifyFilesPeriodically(ctx context.Context, u datadir.Use) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(verifyFilesEvery):
-		}
+	for retry.Pause(ctx, verifyFilesEvery) {
 		for _, check := range srv.fileChecks() {
 			res, err := check.Run(ctx, u.Store, nil)
 			for _, path := range res.Repaired {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"catena/chain/transport/retry"
 )
 
 // MaxConnections is the maximum number of open connections.
@@ -48,7 +50,7 @@ const maxAcceptPause = 200 * time.Millisecond
 // Accept implements net.Listener. It fails only if the listener is closed, and retries after
 // every other error, because http.Server would give up after ENOBUFS.
 func (l *listener) Accept() (net.Conn, error) {
-	for pause := time.Duration(0); ; pause = min(2*pause+time.Millisecond, maxAcceptPause) {
+	for pause := time.Duration(0); ; pause = retry.Backoff(pause, time.Millisecond, maxAcceptPause) {
 		c, err := l.Listener.Accept()
 		if err == nil {
 			return l.admit(c), nil

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/activity"
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/status"
@@ -44,12 +45,7 @@ func (o *Operator) Observe(c edge.Config) edge.Config {
 
 // recordSpace adds the space of the cluster to the history until the server stops. It first waits, to leave the start alone.
 func (srv *Server) recordSpace() {
-	for wait := 10 * time.Second; ; wait = activity.SpaceInterval {
-		select {
-		case <-srv.Context.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := 10 * time.Second; retry.Pause(srv.Context, wait); wait = activity.SpaceInterval {
 		ctx, cancel := context.WithTimeout(srv.Context, time.Minute)
 		if st, views, err := srv.masterStatus(ctx); err == nil { // otherwise the graph has a gap
 			space := adminapi.Total(status.StoresOf(&st, views, srv.Map()))

@@ -10,6 +10,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/manage/adminapi"
@@ -130,10 +131,8 @@ func (o *Operator) adviceWith(ctx context.Context, id chain.StoreID) *adminapi.L
 		if st, err := o.Status(ctx); err == nil && st.Layout != nil && slices.ContainsFunc(st.Stores, isMeasured) {
 			return st.Layout
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, adminapi.PollEvery) {
 			return nil
-		case <-time.After(adminapi.PollEvery):
 		}
 	}
 }

@@ -22,11 +22,10 @@ const (
 
 // Limiter shares a rate between requests. The zero value has no limit.
 type Limiter struct {
-	rate atomic.Int64
+	rate  atomic.Int64
+	pacer retry.Pacer
 
 	mu sync.Mutex
-	// free is when all reserved bytes have been sent.
-	free time.Time
 	// bodies counts those that are admitted. Each of the waiting ones is closed in turn.
 	bodies  int64
 	waiting []chan struct{}
@@ -36,11 +35,7 @@ type Limiter struct {
 func (l *Limiter) SetRate(rate int64) { l.rate.Store(rate) }
 
 // IsBusy reports whether the limit has applied to a request since a time.
-func (l *Limiter) IsBusy(since time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.free.After(since)
-}
+func (l *Limiter) IsBusy(since time.Time) bool { return l.pacer.BusyUntil().After(since) }
 
 // Admit returns once a body of the given size may start. The caller calls end afterwards.
 func (l *Limiter) Admit(ctx context.Context, size int64) (end func(), err error) {
@@ -94,12 +89,6 @@ func (l *Limiter) Wait(ctx context.Context, n int) error {
 	if rate == 0 || n == 0 {
 		return nil
 	}
-	l.mu.Lock()
-	if earliest := time.Now().Add(-burst); l.free.Before(earliest) {
-		l.free = earliest
-	}
-	l.free = l.free.Add(time.Duration(n) * time.Second / time.Duration(rate))
-	delay := time.Until(l.free)
-	l.mu.Unlock()
-	return retry.Sleep(ctx, delay)
+	end := l.pacer.Reserve(time.Duration(n)*time.Second/time.Duration(rate), burst)
+	return retry.Sleep(ctx, time.Until(end))
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/s3client"
 	"catena/s3api/objects"
 )
@@ -19,6 +20,7 @@ import (
 const (
 	attempts       = 6
 	firstBackoff   = 50 * time.Millisecond
+	maxBackoff     = time.Second
 	requestTimeout = 2 * time.Minute
 	maxResponse    = 64 << 20
 )
@@ -78,6 +80,7 @@ func adminRequest(route string, query url.Values) s3client.Request {
 
 // do repeats a request after a temporary failure. It returns an error unless the server has given a definite answer.
 func (e endpoint) do(ctx context.Context, r s3client.Request) (response, error) {
+	var pause time.Duration
 	for attempt := 1; ; attempt++ {
 		res, err := e.doOnce(ctx, r)
 		if err == nil && res.isTemporary() {
@@ -86,10 +89,9 @@ func (e endpoint) do(ctx context.Context, r s3client.Request) (response, error) 
 		if err == nil || attempt == attempts {
 			return res, err
 		}
-		select {
-		case <-ctx.Done():
-			return res, context.Cause(ctx)
-		case <-time.After(firstBackoff << (attempt - 1)):
+		pause = retry.Backoff(pause, firstBackoff, maxBackoff)
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return res, err
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/wiring"
@@ -217,10 +218,7 @@ func (n *Node) greet(ctx context.Context, seed string) {
 		if attempt == quietGreetings {
 			n.cfg.Log.Warn("cannot reach the node named by --join or --peers; trying again in the background", "address", seed, "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(greetEvery):
-		}
+		retry.Pause(ctx, greetEvery)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/node/wiring"
 	masterclient "catena/master/client"
 )
@@ -28,13 +29,7 @@ func (n *Node) exclude(m *chain.Map) {
 
 // excludeRemoved calls exclude with maps that are at least removalGrace old, until ctx ends.
 func (n *Node) excludeRemoved(ctx context.Context, sys *wiring.System) {
-	for {
-		m := sys.Map()
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(removalGrace):
-			n.exclude(m)
-		}
+	for m := sys.Map(); retry.Pause(ctx, removalGrace); m = sys.Map() {
+		n.exclude(m)
 	}
 }

@@ -57,7 +57,7 @@ func (s *System) mendBuckets(ctx context.Context) {
 	}
 	s.onChange(ctx, count, func() {
 		isLogged := false
-		for pause := firstMendPause; ; pause = min(2*pause, maxMendPause) {
+		for pause := firstMendPause; ; pause = retry.Backoff(pause, firstMendPause, maxMendPause) {
 			err := s.Backend.MendBuckets(ctx)
 			if err == nil || ctx.Err() != nil {
 				return
@@ -87,10 +87,8 @@ func (s *System) freeReleased(ctx context.Context) {
 		return n
 	}
 	s.onChange(ctx, count, func() {
-		select {
-		case <-time.After(rescanDelay):
+		if retry.Pause(ctx, rescanDelay) {
 			s.Removal.Rescan()
-		case <-ctx.Done():
 		}
 	})
 }

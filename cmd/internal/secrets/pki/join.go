@@ -15,6 +15,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/transport"
+	"catena/chain/transport/retry"
 )
 
 // Join waits between attempts, at first for minBackoff and at most for maxBackoff.
@@ -85,7 +86,7 @@ func Join(ctx context.Context, cfg JoinConfig) (Joined, error) {
 
 func (j *joiner) run(ctx context.Context) (Joined, error) {
 	var last error
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for backoff := minBackoff; ; backoff = retry.Backoff(backoff, minBackoff, maxBackoff) {
 		joined, err := j.attempt(ctx)
 		switch {
 		case err == nil:
@@ -101,10 +102,8 @@ func (j *joiner) run(ctx context.Context) (Joined, error) {
 		case last == nil:
 			last = err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, backoff) {
 			return Joined{}, fmt.Errorf("join %s: %w; last error: %v", j.Address, ctx.Err(), last)
-		case <-time.After(backoff):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/load"
 	"catena/s3api/objects"
 )
@@ -70,10 +71,7 @@ func untilMultiple(d time.Duration) time.Duration { return d - time.Duration(tim
 
 // sleepAligned waits until the time is the next multiple of pause.
 func sleepAligned(ctx context.Context, pause time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(untilMultiple(pause)):
-	}
+	retry.Pause(ctx, untilMultiple(pause))
 }
 
 // Bucket returns the name of the bucket.

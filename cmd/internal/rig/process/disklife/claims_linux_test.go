@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // This file checks "fits" and "survives" by filling the disks and by taking them away.
@@ -72,7 +72,7 @@ func (l *life) fillUp() int64 {
 			return stored.Load()
 		}
 		// A disk counts as full for ten more seconds once it has room again, and the status advises to wait for that.
-		hasWaited = harness.Sleep(l.ctx, 12*time.Second)
+		hasWaited = retry.Pause(l.ctx, 12*time.Second)
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/rig/process/harness"
 )
 
 // This file reads the status as an operator does, and checks its claims about work: "wait" and "cannot end".
@@ -117,7 +117,7 @@ func (l *life) settle() *adminapi.Obstacle {
 	var progress string
 	var named *adminapi.Obstacle
 	began, changed := time.Now(), time.Now()
-	for ; ; require.True(l.t, harness.Sleep(l.ctx, time.Second), "interrupted") {
+	for ; ; require.True(l.t, retry.Pause(l.ctx, time.Second), "interrupted") {
 		st := l.status()
 		if now := progressOf(st); now != progress {
 			progress, changed = now, time.Now()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/rig/process/harness"
 )
 
 // smallestMiB leaves about 300 MiB beside a store's reserve and log.
@@ -100,7 +100,7 @@ func (l *life) disturb() {
 		l.writeFiles(4)
 	}
 	if fault < 2 {
-		harness.Sleep(l.ctx, pause)
+		retry.Pause(l.ctx, pause)
 		l.restart(fault == 0)
 	}
 }

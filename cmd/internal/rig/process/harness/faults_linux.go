@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"catena/chain/transport/retry"
 )
 
 // ErrNotFired is wrapped by the error of a fault that had no effect.
@@ -71,7 +73,7 @@ func (n *Node) Pause(ctx context.Context, d time.Duration) error {
 	if err := syscall.Kill(p.Pid(), syscall.SIGSTOP); err != nil {
 		return err
 	}
-	Sleep(ctx, d)
+	retry.Pause(ctx, d)
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err == nil && !strings.Contains(string(stat), ") T ") {
 		err = fmt.Errorf("%w: %s is not stopped: %.30s", ErrNotFired, n.Name, stat)
@@ -86,7 +88,7 @@ func (n *Node) JumpClock(ctx context.Context, offset, d time.Duration) error {
 	if err := n.writeClockOffset(offset); err != nil {
 		return err
 	}
-	Sleep(ctx, d)
+	retry.Pause(ctx, d)
 	var st unix.Stat_t
 	if err := unix.Stat(n.clockFile(), &st); err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"catena/chain/transport/retry"
 )
 
 // Footprint is what an idle process holds.
@@ -36,7 +38,7 @@ func (n *Node) Footprint(ctx context.Context, period time.Duration) (Footprint, 
 		return Footprint{}, err
 	}
 	low := Footprint{Pid: p.Pid(), HeapMiB: math.MaxInt, Goroutines: math.MaxInt, Files: math.MaxInt}
-	for began := time.Now(); Sleep(ctx, 300*time.Millisecond); {
+	for began := time.Now(); retry.Pause(ctx, 300*time.Millisecond); {
 		count, countErr := p.Metric(ctx, collections)
 		heap, heapErr := p.Metric(ctx, "go_memstats_heap_alloc_bytes")
 		goroutines, goroutinesErr := p.Metric(ctx, "go_goroutines")

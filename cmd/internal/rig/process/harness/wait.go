@@ -5,17 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
-)
 
-// Sleep waits for the given time, or until ctx ends. It reports whether the time has passed.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
+	"catena/chain/transport/retry"
+)
 
 // Poll repeats a check in the caller's goroutine until it succeeds. It gives up when the time is over, when ctx ends,
 // or when the check returns ErrEnded. The error then includes that of the last check.
@@ -28,7 +20,7 @@ func Poll(ctx context.Context, what string, within time.Duration, check func(con
 		if err == nil {
 			return nil
 		}
-		if errors.Is(err, ErrEnded) || time.Since(began) > within || !Sleep(ctx, pause) {
+		if errors.Is(err, ErrEnded) || time.Since(began) > within || !retry.Pause(ctx, pause) {
 			return errors.Join(fmt.Errorf("harness: wait %s until %s: %w", time.Since(began).Round(time.Second), what, err), ctx.Err())
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // history is one run with one seed. Only its own goroutine changes it.
@@ -175,7 +175,7 @@ func (h *history) tell(format string, args ...any) {
 func (h *history) detail(format string, args ...any) { h.tell("      "+format, args...) }
 
 func (h *history) sleep(d time.Duration) {
-	if !harness.Sleep(h.ctx, d) || h.ctx.Err() != nil {
+	if !retry.Pause(h.ctx, d) || h.ctx.Err() != nil {
 		h.t.Skip("interrupted")
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // Attack is a set of connections that all misuse the server in the same way.
@@ -114,7 +114,7 @@ func (a Attack) Run(until context.Context, t Target) Report {
 		if earliest := time.Now().Add(-time.Second / 10); next.Before(earliest) {
 			next = earliest
 		}
-		if !harness.Sleep(ctx, time.Until(next)) {
+		if !retry.Pause(ctx, time.Until(next)) {
 			continue
 		}
 		tried++
@@ -125,7 +125,7 @@ func (a Attack) Run(until context.Context, t Target) Report {
 				report.count(status, err)
 				mu.Unlock()
 			}
-			harness.Sleep(ctx, a.Pause)
+			retry.Pause(ctx, a.Pause)
 			<-places
 		})
 	}

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // thousands exceeds the 4,096 descriptors that a siege gives the server by default, and so its limit of connections.
@@ -58,7 +58,7 @@ func trickle(ctx context.Context, c net.Conn, text []byte, interval time.Duratio
 		if i < len(text) {
 			next = text[i : i+1]
 		}
-		if _, err := c.Write(next); err != nil || !harness.Sleep(ctx, interval) {
+		if _, err := c.Write(next); err != nil || !retry.Pause(ctx, interval) {
 			return 0
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/longtest"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/copies"
 	"catena/cmd/internal/rig/load"
@@ -240,7 +241,7 @@ func (x *trial) startAudits() (stop func()) {
 	ctx, cancel := context.WithCancel(x.t.Context())
 	var auditor sync.WaitGroup
 	auditor.Go(func() {
-		for harness.Sleep(ctx, 200*time.Millisecond) {
+		for retry.Pause(ctx, 200*time.Millisecond) {
 			rereads := x.wantsRereading.Swap(false)
 			err := x.history.Audit(ctx, x.copy, x.claim(ctx), rereads)
 			if err != nil && rereads { // the target is down, or has just removed a version

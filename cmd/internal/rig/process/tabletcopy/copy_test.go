@@ -17,6 +17,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/longtest"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 
@@ -73,7 +74,7 @@ func (r *run) size() float64 { return float64(r.written.Load()) / objectsPerMiB 
 func (r *run) write(ctx context.Context, n int64, limit float64) (float64, error) {
 	before, size, began := r.written.Load(), r.size(), time.Now()
 	err := forEach(ctx, n, func(i int64) error {
-		harness.Sleep(ctx, time.Duration(float64(i)/objectsPerMiB/limit*float64(time.Second))-time.Since(began))
+		retry.Pause(ctx, time.Duration(float64(i)/objectsPerMiB/limit*float64(time.Second))-time.Since(began))
 		defer r.written.Add(1)
 		path, body := object(before + i)
 		return r.gateway.Put(r.t.Context(), path, body)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // burnersPerCore is the number of endless loops that compete with the daemons for each core.
@@ -60,7 +60,7 @@ func burn(ctx context.Context, length time.Duration) error {
 		}
 		burners = append(burners, cmd)
 	}
-	harness.Sleep(ctx, length)
+	retry.Pause(ctx, length)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
@@ -104,7 +105,7 @@ func (c *change) withLightLoad(ctx context.Context, f func(*users) error) error 
 	}
 	c.hadLoad = true
 	return c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, maxSize, func(u *users) error {
-		harness.Sleep(ctx, restPeriod)
+		retry.Pause(ctx, restPeriod)
 		return f(u)
 	})
 }

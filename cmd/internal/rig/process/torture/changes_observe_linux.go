@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/replicas"
 )
 
@@ -43,7 +43,7 @@ type observer struct {
 // without a leader that precede it.
 func (c *change) observe(ctx context.Context) (st adminapi.Status, m *chain.Map, err error) {
 	if !c.judgesStatus {
-		harness.Sleep(ctx, observeEvery)
+		retry.Pause(ctx, observeEvery)
 		err = c.cluster.Poll(ctx, "a node reports the status", probePatience, func(ctx context.Context) (err error) {
 			st, m, err = c.cluster.Observe(ctx)
 			return err
@@ -73,7 +73,7 @@ func (c *change) awaitNextStatus(ctx context.Context) error {
 			return err
 		}
 	}
-	harness.Sleep(ctx, observeEvery)
+	retry.Pause(ctx, observeEvery)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
@@ -26,7 +27,7 @@ const reportsWithin = 3 * time.Second
 // numbers must be equal, and the running nodes must have listed the same chunks.
 func (c *change) audit(ctx context.Context, atRest bool) (harness.Audit, error) {
 	if atRest {
-		harness.Sleep(ctx, reportsWithin)
+		retry.Pause(ctx, reportsWithin)
 	}
 	a, err := c.cluster.Audit(ctx, c.lost)
 	if err != nil {
@@ -107,7 +108,7 @@ func (c *change) auditRepairUnderLoad(ctx context.Context) error {
 	}
 	c.hadLoad = true
 	return c.withUsers(ctx, []load.Gateway{c.gateway.Gateway()}, steadyBody, func(u *users) error {
-		harness.Sleep(ctx, restPeriod)
+		retry.Pause(ctx, restPeriod)
 		if _, err := c.failDisk(ctx); err != nil {
 			return err
 		}

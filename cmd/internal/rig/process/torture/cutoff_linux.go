@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/s3api/objects"
 )
@@ -59,7 +60,7 @@ func (t *trial) cutAndRestart(ctx context.Context) (pause, refusal int64, err er
 	}
 	l := t.newLoad(lightPause, false)
 	err = t.under(ctx, l, c.Gateways(), func() error {
-		harness.Sleep(ctx, between(t.rng, time.Second, 2*time.Second)) // faults must not be in step with heartbeats and leases
+		retry.Pause(ctx, between(t.rng, time.Second, 2*time.Second)) // faults must not be in step with heartbeats and leases
 		if err := c.Partition(ctx, harness.Cut{Side: []*harness.Node{cutOff}, In: true, Out: true}); err != nil {
 			return err
 		}
@@ -71,7 +72,7 @@ func (t *trial) cutAndRestart(ctx context.Context) (pause, refusal int64, err er
 			refused = cutOff.Gateway().Put(ctx, c.Buckets[0]+"/probe/refused", p.value)
 			refusal = time.Since(begin).Milliseconds()
 		})
-		harness.Sleep(ctx, restartAfterCut)
+		retry.Pause(ctx, restartAfterCut)
 		if err := restarted.Kill(); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -167,7 +168,7 @@ func (f *failover) event(ctx context.Context) error {
 		}
 	}
 	// Faults must not be in step with heartbeats and leases.
-	harness.Sleep(ctx, between(f.rng, 0, time.Second))
+	retry.Pause(ctx, between(f.rng, 0, time.Second))
 	begin := time.Now()
 	undo, err := f.strike(ctx, t)
 	if err != nil {
@@ -240,7 +241,7 @@ func repeat(ctx context.Context, request func(context.Context) error) error {
 		if err := request(ctx); err == nil || ctx.Err() != nil {
 			return err
 		}
-		harness.Sleep(ctx, 10*time.Millisecond)
+		retry.Pause(ctx, 10*time.Millisecond)
 	}
 }
 

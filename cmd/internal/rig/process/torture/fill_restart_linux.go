@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"catena/cmd/internal/rig/process/harness"
+	"catena/chain/transport/retry"
 )
 
 // fillAndRestart stops and kills the server while another program takes every block that is freed. After each start, reads and
@@ -42,7 +42,7 @@ func (r *spaceRun) fillAndRestart(ctx context.Context) error {
 
 // keepTaking takes the free blocks of the measured disks until ctx ends.
 func (b *ballast) keepTaking(ctx context.Context, r *spaceRun) error {
-	for ; ctx.Err() == nil; harness.Sleep(ctx, pollEvery) {
+	for ; ctx.Err() == nil; retry.Pause(ctx, pollEvery) {
 		for _, l := range r.measured {
 			_, available, err := l.Usage()
 			if err == nil && available > 0 {

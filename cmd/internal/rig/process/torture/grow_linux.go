@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -56,7 +57,7 @@ func diskSizeFor(data int64) int64 { return 2*data + 4<<30 }
 func (t *trial) growAndShrink(ctx context.Context, name string) (f figures, err error) {
 	c := t.cluster
 	first, victim := c.Nodes[0], c.Nodes[growVictims[name]]
-	harness.Sleep(ctx, restPeriod)
+	retry.Pause(ctx, restPeriod)
 	if err := first.Stop(); err != nil {
 		return nil, err
 	}

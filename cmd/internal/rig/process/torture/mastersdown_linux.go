@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -59,10 +60,10 @@ func each(nodes []*harness.Node, f func(*harness.Node) error) error {
 func (o *outage) serveWithoutMasters(ctx context.Context) error {
 	l, gateways := o.newLoad(normalPause, true), o.cluster.Gateways()
 	restarted := o.cluster.WithCommand(harness.RoleS3API)[1]
-	half := func() error { harness.Sleep(ctx, o.Length/2); return nil }
+	half := func() error { retry.Pause(ctx, o.Length/2); return nil }
 	err := o.under(ctx, l, gateways[:1], func() error {
 		err := o.under(ctx, l, gateways[1:], func() error {
-			harness.Sleep(ctx, 2*time.Second)
+			retry.Pause(ctx, 2*time.Second)
 			if err := each(o.masters, (*harness.Node).Stop); err != nil {
 				return err
 			}
@@ -104,11 +105,11 @@ func (o *outage) loseStore(ctx context.Context) error {
 	victim := anyOf(o.rng, c.WithCommand(harness.RoleObjectd))
 	o.rng.Shuffle(len(o.masters), func(i, j int) { o.masters[i], o.masters[j] = o.masters[j], o.masters[i] })
 	err := o.under(ctx, l, c.Gateways(), func() error {
-		harness.Sleep(ctx, time.Second)
+		retry.Pause(ctx, time.Second)
 		if err := victim.Kill(); err != nil {
 			return err
 		}
-		harness.Sleep(ctx, 5*time.Second)
+		retry.Pause(ctx, 5*time.Second)
 		begin := time.Now()
 		if err := each(o.masters[:2], (*harness.Node).Start); err != nil {
 			return err
@@ -147,7 +148,7 @@ func (o *outage) moveAll(ctx context.Context) error {
 	o.note("readdress_s", "the cluster has formed with new addresses", begin)
 	const length = 5 * time.Second
 	l := o.newLoad(normalPause, true)
-	if err := o.under(ctx, l, c.Gateways(), func() error { harness.Sleep(ctx, length); return nil }); err != nil {
+	if err := o.under(ctx, l, c.Gateways(), func() error { retry.Pause(ctx, length); return nil }); err != nil {
 		return err
 	}
 	if err := checkNoFailure(l.Verdict(), length); err != nil {

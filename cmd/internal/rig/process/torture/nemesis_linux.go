@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -41,19 +42,19 @@ func perform(ctx context.Context, c *harness.Cluster, s schedule, spared ...*har
 	var wg sync.WaitGroup
 	for i, e := range s.faults {
 		wg.Go(func() {
-			harness.Sleep(ctx, e.at)
+			retry.Pause(ctx, e.at)
 			errs[i] = n.fault(ctx, e)
 		})
 	}
 	for _, e := range s.partitions {
-		harness.Sleep(ctx, e.at-time.Since(begin))
+		retry.Pause(ctx, e.at-time.Since(begin))
 		if err := n.partition(ctx, e); err != nil {
 			errs[len(s.faults)] = fmt.Errorf("partition %s: %w", e.name, err)
 			break
 		}
 	}
 	wg.Wait()
-	harness.Sleep(ctx, s.length-time.Since(begin))
+	retry.Pause(ctx, s.length-time.Since(begin))
 	// One partition of a random round may drop nothing, because its victim is down.
 	if n.dropped == 0 {
 		errs = append(errs, fmt.Errorf("%w: no packet was dropped", harness.ErrNotFired))
@@ -101,13 +102,13 @@ func (n *nemesis) partition(ctx context.Context, e event) error {
 		if err := n.cluster.Partition(ctx, cut); err != nil {
 			return err
 		}
-		harness.Sleep(ctx, min(closed, time.Until(end)))
+		retry.Pause(ctx, min(closed, time.Until(end)))
 		packets, err := n.cluster.Reconnect(ctx)
 		if err != nil {
 			return err
 		}
 		n.dropped += packets
-		harness.Sleep(ctx, min(open, time.Until(end)))
+		retry.Pause(ctx, min(open, time.Until(end)))
 	}
 	return nil
 }
@@ -147,6 +148,6 @@ func (n *nemesis) fault(ctx context.Context, e event) (err error) {
 	if err != nil {
 		return err
 	}
-	harness.Sleep(ctx, e.length)
+	retry.Pause(ctx, e.length)
 	return node.Start()
 }

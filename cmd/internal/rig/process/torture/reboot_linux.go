@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
@@ -21,7 +22,7 @@ func (c *change) measureReboot(ctx context.Context) error {
 		if err := c.victim.Kill(); err != nil {
 			return err
 		}
-		harness.Sleep(ctx, rebootPeriod)
+		retry.Pause(ctx, rebootPeriod)
 		if st, _, err := c.observe(ctx); err != nil {
 			return err
 		} else if st.Below == 0 {
@@ -82,7 +83,7 @@ func (c *change) returnLate(ctx context.Context) (goal, error) {
 		return slices.ContainsFunc(plan.Moves, func(m adminapi.Move) bool { return m.Running }), err
 	}
 	stayDown := func() error {
-		harness.Sleep(ctx, 2*replaceAfter)
+		retry.Pause(ctx, 2*replaceAfter)
 		copying, err := isCopying(ctx)
 		if copying {
 			return fmt.Errorf("torture: %s is being replaced during its maintenance", c.victim.Name)
@@ -101,7 +102,7 @@ func (c *change) returnLate(ctx context.Context) (goal, error) {
 		run("repair", "set", "--cap", "1MiB", "--replace-after", replaceAfter.String()),
 		run("node", "maintain", c.victim.Name, "--for", "1h"), c.victim.Kill, stayDown,
 		run("node", "maintain", c.victim.Name, "--end"), awaitReplacement, c.victim.Start,
-		func() error { harness.Sleep(ctx, wholeWithin); return nil },
+		func() error { retry.Pause(ctx, wholeWithin); return nil },
 		run("repair", "set", "--share", "80", "--cap", "none", "--replace-after", "default"),
 	} {
 		if err := step(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -61,7 +62,7 @@ func (t *trial) restartUnderLoad(ctx context.Context, name string) (f figures, e
 const restPeriod = 2 * time.Second
 
 func (t *trial) restartAll(ctx context.Context, name string, u *users) (figures, error) {
-	harness.Sleep(ctx, restPeriod)
+	retry.Pause(ctx, restPeriod)
 	for _, n := range t.cluster.Nodes {
 		if err := t.restart(ctx, n, u); err != nil {
 			return nil, err
@@ -99,7 +100,7 @@ func (t *trial) restart(ctx context.Context, n *harness.Node, u *users) error {
 		return err
 	}
 	healed := time.Since(began)
-	harness.Sleep(ctx, restPeriod)
+	retry.Pause(ctx, restPeriod)
 	t.logf("  %s (leader %s): stopped after %s, healed after %s, slowest operation %s",
 		n.Name, leader.Name, stopped.Round(time.Millisecond), healed.Round(100*time.Millisecond), slowest(u.between(began, time.Now())))
 	return u.failure()
@@ -115,7 +116,7 @@ func (t *trial) upgrade(ctx context.Context, from uint32) error {
 		return err
 	}
 	t.logf("  %s", out)
-	harness.Sleep(ctx, restPeriod)
+	retry.Pause(ctx, restPeriod)
 	st, err := t.cluster.AwaitStatus(ctx)
 	if err == nil && st.Feature != chain.NewestFeature {
 		err = fmt.Errorf("torture: the feature level is %d after the upgrade, want %d", st.Feature, chain.NewestFeature)

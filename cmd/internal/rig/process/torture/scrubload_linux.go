@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/rig/process/harness"
 )
 
 // scrubLoad requests one scrub after another.
@@ -39,7 +39,7 @@ func (l *scrubLoad) run(ctx context.Context, client adminapi.Client) error {
 		if err == nil { // otherwise the next poll tries again
 			isRunning = !slices.ContainsFunc(st.Stores, isIdle) || l.request(ctx, client)
 		}
-		harness.Sleep(ctx, 50*time.Millisecond)
+		retry.Pause(ctx, 50*time.Millisecond)
 	}
 	if isRunning {
 		l.interrupted++

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
@@ -22,7 +23,7 @@ import (
 // survive loses two disks under load, and replaces them. The users may see errors only while more are gone, or a killed process is not ready.
 func (l *shardLoss) survive(ctx context.Context) error {
 	return l.underLoad(ctx, func(u *users) error {
-		harness.Sleep(ctx, 2*restPeriod)
+		retry.Pause(ctx, 2*restPeriod)
 		if err := l.lose(ctx, l.lost...); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
@@ -54,7 +55,7 @@ func (l *shardLoss) repairWithKills(ctx context.Context, replicated []load.Objec
 		return err
 	}
 	rebuild, conversion, total := newKillPlan(l.rng), newKillPlan(l.rng), len(replicated)
-	for began := time.Now(); time.Since(began) < changeWithin; harness.Sleep(ctx, aimEvery) {
+	for began := time.Now(); time.Since(began) < changeWithin; retry.Pause(ctx, aimEvery) {
 		st, err := l.observe(ctx)
 		if err != nil {
 			return err
@@ -112,7 +113,7 @@ func (l *shardLoss) measureRepairs(ctx context.Context) error {
 		return err
 	}
 	return l.underLoad(ctx, func(*users) error {
-		harness.Sleep(ctx, restPeriod)
+		retry.Pause(ctx, restPeriod)
 		_, err := l.repairOne(ctx, 1, "under_load")
 		return err
 	})

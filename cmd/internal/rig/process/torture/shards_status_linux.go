@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
-	"catena/cmd/internal/rig/process/harness"
 )
 
 // This file compares the status of a coded cluster with what the scenario has done to it.
@@ -86,7 +86,7 @@ func (l *shardLoss) observe(ctx context.Context) (st adminapi.Status, err error)
 
 // observeUntil observes the cluster until it has reached a goal.
 func (l *shardLoss) observeUntil(ctx context.Context, what string, within time.Duration, reached goal) error {
-	for began := time.Now(); time.Since(began) < within; harness.Sleep(ctx, observeEvery) {
+	for began := time.Now(); time.Since(began) < within; retry.Pause(ctx, observeEvery) {
 		if st, err := l.observe(ctx); err != nil || reached(&st) {
 			return err
 		}

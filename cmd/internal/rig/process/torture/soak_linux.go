@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/message"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
@@ -141,7 +142,7 @@ func (s *soak) runRound(ctx context.Context, extra extraFault) error {
 			return fmt.Errorf("%s: %w", plan.name, err)
 		}
 		err = s.cluster.WaitHealed(ctx)
-		harness.Sleep(ctx, restPeriod)
+		retry.Pause(ctx, restPeriod)
 		return err
 	})
 }

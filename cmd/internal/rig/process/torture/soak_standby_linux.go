@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/copies"
 	"catena/cmd/internal/rig/load"
@@ -51,7 +52,7 @@ func (s standby) startAndWait(ctx context.Context) error {
 func (s standby) withPowerCut(ctx context.Context, during func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- during() }()
-	harness.Sleep(ctx, pairLength/3)
+	retry.Pause(ctx, pairLength/3)
 	err := s.CutPower(ctx)
 	if err == nil {
 		err = s.startAndWait(ctx)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"catena/chain"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/deliveries"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/process/harness"
@@ -269,7 +270,7 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 			clients.Go(func() { r.events.Run(wctx, r.gateway().Deliveries()) })
 		}
 	}
-	harness.Sleep(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
+	retry.Pause(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
 	if r.Splits {
 		r.awaitSplitOrMove(ctx)
 	}
