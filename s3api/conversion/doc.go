@@ -8,5 +8,5 @@
 // A Leaver marks the versions of the codes that the cluster is leaving, and retires those once no row names them.
 //
 // An Encrypter uses the same steps to encrypt the versions of a bucket. Its job is a setting of the bucket, with a cursor.
-// It then has the stores erase the plaintext (erasure.go).
+// It then has the stores erase the plaintext (plaintext.go).
 package conversion

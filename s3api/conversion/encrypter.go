@@ -6,12 +6,11 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"catena/chain/transport/retry"
-	"catena/s3api/objects"
+	"catena/s3api/internal/storedjob"
 )
 
 // EncrypterConfig configures an Encrypter. Only Store is required.
@@ -60,10 +59,10 @@ func NewEncrypter(cfg EncrypterConfig) *Encrypter {
 
 // Run works until ctx ends. It logs errors and retries the work later.
 func (e *Encrypter) Run(ctx context.Context) {
-	var erasures sync.WaitGroup
-	defer erasures.Wait()
+	var stages sync.WaitGroup
+	defer stages.Wait()
 	if e.cfg.Eraser != nil {
-		erasures.Go(func() { e.runErasures(ctx) })
+		stages.Go(func() { e.runStages(ctx) })
 	}
 	for retry.Pause(ctx, pollEvery) {
 		revs := e.listJobs(ctx)
@@ -71,12 +70,9 @@ func (e *Encrypter) Run(ctx context.Context) {
 			continue
 		}
 		maps.DeleteFunc(e.seen, func(bucket string, s sighting) bool { return revs[bucket] != s.rev })
-		for _, bucket := range slices.Sorted(maps.Keys(revs)) {
-			err := e.serve(ctx, bucket)
-			if err != nil && ctx.Err() == nil && !isJobLost(err) {
-				e.cfg.Logger.WarnContext(ctx, "background encryption failed; retrying later", "bucket", bucket, "err", err)
-			}
-		}
+		storedjob.RunEach(ctx, revs, e.cfg.Logger, "background encryption failed; retrying later", func(bucket string) error {
+			return e.serve(ctx, bucket)
+		})
 	}
 }
 
@@ -91,12 +87,6 @@ func (e *Encrypter) listJobs(ctx context.Context) map[string]uint64 {
 		return nil
 	}
 	return revs
-}
-
-// isJobLost reports whether a job was stopped, replaced or taken over.
-func isJobLost(err error) bool {
-	kind := objects.KindOf(err)
-	return kind == objects.KindConflict || kind == objects.KindNoSuchBucket
 }
 
 // serve runs a turn of a bucket's job, if that is due.

@@ -3,11 +3,10 @@ package conversion
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"catena/chain"
+	"catena/s3api/internal/storedjob"
 	"catena/s3api/objects"
 )
 
@@ -45,8 +44,8 @@ type EncryptionJob struct {
 	Error string `json:"error,omitempty"`
 }
 
-// jobSetting is the name of the bucket setting that holds a storedJob.
-const jobSetting = "encryption-job"
+// encryptionJobs holds values of storedJob.
+var encryptionJobs = storedjob.Kind{Setting: "encryption-job", NeedsFeature: chain.FeatureEncryption}
 
 type storedJob struct {
 	EncryptionJob
@@ -93,35 +92,21 @@ func StartEncryption(ctx context.Context, s EncryptionStore, bucket string, e ob
 			job = old.EncryptionJob
 			return err
 		}
-		return saveJob(ctx, s, bucket, storedJob{EncryptionJob: job, ID: erasingPrefix + rand.Text(), rev: old.rev})
+		return saveJob(ctx, s, bucket, storedJob{EncryptionJob: job, ID: stagedPrefix + rand.Text(), rev: old.rev})
 	})
 	return job, err
 }
 
 // StopEncryption removes the job of a bucket. Its work ends within seconds. All versions stay readable, also one that is partly encrypted.
 func StopEncryption(ctx context.Context, s EncryptionStore, bucket string) error {
-	return s.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: jobSetting})
+	return encryptionJobs.Cancel(ctx, s, bucket)
 }
 
-func loadJob(ctx context.Context, s EncryptionStore, bucket string) (storedJob, error) {
-	setting, err := s.Setting(ctx, bucket, jobSetting)
-	j := storedJob{rev: setting.Rev}
-	if err != nil || setting.Rev == 0 {
-		return j, err
-	}
-	if err := json.Unmarshal(setting.Value, &j); err != nil {
-		return j, fmt.Errorf("conversion: decode setting %s of bucket %s: %w", jobSetting, bucket, err)
-	}
-	return j, nil
+func loadJob(ctx context.Context, s EncryptionStore, bucket string) (j storedJob, err error) {
+	j.rev, err = encryptionJobs.Load(ctx, s, bucket, &j)
+	return j, err
 }
 
-// saveJob fails with KindConflict unless the setting has j.rev.
 func saveJob(ctx context.Context, s EncryptionStore, bucket string, j storedJob) error {
-	value, err := json.Marshal(j)
-	if err != nil {
-		return err
-	}
-	return s.PutSetting(ctx, objects.PutSetting{
-		Bucket: bucket, Name: jobSetting, Value: value, Compare: true, IfRev: j.rev, NeedsFeature: chain.FeatureEncryption,
-	})
+	return encryptionJobs.Save(ctx, s, bucket, j.rev, j)
 }

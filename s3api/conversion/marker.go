@@ -2,8 +2,6 @@ package conversion
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,6 +11,7 @@ import (
 	"catena/chain/tablet"
 	"catena/chain/transport/retry"
 	"catena/s3api/cluster"
+	"catena/s3api/internal/storedjob"
 	"catena/s3api/objects"
 )
 
@@ -26,12 +25,11 @@ type MarkStore interface {
 	MarkVersions(ctx context.Context, l objects.ListVersions, class string) (cluster.ClassPage, error)
 }
 
-const (
-	// markSetting is the name of the bucket setting that holds a MarkJob.
-	markSetting = "coding-job"
-	// markPage is the number of versions or uploads in one request.
-	markPage = 256
-)
+// markJobs holds values of MarkJob.
+var markJobs = storedjob.Kind{Setting: "coding-job", NeedsFeature: chain.FeatureCapacity}
+
+// markPage is the number of versions or uploads in one request.
+const markPage = 256
 
 // MarkJob marks all versions of a bucket for its code. An upload keeps the code that it began with, so the job repeats its pass whenever
 // older uploads have ended. It is removed after a pass that began without any, or when the bucket's default is no longer Code.
@@ -56,33 +54,24 @@ func (j MarkJob) hasMarkedAll() bool { return j.Waits && j.Uploads == 0 }
 
 // StartMarking creates a job for a bucket, unless it has one for this code that will mark more versions.
 func StartMarking(ctx context.Context, s MarkStore, bucket string, code chain.Code) error {
-	old, err := LoadMarkJob(ctx, s, bucket)
-	if err != nil || old.Code == code && !old.hasMarkedAll() {
-		return err
-	}
-	value, err := json.Marshal(MarkJob{Code: code, Begins: time.Now().Add(settleTime)})
-	if err != nil {
-		return err
-	}
-	return s.PutSetting(ctx, objects.PutSetting{Bucket: bucket, Name: markSetting, Value: value, NeedsFeature: chain.FeatureCapacity})
+	return objects.RetryConflicts(func() error {
+		old, err := LoadMarkJob(ctx, s, bucket)
+		if err != nil || old.Code == code && !old.hasMarkedAll() {
+			return err
+		}
+		return markJobs.Save(ctx, s, bucket, old.rev, MarkJob{Code: code, Begins: time.Now().Add(settleTime)})
+	})
 }
 
 // LoadMarkJob returns the job of a bucket. Its Code is zero if there is none.
-func LoadMarkJob(ctx context.Context, s MarkStore, bucket string) (MarkJob, error) {
-	setting, err := s.Setting(ctx, bucket, markSetting)
-	j := MarkJob{rev: setting.Rev}
-	if err != nil || len(setting.Value) == 0 {
-		return j, err
-	}
-	if err := json.Unmarshal(setting.Value, &j); err != nil {
-		return j, fmt.Errorf("conversion: decode setting %s of bucket %s: %w", markSetting, bucket, err)
-	}
-	return j, nil
+func LoadMarkJob(ctx context.Context, s MarkStore, bucket string) (j MarkJob, err error) {
+	j.rev, err = markJobs.Load(ctx, s, bucket, &j)
+	return j, err
 }
 
 // MarkingBuckets returns the buckets that have a job, in order.
 func MarkingBuckets(ctx context.Context, s MarkStore) ([]string, error) {
-	revs, err := s.SettingRevs(ctx, markSetting)
+	revs, err := s.SettingRevs(ctx, markJobs.Setting)
 	return slices.Sorted(maps.Keys(revs)), err
 }
 
@@ -114,18 +103,15 @@ func (m *Marker) round(ctx context.Context) (hasMarked bool) {
 	if !m.IsInCharge() {
 		return false
 	}
-	buckets, err := MarkingBuckets(ctx, m.Store)
+	revs, err := m.Store.SettingRevs(ctx, markJobs.Setting)
 	if err != nil { // most clusters have no job, and the status reports the system tablet
 		m.Logger.DebugContext(ctx, "cannot list conversion jobs", "err", err)
 	}
-	for _, bucket := range buckets {
+	storedjob.RunEach(ctx, revs, m.Logger, "marking versions for conversion failed; retrying later", func(bucket string) error {
 		hasAdvanced, err := m.serve(ctx, bucket)
-		if err == nil {
-			hasMarked = hasMarked || hasAdvanced
-		} else if ctx.Err() == nil && !isJobLost(err) {
-			m.Logger.WarnContext(ctx, "marking versions for conversion failed; retrying later", "bucket", bucket, "err", err)
-		}
-	}
+		hasMarked = hasMarked || hasAdvanced && err == nil
+		return err
+	})
 	return hasMarked
 }
 
@@ -142,10 +128,10 @@ func (m *Marker) serve(ctx context.Context, bucket string) (hasAdvanced bool, er
 	}
 	if settings.CodeFor("", m.Coding()) != j.Code {
 		m.Logger.InfoContext(ctx, "conversion job ended, because the bucket's default has changed", "bucket", bucket, "code", j.Code)
-		return true, m.save(ctx, bucket, j, true)
+		return true, markJobs.Finish(ctx, m.Store, bucket, j.rev)
 	}
 	if m.hasEnded(ctx, bucket, j) {
-		return true, m.save(ctx, bucket, j, true)
+		return true, markJobs.Finish(ctx, m.Store, bucket, j.rev)
 	}
 	if len(j.AfterKey) == 0 {
 		uploads, err := m.countUploads(ctx, bucket, j.Begins)
@@ -157,7 +143,10 @@ func (m *Marker) serve(ctx context.Context, bucket string) (hasAdvanced bool, er
 	if err := m.mark(ctx, bucket, &j); err != nil {
 		return false, err
 	}
-	return true, m.save(ctx, bucket, j, m.hasEnded(ctx, bucket, j))
+	if m.hasEnded(ctx, bucket, j) {
+		return true, markJobs.Finish(ctx, m.Store, bucket, j.rev)
+	}
+	return true, markJobs.Save(ctx, m.Store, bucket, j.rev, j)
 }
 
 // hasEnded reports whether a job has marked all versions, and need not wait for their conversion.
@@ -189,15 +178,4 @@ func (m *Marker) countUploads(ctx context.Context, bucket string, before time.Ti
 		}
 	}
 	return n, nil
-}
-
-// save stores a job, or removes it if it has ended. It fails with KindConflict if the setting has changed since the job was loaded.
-func (m *Marker) save(ctx context.Context, bucket string, j MarkJob, hasEnded bool) (err error) {
-	put := objects.PutSetting{Bucket: bucket, Name: markSetting, Compare: true, IfRev: j.rev}
-	if !hasEnded {
-		if put.Value, err = json.Marshal(j); err != nil {
-			return err
-		}
-	}
-	return m.Store.PutSetting(ctx, put)
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/s3api/cluster"
+	"catena/s3api/internal/storedjob"
 	"catena/s3api/objects"
 )
 
@@ -57,7 +58,7 @@ func (p *pass) run(ctx context.Context) error {
 			}
 			return cmp.Or(p.save(ctx), err)
 		case <-time.After(pollEvery):
-			if err := p.save(ctx); isJobLost(err) { // the next one repeats any other failed save
+			if err := p.save(ctx); storedjob.IsLost(err) { // the next one repeats any other failed save
 				cancel()
 				<-result
 				return err

@@ -50,7 +50,7 @@ func (r *Runner) Begin(ctx context.Context, q Request) (j Job, resumed bool, err
 
 // abandon removes a job and waits for its step on this gateway. Otherwise the next job would mistake that step's writes for client writes.
 func (r *Runner) abandon(ctx context.Context, j *Job) error {
-	if err := r.cfg.Store.PutSetting(ctx, objects.PutSetting{Bucket: j.Bucket, Name: j.settingName()}); err != nil {
+	if err := j.kind().Cancel(ctx, r.cfg.Store, j.Bucket); err != nil {
 		return err
 	}
 	r.mu.Lock()

@@ -2,11 +2,10 @@ package rewind
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
-	"catena/s3api/objects"
+	"catena/s3api/internal/storedjob"
 )
 
 // Request describes a restore or a clone.
@@ -76,32 +75,21 @@ func (r *Refusal) Error() string { return r.Reason }
 
 func refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
 
-// settingName returns the name of the setting that stores the job. A bucket has one restore, and one clone for each target.
-func (q Request) settingName() string {
+// kind returns where the job is stored. A bucket has one restore, and one clone for each target.
+func (q Request) kind() storedjob.Kind {
 	if q.Into == "" {
-		return "restore"
+		return storedjob.Kind{Setting: "restore"}
 	}
-	return "clone/" + q.Into
+	return storedjob.Kind{Setting: "clone/" + q.Into}
 }
 
 // load returns the stored job for a request. Its ID is empty if there is none.
-func (r *Runner) load(ctx context.Context, q Request) (Job, error) {
-	s, err := r.cfg.Store.Setting(ctx, q.Bucket, q.settingName())
-	j := Job{rev: s.Rev}
-	if err != nil || s.Rev == 0 {
-		return j, err
-	}
-	if err := json.Unmarshal(s.Value, &j); err != nil {
-		return j, fmt.Errorf("rewind: decode setting %s of bucket %s: %w", q.settingName(), q.Bucket, err)
-	}
-	return j, nil
+func (r *Runner) load(ctx context.Context, q Request) (j Job, err error) {
+	j.rev, err = q.kind().Load(ctx, r.cfg.Store, q.Bucket, &j)
+	return j, err
 }
 
 // save stores a job. It fails with KindConflict if the setting has changed since the job was loaded.
 func (r *Runner) save(ctx context.Context, j *Job) error {
-	value, err := json.Marshal(j)
-	if err != nil {
-		return err
-	}
-	return r.cfg.Store.PutSetting(ctx, objects.PutSetting{Bucket: j.Bucket, Name: j.settingName(), Value: value, Compare: true, IfRev: j.rev})
+	return j.kind().Save(ctx, r.cfg.Store, j.Bucket, j.rev, j)
 }

@@ -3,11 +3,13 @@ package conversion
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
 	"catena/chain"
 	"catena/chain/transport/retry"
+	"catena/s3api/internal/storedjob"
 )
 
 // The pass of an EncryptionJob leaves the plaintext in the files of the stores. The stages after it remove that. Each stage waits for a
@@ -40,13 +42,13 @@ var nextStage = map[stage]stage{
 	stageLeftovers: stageErase, stageErase: stageVerify, stageVerify: stageDone,
 }
 
-// erasingPrefix begins the id of a job that has these stages. A gateway of an older release can run its pass. It then drops the
+// stagedPrefix begins the id of a job that has these stages. A gateway of an older release can run its pass. It then drops the
 // fields that it does not know, but keeps the id.
-const erasingPrefix = "erasing-"
+const stagedPrefix = "erasing-"
 
 // stage returns the stage of a job. It is empty during the pass, and after that of a job from an older release.
 func (j *storedJob) stage() stage {
-	if j.Stage == "" && !j.Finished.IsZero() && strings.HasPrefix(j.ID, erasingPrefix) {
+	if j.Stage == "" && !j.Finished.IsZero() && strings.HasPrefix(j.ID, stagedPrefix) {
 		return stageUploads
 	}
 	return j.Stage
@@ -121,7 +123,7 @@ type StoreTask struct {
 	Done []chain.StoreID
 }
 
-// Erasure is a job, and the state of the removal of its plaintext.
+// Erasure is a job, and the state of the removal of its plaintext. It has nothing to do with erasure coding.
 type Erasure struct {
 	EncryptionJob
 	// Waits is empty unless the pass has finished and the removal is under way.
@@ -148,7 +150,7 @@ func ErasureProgress(ctx context.Context, s EncryptionStore, e Eraser, bucket st
 
 // EncryptedBuckets returns the buckets that have a job, with the revs of their jobs.
 func EncryptedBuckets(ctx context.Context, s EncryptionStore) (map[string]uint64, error) {
-	return s.SettingRevs(ctx, jobSetting)
+	return s.SettingRevs(ctx, encryptionJobs.Setting)
 }
 
 // waits returns what the stage of a job waits for. It adds what it learns to the job.
@@ -185,25 +187,22 @@ func (j *storedJob) waits(ctx context.Context, e Eraser, bucket string) (waits [
 	return []Wait{{Reason: "host", Detail: "a gateway of the newer release that has continued this job"}}, nil
 }
 
-// runErasures advances the stages of all jobs until ctx ends. It runs beside the passes, so that a long pass delays no other job.
-func (e *Encrypter) runErasures(ctx context.Context) {
+// runStages advances the stages of all jobs until ctx ends. It runs beside the passes, so that a long pass delays no other job.
+func (e *Encrypter) runStages(ctx context.Context) {
 	idle := map[string]uint64{} // the revs of the jobs that have no stage to wait for
 	for retry.Pause(ctx, pollEvery) {
-		stillIdle := map[string]uint64{}
-		for bucket, rev := range e.listJobs(ctx) {
-			if idle[bucket] == rev {
-				stillIdle[bucket] = rev
-				continue
+		revs := e.listJobs(ctx)
+		maps.DeleteFunc(idle, func(bucket string, rev uint64) bool { return revs[bucket] != rev })
+		storedjob.RunEach(ctx, revs, e.cfg.Logger, "removal of plaintext failed; retrying later", func(bucket string) error {
+			if idle[bucket] == revs[bucket] {
+				return nil
 			}
 			isIdle, err := e.advanceStages(ctx, bucket)
 			if isIdle {
-				stillIdle[bucket] = rev
+				idle[bucket] = revs[bucket]
 			}
-			if err != nil && ctx.Err() == nil && !isJobLost(err) {
-				e.cfg.Logger.WarnContext(ctx, "removal of plaintext failed; retrying later", "bucket", bucket, "err", err)
-			}
-		}
-		idle = stillIdle
+			return err
+		})
 	}
 }
 

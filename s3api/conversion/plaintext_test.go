@@ -21,7 +21,7 @@ type heldEraser struct {
 	*cluster.Cluster
 	held  string
 	fails bool
-	// onTask is called with each task for the stores, if it is set. upTo is 0 for an erasure.
+	// onTask is called with each task for the stores, if it is set. upTo is 0 in stageErase.
 	onTask func(task *StoreTask, upTo int64)
 }
 
@@ -98,7 +98,7 @@ func TestSecondPassEncryptsLateVersions(t *testing.T) {
 
 func TestVersionBehindTheSecondPassIsEncryptedAndErased(t *testing.T) {
 	withJob(t, func(f *jobFixture) {
-		encryptedAt := map[string]int{} // by erasure
+		encryptedAt := map[string]int{} // by task
 		e := heldEraser{held: "erase", onTask: func(task *StoreTask, upTo int64) {
 			if upTo == 0 && encryptedAt[task.ID] == 0 {
 				encryptedAt[task.ID] = f.encrypted()
