@@ -70,7 +70,7 @@ func (a *API) authorizeACL(ctx context.Context, req *edge.Request) (access.ACL, 
 
 // decodeACL returns the ACL that a request has either in its headers or in its body.
 func (a *API) decodeACL(ctx context.Context, req *edge.Request) (access.ACL, error) {
-	doc, err := decodeBody(ctx, a, req, s3xml.DecodeAccessControlPolicy)
+	doc, err := decodeBody(ctx, a.docs, req, s3xml.DecodeAccessControlPolicy)
 	switch inHeaders := permitOf(req).ACL(); {
 	case isEmptyDocument(err) && inHeaders == "":
 		return "", s3err.New(s3err.MissingSecurityHeader).With("MissingHeaderName", "x-amz-acl")
@@ -88,7 +88,7 @@ func (a *API) encodeACL(owner string, grants []s3xml.Grant) *edge.Response {
 	for i := range grants {
 		grants[i].DisplayName = a.accountElement(grants[i].ID).DisplayName
 	}
-	return a.encode(&s3xml.AccessControlPolicy{Owner: a.accountElement(owner), Grants: grants})
+	return a.docs.encode(&s3xml.AccessControlPolicy{Owner: a.accountElement(owner), Grants: grants})
 }
 
 // accountElement returns the Owner element for a canonical id.
@@ -110,11 +110,11 @@ func (a *API) showOwnership(b *access.Bucket) *edge.Response {
 	if b.Ownership == access.NoOwnershipControls {
 		return nil
 	}
-	return a.encode(s3xml.OwnershipControls(b.Ownership))
+	return a.docs.encode(s3xml.OwnershipControls(b.Ownership))
 }
 
 func (a *API) putOwnership(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	doc, err := decodeBody(ctx, a, req, s3xml.DecodeOwnershipControls)
+	doc, err := decodeBody(ctx, a.docs, req, s3xml.DecodeOwnershipControls)
 	if err != nil {
 		return nil, err
 	}

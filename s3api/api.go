@@ -31,14 +31,15 @@ type API struct {
 	// the only goroutine of a tablet, while all other requests to it wait. A partNumber occupies a processor,
 	// because all earlier parts are decoded. One client network gets half of each.
 	deletes, parts *edge.Semaphore
-	// documents has *[]byte buffers for building large documents.
-	documents sync.Pool
-	// turns limits how many requests at once decode or build a document, parse or evaluate costly rules, or execute an IAM call.
-	turns     *edge.Semaphore
-	endpoints endpointList
-	rules     ruleCache
-	cors      corsCache
-	websites  *websiteCache
+
+	docs        *documents
+	tokens      tokenSealer
+	hosts       hostGuard
+	lifecycle   *lifecycleRules
+	replication *replicationRules
+	bucketTags  *bucketTags
+	cors        corsCache
+	websites    *websiteCache
 	// caches has the function that drops a bucket from the cache of a setting.
 	caches map[*bucketsetting.Setting]func(bucket string)
 }
@@ -51,15 +52,16 @@ func New(cfg Config) (*API, error) {
 	}
 	a := &API{cfg: cfg, backend: cfg.Backend, copies: copyLimits(edge.Processors()),
 		deletes: edge.NewSemaphore(4, 2), parts: edge.NewSemaphore(2, 1),
-		turns: newDocumentTurns(edge.Processors())}
-	a.rules.backend, a.rules.now, a.rules.turn = cfg.Backend, cfg.Clock, a.turns.Turn
-	a.cors = newCORSCache(cfg, a.turns.Turn)
-	a.websites = newWebsiteCache(cfg, a.turns.Turn)
+		docs: newDocuments(edge.Processors()), tokens: tokenSealer{key: cfg.TokenKey}, hosts: hostGuard{logger: cfg.Logger}}
+	a.lifecycle = newLifecycleRules(cfg, a.docs)
+	a.replication = &replicationRules{backend: cfg.Backend, docs: a.docs, store: cfg.Replications}
+	a.bucketTags = &bucketTags{backend: cfg.Backend, docs: a.docs}
+	a.cors = newCORSCache(cfg, a.docs.turns.Turn)
+	a.websites = newWebsiteCache(cfg, a.docs.turns.Turn)
 	a.caches = map[*bucketsetting.Setting]func(string){
-		bucketsetting.Lifecycle: a.rules.forget, bucketsetting.CORS: a.cors.Forget, bucketsetting.Website: a.websites.Forget,
+		bucketsetting.Lifecycle: a.lifecycle.cache.forget, bucketsetting.CORS: a.cors.Forget, bucketsetting.Website: a.websites.Forget,
 	}
 	a.frames.New = func() any { b := make([]byte, cfg.FrameSize); return &b }
-	a.documents.New = func() any { return new([]byte) }
 	a.ops = a.operations()
 	for _, op := range route.Operations() {
 		if a.ops[op] == nil {
@@ -68,7 +70,7 @@ func New(cfg Config) (*API, error) {
 	}
 	var err error
 	a.authorizer, err = access.New(access.Config{
-		Backend: cfg.Backend, Directory: cfg.Directory, Region: cfg.Region, Grace: cfg.Grace, Now: cfg.Clock, Turns: a.turns,
+		Backend: cfg.Backend, Directory: cfg.Directory, Region: cfg.Region, Grace: cfg.Grace, Now: cfg.Clock, Turns: a.docs.turns,
 		IsLenientByDefault: cfg.IsLenientByDefault,
 	})
 	if err != nil {
@@ -119,8 +121,8 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 
 		route.GetBucketVersioning:        a.getVersioning,
 		route.PutBucketVersioning:        a.putVersioning,
-		route.GetBucketTagging:           a.getBucketTagging,
-		route.PutBucketTagging:           a.putBucketTagging,
+		route.GetBucketTagging:           a.bucketTags.getBucketTagging,
+		route.PutBucketTagging:           a.bucketTags.putBucketTagging,
 		route.GetObjectTagging:           a.getObjectTagging,
 		route.PutObjectTagging:           a.putObjectTagging,
 		route.DeleteObjectTagging:        a.deleteObjectTagging,
@@ -130,9 +132,9 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.PutObjectRetention:         a.putRetention,
 		route.GetObjectLegalHold:         a.getLegalHold,
 		route.PutObjectLegalHold:         a.putLegalHold,
-		route.ListTagsForResource:        a.listTagsForResource,
-		route.TagResource:                a.tagResource,
-		route.UntagResource:              a.untagResource,
+		route.ListTagsForResource:        a.bucketTags.listTagsForResource,
+		route.TagResource:                a.bucketTags.tagResource,
+		route.UntagResource:              a.bucketTags.untagResource,
 
 		route.ListenBucketNotification: a.listen,
 		route.ListenNotification:       a.listen,
@@ -160,13 +162,13 @@ func (a *API) operations() map[route.Operation]edge.Handler {
 		route.GetBucketNotificationConfiguration: a.getNotification,
 		route.PutBucketNotificationConfiguration: a.putNotification,
 
-		route.GetBucketReplication:    a.getReplication,
-		route.PutBucketReplication:    a.putReplication,
-		route.DeleteBucketReplication: a.deleteReplication,
+		route.GetBucketReplication:    a.replication.getReplication,
+		route.PutBucketReplication:    a.replication.putReplication,
+		route.DeleteBucketReplication: a.replication.deleteReplication,
 
-		route.GetBucketLifecycleConfiguration: a.getLifecycle,
-		route.PutBucketLifecycleConfiguration: a.putLifecycle,
-		route.DeleteBucketLifecycle:           a.deleteLifecycle,
+		route.GetBucketLifecycleConfiguration: a.lifecycle.getLifecycle,
+		route.PutBucketLifecycleConfiguration: a.lifecycle.putLifecycle,
+		route.DeleteBucketLifecycle:           a.lifecycle.deleteLifecycle,
 	}
 }
 
@@ -175,7 +177,7 @@ func (a *API) Attach(c edge.Config) edge.Config {
 	c.IsQueryRead = query.IsRead
 	c.Credentials, c.ReloadKeys, c.TraceKey = a.cfg.Directory, a.cfg.Directory.Reload, a.cfg.Directory.Trace
 	c.Authorize, c.Handler, c.Observer = a.authorize, a.handle, a.Observer()
-	c.CORS, c.CORSTurn = a.cors, a.turns.Turn
+	c.CORS, c.CORSTurn = a.cors, a.docs.turns.Turn
 	return c
 }
 
@@ -188,7 +190,7 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 	if err := a.checkRequest(ctx, req); err != nil {
 		return nil, permit.Conceal(ctx, err)
 	}
-	if err := a.checkHost(ctx, req); err != nil {
+	if err := a.hosts.checkHost(ctx, req); err != nil {
 		return nil, err
 	}
 	ctx, err := withCustomerKey(ctx, req)
@@ -203,7 +205,7 @@ func (a *API) handle(ctx context.Context, req *edge.Request) (*edge.Response, er
 	if err != nil {
 		return nil, visibleToMC(req, permit, permit.Conceal(ctx, err))
 	}
-	a.noteEndpoint(ctx, req)
+	a.hosts.noteEndpoint(ctx, req)
 	a.warnOfLapse(permit, res)
 	return res, nil
 }

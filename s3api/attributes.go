@@ -75,7 +75,7 @@ func (a *API) getAttributes(ctx context.Context, req *edge.Request) (*edge.Respo
 	if at.parts && info.Parts > 0 {
 		doc.Parts = objectParts(&info, parts, after, limit)
 	}
-	r, err := a.listingXML(ctx, req, doc, min(info.Parts, limit)*entrySize)
+	r, err := a.docs.listingXML(ctx, req, doc, min(info.Parts, limit)*entrySize)
 	if err != nil {
 		return nil, err
 	}

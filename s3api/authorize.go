@@ -52,7 +52,7 @@ func (p *queryPermit) IsAllowed() bool { return true }
 func (a *API) callQuery(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	res, err := a.query.Do(ctx, query.Call{
 		Principal: req.Principal, Service: req.Service, Params: req.Params, Context: a.authorizer.RequestKeys(req), RequestID: req.RequestID,
-		Turn: a.turns.Turn,
+		Turn: a.docs.turns.Turn,
 	})
 	req.Permit.(*queryPermit).Result = res
 	if err != nil {

@@ -22,11 +22,11 @@ func (a *API) showEncryption(b *access.Bucket) *edge.Response {
 	if rule == (s3xml.BucketEncryption{}) {
 		return nil
 	}
-	return a.encode(rule)
+	return a.docs.encode(rule)
 }
 
 func (a *API) putBucketEncryption(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	rule, err := decodeBody(ctx, a, req, s3xml.DecodeBucketEncryption)
+	rule, err := decodeBody(ctx, a.docs, req, s3xml.DecodeBucketEncryption)
 	if err != nil {
 		return nil, err
 	}

@@ -27,13 +27,13 @@ func showPolicy(b *access.Bucket) *edge.Response {
 }
 
 func (a *API) putBucketPolicy(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	body, err := decodeBody(ctx, a, req, readPolicy)
+	body, err := decodeBody(ctx, a.docs, req, readPolicy)
 	if err != nil {
 		return nil, err
 	}
 	var text string
 	var p *policy.Policy
-	err = stage.Turn(a.turns.Turn).Do(ctx, func() (err error) {
+	err = stage.Turn(a.docs.turns.Turn).Do(ctx, func() (err error) {
 		text, p, err = parseBucketPolicy(body, req.Bucket)
 		return err
 	})
@@ -85,18 +85,18 @@ func fitPolicy(text string) string {
 }
 
 func (a *API) showPolicyStatus(b *access.Bucket) *edge.Response {
-	return a.encode(s3xml.PolicyStatus{IsPublic: b.IsPublic()})
+	return a.docs.encode(s3xml.PolicyStatus{IsPublic: b.IsPublic()})
 }
 
 func (a *API) showPublicAccessBlock(b *access.Bucket) *edge.Response {
 	if b.Block == nil {
 		return nil
 	}
-	return a.encode(b.Block)
+	return a.docs.encode(b.Block)
 }
 
 func (a *API) putPublicAccessBlock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	block, err := decodeBody(ctx, a, req, s3xml.DecodePublicAccessBlock)
+	block, err := decodeBody(ctx, a.docs, req, s3xml.DecodePublicAccessBlock)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 
 func (a *API) listBuckets(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	prefix := req.Query.Get("prefix")
-	after, err := a.openToken(req, tokenBuckets, "continuation-token", "")
+	after, err := a.tokens.open(req, tokenBuckets, "continuation-token", "")
 	if err != nil {
 		return nil, err
 	}
@@ -36,9 +36,9 @@ func (a *API) listBuckets(ctx context.Context, req *edge.Request) (*edge.Respons
 		}
 	}
 	if after != "" && req.MaxKeys > 0 {
-		doc.ContinuationToken = a.sealToken(tokenBuckets, "", after)
+		doc.ContinuationToken = a.tokens.seal(tokenBuckets, "", after)
 	}
-	return a.listingXML(ctx, req, doc, len(doc.Buckets)*entrySize)
+	return a.docs.listingXML(ctx, req, doc, len(doc.Buckets)*entrySize)
 }
 
 func (a *API) regionOf(b objects.Bucket) string {
@@ -49,7 +49,7 @@ func (a *API) regionOf(b objects.Bucket) string {
 }
 
 func (a *API) createBucket(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	if err := a.checkNewBucket(req); err != nil {
+	if err := a.hosts.checkNewBucket(req); err != nil {
 		return nil, err
 	}
 	b, tags, err := a.newBucket(ctx, req)
@@ -70,7 +70,7 @@ func (a *API) createBucket(ctx context.Context, req *edge.Request) (*edge.Respon
 		}
 	}
 	if err == nil && len(tags) > 0 {
-		err = incompleteBucket(req, "tags", a.editBucketTags(ctx, b.Name, nil, tags))
+		err = incompleteBucket(req, "tags", a.bucketTags.edit(ctx, b.Name, nil, tags))
 	}
 	if err != nil {
 		return nil, backendError(req, err)
@@ -124,7 +124,7 @@ func (a *API) newBucket(ctx context.Context, req *edge.Request) (b objects.Bucke
 	if b.Lock.Enabled {
 		b.Versioning = objects.VersioningEnabled
 	}
-	cfg, err := decodeBody(ctx, a, req, s3xml.DecodeCreateBucketConfiguration)
+	cfg, err := decodeBody(ctx, a.docs, req, s3xml.DecodeCreateBucketConfiguration)
 	switch {
 	case isEmptyDocument(err):
 		cfg = &s3xml.CreateBucketConfiguration{}

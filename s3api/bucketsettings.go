@@ -60,7 +60,7 @@ func (a *API) getDocument(ctx context.Context, req *edge.Request) (*edge.Respons
 }
 
 func (a *API) putDocument(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	put, err := decodeBody(ctx, a, req, settingOf(req).Encode)
+	put, err := decodeBody(ctx, a.docs, req, settingOf(req).Encode)
 	if err != nil {
 		return nil, err
 	}

@@ -16,9 +16,15 @@ import (
 
 var errStoredTags = errors.New("s3api: invalid encoding of a bucket's tags")
 
-// bucketTags returns the tags of a bucket and the rev of their setting. Its value is encoded like x-amz-tagging.
-func (a *API) bucketTags(ctx context.Context, bucket string) ([]s3xml.Tag, uint64, error) {
-	s, err := a.backend.Setting(ctx, bucket, bucketsetting.Tags.Stored)
+// bucketTags serves the tags of buckets. S3 has two sets of operations for them: one replaces all tags, and one edits single ones.
+type bucketTags struct {
+	backend objects.Backend
+	docs    *documents
+}
+
+// load returns the tags of a bucket and the rev of their setting. Its value is encoded like x-amz-tagging.
+func (b *bucketTags) load(ctx context.Context, bucket string) ([]s3xml.Tag, uint64, error) {
+	s, err := b.backend.Setting(ctx, bucket, bucketsetting.Tags.Stored)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -39,16 +45,16 @@ func putTagsRequest(bucket string, sent []s3xml.Tag) (objects.PutSetting, error)
 	return objects.PutSetting{Bucket: bucket, Name: bucketsetting.Tags.Stored, Value: []byte(values.Encode())}, err
 }
 
-// editBucketTags removes the tags with the given keys, and adds or replaces others. It preserves concurrent changes.
-func (a *API) editBucketTags(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {
+// edit removes the tags with the given keys, and adds or replaces others. It preserves concurrent changes.
+func (b *bucketTags) edit(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {
 	for _, t := range add {
 		remove = append(remove, t.Key)
 	}
-	return objects.RetryConflicts(func() error { return a.tryTagEdit(ctx, bucket, remove, add) })
+	return objects.RetryConflicts(func() error { return b.tryEdit(ctx, bucket, remove, add) })
 }
 
-func (a *API) tryTagEdit(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {
-	tags, rev, err := a.bucketTags(ctx, bucket)
+func (b *bucketTags) tryEdit(ctx context.Context, bucket string, remove []string, add []s3xml.Tag) error {
+	tags, rev, err := b.load(ctx, bucket)
 	if err != nil {
 		return err
 	}
@@ -58,22 +64,22 @@ func (a *API) tryTagEdit(ctx context.Context, bucket string, remove []string, ad
 		return err
 	}
 	change.Compare, change.IfRev = true, rev
-	return a.backend.PutSetting(ctx, change)
+	return b.backend.PutSetting(ctx, change)
 }
 
-func (a *API) getBucketTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	tags, _, err := a.bucketTags(ctx, req.Bucket)
+func (b *bucketTags) getBucketTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	tags, _, err := b.load(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
 	if len(tags) == 0 {
 		return notSet(req)
 	}
-	return a.encode(s3xml.Tagging(tags)), nil
+	return b.docs.encode(s3xml.Tagging(tags)), nil
 }
 
-func (a *API) putBucketTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	tags, err := decodeBody(ctx, a, req, s3xml.DecodeTagging)
+func (b *bucketTags) putBucketTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	tags, err := decodeBody(ctx, b.docs, req, s3xml.DecodeTagging)
 	if err != nil {
 		return nil, err
 	}
@@ -81,19 +87,19 @@ func (a *API) putBucketTagging(ctx context.Context, req *edge.Request) (*edge.Re
 	if err != nil {
 		return nil, err
 	}
-	return noContent(req, a.backend.PutSetting(ctx, change))
+	return noContent(req, b.backend.PutSetting(ctx, change))
 }
 
-func (a *API) listTagsForResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	tags, _, err := a.bucketTags(ctx, req.Bucket)
+func (b *bucketTags) listTagsForResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	tags, _, err := b.load(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	return a.encode(s3xml.ResourceTags(tags)), nil
+	return b.docs.encode(s3xml.ResourceTags(tags)), nil
 }
 
-func (a *API) tagResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	tags, err := decodeBody(ctx, a, req, s3xml.DecodeTagResource)
+func (b *bucketTags) tagResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	tags, err := decodeBody(ctx, b.docs, req, s3xml.DecodeTagResource)
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +110,10 @@ func (a *API) tagResource(ctx context.Context, req *edge.Request) (*edge.Respons
 	if err := permitOf(req).AuthorizeBody(ctx, access.Body{Tags: checked}); err != nil {
 		return nil, backendError(req, err)
 	}
-	return noContent(req, a.editBucketTags(ctx, req.Bucket, nil, tags))
+	return noContent(req, b.edit(ctx, req.Bucket, nil, tags))
 }
 
-func (a *API) untagResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+func (b *bucketTags) untagResource(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	var keys []string
 	for _, p := range req.Query {
 		if p.Name == "tagKeys" {
@@ -117,7 +123,7 @@ func (a *API) untagResource(ctx context.Context, req *edge.Request) (*edge.Respo
 	if len(keys) == 0 {
 		return nil, s3err.InvalidArg("tagKeys", "", "At least one tag key is required.")
 	}
-	return noContent(req, a.editBucketTags(ctx, req.Bucket, keys, nil))
+	return noContent(req, b.edit(ctx, req.Bucket, keys, nil))
 }
 
 // noContent returns 204, or the S3 error for a Backend error.

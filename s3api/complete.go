@@ -39,7 +39,7 @@ func (a *API) completeUpload(ctx context.Context, req *edge.Request) (*edge.Resp
 	doc := &s3xml.CompleteMultipartUpload{Location: location(req), Bucket: req.Bucket, Key: req.Key,
 		ETag: info.ETag, Checksum: info.Checksum}
 	r := a.setEncryption(edge.XML(200, doc.AppendXML(nil)), req, info.Meta.Encryption)
-	return setWrittenVersion(a.setExpiration(r, req, &info), &info), nil
+	return setWrittenVersion(a.lifecycle.setExpiration(r, req, &info), &info), nil
 }
 
 // location returns the URL of the object as the client addressed it.
@@ -65,7 +65,7 @@ func (a *API) parseCompletion(ctx context.Context, req *edge.Request) (objects.C
 		}
 		c.Size = n
 	}
-	parts, err := decodeBody(ctx, a, req, s3xml.DecodeCompleteMultipartUpload)
+	parts, err := decodeBody(ctx, a.docs, req, s3xml.DecodeCompleteMultipartUpload)
 	if isEmptyDocument(err) {
 		return c, s3err.NewMessage(s3err.MalformedXML, "The body is empty. It must be a CompleteMultipartUpload element with at least one Part.")
 	}

@@ -35,7 +35,7 @@ func (a *API) copyObject(ctx context.Context, req *edge.Request) (*edge.Response
 		return nil, backendError(req, err)
 	}
 	doc := &s3xml.CopyObject{ETag: info.ETag, LastModified: info.Modified, Checksum: info.Checksum}
-	r := setIfNotEmpty(a.setExpiration(edge.XML(200, doc.AppendXML(nil)), req, &info), sourceVersionHeader, info.SourceVersion)
+	r := setIfNotEmpty(a.lifecycle.setExpiration(edge.XML(200, doc.AppendXML(nil)), req, &info), sourceVersionHeader, info.SourceVersion)
 	return setWrittenVersion(a.setEncryption(r, req, info.Meta.Encryption), &info), nil
 }
 

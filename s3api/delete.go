@@ -44,7 +44,7 @@ func (a *API) deleteObjects(ctx context.Context, req *edge.Request) (*edge.Respo
 	if err != nil {
 		return nil, err
 	}
-	doc, err := decodeDigested(ctx, a, req, s3xml.DecodeDelete)
+	doc, err := decodeDigested(ctx, a.docs, req, s3xml.DecodeDelete)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (a *API) deleteObjects(ctx context.Context, req *edge.Request) (*edge.Respo
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	return a.largeXML(ctx, req, result)
+	return a.docs.largeXML(ctx, req, result)
 }
 
 // deleteAll deletes what can be deleted, and returns the results in the order of the request. A

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"sync"
 
 	"catena/s3api/edge"
 	"catena/s3api/s3err"
@@ -15,11 +16,17 @@ func isEmptyDocument(err error) bool {
 	return err != nil && s3err.From(err).Code == s3err.MissingRequestBodyError
 }
 
-// newDocumentTurns returns the limit for documents that are decoded or built at the same time. They use at most half of
-// the processors, so that other requests are not delayed.
-func newDocumentTurns(processors int) *edge.Semaphore {
+// documents decodes the bodies of requests, and builds those of responses. It is safe for concurrent use.
+type documents struct {
+	// turns limits how many requests at once decode or build a document, parse or evaluate costly rules, or execute an IAM call.
+	turns   *edge.Semaphore
+	buffers sync.Pool // of *[]byte
+}
+
+// newDocuments lets documents use at most half of the processors, so that other requests are not delayed.
+func newDocuments(processors int) *documents {
 	n := max(1, processors/2)
-	return edge.NewSemaphore(n, n)
+	return &documents{turns: edge.NewSemaphore(n, n), buffers: sync.Pool{New: func() any { return new([]byte) }}}
 }
 
 // documentReader reads a body for a decoder. The decoder has a turn while it works, and none while it waits for the
@@ -56,8 +63,8 @@ const maxMalformedRest = 128 << 10
 
 // decodeBody decodes an XML body while it arrives. A body that was damaged in transit is a BadDigest, not MalformedXML,
 // unless it continues for maxMalformedRest bytes after the decoder's error.
-func decodeBody[T any](ctx context.Context, a *API, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
-	doc, err = decodeInTurns(&documentReader{ctx: ctx, req: req, turns: a.turns}, decode)
+func decodeBody[T any](ctx context.Context, d *documents, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
+	doc, err = decodeInTurns(&documentReader{ctx: ctx, req: req, turns: d.turns}, decode)
 	if err != nil {
 		if n, _ := io.CopyN(io.Discard, req.Body, maxMalformedRest); n == maxMalformedRest { // Finish reports read errors
 			return doc, err
@@ -70,11 +77,11 @@ func decodeBody[T any](ctx context.Context, a *API, req *edge.Request, decode fu
 }
 
 // decodeDigested is decodeBody for operations that require a digest of their body.
-func decodeDigested[T any](ctx context.Context, a *API, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
+func decodeDigested[T any](ctx context.Context, d *documents, req *edge.Request, decode func(io.Reader) (T, error)) (doc T, err error) {
 	if !req.Body.IsVerified() {
 		return doc, s3err.NewMessage(s3err.InvalidRequest, "Missing required header for this request: Content-MD5 OR x-amz-checksum-*")
 	}
-	return decodeBody(ctx, a, req, decode)
+	return decodeBody(ctx, d, req, decode)
 }
 
 // maxPiece is how much of a document is decoded in one turn. That takes about as long as building a listing.
@@ -97,31 +104,31 @@ const entrySize = 320
 
 // listingXML returns a response with a listing of about size bytes. A short one is encoded at once, because that takes
 // much less time than the turn of a long one. A long one is only encoded if there is memory to keep it.
-func (a *API) listingXML(ctx context.Context, req *edge.Request, doc encodable, size int) (*edge.Response, error) {
+func (d *documents) listingXML(ctx context.Context, req *edge.Request, doc encodable, size int) (*edge.Response, error) {
 	if size <= maxPiece {
-		return a.encode(doc), nil
+		return d.encode(doc), nil
 	}
 	if err := req.ReserveListing(int64(size)); err != nil {
 		return nil, err
 	}
-	return a.largeXML(ctx, req, doc)
+	return d.largeXML(ctx, req, doc)
 }
 
 // largeXML returns a response with a document that can be large. It waits for a turn.
-func (a *API) largeXML(ctx context.Context, req *edge.Request, doc encodable) (*edge.Response, error) {
-	end, err := a.turns.Acquire(ctx, req)
+func (d *documents) largeXML(ctx context.Context, req *edge.Request, doc encodable) (*edge.Response, error) {
+	end, err := d.turns.Acquire(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	return a.encode(doc), nil
+	return d.encode(doc), nil
 }
 
 // encode returns a response with a document. Building in a reused buffer and copying the result is cheaper than
 // growing a new one.
-func (a *API) encode(doc encodable) *edge.Response {
-	buf := a.documents.Get().(*[]byte)
-	defer a.documents.Put(buf)
+func (d *documents) encode(doc encodable) *edge.Response {
+	buf := d.buffers.Get().(*[]byte)
+	defer d.buffers.Put(buf)
 	*buf = doc.AppendXML((*buf)[:0])
 	return edge.XML(200, bytes.Clone(*buf))
 }

@@ -26,19 +26,19 @@ import (
 // one of them delayed the listings of all others.
 func TestDocumentsAreDecodedInTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &API{turns: newDocumentTurns(2)}
+		d := newDocuments(2)
 		const busy, other = "192.0.2.1", "192.0.2.9"
 		request := func(ip string, b *body.Reader) *edge.Request {
 			return &edge.Request{Body: b, RemoteIP: netip.MustParseAddr(ip)}
 		}
-		end, err := a.turns.Acquire(t.Context(), request(busy, nil))
+		end, err := d.turns.Acquire(t.Context(), request(busy, nil))
 		require.NoError(t, err)
 		decoded := make(chan string, 3)
 		var all sync.WaitGroup
 		defer all.Wait()
 		decode := func(ip, text string) {
 			all.Go(func() {
-				_, err := decodeBody(t.Context(), a, request(ip, body.Bytes([]byte(text))), func(r io.Reader) (string, error) {
+				_, err := decodeBody(t.Context(), d, request(ip, body.Bytes([]byte(text))), func(r io.Reader) (string, error) {
 					b := make([]byte, 4)
 					_, err := r.Read(b)
 					decoded <- string(b)
@@ -63,11 +63,11 @@ func TestDocumentsAreDecodedInTurns(t *testing.T) {
 // A document must not keep others waiting while its client sends it.
 func TestNoTurnWhileADocumentArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &API{turns: newDocumentTurns(2)}
+		d := newDocuments(2)
 		arrives, client := io.Pipe()
 		slow := &edge.Request{Body: body.New(arrives, body.Spec{Length: 8})}
 		go func() {
-			doc, err := decodeBody(t.Context(), a, slow, func(r io.Reader) (string, error) {
+			doc, err := decodeBody(t.Context(), d, slow, func(r io.Reader) (string, error) {
 				b, err := io.ReadAll(r)
 				return string(b), err
 			})
@@ -76,7 +76,7 @@ func TestNoTurnWhileADocumentArrives(t *testing.T) {
 		}()
 		io.WriteString(client, "<a>")
 		synctest.Wait()
-		end, err := a.turns.Acquire(t.Context(), &edge.Request{})
+		end, err := d.turns.Acquire(t.Context(), &edge.Request{})
 		require.NoError(t, err)
 		end()
 		io.WriteString(client, "</a>\n")
@@ -87,9 +87,9 @@ func TestNoTurnWhileADocumentArrives(t *testing.T) {
 
 // Each piece waits for the listings of all other networks. In pieces of 4 KiB, a completion of 10,000 parts took 13 s.
 func TestDocumentsAreDecodedInLargePieces(t *testing.T) {
-	a := &API{turns: newDocumentTurns(2)}
+	d := newDocuments(2)
 	in := &countedReader{Reader: strings.NewReader(strings.Repeat("x", 512<<10))}
-	_, err := decodeBody(t.Context(), a, &edge.Request{Body: body.New(in, body.Spec{Length: 512 << 10})}, func(r io.Reader) (n int, err error) {
+	_, err := decodeBody(t.Context(), d, &edge.Request{Body: body.New(in, body.Spec{Length: 512 << 10})}, func(r io.Reader) (n int, err error) {
 		for in := bufio.NewReader(r); err == nil; n++ { // like the XML decoder
 			_, err = in.ReadByte()
 		}
@@ -101,9 +101,9 @@ func TestDocumentsAreDecodedInLargePieces(t *testing.T) {
 
 // Regression: a short listing waited for the turns of all long ones of its network.
 func TestAShortListingNeedsNoTurn(t *testing.T) {
-	a := &API{turns: newDocumentTurns(2), documents: sync.Pool{New: func() any { return new([]byte) }}}
+	d := newDocuments(2)
 	req := &edge.Request{Request: &route.Request{}}
-	end, err := a.turns.Acquire(t.Context(), req)
+	end, err := d.turns.Acquire(t.Context(), req)
 	require.NoError(t, err)
 	defer end()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -111,7 +111,7 @@ func TestAShortListingNeedsNoTurn(t *testing.T) {
 	list := func(key string) error {
 		page := objects.Page{Objects: slices.Repeat([]objects.Listed{{Key: key}}, 20)}
 		entries := slices.Repeat([]s3xml.Object{{Key: key}}, 20)
-		_, err := a.listingXML(ctx, req, &s3xml.ListObjectsV2{Objects: entries}, pageSize(req, page))
+		_, err := d.listingXML(ctx, req, &s3xml.ListObjectsV2{Objects: entries}, pageSize(req, page))
 		return err
 	}
 	require.NoError(t, list(strings.Repeat("x", 1000)))
@@ -120,11 +120,11 @@ func TestAShortListingNeedsNoTurn(t *testing.T) {
 
 // Regression: the server hashed all 4 MiB of each document that it had refused at its first element.
 func TestALongMalformedDocumentIsNotHashed(t *testing.T) {
-	a := &API{turns: newDocumentTurns(2)}
+	d := newDocuments(2)
 	for size, want := range map[int]s3err.Code{100 << 10: s3err.BadDigest, 4 << 20: s3err.MalformedXML} {
 		in := strings.NewReader(`<Tagging a="">` + strings.Repeat(" ", size))
 		req := &edge.Request{Body: body.New(in, body.Spec{Length: in.Size(), MD5: make([]byte, 16)})}
-		_, err := decodeBody(t.Context(), a, req, s3xml.DecodeTagging)
+		_, err := decodeBody(t.Context(), d, req, s3xml.DecodeTagging)
 		require.Equal(t, want, s3err.From(err).Code)
 		require.Less(t, int(in.Size())-in.Len(), 256<<10)
 	}

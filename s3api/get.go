@@ -27,7 +27,7 @@ func (a *API) headObject(ctx context.Context, req *edge.Request) (*edge.Response
 	}
 	r.Length = s.n
 	a.noteRead(req, &info)
-	return a.setExpiration(r, req, &info), nil
+	return a.lifecycle.setExpiration(r, req, &info), nil
 }
 
 // lookUp returns the Info of an object. It returns the parts only if withParts is set, because most
@@ -86,7 +86,7 @@ func (a *API) getObject(ctx context.Context, req *edge.Request) (*edge.Response,
 	r, s, err := a.describe(ctx, req, &info, parts)
 	end() // the list of parts is no longer needed
 	if err == nil && r.Status != 304 {
-		a.setExpiration(r, req, &info)
+		a.lifecycle.setExpiration(r, req, &info)
 		a.noteRead(req, &info)
 	}
 	if err != nil || r.Status == 304 || s.n == 0 {
@@ -149,7 +149,7 @@ func (a *API) describe(ctx context.Context, req *edge.Request, info *objects.Inf
 		return nil, s, err
 	}
 	a.setEncryption(r, req, info.Meta.Encryption)
-	a.setReplicationStatus(ctx, r, req, info)
+	a.replication.setReplicationStatus(ctx, r, req, info)
 	if s.partial {
 		r.Status = 206
 		r.Set("Content-Range", s.contentRange(info.Size))

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,12 @@ import (
 	"catena/s3api/s3err"
 	"catena/s3api/sigv4"
 )
+
+// hostGuard refuses the requests and the buckets for which a host name could be an endpoint as well as begin with a bucket.
+type hostGuard struct {
+	logger    *slog.Logger
+	endpoints endpointList
+}
 
 // checkHost refuses a path-style request whose host name starts with the name of a bucket. SDKs
 // put the bucket into the host name if the endpoint is a host name. If such a request were taken
@@ -23,7 +30,7 @@ import (
 // Version 2 signs the bucket but not the host name. So a URL that is valid as path style cannot mean
 // another bucket, and with the check, anyone who has one could find out which buckets exist. For the same
 // reason, only buckets that the caller can use count.
-func (a *API) checkHost(ctx context.Context, req *edge.Request) error {
+func (g *hostGuard) checkHost(ctx context.Context, req *edge.Request) error {
 	if !signsHost(req) {
 		return nil
 	}
@@ -58,8 +65,8 @@ func ambiguousHost(host, bucket, domain string) error {
 
 // checkNewBucket refuses to create a bucket if a known endpoint starts with its name. checkHost would
 // then refuse all requests through that endpoint.
-func (a *API) checkNewBucket(req *edge.Request) error {
-	for _, host := range append(a.endpoints.list(), req.ForeignHost) {
+func (g *hostGuard) checkNewBucket(req *edge.Request) error {
+	for _, host := range append(g.endpoints.list(), req.ForeignHost) {
 		if domain, ok := strings.CutPrefix(host, req.Bucket+"."); ok {
 			return s3err.NewMessage(s3err.InvalidRequest, "The bucket "+req.Bucket+" was not created because "+host+
 				" is used as an endpoint, and its clients would be refused."+domainHint(host, domain))
@@ -76,11 +83,11 @@ func domainHint(host, domain string) string {
 
 // noteEndpoint remembers the host name of a successful path-style request, and logs a warning for a
 // new one. A known endpoint prevents the creation of some buckets, so only requests signed by the first root count.
-func (a *API) noteEndpoint(ctx context.Context, req *edge.Request) {
-	if req.ForeignHost == "" || req.Bucket == "" || !signsHost(req) || !permitOf(req).IsFirstRoot() || !a.endpoints.add(req.ForeignHost) {
+func (g *hostGuard) noteEndpoint(ctx context.Context, req *edge.Request) {
+	if req.ForeignHost == "" || req.Bucket == "" || !signsHost(req) || !permitOf(req).IsFirstRoot() || !g.endpoints.add(req.ForeignHost) {
 		return
 	}
-	a.cfg.Logger.WarnContext(ctx, "host name of requests is not a configured domain, so they are treated as path style; "+
+	g.logger.WarnContext(ctx, "host name of requests is not a configured domain, so they are treated as path style; "+
 		"if it is an endpoint, start the server with --domain and this name", "host", req.ForeignHost)
 }
 

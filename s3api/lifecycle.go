@@ -24,8 +24,19 @@ const (
 	defaultTransitionMinimum = "all_storage_classes_128K"
 )
 
-func (a *API) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	config, err := a.parseLifecycle(ctx, req)
+// lifecycleRules serves the lifecycle rules of buckets. Its writes keep the cache for x-amz-expiration current.
+type lifecycleRules struct {
+	backend objects.Backend
+	docs    *documents
+	cache   ruleCache
+}
+
+func newLifecycleRules(cfg Config, docs *documents) *lifecycleRules {
+	return &lifecycleRules{backend: cfg.Backend, docs: docs, cache: ruleCache{backend: cfg.Backend, now: cfg.Clock, turn: docs.turns.Turn}}
+}
+
+func (l *lifecycleRules) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	config, err := l.parseLifecycle(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -36,19 +47,19 @@ func (a *API) putLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 	case err != nil: // the decoder has checked all but the IDs
 		return nil, s3err.NewMessage(s3err.InvalidArgument, "Invalid "+err.Error()+".")
 	}
-	if err := a.setLifecycle(ctx, req, put, config.Rules); err != nil {
+	if err := l.setLifecycle(ctx, req, put, config.Rules); err != nil {
 		return nil, err
 	}
 	return (&edge.Response{}).Set(transitionMinimumHeader, config.TransitionMinimum), nil
 }
 
 // parseLifecycle decodes the configuration in a request. Rules without an ID get a random one.
-func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle.Config, error) {
+func (l *lifecycleRules) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle.Config, error) {
 	minimum := cmp.Or(req.Header.Get(transitionMinimumHeader), defaultTransitionMinimum)
 	if minimum != defaultTransitionMinimum && minimum != "varies_by_storage_class" {
 		return nil, s3err.InvalidArg(transitionMinimumHeader, minimum, "TransitionDefaultMinimumObjectSize must be "+defaultTransitionMinimum+" or varies_by_storage_class.")
 	}
-	config, err := decodeBody(ctx, a, req, s3xml.DecodeLifecycle)
+	config, err := decodeBody(ctx, l.docs, req, s3xml.DecodeLifecycle)
 	if err != nil {
 		return nil, err
 	}
@@ -61,29 +72,29 @@ func (a *API) parseLifecycle(ctx context.Context, req *edge.Request) (*lifecycle
 	return config, nil
 }
 
-func (a *API) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	if err := a.setLifecycle(ctx, req, objects.PutSetting{Name: bucketsetting.Lifecycle.Stored}, nil); err != nil {
+func (l *lifecycleRules) deleteLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	if err := l.setLifecycle(ctx, req, objects.PutSetting{Name: bucketsetting.Lifecycle.Stored}, nil); err != nil {
 		return nil, err
 	}
 	return edge.NoContent(204), nil
 }
 
 // setLifecycle makes a write that stores rules, and puts them into the cache.
-func (a *API) setLifecycle(ctx context.Context, req *edge.Request, put objects.PutSetting, rules []lifecycle.Rule) error {
+func (l *lifecycleRules) setLifecycle(ctx context.Context, req *edge.Request, put objects.PutSetting, rules []lifecycle.Rule) error {
 	put.Bucket = req.Bucket
-	if err := a.backend.PutSetting(ctx, put); err != nil {
-		a.rules.forget(req.Bucket) // the outcome may be unknown
+	if err := l.backend.PutSetting(ctx, put); err != nil {
+		l.cache.forget(req.Bucket) // the outcome may be unknown
 		return backendError(req, err)
 	}
-	a.rules.set(req.Bucket, rules, len(put.Value))
+	l.cache.set(req.Bucket, rules, len(put.Value))
 	return nil
 }
 
 // escapedSize is the most bytes of XML that a byte of a rule takes.
 const escapedSize = len("&quot;")
 
-func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	s, err := a.backend.Setting(ctx, req.Bucket, bucketsetting.Lifecycle.Stored)
+func (l *lifecycleRules) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	s, err := l.backend.Setting(ctx, req.Bucket, bucketsetting.Lifecycle.Stored)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
@@ -94,7 +105,7 @@ func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	r, err := a.listingXML(ctx, req, &s3xml.Lifecycle{Rules: config.Rules}, escapedSize*len(s.Value)+len(config.Rules)*entrySize)
+	r, err := l.docs.listingXML(ctx, req, &s3xml.Lifecycle{Rules: config.Rules}, escapedSize*len(s.Value)+len(config.Rules)*entrySize)
 	if err != nil {
 		return nil, err
 	}
@@ -103,11 +114,11 @@ func (a *API) getLifecycle(ctx context.Context, req *edge.Request) (*edge.Respon
 
 // setExpiration adds x-amz-expiration if a rule expires an object, and returns r. A request with a version id gets no
 // header, because that version may be noncurrent. The date counts real days, even if the worker uses a shortened day.
-func (a *API) setExpiration(r *edge.Response, req *edge.Request, info *objects.Info) *edge.Response {
+func (l *lifecycleRules) setExpiration(r *edge.Response, req *edge.Request, info *objects.Info) *edge.Response {
 	if req.Version != (route.Version{}) {
 		return r
 	}
-	rules := a.rules.get(req.Bucket)
+	rules := l.cache.get(req.Bucket)
 	if len(rules) == 0 {
 		return r
 	}

@@ -142,12 +142,12 @@ func (a *API) listObjects(ctx context.Context, req *edge.Request) (*edge.Respons
 	if doc.Delimiter != "" || page.Next != last {
 		doc.NextMarker = page.Next
 	}
-	return a.listingXML(ctx, req, doc, page.size)
+	return a.docs.listingXML(ctx, req, doc, page.size)
 }
 
 func (a *API) listObjectsV2(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	startAfter := req.Query.Get("start-after")
-	after, err := a.openToken(req, tokenObjects, "continuation-token", req.Bucket)
+	after, err := a.tokens.open(req, tokenObjects, "continuation-token", req.Bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -168,9 +168,9 @@ func (a *API) listObjectsV2(ctx context.Context, req *edge.Request) (*edge.Respo
 		IsTruncated: page.Next != "", Objects: page.entries, CommonPrefixes: page.Prefixes,
 	}
 	if page.Next != "" {
-		doc.NextContinuationToken = a.sealToken(tokenObjects, req.Bucket, page.Next)
+		doc.NextContinuationToken = a.tokens.seal(tokenObjects, req.Bucket, page.Next)
 	}
-	return a.listingXML(ctx, req, doc, page.size)
+	return a.docs.listingXML(ctx, req, doc, page.size)
 }
 
 func boolParam(req *edge.Request, name string) (bool, error) {

@@ -52,7 +52,7 @@ func (a *API) listVersions(ctx context.Context, req *edge.Request) (*edge.Respon
 		}
 		size += doc.Versions[i].Metadata.Size()
 	}
-	return a.listingXML(ctx, req, doc, size)
+	return a.docs.listingXML(ctx, req, doc, size)
 }
 
 // scanVersions is like scan for a page of at most limit versions and common prefixes.

@@ -100,11 +100,11 @@ func (a *API) getBucketLock(ctx context.Context, req *edge.Request) (*edge.Respo
 	if !b.Lock.Enabled {
 		return notSet(req)
 	}
-	return a.encode(s3xml.ObjectLockConfiguration{Mode: b.Lock.Mode.String(), Days: b.Lock.Days, Years: b.Lock.Years}), nil
+	return a.docs.encode(s3xml.ObjectLockConfiguration{Mode: b.Lock.Mode.String(), Days: b.Lock.Days, Years: b.Lock.Years}), nil
 }
 
 func (a *API) putBucketLock(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	doc, err := decodeDigested(ctx, a, req, s3xml.DecodeObjectLockConfiguration)
+	doc, err := decodeDigested(ctx, a.docs, req, s3xml.DecodeObjectLockConfiguration)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (a *API) getRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, a.missingLockError(ctx, req)
 	}
 	a.noteRead(req, &info)
-	return a.encode(s3xml.Retention{Mode: r.Mode.String(), Until: r.Until}), nil
+	return a.docs.encode(s3xml.Retention{Mode: r.Mode.String(), Until: r.Until}), nil
 }
 
 func (a *API) putRetention(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -134,7 +134,7 @@ func (a *API) putRetention(ctx context.Context, req *edge.Request) (*edge.Respon
 	if err != nil {
 		return nil, err
 	}
-	doc, err := decodeDigested(ctx, a, req, s3xml.DecodeRetention)
+	doc, err := decodeDigested(ctx, a.docs, req, s3xml.DecodeRetention)
 	if err != nil {
 		return nil, err
 	}
@@ -159,11 +159,11 @@ func (a *API) getLegalHold(ctx context.Context, req *edge.Request) (*edge.Respon
 		return nil, a.missingLockError(ctx, req)
 	}
 	a.noteRead(req, &info)
-	return a.encode(s3xml.LegalHold{Status: info.Meta.Lock.Hold.String()}), nil
+	return a.docs.encode(s3xml.LegalHold{Status: info.Meta.Lock.Hold.String()}), nil
 }
 
 func (a *API) putLegalHold(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	doc, err := decodeDigested(ctx, a, req, s3xml.DecodeLegalHold)
+	doc, err := decodeDigested(ctx, a.docs, req, s3xml.DecodeLegalHold)
 	if err != nil {
 		return nil, err
 	}

@@ -147,7 +147,7 @@ func (a *API) listParts(ctx context.Context, req *edge.Request) (*edge.Response,
 	if n := len(doc.Parts); n > 0 && page.Next == 0 {
 		doc.NextPartNumberMarker = doc.Parts[n-1].PartNumber
 	}
-	return a.listingXML(ctx, req, doc, len(doc.Parts)*entrySize)
+	return a.docs.listingXML(ctx, req, doc, len(doc.Parts)*entrySize)
 }
 
 // intParam parses an optional number.
@@ -194,7 +194,7 @@ func (a *API) listUploads(ctx context.Context, req *edge.Request) (*edge.Respons
 			StorageClass: u.Meta.StorageClass, Initiated: u.Initiated,
 			ChecksumAlgorithm: u.Algorithm, ChecksumType: u.ChecksumType})
 	}
-	return a.listingXML(ctx, req, doc, uploadsSize(req, page))
+	return a.docs.listingXML(ctx, req, doc, uploadsSize(req, page))
 }
 
 // noUploadMarker is the NextUploadIdMarker of a page that ends with a common prefix. Clients fail or stop early without one.

@@ -46,7 +46,7 @@ func (a *API) getNotification(ctx context.Context, req *edge.Request) (*edge.Res
 }
 
 func (a *API) putNotification(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	n, err := decodeBody(ctx, a, req, s3xml.DecodeNotification)
+	n, err := decodeBody(ctx, a.docs, req, s3xml.DecodeNotification)
 	if err != nil {
 		return nil, err
 	}

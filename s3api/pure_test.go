@@ -108,20 +108,20 @@ func TestPartSpanCountsParts(t *testing.T) {
 func TestTokens(t *testing.T) {
 	a, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}})
 	require.NoError(t, err)
-	token := a.sealToken(tokenObjects, "bucket", "the/place\x01")
-	place, err := a.readToken(tokenObjects, "bucket", token)
+	token := a.tokens.seal(tokenObjects, "bucket", "the/place\x01")
+	place, err := a.tokens.read(tokenObjects, "bucket", token)
 	require.NoError(t, err)
 	require.Equal(t, "the/place\x01", place)
 	for name, try := range map[string]func() (string, error){
-		"another bucket":  func() (string, error) { return a.readToken(tokenObjects, "bucket2", token) },
-		"another listing": func() (string, error) { return a.readToken(tokenBuckets, "bucket", token) },
-		"cut":             func() (string, error) { return a.readToken(tokenObjects, "bucket", token[:len(token)-1]) },
-		"longer":          func() (string, error) { return a.readToken(tokenObjects, "bucket", token+"A") },
-		"empty":           func() (string, error) { return a.readToken(tokenObjects, "bucket", "") },
+		"another bucket":  func() (string, error) { return a.tokens.read(tokenObjects, "bucket2", token) },
+		"another listing": func() (string, error) { return a.tokens.read(tokenBuckets, "bucket", token) },
+		"cut":             func() (string, error) { return a.tokens.read(tokenObjects, "bucket", token[:len(token)-1]) },
+		"longer":          func() (string, error) { return a.tokens.read(tokenObjects, "bucket", token+"A") },
+		"empty":           func() (string, error) { return a.tokens.read(tokenObjects, "bucket", "") },
 		"another key": func() (string, error) {
 			b, err := New(Config{Backend: noBackend{}, Directory: &iam.Directory{}, TokenKey: []byte("key")})
 			require.NoError(t, err)
-			return b.readToken(tokenObjects, "bucket", token)
+			return b.tokens.read(tokenObjects, "bucket", token)
 		},
 	} {
 		_, err := try()
@@ -129,7 +129,7 @@ func TestTokens(t *testing.T) {
 	}
 	for i := range token {
 		forged := token[:i] + flip(token[i]) + token[i+1:]
-		_, err := a.readToken(tokenObjects, "bucket", forged)
+		_, err := a.tokens.read(tokenObjects, "bucket", forged)
 		require.ErrorIs(t, err, errToken, i)
 	}
 }

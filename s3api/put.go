@@ -41,7 +41,7 @@ func (a *API) putObject(ctx context.Context, req *edge.Request) (*edge.Response,
 	}
 	r := (&edge.Response{}).Set("ETag", quoteETag(info.ETag))
 	setChecksum(r, info.Checksum, info.Checksum.Type.String())
-	a.setExpiration(r, req, &info)
+	a.lifecycle.setExpiration(r, req, &info)
 	a.setEncryption(r, req, info.Meta.Encryption)
 	return setWrittenVersion(r, &info), nil
 }

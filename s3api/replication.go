@@ -39,12 +39,19 @@ func (noReplications) State(objects.BucketID, *objects.Info, func() bool) object
 	return objects.NotReplicated
 }
 
-func (a *API) getReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	bucket, err := a.backend.Bucket(ctx, req.Bucket)
+// replicationRules serves the replication rules of buckets, and reports the state of their copies in the responses to reads.
+type replicationRules struct {
+	backend objects.Backend
+	docs    *documents
+	store   Replications
+}
+
+func (p *replicationRules) getReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	bucket, err := p.backend.Bucket(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	x, err := a.cfg.Replications.Rules(objects.WithGuard(ctx, nil), bucket)
+	x, err := p.store.Rules(objects.WithGuard(ctx, nil), bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
@@ -54,29 +61,29 @@ func (a *API) getReplication(ctx context.Context, req *edge.Request) (*edge.Resp
 	return edge.XML(200, x.AppendXML(nil)), nil
 }
 
-func (a *API) putReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	x, err := decodeBody(ctx, a, req, s3xml.DecodeReplication)
+func (p *replicationRules) putReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	x, err := decodeBody(ctx, p.docs, req, s3xml.DecodeReplication)
 	if err != nil {
 		return nil, err
 	}
-	return a.writeReplication(ctx, req, x)
+	return p.writeReplication(ctx, req, x)
 }
 
 // deleteReplication answers with 200, where Amazon has 204. MinIO's SDK accepts only that, and Amazon's accept both.
-func (a *API) deleteReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	return a.writeReplication(ctx, req, s3xml.Replication{})
+func (p *replicationRules) deleteReplication(ctx context.Context, req *edge.Request) (*edge.Response, error) {
+	return p.writeReplication(ctx, req, s3xml.Replication{})
 }
 
 // writeReplication checks the guard itself, because the rules are stored outside the bucket, under its id.
-func (a *API) writeReplication(ctx context.Context, req *edge.Request, x s3xml.Replication) (*edge.Response, error) {
-	bucket, err := a.backend.Bucket(ctx, req.Bucket)
+func (p *replicationRules) writeReplication(ctx context.Context, req *edge.Request, x s3xml.Replication) (*edge.Response, error) {
+	bucket, err := p.backend.Bucket(ctx, req.Bucket)
 	if err != nil {
 		return nil, backendError(req, err)
 	}
 	if err := objects.GuardOf(ctx).CheckWrite(ctx, bucket.Name, bucket.ID); err != nil {
 		return nil, backendError(req, err)
 	}
-	if err := a.cfg.Replications.PutRules(objects.WithGuard(ctx, nil), bucket, x); err != nil {
+	if err := p.store.PutRules(objects.WithGuard(ctx, nil), bucket, x); err != nil {
 		return nil, backendError(req, err)
 	}
 	return edge.NoContent(200), nil
@@ -88,11 +95,11 @@ var replicationStatuses = map[objects.Replication]string{
 }
 
 // setReplicationStatus adds x-amz-replication-status if the version is a copy, or if a rule applies to it.
-func (a *API) setReplicationStatus(ctx context.Context, r *edge.Response, req *edge.Request, info *objects.Info) {
+func (p *replicationRules) setReplicationStatus(ctx context.Context, r *edge.Response, req *edge.Request, info *objects.Info) {
 	status := ""
 	switch {
 	case info.Replication != objects.NotReplicated:
-		status = replicationStatuses[a.replicationOf(ctx, req, *info)]
+		status = replicationStatuses[p.replicationOf(ctx, req, *info)]
 	case info.IsReplica:
 		status = "REPLICA"
 	}
@@ -102,13 +109,13 @@ func (a *API) setReplicationStatus(ctx context.Context, r *edge.Response, req *e
 }
 
 // replicationOf takes a copy of info, so that the reads of other buckets need not allocate theirs.
-func (a *API) replicationOf(ctx context.Context, req *edge.Request, info objects.Info) objects.Replication {
+func (p *replicationRules) replicationOf(ctx context.Context, req *edge.Request, info objects.Info) objects.Replication {
 	isCurrent := func() bool {
 		if req.Version.String() == "" || !info.Versioned {
 			return true
 		}
-		current, err := a.backend.Head(objects.WithGuard(ctx, nil), req.Bucket, req.Key, "")
+		current, err := p.backend.Head(objects.WithGuard(ctx, nil), req.Bucket, req.Key, "")
 		return err == nil && current.VersionID == info.VersionID // after an error, the response omits the status
 	}
-	return a.cfg.Replications.State(permitOf(req).Bucket().ID(), &info, isCurrent)
+	return p.store.State(permitOf(req).Bucket().ID(), &info, isCurrent)
 }

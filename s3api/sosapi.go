@@ -33,7 +33,7 @@ func (a *API) sosapiObject(ctx context.Context, req *edge.Request) (objects.Obje
 	if req.Key != sosapiSystemKey && (req.Key != sosapiCapacityKey || !hasCapacity) || req.Version.Kind != route.NoVersion {
 		return nil, nil
 	}
-	tags, _, err := a.bucketTags(ctx, req.Bucket)
+	tags, _, err := a.bucketTags.load(ctx, req.Bucket)
 	if err != nil || !slices.Contains(tags, s3xml.Tag{Key: sosapiTag, Value: "true"}) {
 		return nil, err
 	}

@@ -29,11 +29,11 @@ func TestSOSAPI(t *testing.T) {
 	} {
 		req := request()
 		req.Key = key
-		require.NoError(t, a.editBucketTags(t.Context(), "b", nil, []s3xml.Tag{{Key: sosapiTag, Value: "false"}}))
+		require.NoError(t, a.bucketTags.edit(t.Context(), "b", nil, []s3xml.Tag{{Key: sosapiTag, Value: "false"}}))
 		_, err := a.getObject(t.Context(), req)
 		require.True(t, s3err.Is(err, s3err.NoSuchKey), err)
 
-		require.NoError(t, a.editBucketTags(t.Context(), "b", nil, []s3xml.Tag{{Key: sosapiTag, Value: "true"}}))
+		require.NoError(t, a.bucketTags.edit(t.Context(), "b", nil, []s3xml.Tag{{Key: sosapiTag, Value: "true"}}))
 		got, err := a.getObject(t.Context(), req)
 		require.NoError(t, err)
 		require.Contains(t, string(got.Body), want)

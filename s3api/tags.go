@@ -123,11 +123,11 @@ func (a *API) getObjectTagging(ctx context.Context, req *edge.Request) (*edge.Re
 	for _, t := range info.Meta.Tags {
 		doc = append(doc, s3xml.Tag(t))
 	}
-	return setReadVersion(a.encode(doc), req, &info), nil
+	return setReadVersion(a.docs.encode(doc), req, &info), nil
 }
 
 func (a *API) putObjectTagging(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	sent, err := decodeBody(ctx, a, req, s3xml.DecodeTagging)
+	sent, err := decodeBody(ctx, a.docs, req, s3xml.DecodeTagging)
 	if err != nil {
 		return nil, err
 	}

@@ -65,16 +65,16 @@ func withBucket(t *testing.T, cfg Config) *API {
 func TestEditBucketTags(t *testing.T) {
 	backend := &overtaken{Backend: model.New(model.Config{})}
 	a, ctx := withBucket(t, Config{Backend: backend}), t.Context()
-	require.NoError(t, a.editBucketTags(ctx, "b", nil, []s3xml.Tag{{Key: "gone"}, {Key: "k", Value: "old"}}))
-	backend.other = func() { require.NoError(t, a.editBucketTags(ctx, "b", nil, []s3xml.Tag{{Key: "other"}})) }
-	require.NoError(t, a.editBucketTags(ctx, "b", []string{"gone"}, []s3xml.Tag{{Key: "k", Value: "a=b +"}}))
+	require.NoError(t, a.bucketTags.edit(ctx, "b", nil, []s3xml.Tag{{Key: "gone"}, {Key: "k", Value: "old"}}))
+	backend.other = func() { require.NoError(t, a.bucketTags.edit(ctx, "b", nil, []s3xml.Tag{{Key: "other"}})) }
+	require.NoError(t, a.bucketTags.edit(ctx, "b", []string{"gone"}, []s3xml.Tag{{Key: "k", Value: "a=b +"}}))
 
 	var more []s3xml.Tag
 	for i := range maxBucketTags - 1 {
 		more = append(more, s3xml.Tag{Key: fmt.Sprint(i)})
 	}
-	require.True(t, s3err.Is(a.editBucketTags(ctx, "b", nil, more), s3err.InvalidTag), "existing tags count toward the limit")
-	tags, _, err := a.bucketTags(ctx, "b")
+	require.True(t, s3err.Is(a.bucketTags.edit(ctx, "b", nil, more), s3err.InvalidTag), "existing tags count toward the limit")
+	tags, _, err := a.bucketTags.load(ctx, "b")
 	require.NoError(t, err)
 	require.Equal(t, []s3xml.Tag{{Key: "k", Value: "a=b +"}, {Key: "other"}}, tags)
 }

@@ -21,16 +21,22 @@ const (
 	tokenTagLen  = 16
 )
 
-// sealToken returns the token for a position in a listing. It consists of version, kind,
+// tokenSealer makes and checks the continuation tokens of listings. Its MAC keeps clients from forging a position.
+type tokenSealer struct {
+	// key is Config.TokenKey, which may be empty.
+	key []byte
+}
+
+// seal returns the token for a position in a listing. It consists of version, kind,
 // position, and a MAC of these and the bucket, encoded in base64url.
-func (a *API) sealToken(kind byte, bucket, place string) string {
+func (s tokenSealer) seal(kind byte, bucket, place string) string {
 	b := append([]byte{tokenVersion, kind}, place...)
-	b = append(b, a.tokenTag(b, bucket)...)
+	b = append(b, s.tag(b, bucket)...)
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-func (a *API) tokenTag(content []byte, bucket string) []byte {
-	key := a.cfg.TokenKey
+func (s tokenSealer) tag(content []byte, bucket string) []byte {
+	key := s.key
 	if len(key) == 0 {
 		key = []byte("catena continuation token")
 	}
@@ -43,26 +49,26 @@ func (a *API) tokenTag(content []byte, bucket string) []byte {
 
 var errToken = errors.New("token does not belong to this listing")
 
-func (a *API) readToken(kind byte, bucket, token string) (string, error) {
+func (s tokenSealer) read(kind byte, bucket, token string) (string, error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	if err != nil || len(b) < 2+tokenTagLen || b[0] != tokenVersion || b[1] != kind {
 		return "", errToken
 	}
 	content, tag := b[:len(b)-tokenTagLen], b[len(b)-tokenTagLen:]
-	if !hmac.Equal(tag, a.tokenTag(content, bucket)) {
+	if !hmac.Equal(tag, s.tag(content, bucket)) {
 		return "", errToken
 	}
 	return string(content[2:]), nil
 }
 
-// openToken returns the position in a token parameter, or "" if there is no such parameter. An
+// open returns the position in a token parameter, or "" if there is no such parameter. An
 // empty token is invalid, as at Amazon.
-func (a *API) openToken(req *edge.Request, kind byte, param, bucket string) (string, error) {
+func (s tokenSealer) open(req *edge.Request, kind byte, param, bucket string) (string, error) {
 	token, ok := req.Query.Lookup(param)
 	if !ok {
 		return "", nil
 	}
-	place, err := a.readToken(kind, bucket, token)
+	place, err := s.read(kind, bucket, token)
 	if err != nil {
 		return "", s3err.InvalidArg(param, token, "The continuation token provided is incorrect. Send one from the previous page, or none for the first page.")
 	}

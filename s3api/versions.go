@@ -26,11 +26,11 @@ func (a *API) getVersioning(ctx context.Context, req *edge.Request) (*edge.Respo
 	if err != nil {
 		return nil, backendError(req, err)
 	}
-	return a.encode(&s3xml.VersioningConfiguration{Status: versioningNames[b.Versioning]}), nil
+	return a.docs.encode(&s3xml.VersioningConfiguration{Status: versioningNames[b.Versioning]}), nil
 }
 
 func (a *API) putVersioning(ctx context.Context, req *edge.Request) (*edge.Response, error) {
-	doc, err := decodeBody(ctx, a, req, s3xml.DecodeVersioningConfiguration)
+	doc, err := decodeBody(ctx, a.docs, req, s3xml.DecodeVersioningConfiguration)
 	switch {
 	case err != nil:
 		return nil, err

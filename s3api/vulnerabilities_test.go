@@ -37,7 +37,7 @@ func TestVulnerabilitiesNameExistingTests(t *testing.T) {
 func TestSignaturesAreComparedInConstantTime(t *testing.T) {
 	for name, file := range map[string]string{
 		"matches": "sigv4/verify.go", "next": "sigv4/chunks.go", "verifyFormV4": "sigv4/form.go", "matchV2": "sigv4/presignedv2.go",
-		"readToken": "token.go", "authenticate": "../cmd/internal/secrets/pki/admit.go",
+		"read": "token.go", "authenticate": "../cmd/internal/secrets/pki/admit.go",
 	} {
 		function := regexp.MustCompile(`(?ms)^func (\([^)]*\) )?` + name + `\(.*?^}`).FindString(sourceOf(t, file))
 		assert.Contains(t, function, "hmac.Equal(", "%s in %s", name, file)

@@ -99,7 +99,7 @@ var (
 
 // storeAsIs is like store for bytes that have their stored form already. For ciphertext, the caller must call blob.describe.
 func (r *request) storeAsIs(ctx context.Context, bucket chain.BucketID, body io.Reader, size int64, form storedForm) (*blob, error) {
-	id, err := r.c.newBlobID()
+	id, err := r.c.ids.newBlobID()
 	if err != nil {
 		return nil, r.fail(objects.KindInternal, "", err)
 	}
@@ -275,11 +275,12 @@ func (w *writer) finish(total int64, err error) (*blob, error) {
 // commit discards the blob. Otherwise repeated refused writes would fill the disks for a day. If that is
 // unknown, a row may refer to the blob.
 func (r *request) commit(ctx context.Context, ref bucketRef, b *blob, act tablet.Action) (tablet.Answer, error) {
-	err := r.awaitOverwrite(ctx, ref.id, len(b.bytes))
-	if err == nil {
-		_, isPart := act.(*tablet.PutPart)
-		err = quota.FromContext(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: min(int64(len(b.bytes)), b.size), IsPart: isPart})
+	if err := r.c.limits.awaitOverwrite(ctx, ref.id, r.key, len(b.bytes)); err != nil {
+		r.discard(ctx, b)
+		return tablet.Answer{}, r.chainError(err, false)
 	}
+	_, isPart := act.(*tablet.PutPart)
+	err := quota.FromContext(ctx).Charge(ctx, quota.Write{Size: b.size, Chunks: b.written, Inline: min(int64(len(b.bytes)), b.size), IsPart: isPart})
 	if err != nil {
 		r.discard(ctx, b)
 		return tablet.Answer{}, err
@@ -304,7 +305,7 @@ func (r *request) discard(ctx context.Context, b *blob) {
 // writeError returns the error of a failed write. It is never KindUnknown: the state of a chunk
 // may be unknown, but the request has had no visible effect.
 func (r *request) writeError(ctx context.Context, err error) error {
-	r.c.noteRefusal(ctx, err)
+	r.c.space.noteRefusal(ctx, err)
 	e := r.chainError(err, false)
 	if objects.KindOf(e) == objects.KindUnknown {
 		return r.fail(objects.KindUnavailable, "", err)

@@ -63,7 +63,7 @@ func withState(rec *tablet.Record, state tablet.RecordState) *tablet.Record {
 // CreateBucket implements objects.Backend.
 func (c *Cluster) CreateBucket(ctx context.Context, b objects.Bucket) (objects.Bucket, error) {
 	r := c.request("create bucket", b.Name, "")
-	id, err := c.newID()
+	id, err := c.ids.newID()
 	if err != nil {
 		return b, r.fail(objects.KindInternal, "", err)
 	}

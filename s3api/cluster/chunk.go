@@ -90,7 +90,7 @@ func (w *writer) open(ctx context.Context, k *chunk) error {
 // itself retries with backoff if a chain refuses the chunk.
 func (c *Cluster) retry(ctx context.Context, create func() error) error {
 	for wait := time.Duration(0); ; wait = retryPause {
-		err := c.withRoom(ctx, create)
+		err := c.space.withRoom(ctx, create)
 		final := chain.IsRefusal(err, chain.RefusedFull) || chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDown) ||
 			chain.IsRefusal(err, chain.RefusedDamaged)
 		if err == nil || final || err == errNoRoomYet || stage.SleepInSlot(ctx, wait) != nil {

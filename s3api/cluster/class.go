@@ -50,14 +50,6 @@ func (r *request) reclassify(ref bucketRef) {
 	}
 }
 
-// reportedClass returns the class that clients see for the class of a row. It is empty for STANDARD.
-func (c *Cluster) reportedClass(class string) string {
-	if class == tablet.ClassCoded && c.cfg.Coding().IsStandard {
-		return ""
-	}
-	return class
-}
-
 // CodeFor returns the code that a class selects in a bucket. It is zero for copies.
 func (c *Cluster) CodeFor(ctx context.Context, bucket, class string) (chain.Code, error) {
 	b, err := c.BucketCoding(ctx, bucket)

@@ -85,12 +85,12 @@ func cut(all []fragment, off, n int64) (out []fragment) {
 // maxPieces is how many pieces of its source a copy of n bytes may clone. Without a limit, copies of
 // copies could have pieces of one byte, and each costs as much as a whole chunk. Uploads have far fewer
 // pieces, even after a copy in ranges that differ from their parts.
-func (c *Cluster) maxPieces(n int64) int {
+func (x *copier) maxPieces(n int64) int {
 	const (
 		inChunk  = 3 // such as a range of 8 MiB of an object with parts of 5 MiB
 		perChunk = 8
 	)
-	size := int64(c.cfg.ChunkSize)
+	size := int64(x.dst.c.cfg.ChunkSize)
 	if n <= size {
 		return inChunk
 	}
@@ -103,16 +103,16 @@ func (c *Cluster) maxPieces(n int64) int {
 //
 // A joiner cannot share overlapping parts of a chunk. With clones of these, a new disk could need any multiple of the
 // space of the one that it replaces.
-func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *source, off, n int64, parts []tablet.PartSize) (*blob, error) {
-	defer s.turn.end()
-	plan, err := r.planClone(ctx, s, off, n, parts)
+func (x *copier) copyRange(ctx context.Context, bucket chain.BucketID, off, n int64, parts []tablet.PartSize) (*blob, error) {
+	defer x.src.turn.end()
+	plan, err := x.planClone(ctx, off, n, parts)
 	if err != nil {
 		return nil, err
 	}
 	if plan != nil {
-		switch b, err := r.clone(ctx, bucket, s, plan.frags, n); {
+		switch b, err := x.clone(ctx, bucket, plan.frags, n); {
 		case err == nil:
-			if b.describe(n, plan.ciphertext); r.mayBeConverted(b, parts) {
+			if b.describe(n, plan.ciphertext); x.mayBeConverted(b, parts) {
 				b.written = n // no quota limits the conversion, so the copy pays for it
 			}
 			for i := range parts {
@@ -123,36 +123,36 @@ func (r *request) copyRange(ctx context.Context, bucket chain.BucketID, s *sourc
 			return nil, err
 		}
 	}
-	body, err := s.bytes(ctx, off, n)
+	body, err := x.src.bytes(ctx, off, n)
 	if err != nil {
 		return nil, err
 	}
 	defer body.Close()
-	return r.store(ctx, bucket, body, n)
+	return x.dst.store(ctx, bucket, body, n)
 }
 
 // mayClone reports whether clones of the fragments would suit a blob of the request, with these parts. Replicated ones also suit a
 // coded blob while its bytes would have to be replicated anyway.
-func (r *request) mayClone(plan *clonePlan, size int64, parts []tablet.PartSize) bool {
+func (x *copier) mayClone(plan *clonePlan, size int64, parts []tablet.PartSize) bool {
 	frags := plan.frags
 	extents := make([]tablet.Extent, len(frags))
 	for i := range frags {
 		e := frags[i].extent
-		if !e.Code.IsZero() && (e.Code != r.code || size < r.minCoded.Bytes() || !r.c.cfg.Coder.CanClone(e)) {
+		if !e.Code.IsZero() && (e.Code != x.dst.code || size < x.dst.minCoded.Bytes() || !x.dst.c.cfg.Coder.CanClone(e)) {
 			return false
 		}
 		extents[i] = tablet.Extent{Code: e.Code, Length: uint32(frags[i].size())}
 	}
-	return r.conforms(plan.ciphertext, extents, parts) || !r.c.cfg.Coder.CanCode(r.code)
+	return x.dst.conforms(plan.ciphertext, extents, parts) || !x.dst.c.cfg.Coder.CanCode(x.dst.code)
 }
 
 // mayBeConverted reports whether a cloned blob waits for conversion, or whether a lifecycle rule could convert it.
 // The bucket's current rules do not matter, because the client can add one after the copy.
-func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
-	coding := r.c.cfg.Coding()
-	isReplicated := r.code.IsZero() || b.size < r.minCoded.Bytes()
+func (x *copier) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
+	coding := x.dst.c.cfg.Coding()
+	isReplicated := x.dst.code.IsZero() || b.size < x.dst.minCoded.Bytes()
 	mayTransition := isReplicated && b.size >= coding.MinCoded.Bytes() && coding.IsEnabled()
-	return mayTransition || !r.conforms(b.ciphertext, b.extents, parts)
+	return mayTransition || !x.dst.conforms(b.ciphertext, b.extents, parts)
 }
 
 // errCodedClone is the cause of a failed clone of a coded chunk. That needs all positions of its group, but a read needs only K. So
@@ -160,16 +160,16 @@ func (r *request) mayBeConverted(b *blob, parts []tablet.PartSize) bool {
 var errCodedClone = errors.New("cannot clone a coded chunk")
 
 // clone creates the chunks of a new blob. The copy has a turn, unless it has few pieces.
-func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, frags []fragment, size int64) (*blob, error) {
-	stamp, err := r.stamp(ctx, bucket)
+func (x *copier) clone(ctx context.Context, bucket chain.BucketID, frags []fragment, size int64) (*blob, error) {
+	stamp, err := x.dst.stamp(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
-	id, err := r.c.newBlobID()
+	id, err := x.dst.c.ids.newBlobID()
 	if err != nil {
-		return nil, r.fail(objects.KindInternal, "", err)
+		return nil, x.dst.fail(objects.KindInternal, "", err)
 	}
-	h := &headers{blob: id, bucket: bucket, key: r.key, stamp: stamp}
+	h := &headers{blob: id, bucket: bucket, key: x.dst.key, stamp: stamp}
 	b := &blob{id: id, size: size, stamp: stamp}
 	for i := range frags {
 		b.written += int64(len(frags[i].bytes))
@@ -177,26 +177,26 @@ func (r *request) clone(ctx context.Context, bucket chain.BucketID, s *source, f
 	for len(frags) > 0 && err == nil {
 		n := min(len(frags), turnClones)
 		var clones []tablet.Extent
-		clones, err = r.cloneFragments(ctx, h, frags[:n])
+		clones, err = x.cloneFragments(ctx, h, frags[:n])
 		b.extents = append(b.extents, clones...)
 		if frags = frags[n:]; len(frags) > 0 && err == nil {
-			err = s.turn.begin(ctx, objects.CloneChunks)
+			err = x.src.turn.begin(ctx, objects.CloneChunks)
 		}
 	}
 	if err != nil {
-		r.discard(ctx, b)
-		return nil, s.r.readError(err)
+		x.dst.discard(ctx, b)
+		return nil, x.src.r.readError(err)
 	}
 	return b, nil
 }
 
 // cloneFragments creates the chunks of fragments, several at a time. After an error, it returns those that
 // it has created.
-func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragment) ([]tablet.Extent, error) {
+func (x *copier) cloneFragments(ctx context.Context, h *headers, frags []fragment) ([]tablet.Extent, error) {
 	clones := make([]tablet.Extent, len(frags))
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	slots := make(chan struct{}, r.c.cfg.CopyParallel)
+	slots := make(chan struct{}, x.dst.c.cfg.CopyParallel)
 	var wg sync.WaitGroup
 	began := time.Now()
 	for i := range frags {
@@ -207,7 +207,7 @@ func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragme
 		wg.Go(func() {
 			defer func() { <-slots }()
 			var err error
-			if clones[i], err = r.cloneFragment(stage.Detach(ctx), h, &frags[i]); err != nil {
+			if clones[i], err = x.cloneFragment(stage.Detach(ctx), h, &frags[i]); err != nil {
 				cancel(err)
 			}
 		})
@@ -219,42 +219,42 @@ func (r *request) cloneFragments(ctx context.Context, h *headers, frags []fragme
 }
 
 // cloneFragment creates the chunk of a fragment.
-func (r *request) cloneFragment(ctx context.Context, h *headers, f *fragment) (e tablet.Extent, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.c.cfg.WriteTimeout)
+func (x *copier) cloneFragment(ctx context.Context, h *headers, f *fragment) (e tablet.Extent, err error) {
+	ctx, cancel := context.WithTimeout(ctx, x.dst.c.cfg.WriteTimeout)
 	defer cancel()
 	if !f.extent.Code.IsZero() {
-		if e, err = r.c.chunks.Clone(ctx, f.extent, h.next(int(f.size()))); err != nil {
-			return tablet.Extent{}, r.fail(objects.KindUnavailable, "", fmt.Errorf("%w: %w", errCodedClone, err))
+		if e, err = x.dst.c.chunks.Clone(ctx, f.extent, h.next(int(f.size()))); err != nil {
+			return tablet.Extent{}, x.dst.fail(objects.KindUnavailable, "", fmt.Errorf("%w: %w", errCodedClone, err))
 		}
 		return e, nil
 	}
-	err = r.c.retry(ctx, func() (err error) {
-		e, err = r.tryClone(ctx, h.next(int(f.size())), f)
+	err = x.dst.c.retry(ctx, func() (err error) {
+		e, err = x.tryClone(ctx, h.next(int(f.size())), f)
 		return err
 	})
 	if chain.IsRefusal(err, chain.RefusedDamaged) || isRetryableDamage(err) {
 		return tablet.Extent{}, err // clone attributes it to the source
 	}
 	if err != nil {
-		return tablet.Extent{}, r.writeError(ctx, err)
+		return tablet.Extent{}, x.dst.writeError(ctx, err)
 	}
 	return e, nil
 }
 
 // tryClone makes one attempt to create the chunk of a fragment. A failed attempt may have created it nevertheless, so
 // tryClone discards it then. It would otherwise keep its space for a day, and count for no quota.
-func (r *request) tryClone(ctx context.Context, h data.Header, f *fragment) (e tablet.Extent, err error) {
+func (x *copier) tryClone(ctx context.Context, h data.Header, f *fragment) (e tablet.Extent, err error) {
 	var on chain.ChainID // zero while the chunk cannot exist
 	defer func() {
 		if err != nil && on != 0 && !chain.IsRefusal(err, chain.RefusedFull) && !chain.IsRefusal(err, chain.RefusedGone) {
-			r.discard(ctx, &blob{extents: []tablet.Extent{{Chain: on, Chunk: h.ID, Length: h.Size}}})
+			x.dst.discard(ctx, &blob{extents: []tablet.Extent{{Chain: on, Chunk: h.ID, Length: h.Size}}})
 		}
 	}()
 	if f.bytes == nil {
 		on = f.extent.Chain
-		return r.c.chunks.Clone(ctx, f.extent, h)
+		return x.dst.c.chunks.Clone(ctx, f.extent, h)
 	}
-	w, err := r.c.create(ctx, h, nil)
+	w, err := x.dst.c.create(ctx, h, nil)
 	if err != nil {
 		return tablet.Extent{}, err
 	}

@@ -19,18 +19,18 @@ type clonePlan struct {
 }
 
 // planClone returns a plan to clone a range of the source, or nil if its bytes have to be written.
-func (r *request) planClone(ctx context.Context, s *source, off, n int64, parts []tablet.PartSize) (plan *clonePlan, err error) {
-	most := r.c.maxPieces(n)
-	switch m := &s.row.Object.Meta; {
-	case n <= int64(r.c.cfg.Inline):
-	case m.Envelope == nil && r.keys == nil:
+func (x *copier) planClone(ctx context.Context, off, n int64, parts []tablet.PartSize) (plan *clonePlan, err error) {
+	most := x.maxPieces(n)
+	switch m := &x.src.row.Object.Meta; {
+	case n <= int64(x.dst.c.cfg.Inline):
+	case m.Envelope == nil && x.dst.keys == nil:
 		plan = &clonePlan{}
-		plan.frags, err = s.fragments(ctx, off, n, most)
-	case m.IsEncrypted() && r.keys.hasSameKey(s.r.keys):
-		plan, err = r.planEncrypted(ctx, s, off, n, most)
+		plan.frags, err = x.src.fragments(ctx, off, n, most)
+	case m.IsEncrypted() && x.dst.keys.hasSameKey(x.src.r.keys):
+		plan, err = x.planEncrypted(ctx, off, n, most)
 	}
 	if err != nil || plan == nil || len(plan.frags) > most ||
-		slices.ContainsFunc(plan.frags, func(f fragment) bool { return f.isPartial }) || !r.mayClone(plan, n, parts) {
+		slices.ContainsFunc(plan.frags, func(f fragment) bool { return f.isPartial }) || !x.mayClone(plan, n, parts) {
 		return nil, err
 	}
 	return plan, nil
@@ -38,11 +38,11 @@ func (r *request) planClone(ctx context.Context, s *source, off, n int64, parts 
 
 // planEncrypted returns nil unless the range consists of whole blobs. It also does so for a part with several streams, because its row
 // has only one key.
-func (r *request) planEncrypted(ctx context.Context, s *source, off, n int64, most int) (*clonePlan, error) {
+func (x *copier) planEncrypted(ctx context.Context, off, n int64, most int) (*clonePlan, error) {
 	plan := &clonePlan{ciphertext: &tablet.Ciphertext{}, partKeys: map[uint32][]byte{}}
 	var streams []tablet.PartSize
 	var crcs []checksum.Part
-	for walk := partsOf(s.r, s.ref, s.row, off); n > 0; {
+	for walk := partsOf(x.src.r, x.src.ref, x.src.row, off); n > 0; {
 		b, skip, err := walk.part(ctx)
 		if err != nil || skip > 0 || b.Part.Size > n || len(plan.frags) > most {
 			return nil, err
@@ -50,27 +50,27 @@ func (r *request) planEncrypted(ctx context.Context, s *source, off, n int64, mo
 		c := b.Part.Layout.Ciphertext
 		plan.frags = append(plan.frags, blobFragments(b)...)
 		plan.ciphertext.Size += c.Size
-		streams = append(streams, streamsOf(&b.Part, s.row.Parts)...)
+		streams = append(streams, streamsOf(&b.Part, x.src.row.Parts)...)
 		crcs = append(crcs, checksum.Part{Sum: binary.BigEndian.AppendUint32(nil, c.CRC), Length: c.Size})
 		walk.advance(b.Part.Size)
 		n -= b.Part.Size
 	}
-	if len(streams) > 1 && r.part != 0 {
+	if len(streams) > 1 && x.dst.part != 0 {
 		return nil, nil
 	}
 	crc, err := checksum.OfParts(checksum.CRC32C, checksum.FullObject, crcs)
 	if err != nil {
-		return nil, r.fail(objects.KindInternal, "", err)
+		return nil, x.dst.fail(objects.KindInternal, "", err)
 	}
 	plan.ciphertext.CRC = binary.BigEndian.Uint32(crc.Sum)
 	for _, stream := range streams {
-		switch key, err := s.r.dataKey(stream); {
+		switch key, err := x.src.r.dataKey(stream); {
 		case err != nil:
 			return nil, err
 		case len(streams) == 1:
-			plan.ciphertext.Key = r.keys.key.SealDataKey(key, r.part, stream.Size)
+			plan.ciphertext.Key = x.dst.keys.key.SealDataKey(key, x.dst.part, stream.Size)
 		default:
-			plan.partKeys[stream.Number] = r.keys.key.SealDataKey(key, stream.Number, stream.Size)
+			plan.partKeys[stream.Number] = x.dst.keys.key.SealDataKey(key, stream.Number, stream.Size)
 		}
 	}
 	return plan, nil

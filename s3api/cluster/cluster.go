@@ -3,9 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
@@ -24,13 +22,18 @@ type Cluster struct {
 	times   times
 	buckets bucketCache
 	hold    budget
-	reads   budget
+	reads   readBudget
 	buffers buffers
 	missing missing
+
+	ids       idSource
+	space     diskSpace
+	holder    holder
+	prober    prober
+	presenter presenter
+
 	// whole is Config.Coder, or nil if that is no WholeReader.
 	whole WholeReader
-	// readers is the number of open readers of chunks.
-	readers atomic.Int64
 	// sealing is the part of hold that complete chunks use. No client can keep it.
 	sealing atomic.Int64
 	// inflight is the result of InflightBytes.
@@ -51,35 +54,16 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	cfg = cfg.withDefaults()
 	c := &Cluster{cfg: cfg, index: cfg.Index, chunks: cfg.Chunks, buckets: newBucketCache()}
-	c.hold.free, c.reads.free = cfg.HoldBudget, cfg.ReadBudget
+	c.ids = idSource{random: cfg.Random, now: cfg.Now}
+	c.space = diskSpace{makeRoom: cfg.MakeRoom, stores: cfg.StoresOf}
+	c.holder = holder{index: cfg.Index, every: cfg.HoldEvery}
+	c.prober = prober{chunks: cfg.Chunks, buffers: &c.buffers}
+	c.presenter = presenter{coding: cfg.Coding}
+	c.limits.nearlyFull = cfg.NearlyFull
+	c.hold.free = cfg.HoldBudget
+	c.reads = readBudget{budget: budget{free: cfg.ReadBudget}, total: cfg.ReadBudget, piece: int64(cfg.ReadPiece)}
 	c.whole, _ = cfg.Coder.(WholeReader)
 	return c, nil
-}
-
-// newID returns 128 random bits.
-func (c *Cluster) newID() (id chain.ID128, err error) {
-	if _, err = io.ReadFull(c.cfg.Random, id[:]); err != nil {
-		return id, fmt.Errorf("cluster: random ids: %w", err)
-	}
-	return id, nil
-}
-
-func (c *Cluster) newBlobID() (chain.BlobID, error) {
-	random, err := c.newID()
-	return chain.NewBlobID(c.cfg.Now().Unix(), random), err
-}
-
-// newUploadID returns an id that starts with the time, followed by 80 random bits. So the uploads
-// of a key are listed in the order in which they were created.
-func (c *Cluster) newUploadID() (chain.ID128, error) {
-	id, err := c.newID()
-	if err != nil {
-		return id, err
-	}
-	var ms [8]byte
-	binary.BigEndian.PutUint64(ms[:], uint64(c.cfg.Now().UnixMilli()))
-	copy(id[:6], ms[2:])
-	return id, nil
 }
 
 // request is an operation on a key. Its errors name both.
@@ -186,7 +170,7 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 	defer cancel()
 	owner := cmd.Owner()
 	if cmd.Op.IsZero() {
-		id, err := r.c.newID()
+		id, err := r.c.ids.newID()
 		if err != nil {
 			return tablet.Answer{}, r.fail(objects.KindInternal, "", err)
 		}
@@ -203,7 +187,7 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 	for range maxSends {
 		var a tablet.Answer
 		end := beginWrite(ctx, stage.IndexWrite)
-		err := r.c.commandWithRoom(ctx, cmd.Action, func() (err error) {
+		err := r.c.space.commandWithRoom(ctx, cmd.Action, func() (err error) {
 			cmd.ObservedTime = r.c.times.lookup(owner).time
 			a, err = r.c.index.Do(ctx, owner, cmd)
 			return err
@@ -211,7 +195,7 @@ func (r *request) send(ctx context.Context, cmd tablet.Command) (tablet.Answer, 
 		end()
 		r.c.times.learn(a.ResponseHeader, began, hasNewEntry(&cmd, &a)) // a refusal has a time too
 		if err != nil {
-			r.c.noteRefusal(ctx, err)
+			r.c.space.noteRefusal(ctx, err)
 			return a, r.chainError(err, true)
 		}
 		stage.Add(ctx, stage.Sync, time.Duration(a.SyncNanos))

@@ -80,7 +80,7 @@ func (w *writer) tryCoded(ctx context.Context, k *chunk) bool {
 		extent, err := c.cfg.Coder.WriteCoded(ctx, w.r.code, w.headers.next(k.size), k.memory[:k.size], c.cfg.AdmitFrame)
 		if err == nil {
 			for _, shard := range extent.Stored() {
-				space.Hold(ctx, c.storesOf(shard.Chain)...)
+				space.Hold(ctx, c.space.storesOf(shard.Chain)...)
 			}
 			c.codedChunks.Add(1)
 			k.extent, k.done = extent, true

@@ -23,7 +23,7 @@ func (c *Cluster) storedContent(b *tablet.PartResult, off int64) content {
 	if b.Part.Layout.Kind == tablet.LayoutInline {
 		return inlineAt(b.Bytes, off)
 	}
-	return &extentContent{c: c, extents: b.Extents, skip: off, isCiphertext: b.Part.Layout.Ciphertext != nil}
+	return &extentContent{chunks: c.chunks, extents: b.Extents, skip: off, isCiphertext: b.Part.Layout.Ciphertext != nil}
 }
 
 // inlineContent reads bytes that are stored in the row.
@@ -47,7 +47,7 @@ func (p *inlineContent) read(_ context.Context, max int64, _ *buffer) ([]byte, e
 
 // extentContent reads extents in order, after skipping skip bytes.
 type extentContent struct {
-	c       *Cluster
+	chunks  Chunks
 	extents []tablet.Extent
 	skip    int64
 	// isCiphertext widens pieces to whole blocks, which stores read without a copy. Packages do not end with blocks, so a shorter
@@ -80,7 +80,7 @@ func (p *extentContent) read(ctx context.Context, max int64, mem *buffer) ([]byt
 	from, to := p.nextPiece(&e, max)
 	own := mem.take(int(to - from))
 	began := time.Now()
-	b, err := p.c.chunks.Read(ctx, e, own, uint32(from))
+	b, err := p.chunks.Read(ctx, e, own, uint32(from))
 	stage.Record(ctx, stage.DataRead, began)
 	if err != nil || &b[0] != &own[0] {
 		mem.abandon()

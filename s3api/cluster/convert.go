@@ -57,7 +57,8 @@ func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVers
 		if c.cfg.Coding().HasLeft(src.row.Object.Meta.Code) { // a gateway with an old map may write one even after the retirement
 			return false, cmp.Or(c.LeaveCode(ctx, bucket, v), ErrSuperseded)
 		}
-		return c.request("convert", bucket, v.Key).convert(ctx, src, pace)
+		x := &converter{dst: c.request("convert", bucket, v.Key), src: src, pace: pace}
+		return x.convert(ctx)
 	})
 }
 
@@ -65,7 +66,8 @@ func (c *Cluster) Convert(ctx context.Context, bucket string, v tablet.NamedVers
 // as they are stored. If its encryption has begun, it also keeps that key.
 func (c *Cluster) Encrypt(ctx context.Context, bucket, key, version string, e objects.Encryption, pace func(n int) error) (done bool, err error) {
 	return c.changeStorage(ctx, bucket, tablet.NamedVersion{Key: key, VersionID: version}, func(src *source) (bool, error) {
-		return c.request("encrypt", bucket, key).encrypt(ctx, src, e, pace)
+		x := &converter{dst: c.request("encrypt", bucket, key), src: src, pace: pace}
+		return x.encrypt(ctx, e)
 	})
 }
 
@@ -127,49 +129,58 @@ func (s *source) blobAt(ctx context.Context, offset int64) (*oldBlob, error) {
 	return old, err
 }
 
-func (r *request) convert(ctx context.Context, src *source, pace func(int) error) (done bool, err error) {
-	left := src.row.Object.Unconverted
-	if left == 0 {
-		return false, r.fail(objects.KindConflict, "", ErrSuperseded)
-	}
-	return r.replaceBlob(ctx, src, left, pace)
+// converter replaces one blob of a version with one in another code, or with an encrypted one.
+type converter struct {
+	// dst writes the new blob.
+	dst *request
+	src *source
+	// pace is as in Convert.
+	pace func(n int) error
 }
 
-func (r *request) encrypt(ctx context.Context, src *source, e objects.Encryption, pace func(int) error) (done bool, err error) {
-	o := &src.row.Object
+func (x *converter) convert(ctx context.Context) (done bool, err error) {
+	left := x.src.row.Object.Unconverted
+	if left == 0 {
+		return false, x.dst.fail(objects.KindConflict, "", ErrSuperseded)
+	}
+	return x.replaceBlob(ctx, left)
+}
+
+func (x *converter) encrypt(ctx context.Context, e objects.Encryption) (done bool, err error) {
+	o := &x.src.row.Object
 	switch {
 	case o.Meta.IsEncrypted():
-		err = r.fail(objects.KindConflict, "", ErrEncrypted)
+		err = x.dst.fail(objects.KindConflict, "", ErrEncrypted)
 	case o.Meta.Envelope != nil:
-		err = r.requireKeys(ctx, o.Meta.Envelope, nil)
+		err = x.dst.requireKeys(ctx, o.Meta.Envelope, nil)
 	default:
-		err = r.newServerKeys(ctx, src.ref, e)
+		err = x.dst.newServerKeys(ctx, x.src.ref, e)
 	}
 	switch {
 	case err != nil:
 		return false, err
 	case o.Size == 0:
-		return true, r.commitConversion(ctx, src, &tablet.Convert{}, &blob{})
+		return true, x.dst.commitConversion(ctx, x.src, &tablet.Convert{}, &blob{})
 	}
-	return r.replaceBlob(ctx, src, o.Unencrypted(), pace)
+	return x.replaceBlob(ctx, o.Unencrypted())
 }
 
 // replaceBlob converts the first blob in the last left bytes of the source. If the request has keys, it also encrypts it.
-func (r *request) replaceBlob(ctx context.Context, src *source, left int64, pace func(int) error) (done bool, err error) {
-	old, err := src.blobAt(ctx, src.row.Object.Size-left)
+func (x *converter) replaceBlob(ctx context.Context, left int64) (done bool, err error) {
+	old, err := x.src.blobAt(ctx, x.src.row.Object.Size-left)
 	if err != nil {
 		return false, err
 	}
-	r.followCode(&src.row.Object.Meta)
-	r.part = old.row.Part.Number
-	act, b := &tablet.Convert{Part: r.part, Size: old.size}, &blob{}
-	if r.keys != nil || !r.conforms(old.row.Part.Layout.Ciphertext, old.row.Extents, old.parts) {
-		if b, err = r.rewrite(ctx, src, old, pace); err != nil {
+	x.dst.followCode(&x.src.row.Object.Meta)
+	x.dst.part = old.row.Part.Number
+	act, b := &tablet.Convert{Part: x.dst.part, Size: old.size}, &blob{}
+	if x.dst.keys != nil || !x.dst.conforms(old.row.Part.Layout.Ciphertext, old.row.Extents, old.parts) {
+		if b, err = x.rewrite(ctx, old); err != nil {
 			return false, err
 		}
 		act.Layout, act.Manifest = b.layout(old.parts)
 	}
-	if err := r.commitConversion(ctx, src, act, b); err != nil {
+	if err := x.dst.commitConversion(ctx, x.src, act, b); err != nil {
 		return false, err
 	}
 	return left == old.size, nil
@@ -195,37 +206,34 @@ func hasChanged(s tablet.Status) bool {
 }
 
 // rewrite stores the bytes of a blob in the code of its version, and verifies them. It moves ciphertext without a key.
-func (r *request) rewrite(ctx context.Context, src *source, old *oldBlob, pace func(int) error) (*blob, error) {
-	r.mustCode = !r.code.IsZero() && old.size >= r.minCoded.Bytes()
-	if r.mustCode && !r.c.cfg.Coder.CanCode(r.code) {
-		return nil, r.errNoGroup()
+func (x *converter) rewrite(ctx context.Context, old *oldBlob) (*blob, error) {
+	x.dst.mustCode = !x.dst.code.IsZero() && old.size >= x.dst.minCoded.Bytes()
+	if x.dst.mustCode && !x.dst.c.cfg.Coder.CanCode(x.dst.code) {
+		return nil, x.dst.errNoGroup()
 	}
-	if err := r.c.cfg.AdmitRewrite(r.code, old.size, true); err != nil {
+	if err := x.dst.c.cfg.AdmitRewrite(x.dst.code, old.size, true); err != nil {
 		return nil, err
 	}
-	pace = r.whileAdmitted(pace)
 	if old.row.Part.Layout.Ciphertext != nil {
-		return r.storeAgain(ctx, src.ref.id, src.r, old.row, pace)
+		return x.dst.storeAgain(ctx, x.src.ref.id, x.src.r, old.row, x.paceWhileAdmitted)
 	}
-	b, got, err := r.storeHashed(ctx, src.ref.id, src, old, pace)
+	b, got, err := x.dst.storeHashed(ctx, x.src.ref.id, x.src, old, x.paceWhileAdmitted)
 	if err != nil {
 		return nil, err
 	}
 	if got != old.etag {
-		r.discard(ctx, b)
-		return nil, r.fail(objects.KindDamaged, "", fmt.Errorf("the %d bytes at %d have the ETag %s, want %s", old.size, old.offset, got, old.etag))
+		x.dst.discard(ctx, b)
+		return nil, x.dst.fail(objects.KindDamaged, "", fmt.Errorf("the %d bytes at %d have the ETag %s, want %s", old.size, old.offset, got, old.etag))
 	}
 	return b, nil
 }
 
-// whileAdmitted extends pace with a check of the free space, which others may take during a large blob.
-func (r *request) whileAdmitted(pace func(int) error) func(int) error {
-	return func(n int) error {
-		if err := pace(n); err != nil {
-			return err
-		}
-		return r.c.cfg.AdmitRewrite(r.code, int64(n), false)
+// paceWhileAdmitted calls pace, and then checks the free space, which others may take during a large blob.
+func (x *converter) paceWhileAdmitted(n int) error {
+	if err := x.pace(n); err != nil {
+		return err
 	}
+	return x.dst.c.cfg.AdmitRewrite(x.dst.code, int64(n), false)
 }
 
 // storeHashed stores a range of the source, and returns the ETag of its plaintext.

@@ -114,6 +114,13 @@ func mustRestart(err error) bool {
 	return chain.IsRefusal(err, chain.RefusedGone) || errors.Is(err, errRowGone) || errors.Is(err, errReplaced)
 }
 
+// copier is one attempt to copy a source to an object or a part. If the source changes meanwhile, a new one starts over.
+type copier struct {
+	// dst writes the copy.
+	dst *request
+	src *source
+}
+
 // Copy implements objects.Backend.
 func (c *Cluster) Copy(ctx context.Context, q objects.Copy) (objects.Info, error) {
 	r := c.request("copy", q.Bucket, q.Key)
@@ -125,7 +132,8 @@ func (c *Cluster) Copy(ctx context.Context, q objects.Copy) (objects.Info, error
 			return objects.Info{}, err
 		}
 		var info objects.Info
-		if info, err = r.copyFrom(ctx, src, q); err == nil || !mustRestart(err) {
+		x := &copier{dst: r, src: src}
+		if info, err = x.copyObject(ctx, q); err == nil || !mustRestart(err) {
 			info.SourceVersion = src.versionID()
 			return info, err
 		}
@@ -133,43 +141,43 @@ func (c *Cluster) Copy(ctx context.Context, q objects.Copy) (objects.Info, error
 	return objects.Info{}, r.fail(objects.KindUnavailable, "", err)
 }
 
-func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (objects.Info, error) {
-	defer src.end()
-	if err := src.r.requireKeys(ctx, src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
+func (x *copier) copyObject(ctx context.Context, q objects.Copy) (objects.Info, error) {
+	defer x.src.end()
+	if err := x.src.r.requireKeys(ctx, x.src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
 		return objects.Info{}, err
 	}
-	if err := src.checkLost(ctx, 0, src.row.Object.Size); err != nil {
+	if err := x.src.checkLost(ctx, 0, x.src.row.Object.Size); err != nil {
 		return objects.Info{}, err
 	}
-	if q.MaxSize > 0 && src.row.Object.Size > q.MaxSize {
-		return objects.Info{}, src.r.fail(objects.KindTooLarge, "", nil)
+	if q.MaxSize > 0 && x.src.row.Object.Size > q.MaxSize {
+		return objects.Info{}, x.src.r.fail(objects.KindTooLarge, "", nil)
 	}
-	ref, err := r.lookup(ctx)
+	ref, err := x.dst.lookup(ctx)
 	if err != nil {
 		return objects.Info{}, err
 	}
-	if ref, err = r.checkWriter(ctx, ref); err != nil {
+	if ref, err = x.dst.checkWriter(ctx, ref); err != nil {
 		return objects.Info{}, err
 	}
-	if ref, err = r.checkLock(ctx, ref, q.Meta.Lock); err != nil {
+	if ref, err = x.dst.checkLock(ctx, ref, q.Meta.Lock); err != nil {
 		return objects.Info{}, err
 	}
-	if ref, err = r.precheck(ctx, ref, q.If, "", src.row.Object.Size); err != nil {
+	if ref, err = x.dst.precheck(ctx, ref, q.If, "", x.src.row.Object.Size); err != nil {
 		return objects.Info{}, err
 	}
-	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: src.row.Object.Size}); err != nil {
+	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: x.src.row.Object.Size}); err != nil {
 		return objects.Info{}, err
 	}
-	if err := r.newKeys(ctx, ref, q.Meta.Encryption); err != nil {
+	if err := x.dst.newKeys(ctx, ref, q.Meta.Encryption); err != nil {
 		return objects.Info{}, err
 	}
-	r.chooseCode(ref, q.Meta.StorageClass)
-	act, parts, err := r.copyRow(ctx, src, q)
+	x.dst.chooseCode(ref, q.Meta.StorageClass)
+	act, parts, err := x.copyRow(ctx, q)
 	if err != nil {
 		return objects.Info{}, err
 	}
-	r.classify(&act.Object.Meta)
-	b, etag, err := r.copyContent(ctx, ref.id, src, parts)
+	x.dst.classify(&act.Object.Meta)
+	b, etag, err := x.copyContent(ctx, ref.id, parts)
 	if err != nil {
 		return objects.Info{}, err
 	}
@@ -177,25 +185,25 @@ func (r *request) copyFrom(ctx context.Context, src *source, q objects.Copy) (ob
 		act.Object.ETag, act.Object.Foreign.ContentETag = etag, ""
 	}
 	setContent(act, b, parts)
-	r.reclassify(ref) // the cluster's code may have changed during the copy
-	return r.put(ctx, ref, b, act, q.If)
+	x.dst.reclassify(ref) // the cluster's code may have changed during the copy
+	return x.dst.put(ctx, ref, b, act, q.If)
 }
 
 // copyContent copies all bytes of the source, and returns the ETag of the copy. That is empty if the source's stays, which it does
 // unless either hides its digests or the copy loses its parts.
-func (r *request) copyContent(ctx context.Context, bucket chain.BucketID, src *source, parts []tablet.PartSize) (*blob, string, error) {
-	o := &src.row.Object
+func (x *copier) copyContent(ctx context.Context, bucket chain.BucketID, parts []tablet.PartSize) (*blob, string, error) {
+	o := &x.src.row.Object
 	var etag string
 	switch {
-	case r.keys.hidesDigests():
-		sum := r.keys.key.HideDigest([]byte(o.ETag))
+	case x.dst.keys.hidesDigests():
+		sum := x.dst.keys.key.HideDigest([]byte(o.ETag))
 		if etag = hex.EncodeToString(sum[:]); len(parts) > 0 {
 			etag = tablet.MultipartETag(sum[:], len(parts))
 		}
-	case src.r.keys.hidesDigests(), len(parts) != int(o.Parts):
-		return r.storeHashed(ctx, bucket, src, &oldBlob{size: o.Size, parts: parts}, func(int) error { return nil })
+	case x.src.r.keys.hidesDigests(), len(parts) != int(o.Parts):
+		return x.dst.storeHashed(ctx, bucket, x.src, &oldBlob{size: o.Size, parts: parts}, func(int) error { return nil })
 	}
-	b, err := r.copyRange(ctx, bucket, src, 0, o.Size, parts)
+	b, err := x.copyRange(ctx, bucket, 0, o.Size, parts)
 	return b, etag, err
 }
 
@@ -210,31 +218,31 @@ func setContent(act *tablet.PutObject, b *blob, parts []tablet.PartSize) {
 
 // copyRow returns the row of a copy without its layout, and the parts of the copy. The copy has the
 // same bytes, and therefore the same parts and checksum.
-func (r *request) copyRow(ctx context.Context, src *source, q objects.Copy) (*tablet.PutObject, []tablet.PartSize, error) {
-	o := src.row.Object
+func (x *copier) copyRow(ctx context.Context, q objects.Copy) (*tablet.PutObject, []tablet.PartSize, error) {
+	o := x.src.row.Object
 	act := &tablet.PutObject{If: conditionToRow(q.If), Object: tablet.Object{
 		VersionID: tablet.NullVersion, Size: o.Size, ETag: o.ETag, Meta: copiedMeta(o.Meta, &q), Parts: o.Parts, Foreign: o.Foreign,
 	}}
-	sum := src.r.keys.objectChecksum(&o)
+	sum := x.src.r.keys.objectChecksum(&o)
 	otherSum := q.Algorithm != checksum.None && q.Algorithm != sum.Algorithm
 	if otherSum {
 		var err error
-		if _, sum, err = src.digest(ctx, 0, o.Size, q.Algorithm); err != nil {
+		if _, sum, err = x.src.digest(ctx, 0, o.Size, q.Algorithm); err != nil {
 			return nil, nil, err
 		}
 	}
-	act.Object.Checksums = checksumsToRow(r.keys.sealChecksum(sum))
-	if err := src.awaitClones(ctx, o.Size); err != nil {
+	act.Object.Checksums = checksumsToRow(x.dst.keys.sealChecksum(sum))
+	if err := x.src.awaitClones(ctx, o.Size); err != nil {
 		return nil, nil, err
 	}
-	if o.Parts > tablet.MaxRowParts && o.Size <= int64(r.c.cfg.Inline) {
+	if o.Parts > tablet.MaxRowParts && o.Size <= int64(x.dst.c.cfg.Inline) {
 		act.Object.Parts = 0 // only an import has such tiny parts; an inline copy has no manifest for them
 		return act, nil, nil
 	}
-	parts, err := src.parts(ctx)
+	parts, err := x.src.parts(ctx)
 	for i, p := range parts {
 		if parts[i] = (tablet.PartSize{Number: p.Number, Size: p.Size}); !otherSum {
-			parts[i].Sum = r.keys.sealChecksum(src.r.keys.partChecksum(&o, &p)).Sum
+			parts[i].Sum = x.dst.keys.sealChecksum(x.src.r.keys.partChecksum(&o, &p)).Sum
 		}
 	}
 	return act, parts, err
@@ -278,7 +286,8 @@ func (c *Cluster) CopyPart(ctx context.Context, q objects.CopyPart) (objects.Par
 			return objects.Part{}, err
 		}
 		var part objects.Part
-		if part, err = r.copyPart(ctx, ref, id, res.Upload, src, q); err == nil || !mustRestart(err) {
+		x := &copier{dst: r, src: src}
+		if part, err = x.copyPart(ctx, ref, id, res.Upload, q); err == nil || !mustRestart(err) {
 			part.SourceVersion = src.versionID()
 			return part, err
 		}
@@ -286,31 +295,31 @@ func (c *Cluster) CopyPart(ctx context.Context, q objects.CopyPart) (objects.Par
 	return objects.Part{}, r.fail(objects.KindUnavailable, "", err)
 }
 
-func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, up *tablet.Upload, src *source, q objects.CopyPart) (objects.Part, error) {
-	defer src.end()
-	stopHold := r.holdUpload(ref.id, id)
+func (x *copier) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, up *tablet.Upload, q objects.CopyPart) (objects.Part, error) {
+	defer x.src.end()
+	stopHold := x.dst.c.holder.holdUpload(ref.id, x.dst.key, id)
 	defer stopHold()
-	if err := r.beginPart(ctx, up, q.Number); err != nil {
+	if err := x.dst.beginPart(ctx, up, q.Number); err != nil {
 		return objects.Part{}, err
 	}
-	if err := src.r.requireKeys(ctx, src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
+	if err := x.src.r.requireKeys(ctx, x.src.row.Object.Meta.Envelope, q.SourceCustomerKey); err != nil {
 		return objects.Part{}, err
 	}
-	size := src.row.Object.Size
+	size := x.src.row.Object.Size
 	n := q.Length
 	if n < 0 {
 		n = size
 	}
 	switch {
 	case q.Offset < 0 || q.Offset > size-n:
-		return objects.Part{}, src.r.fail(objects.KindInvalidRange, "", nil)
+		return objects.Part{}, x.src.r.fail(objects.KindInvalidRange, "", nil)
 	case q.MaxSize > 0 && n > q.MaxSize:
-		return objects.Part{}, src.r.fail(objects.KindTooLarge, "", nil)
+		return objects.Part{}, x.src.r.fail(objects.KindTooLarge, "", nil)
 	}
 	if err := quota.FromContext(ctx).Check(ctx, quota.Write{Size: n}); err != nil {
 		return objects.Part{}, err
 	}
-	if err := src.checkLost(ctx, q.Offset, n); err != nil {
+	if err := x.src.checkLost(ctx, q.Offset, n); err != nil {
 		return objects.Part{}, err
 	}
 	want := checksum.Algorithm(up.Algorithm)
@@ -318,24 +327,24 @@ func (r *request) copyPart(ctx context.Context, ref bucketRef, id chain.ID128, u
 		want = checksum.CRC64NVME
 	}
 	if !want.Valid() {
-		return objects.Part{}, r.fail(objects.KindInternal, "", fmt.Errorf("upload %s has the unknown checksum algorithm %d", id, want))
+		return objects.Part{}, x.dst.fail(objects.KindInternal, "", fmt.Errorf("upload %s has the unknown checksum algorithm %d", id, want))
 	}
-	d, ok := src.knownDigests(q.Offset, n, want)
+	d, ok := x.src.knownDigests(q.Offset, n, want)
 	if !ok {
-		sum, v, err := src.digest(ctx, q.Offset, n, want)
+		sum, v, err := x.src.digest(ctx, q.Offset, n, want)
 		if err != nil {
 			return objects.Part{}, err
 		}
 		d = objects.Digests{Size: n, MD5: sum, Checksum: v}
 	}
-	if err := src.awaitClones(ctx, n); err != nil {
+	if err := x.src.awaitClones(ctx, n); err != nil {
 		return objects.Part{}, err
 	}
-	b, err := r.copyRange(ctx, ref.id, src, q.Offset, n, nil)
+	b, err := x.copyRange(ctx, ref.id, q.Offset, n, nil)
 	if err != nil {
 		return objects.Part{}, err
 	}
-	return r.putPart(ctx, ref, id, q.Number, b, d)
+	return x.dst.putPart(ctx, ref, id, q.Number, b, d)
 }
 
 // knownDigests returns the digests of a range if they are known without reading it. That is so

@@ -53,7 +53,7 @@ func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.Obj
 	}
 	r.reading.found(&res.Object.Object.Layout)
 	if ask.Bytes {
-		r.holdContent(ref.id, &res.Object.Object.Layout)
+		r.reading.stopHold = r.c.holder.holdContent(ref.id, r.key, &res.Object.Object.Layout)
 	}
 	m := &res.Object.Object.Meta
 	guarded := objects.Meta{Owner: m.Owner, ACL: m.ACL, Tags: tagsOfRow(m.Tags), Encryption: encryptionOfRow(m)}
@@ -173,7 +173,7 @@ func (o *object) Range(ctx context.Context, off, n int64) (io.ReadCloser, error)
 	ctx, cancel := context.WithCancel(ctx)
 	rd := &reader{o: o, ctx: ctx, cancel: cancel, pos: off, end: off + n}
 	rd.content = partsOf(o.req, o.ref, o.row, off)
-	o.req.c.readers.Add(1)
+	o.req.c.reads.readers.Add(1)
 	if n > 0 {
 		if err := rd.advance(); err != nil {
 			rd.Close()

@@ -37,7 +37,7 @@ func (r *request) list(ctx context.Context, l objects.List) (objects.Page, error
 			if it.Object == nil {
 				page.Prefixes = append(page.Prefixes, it.Key)
 			} else {
-				page.Objects = append(page.Objects, r.c.listedOfRow(it.Key, it.Object))
+				page.Objects = append(page.Objects, r.c.presenter.listedOfRow(it.Key, it.Object))
 			}
 		}
 		if res.List.More { // the scan reached its limit of rows, so the page ends early
@@ -117,7 +117,7 @@ func (c *Cluster) ListUploads(ctx context.Context, l objects.ListUploads) (objec
 			if it.Upload == nil {
 				page.Prefixes = append(page.Prefixes, it.Key)
 			} else {
-				page.Uploads = append(page.Uploads, c.uploadOfRow(l.Bucket, it.Key, it.ID, it.Upload))
+				page.Uploads = append(page.Uploads, c.presenter.uploadOfRow(l.Bucket, it.Key, it.ID, it.Upload))
 			}
 		}
 		if res.Uploads.More {

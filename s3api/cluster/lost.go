@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"catena/chain"
@@ -21,21 +20,6 @@ const lossMargin = tablet.StampAge
 func mayBeLost(losses chain.Losses, e *tablet.Extent, modified int64) bool {
 	l := losses.Of(e.Chain)
 	return l != nil && modified <= l.AtMs+lossMargin
-}
-
-// isLost reports whether n stored bytes of an extent, from off on, were given up or were removed since.
-func (c *Cluster) isLost(ctx context.Context, e tablet.Extent, off, n int64) (bool, error) {
-	for end := min(off+n, int64(e.Length)); off < end; {
-		_, err := c.chunks.Read(ctx, e, make([]byte, 1), uint32(off))
-		if chain.IsRefusal(err, chain.RefusedGone) || chain.IsRefusal(err, chain.RefusedDamaged) {
-			return true, nil
-		}
-		if err != nil || e.Code.IsZero() {
-			return false, err
-		}
-		off += int64(e.ShardSize) - (int64(e.Offset)+off)%int64(e.ShardSize)
-	}
-	return false, nil
 }
 
 // checkLost returns an error of KindDamaged if a range of the object has bytes that were given up. A read calls it before the
@@ -83,7 +67,7 @@ func (o *object) hasLostBytes(ctx context.Context, off, n int64, scan lossScan) 
 		if mayBeLost(losses, &p.Extent, row.Modified) && !isDone[p.Extent.Chain] {
 			isDone[p.Extent.Chain] = scan == firstOfEachChain
 			from := max(off-p.Offset, 0)
-			lost, readErr = o.req.c.isLost(ctx, p.Extent, from, off+n-p.Offset-from)
+			lost, readErr = o.req.c.prober.isLost(ctx, p.Extent, from, off+n-p.Offset-from)
 		}
 		return !lost && readErr == nil && p.Offset+p.Size < off+n
 	})
@@ -91,27 +75,6 @@ func (o *object) hasLostBytes(ctx context.Context, off, n int64, scan lossScan) 
 		return false, o.req.readError(readErr)
 	}
 	return lost, err
-}
-
-// checkLostPart makes a part invalid if its bytes were given up. The client may still have them. A part with a manifest has
-// chunks on many chains, so its date alone decides.
-func (r *request) checkLostPart(ctx context.Context, p *tablet.Part) error {
-	losses := r.c.cfg.Losses()
-	isLater := func(l chain.Loss) bool { return l.Kind.HasChunks() && p.Modified <= l.AtMs }
-	lost := p.Layout.Kind == tablet.LayoutManifest && slices.ContainsFunc(losses, isLater)
-	for _, e := range p.Layout.Extents {
-		if lost || !mayBeLost(losses, &e, p.Modified) {
-			continue
-		}
-		var err error
-		if lost, err = r.c.isLost(ctx, e, 0, int64(e.Length)); err != nil {
-			return r.readError(err)
-		}
-	}
-	if lost {
-		return r.fail(objects.KindInvalidPart, fmt.Sprintf("part %d was lost with its disks; upload it again", p.Number), nil)
-	}
-	return nil
 }
 
 // LostVersion is a version whose row exists, but which cannot be read since a loss.

@@ -155,7 +155,7 @@ func (r *request) info(o *tablet.Object) objects.Info {
 		Bucket: r.bucket, Key: r.key, VersionID: o.VersionID, Versioned: r.versioned, Size: o.Size, ETag: o.ETag, Modified: millis(o.Modified),
 		Meta: metaOfRow(&o.Meta), Checksum: r.keys.objectChecksum(o), Parts: int(o.Parts),
 	}
-	info.Meta.StorageClass = r.c.reportedClass(o.StorageClass())
+	info.Meta.StorageClass = r.c.presenter.reportedClass(o.StorageClass())
 	if o.Foreign.HidesParts {
 		info.Parts = 0
 	}
@@ -166,19 +166,6 @@ func (r *request) info(o *tablet.Object) objects.Info {
 func (r *request) writtenInfo(o tablet.Object) objects.Info {
 	o.Meta.Code = chain.Code{}
 	return r.info(&o)
-}
-
-// listedOfRow returns an object of a listing. As in checksumOfRow, an invalid checksum counts as none.
-func (c *Cluster) listedOfRow(key string, o *tablet.ListedObject) objects.Listed {
-	l := objects.Listed{Key: key, ETag: o.ETag, Size: o.Size, Modified: millis(o.Modified), Owner: o.Owner, StorageClass: c.reportedClass(o.StorageClass)}
-	if a := checksum.Algorithm(o.Algorithm); a.Valid() {
-		l.Algorithm, l.ChecksumType = a, checksum.Type(o.ChecksumType)
-	}
-	if o.Meta != nil {
-		l.Meta = new(metaOfRow(o.Meta))
-		l.Meta.StorageClass = l.StorageClass
-	}
-	return l
 }
 
 func conditionToRow(c objects.Condition) tablet.Condition {

@@ -166,7 +166,7 @@ func (r *request) abortImports(ctx context.Context, run uint64) error {
 
 // newRun returns the number for a run. It is random, so that a late request does not match a new bucket of the same name.
 func (r *request) newRun() (uint64, error) {
-	id, err := r.c.newID()
+	id, err := r.c.ids.newID()
 	if err != nil {
 		return 0, r.fail(objects.KindInternal, "", err)
 	}

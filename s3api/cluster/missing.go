@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -136,23 +135,6 @@ func (o *object) probePlace(ctx context.Context, p *Place, from, to int64) error
 		if err := rd.nextPiece(); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// probePart reads a part that the tail has marked as damaged. Damage makes the part invalid, because the client may still have
-// the data. If the part is so large that it has a manifest, the mark alone decides.
-func (r *request) probePart(ctx context.Context, p *tablet.Part) error {
-	invalid := r.fail(objects.KindInvalidPart, fmt.Sprintf("part %d is damaged; upload it again", p.Number), nil)
-	if p.Layout.Kind != tablet.LayoutExtents {
-		return invalid
-	}
-	isDamaged, err := r.c.isUnreadable(ctx, p.Layout.StoredSize(p.Size), p.Layout.Extents...)
-	if err != nil {
-		return r.readError(err)
-	}
-	if isDamaged {
-		return invalid
 	}
 	return nil
 }

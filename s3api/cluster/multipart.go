@@ -11,17 +11,6 @@ import (
 	"catena/s3api/quota"
 )
 
-func (c *Cluster) uploadOfRow(bucket, key string, id chain.ID128, u *tablet.Upload) objects.Upload {
-	up := objects.Upload{
-		Bucket: bucket, Key: key, ID: idText(id), Initiated: millis(u.Initiated), Meta: metaOfRow(&u.Meta),
-		Algorithm: checksum.Algorithm(u.Algorithm), ChecksumType: checksum.Type(u.ChecksumType),
-	}
-	if !u.Meta.Code.IsZero() {
-		up.Meta.StorageClass = c.reportedClass(tablet.ClassCoded)
-	}
-	return up
-}
-
 func (r *request) partOfRow(p *tablet.Part) objects.Part {
 	return objects.Part{
 		Number: int(p.Number), Size: p.Size, ETag: hex.EncodeToString(p.MD5[:]), Modified: millis(p.Modified), Checksum: r.keys.openChecksum(p.Checksum),
@@ -65,7 +54,7 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 	if err := quota.FromContext(ctx).Charge(ctx, quota.Write{}); err != nil {
 		return objects.Upload{}, err
 	}
-	id, err := c.newUploadID()
+	id, err := c.ids.newUploadID()
 	if err != nil {
 		return objects.Upload{}, r.fail(objects.KindInternal, "", err)
 	}
@@ -80,7 +69,7 @@ func (c *Cluster) CreateUpload(ctx context.Context, u objects.CreateUpload) (obj
 	}
 	row := act.Upload
 	row.Initiated = a.Modified
-	return c.uploadOfRow(u.Bucket, u.Key, id, &row), r.statusError(a.Status, objects.Condition{})
+	return c.presenter.uploadOfRow(u.Bucket, u.Key, id, &row), r.statusError(a.Status, objects.Condition{})
 }
 
 // upload reads the row of an upload, and up to max parts with numbers greater than after.
@@ -106,7 +95,7 @@ func (c *Cluster) Upload(ctx context.Context, bucket, key, uploadID string) (obj
 	if err != nil {
 		return objects.Upload{}, err
 	}
-	return c.uploadOfRow(bucket, key, id, res.Upload), nil
+	return c.presenter.uploadOfRow(bucket, key, id, res.Upload), nil
 }
 
 // PutPart implements objects.Backend.
@@ -124,7 +113,7 @@ func (c *Cluster) PutPart(ctx context.Context, p objects.PutPart, body objects.B
 	if err := r.beginPart(ctx, res.Upload, p.Number); err != nil {
 		return objects.Part{}, err
 	}
-	stopHold := r.holdUpload(ref.id, id)
+	stopHold := r.c.holder.holdUpload(ref.id, r.key, id)
 	defer stopHold()
 	b, digests, err := r.receive(ctx, ref.id, body)
 	if err != nil {
@@ -187,7 +176,7 @@ func (c *Cluster) ListParts(ctx context.Context, l objects.ListParts) (objects.P
 	if err != nil {
 		return objects.PartPage{}, err
 	}
-	page := objects.PartPage{Upload: c.uploadOfRow(l.Bucket, l.Key, id, res.Upload)}
+	page := objects.PartPage{Upload: c.presenter.uploadOfRow(l.Bucket, l.Key, id, res.Upload)}
 	for i := range res.Parts {
 		page.Parts = append(page.Parts, r.partOfRow(&res.Parts[i].Part))
 	}

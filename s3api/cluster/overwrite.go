@@ -40,8 +40,10 @@ var (
 	errChangedTooOften     = &chain.Refusal{Kind: chain.RefusedBusy, Detail: "the caller or its account changes buckets too often"}
 )
 
-// writeLimits has the limiters for objectRate, identityRate and accountRate.
+// writeLimits makes writes wait for objectRate, identityRate and accountRate. Its errors are refusals, or that of the context.
 type writeLimits struct {
+	// nearlyFull is Config.NearlyFull.
+	nearlyFull           func() bool
 	objects              throttle.Limiter[objectID]
 	identities, accounts throttle.Limiter[objects.Caller]
 }
@@ -51,16 +53,16 @@ type objectID struct {
 	key    string
 }
 
-// awaitOverwrite waits until the request may add a row with size bytes of content.
-func (r *request) awaitOverwrite(ctx context.Context, bucket chain.BucketID, size int) error {
-	if !r.c.cfg.NearlyFull() {
+// awaitOverwrite waits until a request may add a row with size bytes of content.
+func (l *writeLimits) awaitOverwrite(ctx context.Context, bucket chain.BucketID, key string, size int) error {
+	if !l.nearlyFull() {
 		return nil
 	}
-	wait, ok := r.c.limits.objects.Reserve(objectID{bucket, r.key}, max(size, minOverwriteSize), objectRate)
+	wait, ok := l.objects.Reserve(objectID{bucket, key}, max(size, minOverwriteSize), objectRate)
 	if !ok {
-		return r.chainError(errOverwrittenTooOften, false)
+		return errOverwrittenTooOften
 	}
-	return r.awaitLimit(ctx, wait)
+	return stage.Sleep(ctx, wait)
 }
 
 // awaitSetting waits until the request may write a setting. A removal never waits, so that rules can always be stopped.
@@ -68,26 +70,26 @@ func (r *request) awaitSetting(ctx context.Context, p *objects.PutSetting) error
 	if len(p.Value) == 0 {
 		return nil
 	}
-	if err := r.awaitChange(ctx, max(len(p.Value), minOverwriteSize)); err != nil {
-		return err
+	if err := r.c.limits.awaitChange(ctx, max(len(p.Value), minOverwriteSize)); err != nil {
+		return r.chainError(err, false)
 	}
 	return quota.FromContext(ctx).ChargeRewrite(len(p.Value))
 }
 
-// awaitChange waits until the request may write size bytes for a bucket itself.
-func (r *request) awaitChange(ctx context.Context, size int) error {
+// awaitChange waits until a request may write size bytes for a bucket itself.
+func (l *writeLimits) awaitChange(ctx context.Context, size int) error {
 	caller := objects.GuardOf(ctx).Caller()
 	if caller == nil {
 		return nil
 	}
-	if r.c.cfg.NearlyFull() {
+	if l.nearlyFull() {
 		size *= nearlyFullWeight
 	}
-	wait, ok := r.c.limits.reserveChange(*caller, size)
+	wait, ok := l.reserveChange(*caller, size)
 	if !ok {
-		return r.chainError(errChangedTooOften, false)
+		return errChangedTooOften
 	}
-	return r.awaitLimit(ctx, wait)
+	return stage.Sleep(ctx, wait)
 }
 
 // reserveChange is like Limiter.Reserve, for both limits of a caller.
@@ -100,11 +102,4 @@ func (l *writeLimits) reserveChange(caller objects.Caller, size int) (wait time.
 	caller.Identity = ""
 	accountWait, ok := l.accounts.Reserve(caller, size, accountRate)
 	return max(wait, accountWait), ok
-}
-
-func (r *request) awaitLimit(ctx context.Context, wait time.Duration) error {
-	if err := stage.Sleep(ctx, wait); err != nil {
-		return r.chainError(err, false)
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -117,7 +118,7 @@ func (r *reader) choose(left int64, isAhead bool) *piece {
 	c, whole := r.o.req.c, r.content.nextWhole(left)
 	usual := int64(c.cfg.ReadPiece)
 	if !r.isSlow() {
-		if p := r.largePiece(left, whole); p != nil && c.chargeLarge(p.charged, isAhead) {
+		if p := r.largePiece(left, whole); p != nil && c.reads.chargeLarge(p.charged, isAhead) {
 			return p
 		} else if p != nil && isAhead {
 			return nil // a shorter piece would cost a seek, and the current one makes room when it ends
@@ -176,12 +177,20 @@ func (r *reader) cut(n int64) *piece {
 	return p
 }
 
+// readBudget divides Config.ReadBudget among the open readers of chunks.
+type readBudget struct {
+	budget
+	// total and piece are Config.ReadBudget and Config.ReadPiece.
+	total, piece int64
+	readers      atomic.Int64
+}
+
 // chargeLarge charges a piece above Config.ReadPiece to the budget, and reports whether there was room. It leaves a usual piece for
 // each open reader, so that large ones do not force others to small ones. Reading ahead also leaves half of the budget.
-func (c *Cluster) chargeLarge(size int64, isAhead bool) bool {
-	reserve := c.readers.Load() * int64(c.cfg.ReadPiece)
+func (b *readBudget) chargeLarge(size int64, isAhead bool) bool {
+	reserve := b.readers.Load() * b.piece
 	if isAhead {
-		reserve = max(reserve, c.cfg.ReadBudget/2)
+		reserve = max(reserve, b.total/2)
 	}
-	return c.reads.takeAbove(size, reserve)
+	return b.takeAbove(size, reserve)
 }

@@ -224,7 +224,7 @@ func (r *reader) Close() error {
 		return nil
 	}
 	r.isClosed = true
-	r.o.req.c.readers.Add(-1)
+	r.o.req.c.reads.readers.Add(-1)
 	r.cancel()
 	r.dropAhead()
 	r.release(&r.last)

@@ -131,31 +131,14 @@ func (s *source) probeBlob(ctx context.Context, offset int64) (_ *oldBlob, isDam
 
 // probeExtent reads a byte of each shard, which finds a chunk that is gone. It reads all of a chunk that a store has marked as damaged.
 func (s *source) probeExtent(ctx context.Context, e tablet.Extent) (isDamaged bool, err error) {
-	isDamaged, err = s.r.c.isLost(ctx, e, 0, int64(e.Length))
+	isDamaged, err = s.r.c.prober.isLost(ctx, e, 0, int64(e.Length))
 	if err == nil && !isDamaged && slices.Contains(s.row.Damaged, e.Chunk) {
-		isDamaged, err = s.r.c.isUnreadable(ctx, int64(e.Length), e)
+		isDamaged, err = s.r.c.prober.isUnreadable(ctx, int64(e.Length), e)
 	}
 	if err != nil {
 		return false, s.r.readError(err)
 	}
 	return isDamaged, nil
-}
-
-// isUnreadable reads all bytes of the extents, and reports whether some have no intact copy.
-func (c *Cluster) isUnreadable(ctx context.Context, size int64, extents ...tablet.Extent) (bool, error) {
-	content, mem := extentContent{c: c, extents: extents}, buffer{from: &c.buffers}
-	defer mem.release()
-	for size > 0 {
-		b, err := content.read(ctx, smallPiece, &mem) // small, because this memory is not charged
-		if chain.IsRefusal(err, chain.RefusedDamaged) || chain.IsRefusal(err, chain.RefusedGone) {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		size -= int64(len(b))
-	}
-	return false, nil
 }
 
 // Repair replaces a damaged blob with the bytes of body. The version keeps all that a client sees, whatever its lock. The error is

@@ -40,7 +40,7 @@ func (c *Cluster) CreateReplica(ctx context.Context, rec tablet.Record) (err err
 	if err := r.requireReplicas(); err != nil {
 		return err
 	}
-	if rec.ID, err = c.newID(); err != nil {
+	if rec.ID, err = c.ids.newID(); err != nil {
 		return r.fail(objects.KindInternal, "", err)
 	}
 	rec.State, rec.Generation = tablet.RecordActive, 1

@@ -75,13 +75,14 @@ func (r *request) revive(ctx context.Context, src *source, q objects.Revive) err
 func (r *request) share(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult) (*blob, error) {
 	size, c := old.Part.Size, old.Part.Layout.Ciphertext
 	if len(old.Extents) == 0 {
-		id, err := r.c.newBlobID()
+		id, err := r.c.ids.newBlobID()
 		if err != nil {
 			return nil, r.fail(objects.KindInternal, "", err)
 		}
 		return &blob{id: id, size: size, bytes: old.Bytes, ciphertext: c}, nil
 	}
-	b, err := r.clone(ctx, bucket, &source{r: r}, blobFragments(old), size)
+	x := &copier{dst: r, src: &source{r: r}}
+	b, err := x.clone(ctx, bucket, blobFragments(old), size)
 	if errors.Is(err, errCodedClone) {
 		return r.storeAgain(ctx, bucket, from, old, func(int) error { return nil })
 	}

@@ -107,7 +107,7 @@ func (u *revivedUpload) open(ctx context.Context) (map[uint32]tablet.PartResult,
 		res, _, err := u.r.namedParts(ctx, u.id, wanted)
 		return partsByNumber(res.Parts), err
 	}
-	id, err := u.r.c.newUploadID()
+	id, err := u.r.c.ids.newUploadID()
 	if err != nil {
 		return nil, u.r.fail(objects.KindInternal, "", err)
 	}

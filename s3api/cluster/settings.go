@@ -50,8 +50,8 @@ func (r *request) changeRecord(ctx context.Context, change func(*tablet.Record) 
 		if err := r.requireUpgrade(); err != nil {
 			return err
 		}
-		if err := r.awaitChange(ctx, generationSize); err != nil {
-			return err
+		if err := r.c.limits.awaitChange(ctx, generationSize); err != nil {
+			return r.chainError(err, false)
 		}
 		if err := objects.GuardOf(ctx).CheckWrite(ctx, r.bucket, rec.ID); err != nil {
 			return err

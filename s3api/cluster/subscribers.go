@@ -76,7 +76,7 @@ func (c *Cluster) assignSlots(list, old []tablet.Subscriber) error {
 		if list[i].ID != 0 {
 			continue
 		}
-		id, err := c.newID()
+		id, err := c.ids.newID()
 		if err != nil {
 			return err
 		}

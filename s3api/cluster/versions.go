@@ -28,8 +28,8 @@ func (c *Cluster) Update(ctx context.Context, u objects.Update) (string, error) 
 	if err := quota.FromContext(ctx).ChargeRewrite(0); err != nil {
 		return "", err
 	}
-	if err := r.awaitOverwrite(ctx, ref.id, 0); err != nil {
-		return "", err
+	if err := r.c.limits.awaitOverwrite(ctx, ref.id, r.key, 0); err != nil {
+		return "", r.chainError(err, false)
 	}
 	a, err := r.command(ctx, ref, 0, act)
 	switch {
@@ -82,7 +82,7 @@ func (c *Cluster) ListVersions(ctx context.Context, l objects.ListVersions) (obj
 	var err error
 	ask := tablet.AskVersions{Prefix: l.Prefix, Delimiter: l.Delimiter, AfterKey: l.AfterKey, AfterVersion: l.AfterVersion, Max: l.Max, Meta: l.WithMeta}
 	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, ask, func(it *tablet.VersionItem) error {
-		c.addVersion(&page, it)
+		c.presenter.addVersion(&page, it)
 		return nil
 	})
 	return page, err
@@ -118,16 +118,6 @@ func (r *request) eachVersion(ctx context.Context, ask tablet.AskVersions, fn fu
 			return "", "", nil
 		}
 	}
-}
-
-func (c *Cluster) addVersion(page *objects.VersionPage, it *tablet.VersionItem) {
-	if it.Object == nil {
-		page.Prefixes = append(page.Prefixes, it.Key)
-		return
-	}
-	page.Versions = append(page.Versions, objects.ListedVersion{
-		Listed: c.listedOfRow(it.Key, it.Object), VersionID: it.VersionID, IsLatest: it.IsLatest, IsMarker: it.Object.DeleteMarker,
-	})
 }
 
 // listNullVersions lists the objects of a bucket as its only versions.
