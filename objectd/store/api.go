@@ -7,6 +7,7 @@ import (
 	"catena/chain/data"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/store/internal/wal"
@@ -62,7 +63,7 @@ type Record struct {
 	// freed holds the extents that the record releases.
 	freed []space.Extent
 	// change is what the record adds to the tally of its replica.
-	change tally
+	change counts.Tally
 }
 
 // CreateReplica creates an empty replica. It must precede the replica's other records.

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -228,4 +229,19 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read re
 		return damaged("bad checksum", nil)
 	}
 	return nil
+}
+
+// Digests returns the digests of a data replica, or nil if they are unknown. It reads no row of a chunk.
+func (s *Store) Digests(k Key) (*data.Digests, error) {
+	if _, err := s.replica("digests", k, chain.KindData); err != nil {
+		return nil, err
+	}
+	d, err := counts.ReadDigests(s.rows, k)
+	if err != nil {
+		return nil, s.readError("digests", k, err)
+	}
+	if !s.rows.HasCounts() {
+		return nil, nil
+	}
+	return d, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
@@ -220,4 +221,17 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	r.cloning[h.ID] = true
 	s.put(wal.Item{Done: done, Bulk: true}, []Record{rec})
 	return nil
+}
+
+// PrepareRemoval reads the rows that the removal of some chunks will change. Otherwise all writes of the store would wait
+// while the log seeks for each of them.
+func (s *Store) PrepareRemoval(k Key, ids []chain.ChunkID) {
+	for _, id := range ids {
+		if s.usable() != nil {
+			return
+		}
+		if c, _ := s.rows.chunkAt(chunkRowKey(k, id)); c != nil { // the removal meets an error again
+			counts.Prefetch(s.rows, k, data.RangeOf(id), c.extent)
+		}
+	}
 }

@@ -15,31 +15,6 @@ type Contents struct {
 	Size int64
 }
 
-// tally counts the sealed chunks of a replica. Invariant: it equals what a scan of the replica's rows would find, as of
-// the last settled record.
-type tally struct {
-	chunks, bytes int64
-	// written is the part of bytes in chunks that are not clones.
-	written int64
-}
-
-func tallyOf(t counts.Tally) tally { return tally{t.Chunks, t.Bytes, t.Written} }
-
-// count adds a chunk if sign is 1, and removes it if sign is -1.
-func (t *tally) count(c *sealedChunk, sign int64) {
-	t.chunks += sign
-	t.bytes += sign * int64(c.header.Size)
-	if !c.clone {
-		t.written += sign * int64(c.header.Size)
-	}
-}
-
-func (t *tally) add(o tally) {
-	t.chunks += o.chunks
-	t.bytes += o.bytes
-	t.written += o.written
-}
-
 // Contents returns the contents of all replicas. It never waits for the disk.
 func (s *Store) Contents() map[Key]Contents {
 	scanned := cmp.Or(s.sizes.last.Load(), &measured{})
@@ -49,16 +24,16 @@ func (s *Store) Contents() map[Key]Contents {
 	}
 	out := map[Key]Contents{}
 	for k, t := range s.replicas.tallies() {
-		out[k] = Contents{Chunks: t.chunks, Bytes: t.bytes, Damaged: damaged[k], Size: max(scanned.rest(k)+t.written, 0)}
+		out[k] = Contents{Chunks: t.Chunks, Bytes: t.Bytes, Damaged: damaged[k], Size: max(scanned.rest(k)+t.Written, 0)}
 	}
 	return out
 }
 
 // settleTally applies the change that a record has made to the chunks of its replica.
-func (r *replica) settleTally(change tally) {
-	if change != (tally{}) {
+func (r *replica) settleTally(change counts.Tally) {
+	if change != (counts.Tally{}) {
 		r.tallyMu.Lock()
-		r.tally.add(change)
+		r.tally.Add(change)
 		r.tallyMu.Unlock()
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"catena/chain"
 	"catena/chain/data"
 	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/damage"
@@ -56,8 +55,8 @@ func (s *Store) loadChunks() error {
 	}
 	chunks := 0
 	for _, r := range s.replicas.list() {
-		r.tally = tallyOf(summary.Replicas[r.key]) // the replay has counted only some records
-		chunks += int(r.tally.chunks)
+		r.tally = summary.Replicas[r.key] // the replay has counted only some records
+		chunks += int(r.tally.Chunks)
 	}
 	if err := s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
 		chunks++
@@ -275,32 +274,4 @@ func (s *Store) discardCounts() error {
 	s.rows.SetHasCounts(false)
 	s.countCheck.isDue.Store(false)
 	return s.maintenance.round(duty{flush: true})
-}
-
-// Digests returns the digests of a data replica, or nil if they are unknown. It reads no row of a chunk.
-func (s *Store) Digests(k Key) (*data.Digests, error) {
-	if _, err := s.replica("digests", k, chain.KindData); err != nil {
-		return nil, err
-	}
-	d, err := counts.ReadDigests(s.rows, k)
-	if err != nil {
-		return nil, s.readError("digests", k, err)
-	}
-	if !s.rows.HasCounts() {
-		return nil, nil
-	}
-	return d, nil
-}
-
-// PrepareRemoval reads the rows that the removal of some chunks will change. Otherwise all writes of the store would wait
-// while the log seeks for each of them.
-func (s *Store) PrepareRemoval(k Key, ids []chain.ChunkID) {
-	for _, id := range ids {
-		if s.usable() != nil {
-			return
-		}
-		if c, _ := s.rows.chunkAt(chunkRowKey(k, id)); c != nil { // the removal meets an error again
-			counts.Prefetch(s.rows, k, data.RangeOf(id), c.extent)
-		}
-	}
 }

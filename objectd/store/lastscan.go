@@ -99,7 +99,7 @@ func (m *maintenance) loadScan() bool {
 		return false
 	}
 	for _, r := range saved.sizes {
-		scan.sizes[r.key], scan.middles[r.key] = r.rest+scan.tallies[r.key].written, r.middle
+		scan.sizes[r.key], scan.middles[r.key] = r.rest+scan.tallies[r.key].Written, r.middle
 	}
 	m.s.sizes.last.Store(scan.result())
 	m.scanAt, m.scanned = saved.scanned+1, saved.scanned

@@ -16,7 +16,7 @@ import (
 // recount has the counts in memory and the rows of the same moment.
 type recount struct {
 	snap    *rows.Snapshot
-	tallies map[Key]tally
+	tallies map[Key]counts.Tally
 	extents space.Counts
 }
 
@@ -34,8 +34,8 @@ func (s *Store) Recount(ctx context.Context) (wrong []string, err error) {
 	}
 	found := table.Summary()
 	for k, have := range c.tallies {
-		if want := tallyOf(found.Replicas[k]); have != want {
-			wrong = append(wrong, fmt.Sprintf("the replica of chain %d counts %+v, but has %+v", k.Chain, have, want))
+		if want := found.Replicas[k]; have != want {
+			wrong = append(wrong, fmt.Sprintf("the replica of chain %d counts %v, but has %v", k.Chain, have, want))
 		}
 	}
 	for use, surplus := range differingSegments(c.extents, found.Counts) {

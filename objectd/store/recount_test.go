@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/vfs"
 )
 
@@ -38,10 +39,10 @@ func TestRecount(t *testing.T) {
 	s.space.Ref(c.extent)
 	require.Empty(t, recount(), "a clone in progress")
 	s.space.SealClone(c.extent)
-	s.replicas.get(dt).settleTally(tally{bytes: 1})
+	s.replicas.get(dt).settleTally(counts.Tally{Bytes: 1})
 	wrong := recount()
 	require.Len(t, wrong, 2)
 	require.Contains(t, wrong[0], "by +1 in total")
-	require.Contains(t, wrong[1], "bytes:4001")
+	require.Contains(t, wrong[1], "with 4001 bytes")
 	require.NoError(t, s.Close())
 }

@@ -288,21 +288,25 @@ func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) e
 		var next []byte
 		rows, began := 0, time.Now()
 		err := m.s.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
-			if rows++; rows%clockEvery == 0 && time.Since(began) >= m.s.cfg.scanStep {
+			rows++
+			if rows%clockEvery == 0 && time.Since(began) >= m.s.cfg.scanStep {
 				next = slices.Clone(key)
 				return false, nil
 			}
 			return visit(key, v, inc, size)
 		})
-		if from = next; next == nil || err != nil {
+		if next == nil || err != nil {
 			return err
 		}
+		from = next
 		isFlushDue := time.Since(flushedAt) >= flushEvery
 		if isFlushDue {
 			flushedAt = time.Now()
 		}
-		if m.reclaim(isFlushDue && m.s.space.CanReclaim()) == nil {
-			_ = m.prepareLog(isFlushDue) // after an error the store has failed, or the disk is full
+		// The scan continues after an error of these steps: the store has failed then, or the disk is full.
+		err = m.reclaim(isFlushDue && m.s.space.CanReclaim())
+		if err == nil {
+			_ = m.prepareLog(isFlushDue)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/store/internal/wal"
@@ -29,7 +30,8 @@ type replica struct {
 	cache   rowCache
 	// tallyMu guards tally. It is separate from mu, which may be held during a read of the disk.
 	tallyMu sync.Mutex
-	tally   tally
+	// tally equals what a scan of the replica's rows would find, as of the last settled record.
+	tally counts.Tally
 
 	mu sync.Mutex
 	// changed is signaled when an entry becomes pending, and when the store fails.

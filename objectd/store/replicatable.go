@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"catena/objectd/store/internal/counts"
 )
 
 // replicaTable holds the replicas of a store. Lock order: a replica's mu comes before the table's, because settle removes
@@ -69,8 +71,8 @@ func (t *replicaTable) wakeAll() {
 	}
 }
 
-func (t *replicaTable) tallies() map[Key]tally {
-	out := map[Key]tally{}
+func (t *replicaTable) tallies() map[Key]counts.Tally {
+	out := map[Key]counts.Tally{}
 	for _, r := range t.list() {
 		r.tallyMu.Lock()
 		out[r.key] = r.tally

@@ -52,17 +52,10 @@ func (db *rowDB) chunkAt(key []byte) (*sealedChunk, error) {
 	return c, err
 }
 
-// unlikelyChunkAt is like chunkAt, for a chunk that is probably absent. Get ignores the Bloom filters of the last level, which has
-// most rows. It would read a block there, and on a full hard disk that is a seek for each new chunk.
+// unlikelyChunkAt is like chunkAt, but faster for a chunk that is probably absent.
 func (db *rowDB) unlikelyChunkAt(key []byte) (c *sealedChunk, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{UseL6Filters: true})
-	if err != nil {
-		return nil, err
-	}
-	if it.SeekPrefixGE(key) { // the prefix is the whole key
-		c, _, _, err = parseChunkRow(it.Value())
-	}
-	return c, errors.Join(err, it.Close())
+	err = rows.GetUnlikely(db, key, func(v []byte) (err error) { c, _, _, err = parseChunkRow(v); return err })
+	return c, err
 }
 
 // isReplaced reports whether a chunk was removed or repaired since its row was read. A slow disk may

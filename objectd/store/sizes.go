@@ -9,6 +9,7 @@ import (
 	"catena/chain/codec"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/format"
 )
 
@@ -36,20 +37,20 @@ type measured struct {
 	middles map[Key]Middle
 }
 
-// rest returns the size of a replica minus tally.written, which changes between scans.
+// rest returns the size of a replica minus tally.Written, which changes between scans.
 func (m *measured) rest(k Key) int64 {
 	size, ok := m.sizes[k]
 	if !ok {
 		return 0
 	}
-	return size - m.tallies[k].written
+	return size - m.tallies[k].Written
 }
 
 // scanStart is the state of the store when a scan began.
 type scanStart struct {
 	drops, splits int64
 	shares        map[Key]*share
-	tallies       map[Key]tally
+	tallies       map[Key]counts.Tally
 }
 
 // sizeScan is the state of a scan that measures the replicas.
@@ -133,7 +134,7 @@ func (s *Store) ChainSizes() map[chain.ChainID]int64 {
 	}
 	out := m.sizes.byChain()
 	for k, t := range s.replicas.tallies() {
-		if size := m.rest(k) + t.written; size > out[k.Chain] {
+		if size := m.rest(k) + t.Written; size > out[k.Chain] {
 			out[k.Chain] = size
 		}
 	}

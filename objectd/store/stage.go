@@ -61,8 +61,8 @@ func (st *stager) commit() error {
 
 // count adds a chunk to the replica of a record if sign is 1, and removes it if sign is -1.
 func (st *stager) count(r *Record, c *sealedChunk, sign int) {
-	r.change.count(c, int64(sign))
-	st.counts.CountChunk(r.key, c.counted(), sign)
+	change := st.counts.CountChunk(r.key, c.counted(), sign)
+	r.change.Add(change)
 }
 
 // release removes the reference of a chunk to its extent.

@@ -39,7 +39,7 @@ var storeLayers = map[string][]string{
 	"rows":     {"format", "storeerr"},
 
 	"openchunk": {"wal", "space", "segment", "format", "storeerr"},
-	"counts":    {"space", "segment", "storeerr"},
+	"counts":    {"rows", "space", "segment", "storeerr"},
 	"damage":    {"wal", "segment", "storeerr"},
 	"identity":  {"segment", "format", "storeerr"},
 	"logend":    {"storeerr"},

@@ -30,10 +30,13 @@ func (v value) plus(other value, sign int) value {
 func (t Table) add(k key, v value, sign int) { t[k] = t[k].plus(v, sign) }
 
 // CountChunk adds a chunk to a replica if sign is 1, and removes it if sign is -1. That does not change the count of its extent.
-func (t Table) CountChunk(k storeerr.Key, c Chunk, sign int) {
+// It returns what it has added to the replica's tally.
+func (t Table) CountChunk(k storeerr.Key, c Chunk, sign int) Tally {
 	d, size := c.Digest, uint64(c.Size)
+	change := value{}.plus(value{1, size, size - d.Clones*size}, sign)
 	t.add(digestKey(k, d.Range), value{d.Chunks, d.Clones, d.Headers, d.Contents}, sign)
-	t.add(replicaKey(k), value{1, size, size - d.Clones*size}, sign)
+	t.add(replicaKey(k), change, 1)
+	return change.tally()
 }
 
 // Refer adds a reference to an extent. Only that of a clone is not the first.
@@ -103,7 +106,8 @@ func (t Table) Replace(r pebble.Reader, b *pebble.Batch) error {
 	if err != nil {
 		return err
 	}
-	if old.First() { // a deleted range slows all reads until Pebble has compacted it
+	hasCounts := old.First()
+	if hasCounts { // a deleted range slows all reads until Pebble has compacted it
 		err = b.DeleteRange(from, to, nil)
 	}
 	err = errors.Join(err, old.Close())

@@ -3,12 +3,14 @@ package counts
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"catena/chain"
 	"catena/chain/data"
+	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/storeerr"
@@ -81,7 +83,8 @@ func (v value) encode() (b []byte) {
 func decodeValue(b []byte) (v value, err error) {
 	for i := range v {
 		var length int
-		if v[i], length = binary.Uvarint(b); length <= 0 {
+		v[i], length = binary.Uvarint(b)
+		if length <= 0 {
 			return v, ErrMalformed
 		}
 		b = b[length:]
@@ -91,16 +94,13 @@ func decodeValue(b []byte) (v value, err error) {
 
 func segmentValue(s space.Sum) value { return value{s.Extents, s.Hash, s.Bytes, s.Padded} }
 
-// get returns a count, or zero. Unlike Pebble's Get, it reads no block of the last level for a count that does not exist.
+// get returns a count, or zero. Many counts do not exist, such as that of an extent without clones.
 func get(r pebble.Reader, k key) (v value, err error) {
-	it, err := r.NewIter(&pebble.IterOptions{UseL6Filters: true})
-	if err != nil {
-		return v, err
-	}
-	if it.SeekPrefixGE(k.encode()) {
-		v, _ = decodeValue(it.Value()) // a malformed count is a wrong one, and must not stop the writes
-	}
-	return v, it.Close()
+	err = rows.GetUnlikely(r, k.encode(), func(stored []byte) error {
+		v, _ = decodeValue(stored) // a malformed count is a wrong one, and must not stop the writes
+		return nil
+	})
+	return v, err
 }
 
 // each visits the counts from one key up to another.
@@ -112,7 +112,8 @@ func each(r pebble.Reader, from, to key, visit func(key, value)) error {
 	for ok := it.First(); ok && err == nil; ok = it.NextPrefix() { // a count has many old values, and NextPrefix seeks past them
 		k, keyErr := decodeKey(it.Key())
 		v, valueErr := decodeValue(it.Value())
-		if err = errors.Join(keyErr, valueErr); err == nil {
+		err = errors.Join(keyErr, valueErr)
+		if err == nil {
 			visit(k, v)
 		}
 	}
@@ -126,6 +127,21 @@ type Tally struct {
 	Written int64
 }
 
+// Add adds a change to t.
+func (t *Tally) Add(change Tally) {
+	t.Chunks += change.Chunks
+	t.Bytes += change.Bytes
+	t.Written += change.Written
+}
+
+// String describes a tally for people.
+func (t Tally) String() string {
+	return fmt.Sprintf("%d chunks with %d bytes (%d without clones)", t.Chunks, t.Bytes, t.Written)
+}
+
+// tally decodes the count of a replica.
+func (v value) tally() Tally { return Tally{int64(v[0]), int64(v[1]), int64(v[2])} }
+
 // Summary has the counts that a store keeps in memory.
 type Summary struct {
 	space.Counts
@@ -138,7 +154,7 @@ func (s *Summary) add(k key, v value) {
 	n := k.numbers
 	switch k.kind {
 	case kindReplica:
-		s.Replicas[storeerr.Key{Chain: chain.ChainID(n[0]), Incarnation: n[1]}] = Tally{int64(v[0]), int64(v[1]), int64(v[2])}
+		s.Replicas[storeerr.Key{Chain: chain.ChainID(n[0]), Incarnation: n[1]}] = v.tally()
 	case kindSegment:
 		s.Segments[segment.Use{Inc: n[0], Slot: uint32(n[1])}] = space.Sum{Extents: v[0], Hash: v[1], Bytes: v[2], Padded: v[3]}
 	case kindShared:
