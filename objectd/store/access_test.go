@@ -38,11 +38,11 @@ func TestWritesThatNeedNewFilesOutlastALossOfPermissions(t *testing.T) {
 		}
 		written <- errors.Join(append(errs, s.Maintain())...)
 	}()
-	for s.access.waiting.Load() == 0 {
+	for !s.dir.IsAwaited() {
 		select {
 		case err := <-written:
 			require.FailNow(t, "the writes need no file", "%v", err)
-		case <-s.failure.Done():
+		case <-s.status.Done():
 			require.NoError(t, s.Failed())
 		default:
 		}

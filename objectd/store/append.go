@@ -40,7 +40,7 @@ func (s *Store) appendAndWait(recs ...Record) error {
 	select {
 	case err := <-done:
 		return err
-	case <-s.failure.Done():
+	case <-s.status.Done():
 		return s.Failed()
 	}
 }
@@ -84,7 +84,7 @@ func finalizer(recs []Record) func() {
 
 // admit checks a record and marks it as queued in its replica.
 func (s *Store) admit(r *Record) error {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return err
 	}
 	if n := r.size(); n > wal.MaxRecord(s.cfg.SegmentSize) {

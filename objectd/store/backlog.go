@@ -92,7 +92,7 @@ func (s *Store) withoutBacklogs(old []*segment.File) []*segment.File {
 	}
 	unneeded := sort.Search(len(old), func(i int) bool { return old[i].Inc >= oldest })
 	room := min(max(s.LastFree(), 0)/backlogDivisor, maxBacklogBytes) / s.cfg.SegmentSize
-	return old[:max(unneeded, len(old)-int(room), s.logRepair.Count(old), s.maintenance.countToErase(old))]
+	return old[:max(unneeded, len(old)-int(room), s.damage.LogRepair.Count(old), s.maintenance.countToErase(old))]
 }
 
 // ReadEntries returns consecutive applied entries of an index replica, starting at from. It stops at to, or after it has read about

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"catena/chain"
-	"catena/chain/transport/ticks"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/segment"
-	"catena/objectd/vfs"
 )
 
 const (
@@ -23,44 +22,29 @@ func (s *Store) SetFeature(level uint32) { s.feature.Store(level) }
 
 // keepCatalog saves the catalog from time to time, until the store fails or quit is closed.
 func (s *Store) keepCatalog(quit <-chan struct{}) {
-	for s.pause(saveCatalogEvery, quit) {
+	for s.status.pause(saveCatalogEvery, quit) {
 		s.saveCatalog()
 	}
-}
-
-// pause waits for about d. It returns false if the store fails or quit is closed first.
-func (s *Store) pause(d time.Duration, quit <-chan struct{}) bool {
-	select {
-	case <-ticks.After(d):
-		return true
-	case <-s.failure.Done():
-	case <-quit:
-	}
-	return false
 }
 
 // saveCatalog updates the catalog of the segments. A store gets one once it is large and no older release may open it.
 // Errors fail the store, unless the disk is full. Calls must not overlap.
 func (s *Store) saveCatalog() {
-	if !s.identity.HasCatalog() {
+	if !s.dir.Identity.HasCatalog() {
 		n, _ := s.segs.Count()
 		if s.feature.Load() < chain.FeatureCatalog || n[segment.Free]+n[segment.Record]+n[segment.Chunk] < s.cfg.catalogFrom {
 			return
 		}
-		err := s.removeCatalog() // nothing has kept it up to date
+		err := removeCatalog(s.dir) // nothing has kept it up to date
 		if err == nil {
-			err = s.identity.MarkCatalog()
+			err = s.dir.Identity.MarkCatalog()
 		}
 		if err != nil {
-			_ = s.ioError("create catalog", err)
+			_ = s.status.ioError("create catalog", err)
 			return
 		}
 	}
 	_ = s.segs.SaveCatalog()
-}
-
-func (s *Store) removeCatalog() error {
-	return segment.RemoveCatalog(s.cfg.FS, vfs.Join(s.cfg.Dir, segDir))
 }
 
 // mayBlameCatalog reports whether a wrong catalog may have caused an error of open. Only the headers can prove damage.
@@ -71,14 +55,14 @@ func (s *Store) mayBlameCatalog(err error) bool {
 // releaseWithoutCatalog ends an attempt to open the store, so that the next one reads every header.
 func (s *Store) releaseWithoutCatalog(cause error) error {
 	s.cfg.Logger.Warn("segments may differ from their catalog; reading all headers", slog.Any("err", cause))
-	s.closing.Store(true)
+	s.status.closing.Store(true)
 	return errors.Join(s.segs.DistrustCatalog(), s.release())
 }
 
 // verifyUnreadHeaders slowly makes up for the checks that the catalog has spared the start.
 func (s *Store) verifyUnreadHeaders(quit <-chan struct{}) {
 	v := verifier{s: s}
-	for more := s.segs.ReliesOnCatalog(); more && s.pause(time.Second, quit); {
+	for more := s.segs.ReliesOnCatalog(); more && s.status.pause(time.Second, quit); {
 		if !s.cfg.Idle.IsAwake() { // all headers can take hours, which would keep the disk from sleeping
 			continue
 		}
@@ -87,3 +71,5 @@ func (s *Store) verifyUnreadHeaders(quit <-chan struct{}) {
 		more = more || err != nil // the store fails if the cause lasts
 	}
 }
+
+func removeCatalog(dir *directory.Dir) error { return segment.RemoveCatalog(dir.FS, dir.Join(segDir)) }

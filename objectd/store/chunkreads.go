@@ -39,7 +39,7 @@ func (s *Store) List(k Key, after chain.ChunkID, max int) (chunks []data.Chunk, 
 		return true, nil
 	})
 	if err != nil {
-		return nil, false, s.readError("list", k, err)
+		return nil, false, s.status.readError("list", k, err)
 	}
 	for _, c := range recs {
 		sums, err := s.ownSums(k, c)
@@ -78,7 +78,7 @@ func (s *Store) sealedChunk(op string, k Key, id chain.ChunkID) (*sealedChunk, e
 	}
 	c, err := s.rows.chunkAt(chunkRowKey(k, id))
 	if err != nil {
-		return nil, s.readError(op, k, err)
+		return nil, s.status.readError(op, k, err)
 	}
 	if c == nil {
 		return nil, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
@@ -127,7 +127,7 @@ func (s *Store) HasChunk(k Key, id chain.ChunkID) (bool, error) {
 	}
 	c, err := s.rows.unlikelyChunkAt(chunkRowKey(k, id))
 	if err != nil {
-		return false, s.readError("has chunk", k, err)
+		return false, s.status.readError("has chunk", k, err)
 	}
 	return c != nil, nil
 }
@@ -153,7 +153,7 @@ func (s *Store) ReadCopy(on chain.ChainID, c data.Chunk, off uint32, size int, a
 		if r.key.Chain != on || r.kind != chain.KindData {
 			continue
 		}
-		if _, damaged := s.damaged.Get(r.key, c.Header.ID); damaged && size > format.SumBlock {
+		if _, damaged := s.damage.Chunks.Get(r.key, c.Header.ID); damaged && size > format.SumBlock {
 			continue // it may be damaged in this range; the caller then tries single blocks
 		}
 		info, err := s.Chunk(r.key, c.Header.ID)
@@ -203,16 +203,16 @@ func (s *Store) readBlocks(k Key, c *sealedChunk, b []byte, from uint32, read re
 			return failed // the data itself may be intact
 		}
 		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
-		if s.rows.isReplaced(k, c) || s.damaged.Note(k, c.header.ID, why) {
+		if s.rows.isReplaced(k, c) || s.damage.Chunks.Note(k, c.header.ID, why) {
 			return err // an existing mark may be that of a newer copy
 		}
-		if !s.damaged.WasCounted(k, c.header.ID) {
-			s.damagedReads.Add()
+		if !s.damage.Chunks.WasCounted(k, c.header.ID) {
+			s.damage.Reads.Add()
 		}
 		s.cfg.Logger.Error("chunk damaged", slog.String("object", c.header.Key),
 			slog.String("bucket_id", c.header.Bucket.String()), slog.Any("err", err))
 		if s.rows.isReplaced(k, c) {
-			s.damaged.Forget(k, c.header.ID)
+			s.damage.Chunks.Forget(k, c.header.ID)
 		}
 		return err
 	}
@@ -238,7 +238,7 @@ func (s *Store) Digests(k Key) (*data.Digests, error) {
 	}
 	d, err := counts.ReadDigests(s.rows, k)
 	if err != nil {
-		return nil, s.readError("digests", k, err)
+		return nil, s.status.readError("digests", k, err)
 	}
 	if !s.rows.HasCounts() {
 		return nil, nil

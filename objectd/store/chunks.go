@@ -20,9 +20,9 @@ const (
 	MaxDirectWrites = openchunk.MaxDirectWrites
 )
 
-// useDirect reports whether to write a chunk of this size directly.
-func (s *Store) useDirect(size uint32) bool {
-	return size >= s.cfg.minDirect && s.LastFree() >= minFreeSegments*s.cfg.SegmentSize
+// allowsDirect reports whether to write a chunk of this size directly.
+func (d *diskSpace) allowsDirect(size uint32) bool {
+	return size >= d.cfg.minDirect && d.cached() >= minFreeSegments*d.cfg.SegmentSize
 }
 
 // Reserve reserves contiguous space for a chunk of a data replica. It returns ErrFull if there
@@ -41,18 +41,18 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 	}
 	c, err := s.rows.unlikelyChunkAt(chunkRowKey(k, h.ID))
 	if err != nil {
-		return s.readError("reserve", k, err)
+		return s.status.readError("reserve", k, err)
 	}
-	why, damaged := s.damaged.Get(k, h.ID)
+	why, damaged := s.damage.Chunks.Get(k, h.ID)
 	if c != nil && !damaged {
 		return bad(ErrInvalid, "chunk exists")
 	}
 	if s.FreeNow() <= 0 {
 		return bad(ErrFull, "")
 	}
-	oc, err := s.chunks.Reserve(k, h, s.useDirect(h.Size))
+	oc, err := s.chunks.Reserve(k, h, s.free.allowsDirect(h.Size))
 	if err != nil {
-		return s.ioError("reserve", err)
+		return s.status.ioError("reserve", err)
 	}
 	if c != nil {
 		oc.Replaces = replacedReason + why
@@ -195,7 +195,7 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	}
 	c, err := s.rows.chunkAt(chunkRowKey(k, old))
 	if err != nil {
-		return s.readError("clone", k, err)
+		return s.status.readError("clone", k, err)
 	}
 	if c == nil {
 		return bad(ErrGone, old, "")
@@ -205,14 +205,14 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	}
 	n, err := s.rows.unlikelyChunkAt(chunkRowKey(k, h.ID))
 	if err != nil {
-		return s.readError("clone", k, err)
+		return s.status.readError("clone", k, err)
 	}
-	why, replace := s.damaged.Get(k, h.ID)
+	why, replace := s.damage.Chunks.Get(k, h.ID)
 	if n != nil && (!replace || n.extent == c.extent) {
 		return bad(ErrInvalid, h.ID, "chunk exists")
 	}
 	content := &chunkRecord{chunk: &sealedChunk{header: h, extent: c.extent, sums: c.sums, offset: c.offset + offset, clone: true}}
-	content.damaged, _ = s.damaged.Get(k, old)
+	content.damaged, _ = s.damage.Chunks.Get(k, old)
 	rec := Record{key: k, rep: r, content: content}
 	if n != nil {
 		content.replaced, rec.finalize = s.newQuarantine(replacedReason+why), s.fillQuarantine
@@ -227,7 +227,7 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 // while the log seeks for each of them.
 func (s *Store) PrepareRemoval(k Key, ids []chain.ChunkID) {
 	for _, id := range ids {
-		if s.usable() != nil {
+		if s.status.usable() != nil {
 			return
 		}
 		if c, _ := s.rows.chunkAt(chunkRowKey(k, id)); c != nil { // the removal meets an error again

@@ -42,11 +42,11 @@ func TestClonesAndDamage(t *testing.T) {
 	require.NoError(t, writeChunk(s, dt, 1, 70_000))
 	h := data.Header{ID: chunkID(2), Key: "clone", Size: 70_000}
 	require.NoError(t, cloneChunk(t, s, h, 1, 0))
-	s.damaged.Note(dt, chunkID(1), "bad block")
+	s.damage.Chunks.Note(dt, chunkID(1), "bad block")
 	late := data.Header{ID: chunkID(3), Key: "clone", Size: 70_000}
 	require.NoError(t, cloneChunk(t, s, late, 1, 0))
 	require.Len(t, s.Damaged(), 2)
-	s.damaged.Note(dt, h.ID, "bad block")
+	s.damage.Chunks.Note(dt, h.ID, "bad block")
 
 	require.ErrorIs(t, s.Clone(dt, h, late.ID, 0, nil), ErrInvalid)
 	require.NoError(t, writeChunk(s, dt, 1, 70_000)) // a good copy

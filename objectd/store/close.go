@@ -5,13 +5,13 @@ import "errors"
 // BeginClose announces that Close will follow. The store keeps working, but no longer waits
 // for disk space. If the log runs out of space, all unacknowledged and later records get
 // ErrClosed. None of them is written, except that the first records of one Append may be.
-func (s *Store) BeginClose() { s.beginClose.Do(func() { close(s.closingSoon) }) }
+func (s *Store) BeginClose() { s.status.beginClose() }
 
 // Close writes all appended and applied data to disk and releases the directory. All readers
 // must be closed first, and all calls that use the rows must have returned. Close does not wait
 // for disk space: see BeginClose. For a failed store it only releases resources.
 func (s *Store) Close() error {
-	if s.closing.Swap(true) {
+	if s.status.closing.Swap(true) {
 		return &Error{Kind: ErrClosed, Op: "close"}
 	}
 	s.BeginClose()
@@ -20,14 +20,13 @@ func (s *Store) Close() error {
 	s.chunks.Wait()
 	if s.Failed() == nil {
 		s.fileChecks.check(true)
-		s.saveLogEnd()
+		s.dir.SaveLogEnd(s.positions.completed.Load())
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
 		s.saveCatalog()
 		s.maintenance.mu.Lock()
-		s.damagedReads.Save()
-		s.damaged.Save()
+		s.damage.Save()
 		err = s.maintenance.flush()
 		s.maintenance.mu.Unlock()
 	}
@@ -47,14 +46,14 @@ func (s *Store) Close() error {
 // may still write to it.
 func (s *Store) release() error {
 	var errs []error
-	if s.Failed() == nil && s.rows != nil {
-		errs = append(errs, s.closeRows())
+	if s.Failed() == nil && s.rows.isOpen() {
+		errs = append(errs, s.rows.close())
 	}
 	if s.segs != nil {
 		errs = append(errs, s.segs.Close())
 	}
-	if s.lock != nil && s.Failed() == nil {
-		errs = append(errs, s.lock.Close())
+	if s.Failed() == nil {
+		errs = append(errs, s.dir.Unlock())
 	}
 	s.metrics.close()
 	return errors.Join(errs...)

@@ -34,7 +34,7 @@ func TestContentsFollowEveryRecord(t *testing.T) {
 	require.NoError(t, wait(func(done func(error)) { s.Quarantine(dt, []chain.ChunkID{chunkID(3), chunkID(9)}, "test", done) }))
 	check(3, 57_000)
 
-	s.damaged.Note(dt, chunkID(4), "test")
+	s.damage.Chunks.Note(dt, chunkID(4), "test")
 	require.EqualValues(t, 1, s.Contents()[dt].Damaged)
 	require.NoError(t, writeChunk(s, dt, 4, 40_000))
 	check(3, 57_000)

@@ -28,7 +28,7 @@ func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo,
 	_, err = s.rows.row(chunkRowKey(k, id), func(v []byte) (err error) { c, _, info.Origin, err = parseChunkRow(v); return err })
 	switch {
 	case err != nil:
-		return info, s.readError(op, k, err)
+		return info, s.status.readError(op, k, err)
 	case c == nil:
 		return info, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
 	case verify:

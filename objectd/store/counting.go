@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
-	"catena/objectd/vfs"
 )
 
 // A large disk has too many chunks to read their rows at each start. So the start reads their counts, and a scan verifies these only
@@ -39,7 +37,7 @@ var errWrongCounts = errors.New("the stored counts of chunks are wrong; restart 
 
 // loadChunks creates s.space and s.chunks, and sets the tally of each replica.
 func (s *Store) loadChunks() error {
-	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.maintenance.kick, Failure: s.failure})
+	sp := space.New(space.Config{Segments: s.segs, IsClear: s.pins.isClear, Wake: s.wake.kick, Failure: s.status.Failure})
 	summary, isUsable, err := s.readCounts()
 	if err != nil {
 		return err
@@ -67,16 +65,16 @@ func (s *Store) loadChunks() error {
 	}
 	sp.Inherit(summary.Counts, chunks)
 	if census != nil {
-		sp.Confirm(census, s.completed.Load(), 0)
+		sp.Confirm(census, s.positions.completed.Load(), 0)
 	}
 	s.countCheck.isDue.Store(isUsable)
-	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.failure, s.closingSoon)
+	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.status.Failure, s.status.closingSoon)
 	return nil
 }
 
 // readCounts returns the stored counts, if the start can do without a scan. Only a scan finds the chunks of a lost segment.
 func (s *Store) readCounts() (summary counts.Summary, isUsable bool, err error) {
-	if !s.rows.HasCounts() || s.maintenance.hasFewRows() {
+	if !s.rows.HasCounts() || s.rows.areFew() {
 		return summary, false, nil
 	}
 	summary, err = counts.ReadSummary(s.rows)
@@ -93,7 +91,7 @@ func (s *Store) readCounts() (summary counts.Summary, isUsable bool, err error) 
 
 // countChunks scans the rows of all chunks, reports those whose segments are lost, and stores the counts.
 func (s *Store) countChunks(census *space.Census) (counts.Summary, error) {
-	if !s.maintenance.hasFewRows() {
+	if !s.rows.areFew() {
 		s.cfg.Logger.Info("counting all chunks, which can take minutes; the store keeps the result for its next start")
 	}
 	lost := map[uint32][]damage.Chunk{} // by slot
@@ -102,14 +100,14 @@ func (s *Store) countChunks(census *space.Census) (counts.Summary, error) {
 		if g := s.segs.Get(e.Slot, e.Inc); g != nil && g.Kind == segment.Chunk && e.Off+int64(e.N) <= g.Length() {
 			return nil
 		}
-		s.damaged.Note(k, c.header.ID, "segment is missing or too short")
+		s.damage.Chunks.Note(k, c.header.ID, "segment is missing or too short")
 		lost[e.Slot] = append(lost[e.Slot], damage.Chunk{Key: k, ID: c.header.ID})
 		return s.segs.Confirm(e.Slot)
 	})
 	if err != nil {
 		return counts.Summary{}, err
 	}
-	s.reportLostSegments(lost)
+	s.damage.ReportLostSegments(s.segs, s.dir.Join(segDir), lost)
 	return table.Summary(), s.storeCounts(table)
 }
 
@@ -191,19 +189,6 @@ func (s *Store) storeCounts(table counts.Table) error {
 	return s.rows.Commit(b, nil)
 }
 
-// reportLostSegments logs the segments that lack chunks, and keeps their names free.
-func (s *Store) reportLostSegments(chunks map[uint32][]damage.Chunk) {
-	isNew := func(c damage.Chunk) bool { return !s.damaged.WasCounted(c.Key, c.ID) }
-	for _, slot := range slices.Sorted(maps.Keys(chunks)) {
-		s.segs.Avoid(slot)
-		if slices.ContainsFunc(chunks[slot], isNew) {
-			s.damagedReads.Add()
-		}
-		s.cfg.Logger.Error("segment is missing or too short; if you still have the file, stop the server and put it back",
-			slog.Int("chunks", len(chunks[slot])), slog.String("file", vfs.Join(s.cfg.Dir, segDir, segment.Name(slot))))
-	}
-}
-
 // requestCountCheck starts the verification if space waits for it.
 func (s *Store) requestCountCheck() {
 	if s.countCheck.isDue.Load() && (s.space.AwaitsCensus() || s.NearlyFull()) {
@@ -221,7 +206,7 @@ func (s *Store) checkCountsOnRequest(quit <-chan struct{}) {
 	go func() {
 		select {
 		case <-quit:
-		case <-s.failure.Done():
+		case <-s.status.Done():
 		case <-ctx.Done():
 		}
 		cancel()
@@ -234,7 +219,7 @@ func (s *Store) checkCountsOnRequest(quit <-chan struct{}) {
 		}
 		if err := s.checkCounts(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("cannot verify the counts of chunks; will retry", slog.Any("err", err))
-			s.pause(time.Minute, quit)
+			s.status.pause(time.Minute, quit)
 		}
 	}
 }
@@ -256,15 +241,15 @@ func (s *Store) checkCounts(ctx context.Context) error {
 	}
 	census := s.space.BeginSmallCensus(stored.Shared)
 	if err := cmp.Or(err, eachExtent(ctx, snap, census.Add)); err != nil {
-		return s.readError("count chunks", Key{}, err)
+		return s.status.readError("count chunks", Key{}, err)
 	}
 	if found := census.Counts(); !maps.Equal(found.Segments, stored.Segments) || !maps.Equal(found.Shared, stored.Shared) {
 		return s.discardCounts()
 	}
-	s.space.Confirm(census, s.publishing.Load(), s.pins.retire())
+	s.space.Confirm(census, s.positions.publishing.Load(), s.pins.retire())
 	s.countCheck.isDue.Store(false)
 	s.cfg.Logger.Info("counts of chunks verified", slog.Duration("took", time.Since(began).Round(time.Millisecond)))
-	s.maintenance.kick()
+	s.wake.kick()
 	return nil
 }
 

@@ -178,7 +178,7 @@ func TestCountsThatAnOlderReleaseHasLeftAreNotUsed(t *testing.T) {
 	requireCounted(t, s)
 	_, err := s.rows.row([]byte{0x01}, func(v []byte) error {
 		position, _ := binary.Uvarint(v) // as releases up to 0.4 read it
-		require.Equal(t, s.replayPosition(), position)
+		require.Equal(t, s.positions.replayPosition(), position)
 		return nil
 	})
 	require.NoError(t, err)

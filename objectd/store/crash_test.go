@@ -1,8 +1,10 @@
 package store
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -104,7 +106,7 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 	opened, verifying = true, true
 	again := crashed
 	mu.Unlock()
-	t.Logf("round %d, last record %d", round, s.completed.Load())
+	t.Logf("round %d, last record %d", round, s.positions.completed.Load())
 	if again != nil {
 		// Power was cut during Open. The next Open must recover the same state.
 		require.NoError(t, s.Close())
@@ -142,4 +144,12 @@ func (r *run) round(mem *vfs.Mem, percent, round int) *vfs.Mem {
 	}
 	r.m = known
 	return crashed
+}
+
+func exists(f vfs.FS, name string) (bool, error) {
+	_, err := f.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
 }

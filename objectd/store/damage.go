@@ -20,17 +20,17 @@ type DamagedChunk struct {
 
 // IsDamaged reports whether Damaged would return a chunk.
 func (s *Store) IsDamaged(k Key, id chain.ChunkID) bool {
-	_, damaged := s.damaged.Get(k, id)
+	_, damaged := s.damage.Chunks.Get(k, id)
 	return damaged
 }
 
 // HadDamagedChunk reports whether a read since Open found a chunk of a replica damaged, even one that was then replaced or removed.
-func (s *Store) HadDamagedChunk(k Key) bool { return s.damaged.HasAffected(k) }
+func (s *Store) HadDamagedChunk(k Key) bool { return s.damage.Chunks.HasAffected(k) }
 
 // Damaged returns the chunks that reads since Open found damaged and that are not replaced yet,
 // ordered by replica and id.
 func (s *Store) Damaged() []DamagedChunk {
-	why := s.damaged.All()
+	why := s.damage.Chunks.All()
 	out := make([]DamagedChunk, 0, len(why))
 	for _, c := range slices.SortedFunc(maps.Keys(why), damage.Chunk.Compare) {
 		out = append(out, DamagedChunk{Key: c.Key, ID: c.ID, Why: why[c]})
@@ -46,13 +46,13 @@ func (s *Store) rereadChunk(c damage.Chunk) {
 }
 
 // CountDamagedFile counts a damaged file beside the store in Stats.DamagedReads. It never waits for the disk.
-func (s *Store) CountDamagedFile() { s.damagedReads.Add() }
+func (s *Store) CountDamagedFile() { s.damage.Reads.Add() }
 
 // HadDamage reports whether Stats.DamagedReads is above 0. It never waits for the disk.
-func (s *Store) HadDamage() bool { return s.damagedReads.Count() > 0 }
+func (s *Store) HadDamage() bool { return s.damage.Reads.Count() > 0 }
 
 // DamagedReads returns Stats.DamagedReads. It never waits for the disk.
-func (s *Store) DamagedReads() uint64 { return s.damagedReads.Count() }
+func (s *Store) DamagedReads() uint64 { return s.damage.Reads.Count() }
 
 // badBlock returns the index of the first block that does not match its checksum, or -1. b is a
 // part of the extent that begins at from.

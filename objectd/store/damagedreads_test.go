@@ -52,10 +52,10 @@ func TestDamagedChunksAreFoundAgainAfterARestart(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	restart := func() {
-		require.Eventually(t, s.damaged.IsReread, time.Minute, time.Millisecond)
+		require.Eventually(t, s.damage.Chunks.IsReread, time.Minute, time.Millisecond)
 		require.NoError(t, s.Close())
 		s = open(t, mem)
-		require.Eventually(t, s.damaged.IsReread, time.Minute, time.Millisecond)
+		require.Eventually(t, s.damage.Chunks.IsReread, time.Minute, time.Millisecond)
 	}
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
@@ -128,7 +128,7 @@ func TestAnUnchangedListOfDamagedChunksIsNotEncoded(t *testing.T) {
 		defer s.Close()
 		s.maintenance.mu.Lock()
 		defer s.maintenance.mu.Unlock()
-		require.Zero(t, testing.AllocsPerRun(100, s.damaged.Save))
+		require.Zero(t, testing.AllocsPerRun(100, s.damage.Chunks.Save))
 	})
 }
 
@@ -156,7 +156,7 @@ func TestLogNamesTheBucketOfADamagedChunk(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
 	require.NoError(t, s.Close())
-	require.EqualValues(t, 1, s.readBack.Repairs())
+	require.EqualValues(t, 1, s.damage.ReadBack.Repairs())
 	require.Contains(t, out.String(), `msg="chunk repaired" object=key1`)
 	require.Contains(t, out.String(), `msg="chunk damaged" object=key1 bucket_id=`+chain.BucketID{9}.String())
 }

@@ -12,7 +12,6 @@ import (
 	"catena/chain/tablet"
 	"catena/objectd/disksort"
 	"catena/objectd/store/internal/wal"
-	"catena/objectd/vfs"
 )
 
 const (
@@ -83,7 +82,7 @@ func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas [
 // allInDiskOrder is InDiskOrder for all rows, also those that a split passes on meanwhile. pace may be nil: see Cursor.Pace.
 func (s *Store) allInDiskOrder(cfg disksort.Config, after []byte, pace func(bytes int64) error) *DiskOrder {
 	pause := func(bytes int64) error {
-		if err := s.usable(); err != nil || pace == nil || bytes == 0 {
+		if err := s.status.usable(); err != nil || pace == nil || bytes == 0 {
 			return err
 		}
 		return pace(bytes)
@@ -98,7 +97,7 @@ func (s *Store) allInDiskOrder(cfg disksort.Config, after []byte, pace func(byte
 func (s *Store) SortConfig() disksort.Config {
 	cfg := disksort.Config{Memory: s.cfg.SortBytes}
 	if !s.cfg.readOnly {
-		cfg.FS, cfg.Dir = s.cfg.FS, vfs.Join(s.cfg.Dir, sortDir)
+		cfg.FS, cfg.Dir = s.dir.FS, s.dir.Join(sortDir)
 		kept := max(min(s.Headroom(), s.LastFree()/2), s.cfg.SegmentSize)
 		cfg.HasRoom = func(bytes int64) bool { return s.free.read(0)-bytes > kept }
 	}
@@ -174,11 +173,11 @@ func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record 
 	for _, keys := range spans {
 		var stopped error
 		err := s.scanPlacesIn(keys, func(k Key) bool { return wanted[k] }, add, func(int64) error {
-			stopped = errors.Join(ctx.Err(), s.usable())
+			stopped = errors.Join(ctx.Err(), s.status.usable())
 			return stopped
 		})
 		if err != nil && stopped == nil {
-			return s.readError("list in disk order", Key{}, err)
+			return s.status.readError("list in disk order", Key{}, err)
 		}
 		if err != nil {
 			return err

@@ -65,9 +65,9 @@ func (s *Store) Erase(ctx context.Context) error {
 	defer cancel(nil)
 	go func() {
 		select {
-		case <-s.closingSoon:
+		case <-s.status.closingSoon:
 			cancel(&Error{Kind: ErrClosed, Op: "erase"})
-		case <-s.failure.Done():
+		case <-s.status.Done():
 			cancel(s.Failed())
 		case <-ctx.Done():
 		}
@@ -84,7 +84,7 @@ func (s *Store) Erase(ctx context.Context) error {
 		return nil
 	}
 	no := all.begun.Add(1)
-	if err := (&erasure{s: s, m: s.maintenance, began: time.Now(), lastRecord: s.completed.Load()}).run(ctx); err != nil {
+	if err := (&erasure{s: s, m: s.maintenance, began: time.Now(), lastRecord: s.positions.completed.Load()}).run(ctx); err != nil {
 		return err
 	}
 	all.completed = no
@@ -173,11 +173,11 @@ func doneIf(isDone bool) stepResult {
 }
 
 func (e *erasure) flushRows(context.Context) (stepResult, error) {
-	if e.s.replayPosition() <= e.lastRecord { // an entry is pending
+	if e.s.positions.replayPosition() <= e.lastRecord { // an entry is pending
 		return stageWaits, nil
 	}
 	err := e.m.round(duty{flush: true})
-	return doneIf(e.s.floor.Load() > e.lastRecord), err
+	return doneIf(e.s.positions.floor.Load() > e.lastRecord), err
 }
 
 func (e *erasure) stopReuse(context.Context) (stepResult, error) {
@@ -185,7 +185,7 @@ func (e *erasure) stopReuse(context.Context) (stepResult, error) {
 	defer e.m.mu.Unlock()
 	until, ok, err := e.s.segs.StopReuse()
 	if err != nil {
-		return stageWaits, e.s.failure.Fail("remove free segment", err)
+		return stageWaits, e.s.status.Fail("remove free segment", err)
 	}
 	if ok {
 		e.until = until
@@ -224,7 +224,7 @@ func (e *erasure) zeroChunks(ctx context.Context) (stepResult, error) { return e
 
 func (e *erasure) rewriteRows(ctx context.Context) (result stepResult, err error) {
 	if e.rows == nil {
-		eraser, err := e.s.rows.NewEraser(vfs.Join(e.s.cfg.Dir, rowsDir))
+		eraser, err := e.s.rows.NewEraser(e.s.dir.Join(rowsDir))
 		if err != nil {
 			return stageWaits, err
 		}
@@ -243,16 +243,16 @@ func (e *erasure) rewriteRows(ctx context.Context) (result stepResult, err error
 // finish waits until no files of repairs are left, and makes all removals durable.
 func (e *erasure) finish(context.Context) (stepResult, error) {
 	var setAside []string
-	for _, dir := range []string{e.s.cfg.Dir, vfs.Join(e.s.cfg.Dir, segDir)} {
-		names, err := e.s.cfg.FS.List(dir)
+	for _, dir := range []string{e.s.dir.Path, e.s.dir.Join(segDir)} {
+		names, err := e.s.dir.FS.List(dir)
 		if err != nil {
 			return stageWaits, err
 		}
 		for _, name := range slices.DeleteFunc(names, func(name string) bool { return !isSetAside(name) }) {
 			setAside = append(setAside, vfs.Join(dir, name))
 		}
-		if err := e.s.cfg.FS.SyncDir(dir); err != nil {
-			return stageWaits, e.s.failure.Fail("sync directory", err)
+		if err := e.s.dir.FS.SyncDir(dir); err != nil {
+			return stageWaits, e.s.status.Fail("sync directory", err)
 		}
 	}
 	e.setAside = setAside
@@ -262,5 +262,5 @@ func (e *erasure) finish(context.Context) (stepResult, error) {
 // isSetAside reports whether a name is that of a segment or of rows that a salvage has renamed, or that an interrupted rebuild has left.
 func isSetAside(name string) bool {
 	isRenamed := strings.HasSuffix(name, ".damaged") && name != damagedRowsFile
-	return name == rowsDir+".tmp" || isRenamed && (strings.HasPrefix(name, rowsDir+".") || strings.Contains(name, ".seg."))
+	return name == previewDir || isRenamed && (strings.HasPrefix(name, rowsDir+".") || strings.Contains(name, ".seg."))
 }

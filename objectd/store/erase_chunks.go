@@ -87,7 +87,7 @@ func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
 		}
 	})
 	if err != nil {
-		return s.readError("scan chunks", Key{}, err)
+		return s.status.readError("scan chunks", Key{}, err)
 	}
 	c.queue, c.found = queue, found
 	return nil

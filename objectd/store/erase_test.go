@@ -239,7 +239,7 @@ func TestRunningSortKeepsNoErasedBytes(t *testing.T) {
 		e.remove(slices.Sorted(maps.Keys(e.chunks))...)
 
 		require.NoError(t, e.s.Erase(t.Context()))
-		require.True(t, e.s.hasFiles(cfg.Dir))
+		require.True(t, e.s.rows.hasFiles(cfg.Dir))
 		requireNoSecret(t, mem)
 	})
 }

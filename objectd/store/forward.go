@@ -52,7 +52,7 @@ func (c *copying) isBehind(written int64) bool {
 // record that deletes the row could precede the copy in the log and be freed first, and a
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
-	mustRepair, mustErase := m.s.logRepair.Count(old) > 0, m.countToErase(old) > 0
+	mustRepair, mustErase := m.s.damage.LogRepair.Count(old) > 0, m.countToErase(old) > 0
 	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !mustErase && !m.s.log.IsFrugal() {
 		return
 	}
@@ -67,7 +67,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	n := m.s.log.Reserve(min((len(old)+divisors.step-1)/divisors.step, int(free.left()/4/size)))
 	oldest, all := liveIn(old[:n], live), liveIn(old, live)
 	dead := int64(len(old))*size - all.bytes
-	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
+	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.free.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
 	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size)
 	if isNeeded || mustErase {
 		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest, onlyErases: !isNeeded,
@@ -105,14 +105,14 @@ func (m *maintenance) copyForward() error {
 		m.copied, m.copiedAt = c.until, time.Now()
 		m.copying, m.scanAt, rest = nil, 0, 0
 	}
-	time.AfterFunc(rest, m.kick)
+	time.AfterFunc(rest, m.s.wake.kick)
 	return nil
 }
 
 func (m *maintenance) copyGroup() error {
 	recs, err := m.collect(m.copying)
 	if err != nil {
-		return m.s.readError("collect live records", Key{}, err)
+		return m.s.status.readError("collect live records", Key{}, err)
 	}
 	if len(recs) == 0 {
 		return nil
@@ -234,7 +234,7 @@ func (m *maintenance) collect(p *copying) ([]Record, error) {
 	next := p.next
 	p.next = nil
 	examined := 0
-	err := m.s.eachPointer(m.s.rows, next, func(key, v []byte, inc uint64, size int64) (bool, error) {
+	err := m.s.rows.eachPointer(m.s.rows, next, func(key, v []byte, inc uint64, size int64) (bool, error) {
 		if examined++; inc > p.until && examined < maxExaminedRows {
 			return true, nil
 		}

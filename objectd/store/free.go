@@ -1,35 +1,45 @@
 package store
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"catena/chain"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
-// freeReading caches the free space, since every query costs system calls. On a disk that hangs, they
-// may never return. So only the callers of Free wait for a query. All others use the last result.
-type freeReading struct {
-	s *Store
+// diskSpace decides how much of the free space new objects may take, and how much is reserved.
+//
+// It caches the free space, since every query costs system calls. On a disk that hangs, they may never return. So only the
+// callers of read wait for a query. All others use the last result.
+type diskSpace struct {
+	cfg    *Config
+	dir    *directory.Dir
+	status *status
+	// segs and log are nil until the log is open. No query runs before that.
+	segs *segment.Dir
+	log  *wal.Log
+
 	// querying holds a token during a query.
 	querying chan struct{}
 	// queries measures the queries.
 	queries vfs.Calls
 	// last is the result of the last successful query. It is never nil.
 	last atomic.Pointer[freeSpace]
+	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
+	// it at once, because a late rise would take the space that creates have left for deletes.
+	rowReserve atomic.Int64
 }
 
-// init sets the result until the first query succeeds. Then the space is unknown, so it is enough for
-// the first write to find out.
-func (r *freeReading) init(s *Store) {
-	r.s, r.querying = s, make(chan struct{}, 1)
-	r.last.Store(&freeSpace{bytes: s.cfg.SegmentSize})
+// newDiskSpace returns a diskSpace that offers one segment until its first query succeeds. That is enough for the first
+// write to find out.
+func newDiskSpace(cfg *Config, dir *directory.Dir, st *status) *diskSpace {
+	d := &diskSpace{cfg: cfg, dir: dir, status: st, querying: make(chan struct{}, 1)}
+	d.last.Store(&freeSpace{bytes: cfg.SegmentSize})
+	return d
 }
 
 // freeSpace is the free space at one time.
@@ -64,10 +74,10 @@ const readFreeEvery = 250 * time.Millisecond
 // Free may wait for the disk. If that hangs, only the caller whose query hangs is left behind when the
 // store fails. If the query shows that the directory is lost or read-only, the store fails. After any
 // other error, Free returns the last known value.
-func (s *Store) Free() int64 { return s.free.read(readFreeEvery) }
+func (s *Store) Free() int64 { return s.free.recent() }
 
 // LastFree returns the result of the last call of Free. It never waits for the disk.
-func (s *Store) LastFree() int64 { return s.free.last.Load().bytes }
+func (s *Store) LastFree() int64 { return s.free.cached() }
 
 // maxHeadroom limits Headroom on large disks.
 const maxHeadroom = 64 << 30
@@ -78,7 +88,7 @@ func (s *Store) Headroom() int64 {
 	if f.total == 0 {
 		return 0
 	}
-	return max(HeadroomFor(f.bytes+s.SegmentsInUse(), s.cfg.SegmentSize), 4*s.largestChunk())
+	return max(HeadroomFor(f.bytes+s.SegmentsInUse(), s.cfg.SegmentSize), 4*s.free.largestChunk())
 }
 
 // HeadroomFor returns the headroom of a store that has this much room, free or in use. Work begins with twice as much.
@@ -94,19 +104,12 @@ func (s *Store) SegmentsInUse() int64 {
 // HasSpareSegment reports whether the store had room to take a segment at the last call of Free, and would then still
 // not be full. It never waits for the disk.
 func (s *Store) HasSpareSegment() bool {
-	return s.LastFree() >= s.cfg.SegmentSize+s.largestChunk()
+	return s.LastFree() >= s.cfg.SegmentSize+s.free.largestChunk()
 }
-
-func (s *Store) largestChunk() int64 { return min(chain.MaxChunk, s.cfg.SegmentSize) }
 
 // FreeNow is like Free, but does not use a result from before the store last took a segment. Otherwise many writes at
 // once could use up the reserve before the next query.
-func (s *Store) FreeNow() int64 {
-	if s.segs.Newest() != s.free.last.Load().newest {
-		return s.free.read(0)
-	}
-	return s.Free()
-}
+func (s *Store) FreeNow() int64 { return s.free.exact() }
 
 // MayBeFull reports whether the store was full at the last query, or has taken a segment since. It never waits for
 // the disk.
@@ -115,41 +118,51 @@ func (s *Store) MayBeFull() bool {
 	return f.bytes <= 0 || s.segs.Newest() != f.newest
 }
 
-func (r *freeReading) read(maxAge time.Duration) int64 {
+// cached returns the space for creates at the last query.
+func (d *diskSpace) cached() int64 { return d.last.Load().bytes }
+
+// recent returns the space for creates. It queries that again if the last result is old.
+func (d *diskSpace) recent() int64 { return d.read(readFreeEvery) }
+
+// exact is like recent, but also queries if the store has taken a segment since.
+func (d *diskSpace) exact() int64 {
+	if d.segs.Newest() != d.last.Load().newest {
+		return d.read(0)
+	}
+	return d.recent()
+}
+
+func (d *diskSpace) isNearlyFull() bool { return d.last.Load().isNearlyFull() }
+
+// read returns the space for creates, from a query that is younger than maxAge if it can.
+func (d *diskSpace) read(maxAge time.Duration) int64 {
 	select {
-	case r.querying <- struct{}{}:
-		defer func() { <-r.querying }()
-	case <-r.s.failure.Done():
-		return r.last.Load().bytes
+	case d.querying <- struct{}{}:
+		defer func() { <-d.querying }()
+	case <-d.status.Done():
+		return d.last.Load().bytes
 	}
-	now := r.s.cfg.Now()
-	if now.Sub(r.last.Load().at) >= maxAge && r.s.Failed() == nil && r.s.segs != nil {
-		r.query(now)
+	now := d.cfg.Now()
+	if now.Sub(d.last.Load().at) >= maxAge && d.status.Err() == nil && d.segs != nil {
+		d.query(now)
 	}
-	return r.last.Load().bytes
+	return d.last.Load().bytes
 }
 
 // query queries the free space. The caller holds the token of querying.
-func (r *freeReading) query(now time.Time) {
-	defer r.queries.Begin()()
-	newest := r.s.segs.Newest()
-	u, err := r.s.dirUsage()
-	switch {
-	case err == nil && u.ReadOnly: // without writes, nothing else would notice
-		r.s.failure.Fail("check directory", &fs.PathError{Op: "write", Path: r.s.cfg.Dir, Err: syscall.EROFS})
-	case err == nil:
-		r.s.access.regain()
-		f := r.split(u)
-		f.at, f.newest, f.nearlyFullAt = now, newest, r.last.Load().nearlyFullAt
-		if f.isNearlyFull() {
-			f.nearlyFullAt = now
-		}
-		r.last.Store(&f)
-	case vfs.IsInaccessible(err):
-		r.s.access.lose(err)
-	case vfs.IsGone(err):
-		r.s.failure.Fail("check directory", explainLostDir(err))
+func (d *diskSpace) query(now time.Time) {
+	defer d.queries.Begin()()
+	newest := d.segs.Newest()
+	u, ok := d.dir.Check()
+	if !ok {
+		return
 	}
+	f := d.split(u)
+	f.at, f.newest, f.nearlyFullAt = now, newest, d.last.Load().nearlyFullAt
+	if f.isNearlyFull() {
+		f.nearlyFullAt = now
+	}
+	d.last.Store(&f)
 }
 
 // QueriesEnded returns the number of queries of the free space that have ended, and whether one is in
@@ -158,24 +171,7 @@ func (s *Store) QueriesEnded() (n int64, busy bool) { return s.free.queries.Ende
 
 // NearlyFull reports whether less than a tenth of the file system was left for new chunks at the last
 // call of Free. It never waits for the disk.
-func (s *Store) NearlyFull() bool { return s.free.last.Load().isNearlyFull() }
-
-// dirUsage returns the usage of the file system. It fails if the directory at the path is no
-// longer the one that was opened.
-func (s *Store) dirUsage() (vfs.Usage, error) {
-	if err := s.lock.Intact(); err != nil {
-		return vfs.Usage{}, err
-	}
-	return s.cfg.FS.Usage(s.cfg.Dir)
-}
-
-// explainLostDir explains an error for which vfs.IsGone is true.
-func explainLostDir(err error) error {
-	if errors.Is(err, vfs.ErrMoved) || errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("its directory is gone: %w", err)
-	}
-	return fmt.Errorf("its directory cannot be read: %w", err)
-}
+func (s *Store) NearlyFull() bool { return s.free.isNearlyFull() }
 
 // reservedInodes is the number of inodes that are not available to creates. The log, the rows and
 // the master on the disk need a new file from time to time, even to delete objects.
@@ -199,18 +195,18 @@ func Capacity(diskBytes int64) int64 {
 // and the reserved part. If the largest chunk does not fit, free is negative and shows how much
 // space is missing: the store is then full for all creates alike. Without inodes, no space is
 // available.
-func (r *freeReading) split(u vfs.Usage) freeSpace {
-	reserve := r.s.cfg.reserve(u)
-	n, _ := r.s.segs.Count()
-	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*r.s.cfg.SegmentSize)
-	if r.s.log.Room() < r.s.cfg.SegmentSize {
+func (d *diskSpace) split(u vfs.Usage) freeSpace {
+	reserve := d.cfg.reserve(u)
+	n, _ := d.segs.Count()
+	reserve = max(reserve, int64(n[segment.Record]/reservedPart)*d.cfg.SegmentSize)
+	if d.log.Room() < d.cfg.SegmentSize {
 		// The next segment of the log is not prepared yet. One chunk can take a whole segment, and must leave
 		// that one and the one for maintenance.
-		reserve = max(reserve, 2*r.s.cfg.SegmentSize-r.s.largestChunk())
+		reserve = max(reserve, 2*d.cfg.SegmentSize-d.largestChunk())
 	}
-	left := int64(u.Available) + int64(n[segment.Free])*r.s.cfg.SegmentSize
-	free := left - reserve - r.s.cfg.SegmentSize - r.s.rowReserve.Load()
-	if largest := r.s.largestChunk(); free < largest {
+	left := int64(u.Available) + int64(n[segment.Free])*d.cfg.SegmentSize
+	free := left - reserve - d.cfg.SegmentSize - d.rowReserve.Load()
+	if largest := d.largestChunk(); free < largest {
 		free -= largest
 	}
 	lacksInodes := free > 0 && u.Inodes > 0 && u.FreeInodes < reservedInodes
@@ -218,4 +214,11 @@ func (r *freeReading) split(u vfs.Usage) freeSpace {
 		free = 0
 	}
 	return freeSpace{bytes: free, kept: left - max(free, 0), total: int64(u.Total), withheld: int64(u.Withheld), lacksInodes: lacksInodes}
+}
+
+func (d *diskSpace) largestChunk() int64 { return min(chain.MaxChunk, d.cfg.SegmentSize) }
+
+// reserveForRow adds a new row to rowReserve.
+func (d *diskSpace) reserveForRow(key, value []byte) {
+	d.rowReserve.Add(int64(len(key)+len(value)) / 2)
 }

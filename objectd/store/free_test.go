@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -90,7 +91,7 @@ func TestStoreFailsIfItsDirectoryIsRemoved(t *testing.T) {
 		require.NoError(t, mem.RemoveAll("d"))
 		if replaced {
 			require.NoError(t, mem.MkdirAll("d/"+segDir))
-			require.NoError(t, vfs.WriteFile(mem, "d", lockFile, nil))
+			require.NoError(t, vfs.WriteFile(mem, "d", directory.LockFile, nil))
 		}
 		require.NoError(t, s.Failed(), "not detected yet")
 		clock.Add(1)
@@ -109,7 +110,7 @@ func TestNoSegmentIsCreatedInAnotherDirectory(t *testing.T) {
 	require.NoError(t, mem.RemoveAll("d"))
 	require.NoError(t, mem.MkdirAll("d/"+segDir))
 	require.NoError(t, mem.MkdirAll("d/"+rowsDir))
-	require.NoError(t, vfs.WriteFile(mem, "d", lockFile, nil))
+	require.NoError(t, vfs.WriteFile(mem, "d", directory.LockFile, nil))
 	var err error
 	for i := uint64(1); err == nil && i < 5000; i++ {
 		err = appendAll(s, Entry(ix, entryOf(i, bodyRow("big"), chunkBytes(3, 5000))))

@@ -377,10 +377,10 @@ func TestNewRowsRaiseTheirReserveAtOnce(t *testing.T) {
 			_, _ = random.Read(value)
 			commit(t, s, ix, entryOf(uint64(i+1), putRow(fmt.Sprint(i), string(value)), nil))
 		}
-		before := s.rowReserve.Load()
+		before := s.free.rowReserve.Load()
 		s.maintenance.mu.Unlock()
 		require.NoError(t, s.Maintain())
-		require.LessOrEqual(t, s.rowReserve.Load()-before, s.cfg.SegmentSize+before/10)
+		require.LessOrEqual(t, s.free.rowReserve.Load()-before, s.cfg.SegmentSize+before/10)
 	})
 }
 

@@ -110,7 +110,7 @@ func (in *inspection) identify(cfg *Config) error {
 }
 
 func (in *inspection) readHeaders(s *Store) error {
-	if err := s.openSegments(); err != nil {
+	if err := s.loadSegments(false /* useCatalog */); err != nil {
 		return err
 	}
 	for _, g := range append(s.segs.ByKind(segment.Chunk), s.segs.ByKind(segment.Record)...) {
@@ -133,17 +133,17 @@ func (in *inspection) readHeaders(s *Store) error {
 
 // readMarkers reads the log.end, rows.damaged and salvage marker files.
 func (in *inspection) readMarkers(s *Store) error {
-	end, err := logend.Read(s.cfg.FS, s.cfg.Dir)
+	end, err := s.dir.LogEnd()
 	if errors.Is(err, ErrDamaged) {
 		in.add("log", logend.File, "not a number")
 	} else if err != nil {
 		return err
 	}
 	in.synced = max(in.synced, end)
-	if in.rowsSuspect, err = exists(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedRowsFile)); err != nil {
+	if in.rowsSuspect, err = s.dir.Has(damagedRowsFile); err != nil {
 		return err
 	}
-	if in.isInterrupted, err = exists(s.cfg.FS, vfs.Join(s.cfg.Dir, salvageFile)); err != nil {
+	if in.isInterrupted, err = s.dir.Has(salvageFile); err != nil {
 		return err
 	}
 	if in.isInterrupted {
@@ -173,7 +173,7 @@ func (in *inspection) readRows(s *Store) error {
 }
 
 func (in *inspection) scanRows(s *Store) (err error) {
-	if s.rows, err = s.openRows(vfs.Join(s.cfg.Dir, rowsDir)); err != nil {
+	if err := s.rows.open(s.dir.Join(rowsDir)); err != nil {
 		return err
 	}
 	if err := in.readPosition(s); err != nil {
@@ -188,11 +188,11 @@ func (in *inspection) scanRows(s *Store) (err error) {
 		in.hasShares = in.hasShares || r.share.Load() != nil
 	}
 	if in.rowsSuspect || s.cfg.bestEffort { // a scan does not read all blocks of a table
-		if err := s.verifyAllTables(); err != nil {
+		if err := s.rows.verifyTables(); err != nil {
 			return err
 		}
 	}
-	err = s.eachPointer(s.rows, []byte{keyReplica}, func(key, v []byte, _ uint64, _ int64) (bool, error) { return true, in.checkRow(s, key, v) })
+	err = s.rows.eachPointer(s.rows, []byte{keyReplica}, func(key, v []byte, _ uint64, _ int64) (bool, error) { return true, in.checkRow(s, key, v) })
 	if err != nil || !in.withContent {
 		return err
 	}
@@ -223,19 +223,6 @@ func (in *inspection) noteSyncedBefore(next uint64) {
 	if next > in.synced {
 		in.synced = next - 1
 	}
-}
-
-func (s *Store) verifyAllTables() error {
-	numbers, err := s.rows.Tables()
-	if err != nil {
-		return err
-	}
-	for _, n := range numbers {
-		if _, err := s.rows.VerifyTable(vfs.Join(s.cfg.Dir, rowsDir), n); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (in *inspection) readLog(s *Store) (err error) {

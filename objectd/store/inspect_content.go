@@ -115,7 +115,7 @@ func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) (err error) {
 // checkHeaderless verifies a chunk in a file without a header. An intact block makes the header restorable.
 func (in *inspection) checkHeaderless(s *Store, c *sealedChunk) (blockCounts, error) {
 	slot := c.extent.Slot
-	f, err := s.cfg.FS.Open(vfs.Join(s.cfg.Dir, segmentFile(slot)))
+	f, err := s.dir.FS.Open(s.dir.Join(segmentFile(slot)))
 	if err != nil {
 		return blockCounts{}, err
 	}

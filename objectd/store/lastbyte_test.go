@@ -251,7 +251,7 @@ func startWithoutBlocks(t *testing.T, step int, isKilled bool) (hasBegun bool) {
 		deleteLastByte(t, s, i)
 	}
 	time.Sleep(2 * flushEvery)
-	require.Greater(t, s.floor.Load(), s.maintenance.replayed, "the rows are flushed")
+	require.Greater(t, s.positions.floor.Load(), s.positions.replayed, "the rows are flushed")
 	d.set(func() {
 		require.Greater(t, d.free*vfs.BlockSize, int64((lastByteObjects-3)*lastByteChunk), "the space has returned")
 		d.free += sharedDiskBlocks / 2
@@ -315,7 +315,7 @@ func TestPowerCutsAfterAStartOnAFullDisk(t *testing.T) {
 		d.set(func() { deleted = 1 })
 		time.Sleep(3 * time.Second)
 		d.set(func() { d.observe = nil })
-		require.Greater(t, s.floor.Load(), s.maintenance.replayed, "the rows are flushed")
+		require.Greater(t, s.positions.floor.Load(), s.positions.replayed, "the rows are flushed")
 		require.NoError(t, s.Close())
 
 		for _, im := range images {
@@ -349,7 +349,7 @@ func TestTheLogLendsSpaceToTheRows(t *testing.T) {
 		d.stopTaking()
 		s = openLastByte(t, d)
 		time.Sleep(2 * flushEvery)
-		require.Greater(t, s.floor.Load(), s.maintenance.replayed, "the rows are flushed")
+		require.Greater(t, s.positions.floor.Load(), s.positions.replayed, "the rows are flushed")
 		require.NoError(t, s.Close())
 	})
 }

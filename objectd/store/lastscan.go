@@ -68,7 +68,7 @@ func (s *scanStart) hashReplicas() uint64 {
 // saveScan stores the result of the last scan, unless a start can repeat that in no time. The caller holds mu.
 func (m *maintenance) saveScan() {
 	last := m.s.sizes.last.Load()
-	if last == nil || m.hasFewRows() {
+	if last == nil || m.s.rows.areFew() {
 		return
 	}
 	saved := lastScan{replicas: last.hashReplicas(), live: m.live, scanned: m.scanned, dead: m.dead.Load(), took: m.scanTook}
@@ -84,7 +84,7 @@ func (m *maintenance) saveScan() {
 
 // loadScan takes the stored result in place of a scan. It reports whether that is still about the same replicas. The caller holds mu.
 func (m *maintenance) loadScan() bool {
-	if m.hasFewRows() {
+	if m.s.rows.areFew() {
 		return false
 	}
 	var saved lastScan

@@ -36,7 +36,7 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 		result := make(chan error, 1)
 		go func() { result <- read(s) }()
 		<-began
-		s.damaged.Note(dt, chunkID(1), "found by another read")
+		s.damage.Chunks.Note(dt, chunkID(1), "found by another read")
 		replace(s)
 		end <- true
 		err := <-result
@@ -58,6 +58,6 @@ func TestAReadErrorMayComeTooLate(t *testing.T) {
 	wantDamaged = 1
 	_ = late(read, func(s *Store) {
 		require.NoError(t, writeChunk(s, dt, 1, 70_000))
-		s.damaged.Note(dt, chunkID(1), "found by the read back")
+		s.damage.Chunks.Note(dt, chunkID(1), "found by the read back")
 	})
 }

@@ -78,9 +78,9 @@ func TestTheEndOfTheLogIsSavedOnAFullDisk(t *testing.T) {
 		isSaved := func(r Record) bool {
 			require.NoError(t, appendAll(s, r))
 			time.Sleep(2*saveLogEndEvery + time.Second)
-			end, err := logend.Read(s.cfg.FS, s.cfg.Dir)
+			end, err := s.dir.LogEnd()
 			require.NoError(t, err)
-			return end == s.completed.Load()
+			return end == s.positions.completed.Load()
 		}
 		isMarker := func(op vfs.Op) bool { return strings.Contains(op.Name, logend.MarkerPrefix) }
 		require.True(t, isSaved(created()))

@@ -209,7 +209,7 @@ func (w *sweep) take(f *feed, q PageQuery) (got taken) {
 			case <-f.progress:
 			case <-deadline:
 				isReady = true
-			case <-w.s.closingSoon:
+			case <-w.s.status.closingSoon:
 				isReady = true
 			}
 		}
@@ -255,7 +255,7 @@ func (w *sweep) run() {
 			<-w.wake // a scan has yet to end
 		}
 	}()
-	for w.s.usable() == nil {
+	for w.s.status.usable() == nil {
 		var expired <-chan time.Time
 		if w.removeUnused() > 0 {
 			expired = time.After(feedLife)
@@ -268,7 +268,7 @@ func (w *sweep) run() {
 		case <-w.wake:
 		case <-expired:
 		case <-w.s.maintenance.quit:
-		case <-w.s.failure.Done():
+		case <-w.s.status.Done():
 		}
 	}
 }
@@ -278,7 +278,7 @@ func (w *sweep) removeUnused() (left int) {
 	var unused []*feed
 	w.mu.Lock()
 	w.feeds = slices.DeleteFunc(w.feeds, func(f *feed) bool {
-		f.hasLeft = f.hasLeft || f.isListed && (time.Since(f.askedAt) >= feedLife || w.s.usable() != nil)
+		f.hasLeft = f.hasLeft || f.isListed && (time.Since(f.askedAt) >= feedLife || w.s.status.usable() != nil)
 		if f.hasLeft && f.isListed {
 			unused = append(unused, f)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
-	"catena/objectd/vfs"
 )
 
 // A file that was removed still works while it is open, and a write extends one that was truncated. The store would
@@ -40,7 +39,7 @@ type fileChecks struct {
 // watch checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
 // seconds on a slow disk.
 func (c *fileChecks) watch(quit <-chan struct{}) {
-	for c.s.pause(checkFilesEvery, quit) {
+	for c.s.status.pause(checkFilesEvery, quit) {
 		if c.s.cfg.Idle.IsAwake() {
 			c.check(false)
 		}
@@ -55,11 +54,11 @@ func (s *Store) CheckFiles() { s.fileChecks.check(true) }
 func (c *fileChecks) check(last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.s.lock.Intact() != nil { // freeReading.query handles that
+	if c.s.dir.Intact() != nil { // diskSpace.query handles that
 		return
 	}
-	loss, noIdentity := c.findLoss(), c.s.identity.IsMissing()
-	confirmed := (c.suspect || last) && c.s.lock.Intact() == nil
+	loss, noIdentity := c.findLoss(), c.s.dir.Identity.IsMissing()
+	confirmed := (c.suspect || last) && c.s.dir.Intact() == nil
 	c.suspect = loss != nil || noIdentity
 	if confirmed && noIdentity {
 		c.restoreIdentity()
@@ -75,9 +74,9 @@ func (c *fileChecks) failLostSegment(loss *segment.LostError) {
 	if loss.Kind == segment.Record { // without chunks, the store still opens
 		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
 	}
-	c.s.failure.Fail("check files", errors.Join(err, c.s.segs.DistrustCatalog()))
+	c.s.status.Fail("check files", errors.Join(err, c.s.segs.DistrustCatalog()))
 	// Others may be lost too, so the end of the log is recorded in either case.
-	c.s.saveLogEnd()
+	c.s.dir.SaveLogEnd(c.s.positions.completed.Load())
 }
 
 // findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays
@@ -101,11 +100,11 @@ func (c *fileChecks) findLoss() *segment.LostError {
 }
 
 func (c *fileChecks) restoreIdentity() {
-	if err := c.s.identity.Write(); err != nil {
-		c.s.failure.Fail("restore "+identity.FileName, err)
+	if err := c.s.dir.Identity.Write(); err != nil {
+		c.s.status.Fail("restore "+identity.FileName, err)
 		return
 	}
-	c.s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", vfs.Join(c.s.cfg.Dir, identity.FileName)))
+	c.s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", c.s.dir.Join(identity.FileName)))
 }
 
 // IsRemoved reports whether a store failed because a segment was removed or replaced. The process may still have the file open.

@@ -338,7 +338,7 @@ func TestALostActiveSegmentIsNoticedAfterACrash(t *testing.T) {
 			synctest.Wait()
 		}
 		active, _ := s.log.ActiveSlot()
-		path, acknowledged, crashed := vfs.Join("d", segDir, segment.Name(active)), s.completed.Load(), mem.CrashClone(100, 0)
+		path, acknowledged, crashed := vfs.Join("d", segDir, segment.Name(active)), s.positions.completed.Load(), mem.CrashClone(100, 0)
 		require.NoError(t, s.Close())
 
 		require.NoError(t, crashed.Rename(path, "away"))
@@ -348,7 +348,7 @@ func TestALostActiveSegmentIsNoticedAfterACrash(t *testing.T) {
 		require.ErrorIs(t, err, ErrDamaged)
 		require.NoError(t, crashed.Rename("away", path))
 		s = open(t, crashed)
-		require.Equal(t, acknowledged, s.completed.Load())
+		require.Equal(t, acknowledged, s.positions.completed.Load())
 		require.NoError(t, s.Close())
 	})
 }

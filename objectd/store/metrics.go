@@ -97,14 +97,14 @@ func (m *metrics) addChunkGauges(s *Store) {
 	add("reserved_bytes", "Space reserved for chunks that are being written.", func(st space.Stats) float64 { return float64(st.Reserved) })
 	add("quarantined_chunks", "Quarantined copies. They are no longer used and are dropped after the grace period.", func(st space.Stats) float64 { return float64(st.Quarantined) })
 	add("quarantined_bytes", "Size of the quarantined copies.", func(st space.Stats) float64 { return float64(st.QuarantinedBytes) })
-	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.damaged.Count(s.cfg.IsNeeded)) })
+	m.addGauge("damaged_chunks", "Chunks that a read found damaged and that are not repaired yet.", func() float64 { return float64(s.damage.Chunks.Count(s.cfg.IsNeeded)) })
 	m.addGauge("failing", "1 if the disk has damaged a copy that a repair had just written.", func() float64 { return oneIf(s.IsFailing()) })
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("damaged_reads_total", "Reads since the store was created that found data missing, unreadable or different from its checksum. More of the store's data may be damaged.")),
-		func() float64 { return float64(s.damagedReads.Count()) }))
+		func() float64 { return float64(s.damage.Reads.Count()) }))
 	m.all = append(m.all, prometheus.NewCounterFunc(
 		prometheus.CounterOpts(m.opts("repairs_total", "Damaged chunks and small objects that were replaced with an intact copy.")),
-		func() float64 { return float64(s.readBack.Repairs()) }))
+		func() float64 { return float64(s.damage.ReadBack.Repairs()) }))
 }
 
 func (m *metrics) addSegmentGauges(s *Store) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"catena/chain"
@@ -116,33 +115,35 @@ func offline(cfg Config, work func(*Store) error) error {
 
 // prepareOpen repairs the identity and the segment files, and writes marker files about the other damage.
 func (s *Store) prepareOpen(in *inspection) error {
-	if err := s.removeCatalog(); err != nil {
+	if err := removeCatalog(s.dir); err != nil {
 		return err
 	}
 	if in.lacksIdentity {
-		if err := s.createIdentity(in.hasShares); err != nil {
+		id := s.cfg.identity()
+		id.HasShares = in.hasShares
+		if err := s.dir.CreateIdentity(id); err != nil {
 			return err
 		}
-		s.cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", s.cfg.Dir))
+		s.cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", s.dir.Path))
 	}
 	if err := s.repairSegmentFiles(in); err != nil {
 		return err
 	}
 	for _, gap := range in.survey.Gaps {
-		if err := s.logRepair.Begin(gap.Inc, s.cfg.Now()); err != nil {
+		if err := s.damage.LogRepair.Begin(gap.Inc, s.cfg.Now()); err != nil {
 			return err
 		}
 	}
 	if len(in.Findings) > 0 {
-		s.damagedReads.Load()
-		s.damagedReads.Add()
-		s.damagedReads.Save()
+		s.damage.Reads.Load()
+		s.damage.Reads.Add()
+		s.damage.Reads.Save()
 	}
 	switch {
 	case !in.rowsUsable:
-		return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, damagedRowsFile, nil)
+		return s.dir.WriteFile(damagedRowsFile, nil)
 	case in.rowsSuspect && !in.isLogComplete(): // the rows verify now, and the log cannot replace them
-		return s.removeMarker(damagedRowsFile)
+		return s.dir.RemoveMarker(damagedRowsFile)
 	}
 	return nil
 }
@@ -152,41 +153,15 @@ func (s *Store) repairSegmentFiles(in *inspection) (err error) {
 	for _, slot := range slices.Concat(in.headerless, in.obsolete) {
 		if inc, ok := in.restorable[slot]; ok {
 			h := segment.Header{Kind: segment.Chunk, Size: in.segmentSize, Store: in.Store, Slot: slot, Incarnation: inc}
-			err = segment.RestoreHeader(s.cfg.FS, vfs.Join(s.cfg.Dir, segDir), h)
+			err = segment.RestoreHeader(s.dir.FS, s.dir.Join(segDir), h)
 		} else {
-			err = s.setAside(segmentFile(slot))
+			err = s.dir.SetAside(segmentFile(slot))
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// setAside durably renames a file or directory of the store to NAME.N.damaged, with the first unused N. It may be absent.
-func (s *Store) setAside(name string) error {
-	path := vfs.Join(s.cfg.Dir, name)
-	dir, base := filepath.Dir(path), filepath.Base(path)
-	names, err := s.cfg.FS.List(dir)
-	if err != nil || !slices.Contains(names, base) {
-		return err
-	}
-	target := base
-	for n := 1; slices.Contains(names, target); n++ {
-		target = fmt.Sprintf("%s.%d.damaged", base, n)
-	}
-	if err := s.cfg.FS.Rename(path, vfs.Join(dir, target)); err != nil {
-		return err
-	}
-	return s.cfg.FS.SyncDir(dir)
-}
-
-// removeMarker durably removes a marker file, which may be absent.
-func (s *Store) removeMarker(name string) error {
-	if err := s.cfg.FS.RemoveAll(vfs.Join(s.cfg.Dir, name)); err != nil {
-		return err
-	}
-	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
 // openAndCompact opens a store, repairs its log as far as space and pending entries allow, and closes it.
@@ -199,7 +174,7 @@ func openAndCompact(cfg Config) error {
 		return err
 	}
 	s.BeginClose()
-	err = s.notRebuilt
+	err = s.rows.notRebuilt
 	if err == nil {
 		err = s.compactDamagedLog()
 	}
@@ -221,7 +196,7 @@ func (s *Store) compactDamagedLog() error {
 			}
 		}
 		s.maintenance.mu.Lock() // a background round may free these segments
-		left := s.logRepair.Count(s.segs.ByKind(segment.Record))
+		left := s.damage.LogRepair.Count(s.segs.ByKind(segment.Record))
 		s.maintenance.mu.Unlock()
 		if left == before {
 			break

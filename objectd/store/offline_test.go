@@ -29,7 +29,7 @@ func overwriteRows(t *testing.T, s *Store, first, last uint64) {
 // readOldest returns the name and content of the oldest segment of a kind.
 func readOldest(t *testing.T, s *Store, kind segment.Kind) (string, []byte) {
 	name := "d/" + segmentFile(s.segs.ByKind(kind)[0].Slot)
-	b, err := vfs.ReadFile(s.cfg.FS, name, MaxSegmentSize)
+	b, err := vfs.ReadFile(s.dir.FS, name, MaxSegmentSize)
 	require.NoError(t, err)
 	return name, b
 }
@@ -255,7 +255,7 @@ func TestTruncatedChunkOfZerosIsDamaged(t *testing.T) {
 func TestInterruptedFreeIsNotAFinding(t *testing.T) {
 	mem, s := beginWithoutCompaction(t)
 	name, content := readOldest(t, s, segment.Record)
-	s.markDamagedLog(s.segs.ByKind(segment.Record)[0].Inc)
+	s.damage.RepairLog(s.segs.ByKind(segment.Record)[0].Inc)
 	finishRepair(t, s)
 	require.True(t, s.segs.HasBeginning())
 	require.NoError(t, s.Close())

@@ -18,7 +18,7 @@ type OrderedReader struct {
 func (r *Reader) WithOrdered(fn func(OrderedReader) error) error {
 	it, err := r.snap.NewIter(nil)
 	if err != nil {
-		return r.s.readError("get", r.key, err)
+		return r.s.status.readError("get", r.key, err)
 	}
 	err = fn(OrderedReader{r, it})
 	return errors.Join(err, it.Close())
@@ -32,7 +32,7 @@ func (r OrderedReader) Get(key []byte) (value []byte, ok bool, err error) {
 		h, value, err = parseRowHead(r.it.Value())
 	}
 	if err = errors.Join(r.s.Failed(), r.it.Error(), err); err != nil {
-		return nil, false, r.s.readError("get", r.key, err)
+		return nil, false, r.s.status.readError("get", r.key, err)
 	}
 	if h.tag != tagValue {
 		return nil, ok, nil

@@ -65,7 +65,7 @@ func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 		p.dropFeed()
 	}
 	if m.key != nil {
-		m.Store, m.Incarnation, m.Boot, m.Record = p.s.cfg.StoreID, p.key.Incarnation, q.Boot, p.s.completed.Load()
+		m.Store, m.Incarnation, m.Boot, m.Record = p.s.cfg.StoreID, p.key.Incarnation, q.Boot, p.s.positions.completed.Load()
 		m.Page++
 		page.Next = m.encode()
 	}
@@ -83,7 +83,7 @@ func (p *Pager) trusts(m bookmark, q PageQuery) bool {
 		return true
 	}
 	rebuilt, err := p.s.rows.ReadRebuilt()
-	return err == nil && m.Boot == q.PreviousBoot && rebuilt <= m.Record && m.Record <= p.s.maintenance.replayed
+	return err == nil && m.Boot == q.PreviousBoot && rebuilt <= m.Record && m.Record <= p.s.positions.replayed
 }
 
 func (p *Pager) dropFeed() {
@@ -103,7 +103,7 @@ func (p *Pager) readByKey(rep *replica, m *bookmark, q PageQuery) ([]index.Row, 
 		r.wasSent = func(row []byte, at Spot) bool { return at.compare(m.Sent) < 0 && covers(row) }
 	} else if q.SweepAfter != 0 {
 		// No replay changes the rows of these segments, and none of their entries is pending.
-		if ended := p.s.log.Ended(p.s.floor.Load()); len(ended) > 0 {
+		if ended := p.s.log.Ended(p.s.positions.floor.Load()); len(ended) > 0 {
 			until, r.patience = ended[len(ended)-1].Inc, q.SweepAfter
 		}
 	}

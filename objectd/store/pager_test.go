@@ -341,7 +341,7 @@ func TestBookmarkIsNotTrustedOnAnOlderImage(t *testing.T) {
 		require.Less(t, c.swept, familyKeys)
 		c.restart(image, false)
 		if restarts == 2 {
-			for c.s.completed.Load() < parseBookmark(c.query.From).Record {
+			for c.s.positions.completed.Load() < parseBookmark(c.query.From).Record {
 				require.NoError(t, appendAll(c.s, State(ix, chain.KindIndex, []byte("state"))))
 			}
 			c.restart(image, false)

@@ -14,11 +14,11 @@ import (
 // memory in log order (settle). The replay at Open uses the same functions. Entries only become
 // pending: Apply writes their rows.
 func (s *Store) publish(items []wal.Item, last uint64) error {
-	s.publishing.Store(last)
+	s.positions.publishing.Store(last)
 	st := stager{s: s}
 	for r := range published(items) {
 		if err := st.stage(r); err != nil {
-			return s.failure.Fail("stage rows", err)
+			return s.status.Fail("stage rows", err)
 		}
 	}
 	if err := st.commit(); err != nil {
@@ -27,7 +27,7 @@ func (s *Store) publish(items []wal.Item, last uint64) error {
 	for r := range published(items) {
 		s.settle(r)
 	}
-	s.completed.Store(last)
+	s.positions.completed.Store(last)
 	return nil
 }
 
@@ -69,10 +69,10 @@ func (s *Store) settleSpace(r *Record) {
 		}
 		if q := r.quarantined(); q != nil {
 			s.space.Quarantine(int64(q.chunk.header.Size), time.UnixMilli(q.since))
-			s.damaged.Forget(r.key, q.chunk.header.ID)
+			s.damage.Chunks.Forget(r.key, q.chunk.header.ID)
 		}
 		if c, ok := r.content.(*chunkRecord); ok && c.damaged != "" {
-			s.damaged.Note(r.key, c.chunk.header.ID, c.damaged)
+			s.damage.Chunks.Note(r.key, c.chunk.header.ID, c.damaged)
 		}
 	}
 	if c, ok := r.content.(*dropQuarantineRecord); ok {
@@ -129,7 +129,7 @@ func (s *Store) settleReplica(r *Record) {
 	case *removeRecord:
 		rep.version.Add(1)
 		rep.unremove(c.ids...)
-		s.damaged.Forget(r.key, c.ids...)
+		s.damage.Chunks.Forget(r.key, c.ids...)
 	case *quarantineRecord:
 		rep.version.Add(1)
 		rep.unremove(c.id)
@@ -164,7 +164,7 @@ func (s *Store) settleDrop(rep *replica) {
 		delete(rep.open, id)
 	}
 	rep.changed.Broadcast()
-	s.damaged.ForgetReplica(rep.key)
+	s.damage.Chunks.ForgetReplica(rep.key)
 	s.replicas.remove(rep.key)
 	s.sizes.drops.Add(1)
 }

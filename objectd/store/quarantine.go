@@ -79,7 +79,7 @@ func (s *Store) fillQuarantine(r *Record) {
 func (s *Store) withChunk(q *quarantinedCopy, k Key, id chain.ChunkID) *quarantinedCopy {
 	c, err := s.rows.chunkAt(chunkRowKey(k, id))
 	if err != nil {
-		_ = s.failure.Fail("quarantine", err) // the next write returns the error
+		_ = s.status.Fail("quarantine", err) // the next write returns the error
 	}
 	if c == nil {
 		return nil
@@ -137,11 +137,11 @@ func allQuarantineKeys() *pebble.IterOptions {
 }
 
 func (s *Store) eachQuarantinedIn(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return err
 	}
 	if err := s.eachQuarantineRow(keys, visit); err != nil {
-		return s.readError("list quarantine", Key{}, err)
+		return s.status.readError("list quarantine", Key{}, err)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (s *Store) eachQuarantinedIn(keys *pebble.IterOptions, visit func(Quarantin
 // ReadQuarantined returns the content of a quarantined copy. If it does not match its checksums,
 // ReadQuarantined returns both the content and ErrDamaged.
 func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return nil, err
 	}
 	defer s.pins.unpin(s.pins.pin())
@@ -171,7 +171,7 @@ func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) {
 
 // findQuarantined returns an intact quarantined copy of a chunk, and its content.
 func (s *Store) findQuarantined(on chain.ChainID, id chain.ChunkID) (c data.Chunk, content []byte, ok bool) {
-	if s.usable() != nil {
+	if s.status.usable() != nil {
 		return c, nil, false
 	}
 	for _, q := range s.rows.quarantinedCopies(on, id) {

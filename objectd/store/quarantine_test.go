@@ -210,7 +210,7 @@ func TestRemovalBeforeTheReplacement(t *testing.T) {
 	s := open(t, mem)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 5000))
-	s.damaged.Note(dt, chunkID(1), "test")
+	s.damage.Chunks.Note(dt, chunkID(1), "test")
 	h := headerOf(1, 5000)
 	require.NoError(t, s.Reserve(dt, h))
 	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(1, 5000), keepFrame)

@@ -42,7 +42,7 @@ func (s *Store) Reader(k Key) (*Reader, error) {
 	r.snap, r.hot = rep.cache.snapshot(s.rows)
 	r.share = rep.share.Load()
 	if err := r.loadApplied(); err != nil {
-		return nil, errors.Join(s.readError("read", k, err), r.Close())
+		return nil, errors.Join(s.status.readError("read", k, err), r.Close())
 	}
 	return r, nil
 }
@@ -70,19 +70,6 @@ func (r *Reader) loadApplied() error {
 	return errors.Join(err, closer.Close())
 }
 
-// readError adds the operation and the replica to an error from reading the rows. A truncated table fails the store, as
-// a bad checksum does: a new replica would meet the same table.
-func (s *Store) readError(op string, k Key, err error) error {
-	var e *Error
-	if errors.As(err, &e) {
-		return err
-	}
-	if areRowsDamaged(err) {
-		s.failure.Fail("read rows", err)
-	}
-	return &Error{Kind: ErrDamaged, Op: op, Key: k, Err: err}
-}
-
 // Applied returns the position of the rows in the snapshot.
 func (r *Reader) Applied() index.Applied { return r.applied }
 
@@ -97,12 +84,12 @@ func (r *Reader) getRow(key []byte) (h rowHead, value []byte, ok bool, err error
 		return h, nil, false, nil
 	}
 	if err != nil {
-		return h, nil, false, r.s.readError("get", r.key, err)
+		return h, nil, false, r.s.status.readError("get", r.key, err)
 	}
 	h, rest, err := parseRowHead(v)
 	value = slices.Clone(rest)
 	if err = errors.Join(err, closer.Close()); err != nil {
-		return h, nil, false, r.s.readError("get", r.key, err)
+		return h, nil, false, r.s.status.readError("get", r.key, err)
 	}
 	return h, value, true, nil
 }
@@ -164,7 +151,7 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 		_, err = s.rows.row(rep.rowKey(row), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
 	}
 	if err != nil {
-		done(s.readError("repair payload", k, err))
+		done(s.status.readError("repair payload", k, err))
 		return
 	}
 	repaired := pageRow{key: row, payload: payload, hasPayload: true, rev: h.rev, origin: h.origin}
@@ -201,8 +188,8 @@ func (s *Store) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32
 		if failed := s.Failed(); failed != nil {
 			return nil, 0, failed // the data itself may be intact
 		}
-		if s.damagedReads.IsNew(p) && !s.rows.wasCopiedDamaged(k, row) {
-			s.damagedReads.Add()
+		if s.damage.Reads.IsNew(p) && !s.rows.wasCopiedDamaged(k, row) {
+			s.damage.Reads.Add()
 		}
 		return b, p.Flaw(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.Slot), Err: err}
 	}
@@ -276,7 +263,7 @@ func (r *Reader) scanAt(home Key, from, to []byte, fn rowVisitor) (stopped bool,
 	}
 	it, err := r.snap.NewIter(opts)
 	if err != nil {
-		return false, r.s.readError("scan", r.key, err)
+		return false, r.s.status.readError("scan", r.key, err)
 	}
 	// A key is its own prefix. NextPrefix seeks past the old values of a row that is overwritten often; Next would step through them.
 	for ok := it.First(); ok && err == nil; ok = it.NextPrefix() {
@@ -298,7 +285,7 @@ func (r *Reader) scanAt(home Key, from, to []byte, fn rowVisitor) (stopped bool,
 		r.s.rows.Purge(opts.LowerBound, end)
 	}
 	if err = errors.Join(err, it.Error(), it.Close()); err != nil {
-		return false, r.s.readError("scan", r.key, err)
+		return false, r.s.status.readError("scan", r.key, err)
 	}
 	return stopped, nil
 }

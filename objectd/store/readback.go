@@ -9,18 +9,18 @@ import (
 )
 
 // IsFailing reports whether the disk has ever damaged a copy that a repair had just written. It never waits for the disk.
-func (s *Store) IsFailing() bool { return s.readBack.IsFailing() }
+func (s *Store) IsFailing() bool { return s.damage.ReadBack.IsFailing() }
 
 // queueReadBack queues the copy that a durable record has written, if it is a repair.
 func (s *Store) queueReadBack(r *Record) {
 	if c, ok := r.content.(*chunkRecord); ok && c.replaced != nil && !c.chunk.clone {
 		k, chunk := r.key, c.chunk
 		s.cfg.Logger.Info("chunk repaired", slog.String("object", chunk.header.Key), slog.String("bucket_id", chunk.header.Bucket.String()))
-		s.readBack.Add(func() error { return s.readBackChunk(k, chunk) })
+		s.damage.ReadBack.Add(func() error { return s.readBackChunk(k, chunk) })
 	}
 	if r.repairsPayload {
 		at := r.at
-		s.readBack.Add(func() error { return s.readBackPayload(at) })
+		s.damage.ReadBack.Add(func() error { return s.readBackPayload(at) })
 	}
 }
 

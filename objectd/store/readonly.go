@@ -8,9 +8,6 @@ import (
 
 	"catena/chain"
 	"catena/chain/index"
-	"catena/objectd/store/internal/logend"
-	"catena/objectd/store/internal/segment"
-	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
@@ -96,14 +93,16 @@ func (o *readOnlyOpener) openDamaged(cause error) (*ReadOnly, error) {
 
 // attempt opens the store with load. The rows are in previewDir, where they begin as the store's own if keepsRows is set.
 func (o *readOnlyOpener) attempt(in *inspection, keepsRows bool, load func(*ReadOnly, *inspection) error) (*ReadOnly, error) {
-	r := &ReadOnly{s: newStore(o.cfg), findings: in.Findings, data: map[chain.ChainID][]Key{}}
-	s := r.s
-	r.overlay = &overlay{frozenFS: frozenFS{o.cfg.FS}, dir: s.previewDir(), upper: o.scratchFS, upperDir: o.scratch}
+	r := &ReadOnly{findings: in.Findings, data: map[chain.ChainID][]Key{}}
+	r.overlay = &overlay{frozenFS: frozenFS{o.cfg.FS}, dir: vfs.Join(o.cfg.Dir, previewDir), upper: o.scratchFS, upperDir: o.scratch}
 	if keepsRows {
 		r.overlay.base, r.overlay.upper, r.overlay.upperDir = vfs.Join(o.cfg.Dir, rowsDir), vfs.NewMem(), rowsDir
 	}
 	r.files = vfs.NewRevocable(r.overlay)
-	s.cfg.FS, s.cfg.noCompactions = r.files, keepsRows
+	cfg := o.cfg
+	cfg.FS, cfg.noCompactions = r.files, keepsRows
+	s := newStore(cfg)
+	r.s = s
 	s.BeginClose()                  // nothing may wait for disk space
 	s.free.last.Store(&freeSpace{}) // without space, scans start no compaction
 	err := s.lockDir()
@@ -129,17 +128,20 @@ func (r *ReadOnly) replayIntact(in *inspection) error {
 	if len(s.segs.Flaws().Unreadable) > 0 {
 		return &Error{Kind: ErrDamaged, Op: "open", Detail: "a segment has no valid header"}
 	}
-	if err := s.checkNoSalvage(); err != nil {
+	if err := checkNoSalvage(s.dir); err != nil {
 		return err
 	}
-	end, err := s.openLogForReplay()
+	end, err := s.dir.LogEnd()
 	if err != nil {
 		return err
 	}
-	if err := s.verifyStoredRows(); err != nil {
+	if err := s.openLog(end); err != nil {
 		return err
 	}
-	if s.rows, err = s.openRows(s.previewDir()); err != nil {
+	if err := s.rows.verifyClosed(); err != nil {
+		return err
+	}
+	if err := s.rows.open(s.dir.Join(previewDir)); err != nil {
 		return err
 	}
 	if err := in.readPosition(s); err != nil {
@@ -151,43 +153,24 @@ func (r *ReadOnly) replayIntact(in *inspection) error {
 	return r.replay(end)
 }
 
-// verifyStoredRows verifies the tables in the store's own directory. Pebble fails the store at the first damage that a read meets,
-// so that must be known beforehand.
-func (s *Store) verifyStoredRows() (err error) {
-	if s.rows, err = s.openRows(vfs.Join(s.cfg.Dir, rowsDir)); err != nil {
-		return err
-	}
-	if err := s.verifyAllTables(); err != nil {
-		return err
-	}
-	return s.closeRows()
-}
-
 // replayRebuilt loads a store whose log is complete, without its rows.
 func (r *ReadOnly) replayRebuilt(in *inspection) error {
 	s := r.s
-	if _, err := s.openLogForReplay(); err != nil {
-		return err
-	}
-	err := s.build(newRebuilder(s, s.log.First(), s.log.Replay), s.previewDir())
+	end, err := s.dir.LogEnd()
 	if err != nil {
 		return err
 	}
-	if s.rows, err = s.openRows(s.previewDir()); err != nil {
+	if err := s.openLog(end); err != nil {
+		return err
+	}
+	err = s.build(newRebuilder(s, s.log.First(), s.log.Replay), s.dir.Join(previewDir))
+	if err != nil {
+		return err
+	}
+	if err := s.rows.open(s.dir.Join(previewDir)); err != nil {
 		return err
 	}
 	return r.replay(in.synced)
-}
-
-// openLogForReplay opens the log, and returns a record that is known to have been durable.
-func (s *Store) openLogForReplay() (end uint64, err error) {
-	cfg := s.logConfig()
-	cfg.ReadOnly, cfg.Skipped = true, func(*segment.File) {}
-	if cfg.Synced, err = logend.Read(s.cfg.FS, s.cfg.Dir); err != nil {
-		return 0, err
-	}
-	s.log, err = wal.Open(cfg)
-	return cfg.Synced, err
 }
 
 // replay replays the log, which must reach the record end, and applies all pending entries.
@@ -213,10 +196,10 @@ func (r *ReadOnly) salvage(in *inspection) error {
 	v := newSalvager(s, in, RebuildOptions{})
 	openRows := func() (err error) {
 		if !in.rowsUsable {
-			err = s.build(v.newRebuilder(), s.previewDir())
+			err = s.build(v.newRebuilder(), s.dir.Join(previewDir))
 		}
 		if err == nil {
-			s.rows, err = s.openRows(s.previewDir())
+			err = s.rows.open(s.dir.Join(previewDir))
 		}
 		return err
 	}
@@ -282,7 +265,7 @@ func (r *ReadOnly) ReadChunk(on chain.ChainID, id chain.ChunkID, p []byte, off u
 			damage = err
 		}
 	}
-	if err := r.s.usable(); err != nil {
+	if err := r.s.status.usable(); err != nil {
 		return err
 	}
 	for _, q := range r.s.rows.quarantinedCopies(on, id) {
@@ -298,7 +281,7 @@ func (r *ReadOnly) ReadChunk(on chain.ChainID, id chain.ChunkID, p []byte, off u
 
 // Close closes the files. All readers must be closed first.
 func (r *ReadOnly) Close() error {
-	r.s.closing.Store(true)
+	r.s.status.closing.Store(true)
 	err := r.s.release()
 	r.files.Revoke()
 	return errors.Join(err, r.overlay.upper.RemoveAll(r.overlay.upperDir))

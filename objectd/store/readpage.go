@@ -64,7 +64,7 @@ func (p *pageReader) read(from []byte, rev uint64, maxRows, maxBytes int) error 
 			p.page.Next = slices.Clone(key)
 			return false, nil
 		}
-		if rev != 0 && h.rev >= rev && h.origin > p.s.maintenance.replayed { // a salvage may have written older rows
+		if rev != 0 && h.rev >= rev && h.origin > p.s.positions.replayed { // a salvage may have written older rows
 			return true, nil
 		}
 		return true, p.add(key, h, v)

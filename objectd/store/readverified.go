@@ -17,8 +17,8 @@ func (s *Store) ReadVerified(l Located) ([]byte, error) {
 		return b, nil
 	}
 	now, exists, err := s.locateAgain(&l)
-	if err = errors.Join(s.usable(), err); err != nil {
-		return nil, s.readError("read", l.Key, err)
+	if err = errors.Join(s.status.usable(), err); err != nil {
+		return nil, s.status.readError("read", l.Key, err)
 	}
 	if !exists {
 		return nil, &Error{Kind: ErrGone, Op: "read", Key: l.Key, Chunk: l.Header.ID}

@@ -203,7 +203,7 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 	h := rowHead{inc: r.at.Inc, rev: e.Rev, origin: r.originNo()}
 	for i := range rows.Puts {
 		p := &rows.Puts[i]
-		if err := rb.set(r, p.Key, h, rb.s.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
+		if err := rb.set(r, p.Key, h, rb.s.rows.encoder.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
 			return err
 		}
 	}
@@ -227,7 +227,7 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 		if !isOwned {
 			continue
 		}
-		if err := errors.Join(rb.set(r, p.key, p.head, rb.s.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
+		if err := errors.Join(rb.set(r, p.key, p.head, rb.s.rows.encoder.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ func TestRecount(t *testing.T) {
 	}
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
-	s.damaged.Note(dt, chunkID(1), "bad block")
+	s.damage.Chunks.Note(dt, chunkID(1), "bad block")
 	require.NoError(t, writeChunk(s, dt, 1, 1000)) // quarantines the first copy
 	var writes sync.WaitGroup
 	done := func(err error) { assert.NoError(t, err); writes.Done() }

@@ -13,20 +13,18 @@ import (
 	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
-	"catena/objectd/vfs"
 )
 
 // recover restores the state of the store from its log. It makes the log durable, opens or
 // rebuilds the rows, replays the records that the rows do not reflect, ends the last
 // segment, and loads the counts of the chunks.
 func (s *Store) recover() error {
-	s.floor.Store(s.segs.Floor())
-	var err error
-	cfg := s.logConfig()
-	if cfg.Synced, err = logend.Read(s.cfg.FS, s.cfg.Dir); err != nil {
+	s.positions.floor.Store(s.segs.Floor())
+	synced, err := s.dir.LogEnd()
+	if err != nil {
 		return err
 	}
-	if s.log, err = wal.Open(cfg); err != nil {
+	if err := s.openLog(synced); err != nil {
 		return err
 	}
 	if err := s.openOrRebuild(); err != nil {
@@ -43,35 +41,48 @@ func (s *Store) recover() error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkLogEnd(last, cfg.Synced); err != nil {
+	if last < synced {
+		return truncatedLogError(last, synced)
+	}
+	if err := s.dir.FS.RemoveAll(s.dir.Join(logend.File)); err != nil {
 		return err
 	}
 	if err := s.log.Finish(last); err != nil {
 		return err
 	}
-	s.reportLogGap()
-	s.reportRewrittenHeaders()
-	s.completed.Store(last)
-	s.publishing.Store(last)
-	s.maintenance.replayed = last
+	s.damage.ReportLogGap(s.segs)
+	s.damage.ReportRewrittenHeaders(s.segs)
+	s.positions.completed.Store(last)
+	s.positions.publishing.Store(last)
+	s.positions.replayed = last
 	durable, err := s.rows.ReadPosition(true)
 	if err != nil {
 		return err
 	}
-	s.floor.Store(max(durable, 1))
+	s.positions.floor.Store(max(durable, 1))
 	if err := s.loadChunks(); err != nil {
 		return err
 	}
 	return s.collectRecovered()
 }
 
-func (s *Store) logConfig() wal.Config {
+// openLog opens the log. synced is a record that is known to have been durable, or 0.
+func (s *Store) openLog(synced uint64) (err error) {
 	m := s.metrics
-	return wal.Config{
-		Segments: s.segs, Publish: s.publish, RowReserve: s.rowReserve.Load, Wake: s.maintenance.kick, Abandoned: s.replicas.wakeAll, Skipped: s.reportSkipped,
-		Closing: s.closingSoon, Failure: s.failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
+	cfg := wal.Config{
+		Segments: s.segs, Synced: synced, ReadOnly: s.cfg.readOnly, Publish: s.publish, RowReserve: s.free.rowReserve.Load,
+		Wake: s.wake.kick, Abandoned: s.replicas.wakeAll, Skipped: s.damage.ReportSkipped,
+		Closing: s.status.closingSoon, Failure: s.status.Failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
 		Metrics: wal.Metrics{Records: m.records, Batches: m.batches, Bytes: m.logBytes, SyncSeconds: m.syncSeconds, CommitSeconds: m.commitSeconds},
 	}
+	if s.cfg.readOnly {
+		cfg.Skipped = func(*segment.File) {} // nothing can be repaired
+	}
+	if s.log, err = wal.Open(cfg); err != nil {
+		return err
+	}
+	s.free.segs, s.free.log = s.segs, s.log
+	return nil
 }
 
 // newReplayer returns a replayer that starts at the position of the rows.
@@ -81,7 +92,7 @@ func (s *Store) newReplayer() (*replayer, error) {
 		return nil, err
 	}
 	rp := &replayer{s: s, from: max(pos, 1), st: stager{s: s}}
-	s.completed.Store(rp.from - 1)
+	s.positions.completed.Store(rp.from - 1)
 	_, err = s.rows.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
 	return rp, err
 }
@@ -109,13 +120,13 @@ func (s *Store) replay() (last uint64, err error) {
 // or older than the newest position that a segment header records as durable. Rebuilt rows may have a
 // lower position and still reflect the same records, except for pending entries.
 func (s *Store) openOrRebuild() error {
-	dir := vfs.Join(s.cfg.Dir, rowsDir)
-	found, err := exists(s.cfg.FS, dir)
+	dir := s.dir.Join(rowsDir)
+	found, err := s.dir.Has(rowsDir)
 	if err != nil {
 		return err
 	}
 	first, floor := s.log.First(), s.segs.Floor()
-	damaged, err := exists(s.cfg.FS, vfs.Join(s.cfg.Dir, damagedRowsFile))
+	damaged, err := s.dir.Has(damagedRowsFile)
 	if err != nil {
 		return err
 	}
@@ -128,13 +139,13 @@ func (s *Store) openOrRebuild() error {
 		s.cfg.Logger.Warn("rows are missing; rebuilding them from the log")
 		return s.rebuild(dir)
 	}
-	s.rows, err = s.openRows(dir)
+	err = s.rows.open(dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, pebble.ErrDBNotPristine) || IsRebuilt(err) {
 		// A crash can cause this while Pebble creates its first manifest, or while
 		// a rebuild removes the old rows.
 		s.cfg.Logger.Warn("cannot open the rows; rebuilding them from the log", slog.Any("err", err))
 		if pebble.IsCorruptionError(err) {
-			s.damagedReads.Add()
+			s.damage.Reads.Add()
 		}
 		return s.rebuild(dir)
 	}
@@ -157,7 +168,7 @@ func (s *Store) openOrRebuild() error {
 	// log cannot be replayed on top of such rows: they may refer to segments that were
 	// freed, and records that they lack may have been freed too.
 	s.cfg.Logger.Warn("rows are out of date; rebuilding them from the log", slog.Uint64("position", pos), slog.Uint64("floor", max(first, floor)))
-	if err := s.closeRows(); err != nil {
+	if err := s.rows.close(); err != nil {
 		return err
 	}
 	return s.rebuild(dir)
@@ -167,37 +178,17 @@ func (s *Store) openOrRebuild() error {
 // reads need the damaged part. It reports whether it has replaced them.
 func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	s.cfg.Logger.Warn("rows were damaged; rebuilding them from the log")
-	s.damagedReads.Add()
+	s.damage.Reads.Add()
 	err = s.rebuild(dir)
 	if err == nil {
-		return true, s.cfg.FS.RemoveAll(vfs.Join(s.cfg.Dir, damagedRowsFile))
+		return true, s.dir.FS.RemoveAll(s.dir.Join(damagedRowsFile))
 	}
 	if !errors.Is(err, ErrDamaged) {
 		return false, err
 	}
 	s.cfg.Logger.Error("cannot rebuild the damaged rows, because the log is damaged too; using them as they are", slog.Any("err", err))
-	s.notRebuilt = err
+	s.rows.notRebuilt = err
 	return false, nil
-}
-
-// reportRewrittenHeaders logs the segments that had only one valid header. That does not count as damage, because a crash can cause it.
-func (s *Store) reportRewrittenHeaders() {
-	for _, slot := range s.segs.Flaws().Degraded {
-		s.cfg.Logger.Warn("invalid segment header restored from its copy; check the disk, unless this follows a crash", slog.String("file", segment.Name(slot)))
-	}
-}
-
-// reportLogGap counts lost segments of the log as damage, and keeps their names free. The store still works, but cannot read
-// the payloads that were in them.
-func (s *Store) reportLogGap() {
-	if !s.segs.HasGap() {
-		return
-	}
-	s.segs.AvoidUsedSlots()
-	s.cfg.Logger.Error("segment files of the log are missing, so small objects may be damaged on this disk; if you still have the files, stop the server and put them back, but overwrite no file")
-	if !s.HadDamage() {
-		s.damagedReads.Add()
-	}
 }
 
 // loadReplicas reads the metadata of each replica from the rows.
@@ -264,7 +255,7 @@ func (s *Store) collectRecovered() error {
 		for _, p := range r.pending {
 			f.Entries = append(f.Entries, p.entry)
 			if p.damaged {
-				s.damagedReads.Add()
+				s.damage.Reads.Add()
 				f.DamagedEntries = append(f.DamagedEntries, p.entry.Seq)
 				f.Err = &Error{Kind: ErrDamaged, Op: "replay", Key: r.key, Detail: fmt.Sprintf("bad checksum of the payload of entry %d", p.entry.Seq)}
 			}

@@ -58,38 +58,32 @@ type maintenance struct {
 	dead atomic.Int64
 	// eraseUntil is the incarnation of the newest record segment that Erase needs freed, or 0.
 	eraseUntil atomic.Uint64
-	// replayed is the last record that Open has read from the log.
-	replayed uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
 	compactedAt atomic.Pointer[time.Time]
-	// kicked holds a token if there may be work.
-	kicked  chan struct{}
-	quit    chan struct{}
-	running sync.WaitGroup
+	quit        chan struct{}
+	running     sync.WaitGroup
 }
 
 func newMaintenance(s *Store) *maintenance {
-	return &maintenance{s: s, scanAt: scanFirst, kicked: make(chan struct{}, 1), quit: make(chan struct{})}
+	return &maintenance{s: s, scanAt: scanFirst, quit: make(chan struct{})}
 }
+
+// wakeup holds a token if maintenance may have work. It exists before maintenance does, because the start may already find some.
+type wakeup chan struct{}
 
 // kick triggers a round.
-func (m *maintenance) kick() {
-	select {
-	case m.kicked <- struct{}{}:
-	default:
-	}
-}
+func (w wakeup) kick() { notify(w) }
 
 func (m *maintenance) start() {
-	m.running.Go(func() { m.s.damaged.Reread(m.quit, m.s.rereadChunk) })
+	m.running.Go(func() { m.s.damage.Chunks.Reread(m.quit, m.s.rereadChunk) })
 	m.running.Go(func() { m.s.fileChecks.watch(m.quit) })
-	m.running.Go(func() { m.s.readBack.Run(m.quit, m.s.failure, m.s.usable) })
+	m.running.Go(func() { m.s.damage.ReadBack.Run(m.quit, m.s.status.Failure, m.s.status.usable) })
 	m.running.Go(func() { m.trackLogEnd(m.quit) })
 	m.running.Go(func() { m.s.keepCatalog(m.quit) })
 	m.running.Go(func() { m.s.verifyUnreadHeaders(m.quit) })
 	m.running.Go(func() { m.s.checkCountsOnRequest(m.quit) })
 	m.running.Go(m.run)
-	m.kick()
+	m.s.wake.kick()
 }
 
 // stop waits for the current round to end, unless the store failed: its disk may hang.
@@ -126,9 +120,9 @@ func (m *maintenance) run() {
 		select {
 		case <-m.quit:
 			return
-		case <-m.s.failure.Done():
+		case <-m.s.status.Done():
 			return
-		case <-m.kicked:
+		case <-m.s.wake:
 		case <-flushFull.C:
 			if m.canShortenReplay() {
 				break
@@ -141,11 +135,11 @@ func (m *maintenance) run() {
 			unmeasured := !m.measureSplits()
 			due.images = true
 			due.flush = unmeasured && m.s.sizes.drops.Load() > 0 || m.s.space.CanReclaim()
-			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.hasFewRows()
-			mayScan = m.isFallingIdle() && (m.hasFewRows() || m.scanPauseElapsed()) || mayScan
+			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.s.rows.areFew()
+			mayScan = m.isFallingIdle() && (m.s.rows.areFew() || m.scanPauseElapsed()) || mayScan
 			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
-			due.scan = (m.hasFewRows() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
+			due.scan = (m.s.rows.areFew() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
 		}
 		// A log that waits for space does not grow, so nothing else would flush the rows. A frugal store cannot wait for growth.
 		due.flush = due.flush || due.scan && (m.s.WaitingForSpace() || m.s.log.IsFrugal())
@@ -161,7 +155,7 @@ func (m *maintenance) measure() {
 	if m.loadScan() {
 		return
 	}
-	if m.s.log.HasEnded(m.scanAt, m.s.floor.Load()) && !m.s.NearlyFull() {
+	if m.s.log.HasEnded(m.scanAt, m.s.positions.floor.Load()) && !m.s.NearlyFull() {
 		return // the first round scans, and has room for the flush that may precede that
 	}
 	_, _, _ = m.liveSegments() // after an error, a later round repeats it
@@ -172,24 +166,22 @@ func (m *maintenance) measure() {
 // count towards ReplayBytes, so a store that crashes often would otherwise replay more at each start. Replayed entries
 // are pending at first, and a flush helps only after their chains have applied them.
 func (m *maintenance) canShortenReplay() bool {
-	return m.s.floor.Load() <= m.replayed && m.s.replayPosition() > m.replayed
+	return m.s.positions.floor.Load() <= m.s.positions.replayed && m.s.positions.replayPosition() > m.s.positions.replayed
 }
 
 // isFallingIdle reports whether the log of a disk that may sleep has not grown since the last call. The next periodic scan then comes
 // early, because its writes would delay the sleep.
 func (m *maintenance) isFallingIdle() bool {
 	before := m.lastCompleted
-	m.lastCompleted = m.s.completed.Load()
+	m.lastCompleted = m.s.positions.completed.Load()
 	return m.s.cfg.Idle != nil && m.lastCompleted == before
 }
-
-func (m *maintenance) hasFewRows() bool { return m.s.rows.Metrics().DiskSpaceUsage() < m.s.cfg.fewRows }
 
 // needsScan reports whether a periodic scan may free more than the last one: records were written, entries applied or backlogs
 // released since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
 // rows, or too early to read a payload again, so it is then repeated after rereadAfter.
 func (m *maintenance) needsScan() bool {
-	changes := m.s.completed.Load() + m.s.applied.Load() + m.released.Load()
+	changes := m.s.positions.completed.Load() + m.s.positions.applied.Load() + m.released.Load()
 	if m.s.log.IsFrugal() {
 		changes += m.s.segs.Newest() // a prepared segment lets leaveDeadSegment act
 	}
@@ -209,7 +201,7 @@ type duty struct {
 // Maintain flushes the rows, frees space and prepares segments, and returns when that is done. The
 // store also does this in the background. Tests call Maintain to avoid waiting for it.
 func (s *Store) Maintain() error {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return err
 	}
 	if err := s.checkCounts(context.Background()); err != nil {
@@ -252,18 +244,17 @@ func (m *maintenance) reclaim(needsFlush bool) error {
 	if err := m.s.Failed(); err != nil {
 		return err
 	}
-	m.s.damagedReads.Save()
-	m.s.damaged.Save()
+	m.s.damage.Save()
 	m.s.requestCountCheck()
 	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
 	if needsFlush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {
 			return err
 		}
-	} else if err := m.s.updateFloor(); err != nil {
+	} else if err := m.s.rows.updateFloor(); err != nil {
 		return err
 	}
-	freed, err := m.s.space.Reclaim(m.s.floor.Load(), m.s.completed.Load(), m.s.log.KeepFree())
+	freed, err := m.s.space.Reclaim(m.s.positions.floor.Load(), m.s.positions.completed.Load(), m.s.log.KeepFree())
 	if err != nil {
 		return err
 	}
@@ -287,7 +278,7 @@ func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) e
 	for {
 		var next []byte
 		rows, began := 0, time.Now()
-		err := m.s.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
+		err := m.s.rows.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
 			rows++
 			if rows%clockEvery == 0 && time.Since(began) >= m.s.cfg.scanStep {
 				next = slices.Clone(key)
@@ -320,24 +311,14 @@ func (m *maintenance) compact(due duty) error {
 	if err := m.recycleLog(m.takePostponed() || due.scan || canRepair); err != nil {
 		return err
 	}
-	m.s.logRepair.Finish(m.s.segs)
+	m.s.damage.LogRepair.Finish(m.s.segs)
 	return m.copyForward()
 }
 
-// flush makes all applied changes durable in the rows. It first updates the replay position,
-// because the position in the last batch still counts the entry of that batch as pending. The
-// caller holds mu.
+// flush makes all applied changes durable in the rows. The caller holds mu.
 func (m *maintenance) flush() error {
 	m.flushedAt = m.s.log.Written()
-	b := m.s.rows.NewBatch()
-	err := m.s.rows.Commit(b, nil)
-	if err = errors.Join(err, b.Close()); err != nil {
-		return err
-	}
-	if err := m.s.rows.Flush(); err != nil {
-		return err
-	}
-	return m.s.updateFloor()
+	return m.s.rows.checkpoint()
 }
 
 // recycleLog frees the oldest record segments that nothing needs. The conditions are:
@@ -353,15 +334,15 @@ func (m *maintenance) flush() error {
 // now forces a scan of the rows.
 func (m *maintenance) recycleLog(now bool) error {
 	// The scan is expensive: repeat it only when the log has grown.
-	if !now && (m.copying != nil || !m.s.log.HasEnded(m.scanAt+m.scanned/m.compactionDivisors().scan, m.s.floor.Load())) {
+	if !now && (m.copying != nil || !m.s.log.HasEnded(m.scanAt+m.scanned/m.compactionDivisors().scan, m.s.positions.floor.Load())) {
 		return nil
 	}
-	old := m.s.log.Ended(m.s.floor.Load())
+	old := m.s.log.Ended(m.s.positions.floor.Load())
 	gen, live, err := m.liveSegments()
 	if err != nil {
-		return m.s.readError("scan rows", Key{}, err)
+		return m.s.status.readError("scan rows", Key{}, err)
 	}
-	inheritLost(old[:m.s.logRepair.Count(old)], live)
+	inheritLost(old[:m.s.damage.LogRepair.Count(old)], live)
 	ended := old
 	old = m.s.withoutBacklogs(old)
 	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
@@ -468,5 +449,5 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 
 func (m *maintenance) noteScan(all liveness, took time.Duration) {
 	m.live, m.scanTook, m.scanPauseEnd = all, took, time.Now().Add(scanPauseFactor*took)
-	m.s.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
+	m.s.free.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -18,54 +17,37 @@ const repairStallTimeout = 10 * rereadAfter
 // isLogRepairAdvancing reports whether a repair of the log is under way and has not stalled.
 func (s *Store) isLogRepairAdvancing(now time.Time) bool {
 	isRecent := func(t *time.Time) bool { return t != nil && now.Sub(*t) < repairStallTimeout }
-	return s.IsRepairingLog() && (isRecent(s.logRepair.BeganAt()) || isRecent(s.maintenance.compactedAt.Load()))
+	return s.IsRepairingLog() && (isRecent(s.damage.LogRepair.BeganAt()) || isRecent(s.maintenance.compactedAt.Load()))
 }
 
 // RepairSegment repairs a use of a segment, unless that has ended. It writes both headers again before it returns. If
 // hasDamagedRecords is set, compaction replaces the segment in the background: see IsRepairingLog.
 func (s *Store) RepairSegment(slot uint32, inc uint64, hasDamagedRecords bool) error {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return err
 	}
 	kind, err := s.segs.RewriteHeader(slot, inc)
 	if err != nil {
-		return s.failure.Fail("repair segment header", err)
+		return s.status.Fail("repair segment header", err)
 	}
 	if kind == segment.Record && hasDamagedRecords {
-		s.markDamagedLog(inc)
+		s.damage.RepairLog(inc)
 	}
 	return nil
 }
 
 // IsRepairingLog reports whether the log has a segment that is known to be damaged. It never waits for the disk.
-func (s *Store) IsRepairingLog() bool { return s.logRepair.Until() != 0 }
-
-// markDamagedLog makes maintenance compact the log up to the segment with this incarnation.
-func (s *Store) markDamagedLog(inc uint64) {
-	if err := s.logRepair.Begin(inc, s.cfg.Now()); err != nil {
-		s.cfg.Logger.Error("failed to record that the log is damaged", slog.Any("err", err))
-	}
-}
-
-// reportSkipped handles damage that the replay could skip. Several replays may skip the same.
-func (s *Store) reportSkipped(g *segment.File) {
-	if g.Inc <= s.logRepair.Until() {
-		return
-	}
-	s.cfg.Logger.Warn("log is damaged, but no record is lost; compaction repairs it", slog.String("file", segment.Name(g.Slot)))
-	s.damagedReads.Add()
-	s.markDamagedLog(g.Inc)
-}
+func (s *Store) IsRepairingLog() bool { return s.damage.LogRepair.Until() != 0 }
 
 // prepareRepair ends a damaged segment and flushes the rows, so that no replay needs it. It reports whether compaction
 // can proceed. A pending entry or a full disk may delay that for long, so it tries again only if retry is set.
 func (m *maintenance) prepareRepair(retry bool) (bool, error) {
 	s := m.s
-	if !s.IsRepairingLog() || m.copying != nil || !s.logRepair.TakeNew() && !retry {
+	if !s.IsRepairingLog() || m.copying != nil || !s.damage.LogRepair.TakeNew() && !retry {
 		return false, nil
 	}
-	err := m.rotatePast(s.logRepair.Until())
-	return s.logRepair.Count(s.log.Ended(s.floor.Load())) > 0, err
+	err := m.rotatePast(s.damage.LogRepair.Until())
+	return s.damage.LogRepair.Count(s.log.Ended(s.positions.floor.Load())) > 0, err
 }
 
 // rotatePast ends the active segment if it has at most this incarnation, and flushes the rows.

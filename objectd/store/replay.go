@@ -129,6 +129,6 @@ func (rp *replayer) flush() error {
 		return err
 	}
 	rp.st = stager{s: rp.s}
-	rp.s.completed.Store(max(rp.last, rp.from-1))
+	rp.s.positions.completed.Store(max(rp.last, rp.from-1))
 	return nil
 }

@@ -163,7 +163,7 @@ func (s *Store) waitDurable(r *replica, e *index.Entry) (pendingEntry, error) {
 }
 
 func (s *Store) replica(op string, k Key, kind chain.Kind) (*replica, error) {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return nil, err
 	}
 	r := s.replicas.get(k)

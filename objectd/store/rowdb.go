@@ -9,9 +9,6 @@ import (
 	"catena/objectd/store/internal/rows"
 )
 
-// rowDB is the database of the rows, with the lookups that need nothing else of the store.
-type rowDB struct{ *rows.DB }
-
 // row calls read with the value of a key, if the key exists. read must not retain the value.
 func (db *rowDB) row(key []byte, read func(v []byte) error) (found bool, err error) {
 	v, closer, err := db.Get(key)
@@ -112,4 +109,38 @@ func (db *rowDB) quarantinedCopies(on chain.ChainID, id chain.ChunkID) (copies [
 func (db *rowDB) wasCopiedDamaged(k Key, row []byte) bool {
 	marked, _ := db.hasRow(append(metaKey(k, metaDamaged), row...)) // after an error, the damage counts
 	return marked
+}
+
+type pointerVisitor func(key, v []byte, inc uint64, size int64) (more bool, err error)
+
+// eachPointer calls fn for every row and chunk, including quarantined ones, starting at the key from, until fn
+// returns false. inc is the incarnation of the segment that holds its record, and size the approximate length of the
+// record. eachPointer returns an error if the store closes, because it may take long.
+func (db *rowDB) eachPointer(r pebble.Reader, from []byte, fn pointerVisitor) error {
+	return eachRow(r, &pebble.IterOptions{LowerBound: from, UpperBound: []byte{keyQuarantine + 1}}, func(key, v []byte) (more bool, err error) {
+		if db.status.closing.Load() {
+			return false, &Error{Kind: ErrClosed, Op: "scan rows"}
+		}
+		size := int64(len(key) + len(v))
+		var inc uint64
+		switch _, sub, _, ok := parseReplicaKey(key); {
+		case !ok:
+			inc, err = parseUvarint(v) // a quarantined chunk
+		case sub == subRows:
+			h, rest, herr := parseRowHead(v)
+			err, inc = herr, h.inc
+			if h.tag == tagPlace && err == nil {
+				p, perr := parsePlace(rest, inc)
+				err, size = perr, size+int64(p.N)
+			}
+		case sub == subChunks:
+			inc, err = parseUvarint(v)
+		default:
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		return fn(key, v, inc, size)
+	})
 }

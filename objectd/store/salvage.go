@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/wal"
-	"catena/objectd/vfs"
 )
 
 // A salvage makes a store usable again after it has lost records. FORMAT.md describes its steps.
@@ -132,9 +132,9 @@ func (v *salvager) completeReport() {
 	s.cfg.Logger.Warn("store salvaged", slog.Int("replicas", len(in.Replicas)), slog.Int("findings", len(in.Findings)))
 }
 
-// checkNoSalvage returns an error if a salvage was interrupted.
-func (s *Store) checkNoSalvage() error {
-	found, err := exists(s.cfg.FS, vfs.Join(s.cfg.Dir, salvageFile))
+// checkNoSalvage returns an error if a salvage of the store in dir was interrupted.
+func checkNoSalvage(dir *directory.Dir) error {
+	found, err := dir.Has(salvageFile)
 	if found {
 		return &Error{Kind: ErrDamaged, Op: "open", Detail: "a salvage was interrupted"}
 	}
@@ -147,19 +147,19 @@ func (v *salvager) openFiles() (err error) {
 	if err := s.prepareOpen(in); err != nil {
 		return err
 	}
-	if err := s.openSegments(); err != nil {
+	if err := s.loadSegments(false /* useCatalog */); err != nil {
 		return err
 	}
-	s.floor.Store(s.segs.Floor())
-	if s.log, err = wal.Open(s.logConfig()); err != nil {
+	s.positions.floor.Store(s.segs.Floor())
+	if err := s.openLog(0); err != nil {
 		return err
 	}
-	dir := vfs.Join(s.cfg.Dir, rowsDir)
+	dir := s.dir.Join(rowsDir)
 	if in.rowsUsable {
-		s.rows, err = s.openRows(dir)
+		err = s.rows.open(dir)
 		return err
 	}
-	if err := s.setAside(rowsDir); err != nil { // they may hold the only copy of what the log has lost
+	if err := s.dir.SetAside(rowsDir); err != nil { // they may hold the only copy of what the log has lost
 		return err
 	}
 	return s.replaceRows(v.newRebuilder(), dir)
@@ -213,7 +213,7 @@ func (v *salvager) replayPrefix() error {
 
 // reserveIncarnations keeps new segments from getting the incarnation of a lost one that a row refers to.
 func (v *salvager) reserveIncarnations() error {
-	return v.s.eachPointer(v.s.rows, []byte{keyReplica}, func(_, _ []byte, inc uint64, _ int64) (bool, error) {
+	return v.s.rows.eachPointer(v.s.rows, []byte{keyReplica}, func(_, _ []byte, inc uint64, _ int64) (bool, error) {
 		v.s.segs.SkipIncarnations(inc)
 		return true, nil
 	})
@@ -226,7 +226,7 @@ func (v *salvager) restartLog() error {
 	if err != nil {
 		return err
 	}
-	if err := s.logRepair.Begin(separator, s.cfg.Now()); err != nil {
+	if err := s.damage.LogRepair.Begin(separator, s.cfg.Now()); err != nil {
 		return err
 	}
 	s.log.Start()
@@ -239,7 +239,7 @@ func (v *salvager) restartLog() error {
 			return err
 		}
 	}
-	return s.maintenance.flush()
+	return s.rows.checkpoint()
 }
 
 // checkpoint returns the record that marks a replica as salvaged.
@@ -265,7 +265,7 @@ func cutSalvageMark(stored []byte) (state []byte, isSalvaged bool) {
 // finish removes the marker files, salvageFile last.
 func (v *salvager) finish() error {
 	for _, name := range []string{damagedRowsFile, logend.File, salvageFile} {
-		if err := v.s.removeMarker(name); err != nil {
+		if err := v.s.dir.RemoveMarker(name); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (v *salvager) reportChunk(key []byte, c *sealedChunk, blocks blockCounts) {
 
 // eachChunk calls fn for each sealed or quarantined chunk from a kind of key on, and then commits the batch.
 func (v *salvager) eachChunk(from byte, fn func(key []byte, c *sealedChunk) error) error {
-	err := v.s.eachPointer(v.s.rows, []byte{from}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
+	err := v.s.rows.eachPointer(v.s.rows, []byte{from}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
 		c, err := parseAnyChunk(key, value)
 		if c == nil || err != nil {
 			return true, err

@@ -157,7 +157,7 @@ func (v *salvager) addOrphanRows(r *Record) (err error) {
 	case *pageRecord:
 		for p := range r.placedRows(c) {
 			p.head.rev = 0 // a rebuild omits rows above the position of their replica
-			set(p.key, v.s.encodePageRow(p))
+			set(p.key, v.s.rows.encoder.encodePageRow(p))
 		}
 	case *entryRecord:
 		v.progress(r.key).Omitted++
@@ -166,7 +166,7 @@ func (v *salvager) addOrphanRows(r *Record) (err error) {
 			return &Error{Kind: ErrTooNew, Op: "salvage", Key: r.key, Err: decodeErr}
 		}
 		for i := range rows.Puts {
-			set(rows.Puts[i].Key, v.s.appendPut(nil, rowHead{inc: r.at.Inc, origin: r.no}, &rows.Puts[i], c.Payload, r.at))
+			set(rows.Puts[i].Key, v.s.rows.encoder.appendPut(nil, rowHead{inc: r.at.Inc, origin: r.no}, &rows.Puts[i], c.Payload, r.at))
 		}
 		for _, row := range rows.Deletes {
 			err = errors.Join(err, v.batch.Delete(append(replicaKey(k, subRows), row...), nil))

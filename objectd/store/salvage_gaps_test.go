@@ -33,7 +33,7 @@ func withClosedStore(t *testing.T, mem *vfs.Mem, read func(*Store) error) {
 	require.NoError(t, cfg.Validate())
 	cfg.readOnly = true
 	require.NoError(t, offline(cfg, func(s *Store) error {
-		require.NoError(t, s.openSegments())
+		require.NoError(t, s.loadSegments(false /* useCatalog */))
 		return read(s)
 	}))
 }

@@ -209,7 +209,7 @@ const maxSalvageFile = 16 << 20
 func (v *salvager) findBounds() error {
 	var earlier map[string]lossBound
 	if v.in.isInterrupted {
-		b, err := vfs.ReadFile(v.s.cfg.FS, vfs.Join(v.s.cfg.Dir, salvageFile), maxSalvageFile)
+		b, err := vfs.ReadFile(v.s.dir.FS, v.s.dir.Join(salvageFile), maxSalvageFile)
 		text := b[:max(len(b)-4, 0)]
 		switch {
 		case err != nil && !errors.Is(err, vfs.ErrTooLong):
@@ -236,7 +236,7 @@ func (v *salvager) saveBounds() error {
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(v.s.cfg.FS, v.s.cfg.Dir, salvageFile, withChecksum(text))
+	return v.s.dir.WriteFile(salvageFile, withChecksum(text))
 }
 
 func withChecksum(b []byte) []byte {

@@ -132,7 +132,7 @@ func TestSalvageReplacesALostState(t *testing.T) {
 // Regression: the rows had never been flushed, and the tablet was neither restored nor listed.
 func TestSalvageFindsATabletThatEmptyRowsLack(t *testing.T) {
 	mem := storeWithLostDelete(t, false)
-	require.NoError(t, offline(testConfig(mem), func(s *Store) (err error) { s.rows, err = s.openRows("d/rows"); return err }))
+	require.NoError(t, offline(testConfig(mem), func(s *Store) (err error) { err = s.rows.open("d/rows"); return err }))
 	zeroBytes(t, mem, "d/"+segmentFile(1), segment.HeaderBytes, vfs.BlockSize)
 	_, err := salvageWith(OmitUncertain, mem)
 	require.NoError(t, err)
@@ -142,7 +142,7 @@ func TestSalvageFindsATabletThatEmptyRowsLack(t *testing.T) {
 // crashWithDamage returns a crash image of a store with one damaged log segment. log.end rules out a loss that looks like a torn write.
 func crashWithDamage(t *testing.T, rng *rand.Rand, mem *vfs.Mem, s *Store) *vfs.Mem {
 	s.maintenance.mu.Lock()
-	end := s.completed.Load()
+	end := s.positions.completed.Load()
 	crashed, log := mem.CrashClone(0, 1), s.segs.ByKind(segment.Record)
 	s.maintenance.mu.Unlock()
 	require.NoError(t, vfs.WriteFile(crashed, "d", logend.File, fmt.Append(nil, end)))

@@ -7,19 +7,20 @@ import (
 	"catena/objectd/vfs"
 )
 
-// previewDir returns the directory for the rows of a dry run. Nothing reads what a crash leaves there.
-func (s *Store) previewDir() string { return vfs.Join(s.cfg.Dir, rowsDir+".tmp") }
+// previewDir has the rows of a dry run. Nothing reads what a crash leaves there.
+const previewDir = rowsDir + ".tmp"
 
 // previewSalvage sets in.Objects in a dry run, and returns ErrUncertain if there are any. The operator may then still put a file back.
 func previewSalvage(cfg Config, in *inspection) error {
 	cfg.readOnly = true
 	return offline(cfg, func(s *Store) error {
+		openSegments := func() error { return s.loadSegments(false /* useCatalog */) }
 		v := newSalvager(s, in, RebuildOptions{Uncertain: ListUncertain})
-		err := v.run(v.findBounds, s.openSegments, v.openPreviewRows, v.mergeRecords, v.findCopies, v.listObjects)
-		if s.rows != nil && s.Failed() == nil {
-			err = errors.Join(err, s.closeRows())
+		err := v.run(v.findBounds, openSegments, v.openPreviewRows, v.mergeRecords, v.findCopies, v.listObjects)
+		if s.rows.isOpen() && s.Failed() == nil {
+			err = errors.Join(err, s.rows.close())
 		}
-		return errors.Join(err, s.cfg.FS.RemoveAll(s.previewDir()))
+		return errors.Join(err, s.dir.FS.RemoveAll(s.dir.Join(previewDir)))
 	})
 }
 
@@ -27,12 +28,12 @@ func previewSalvage(cfg Config, in *inspection) error {
 func (v *salvager) openPreviewRows() (err error) {
 	s := v.s
 	if v.in.rowsUsable {
-		err = copyDir(s.cfg.FS, vfs.Join(s.cfg.Dir, rowsDir), s.previewDir())
+		err = copyDir(s.dir.FS, s.dir.Join(rowsDir), s.dir.Join(previewDir))
 	} else {
-		err = s.build(v.newRebuilder(), s.previewDir())
+		err = s.build(v.newRebuilder(), s.dir.Join(previewDir))
 	}
 	if err == nil {
-		s.rows, err = s.openRows(s.previewDir())
+		err = s.rows.open(s.dir.Join(previewDir))
 	}
 	return err
 }

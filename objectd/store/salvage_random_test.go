@@ -74,7 +74,7 @@ func (h *salvageHistory) compact() {
 // crash continues the history, and returns a damaged image. The seed selects the kind of damage, and whether the rows survive.
 func (h *salvageHistory) crash(seed uint64) *vfs.Mem {
 	h.flush()
-	from := h.s.completed.Load() + h.rng.Uint64N(10)
+	from := h.s.positions.completed.Load() + h.rng.Uint64N(10)
 	h.advance(20)
 	h.put(plainBucket, "last") // an entry follows each truncation
 	h.commit()
@@ -83,7 +83,7 @@ func (h *salvageHistory) crash(seed uint64) *vfs.Mem {
 		defer h.s.Close()
 		return crashWithDamage(h.t, h.rng, h.mem, h.s)
 	}
-	first, end, count := uint64(0), h.s.completed.Load(), 1+seed/8%2*h.rng.Uint64N(6)
+	first, end, count := uint64(0), h.s.positions.completed.Load(), 1+seed/8%2*h.rng.Uint64N(6)
 	return crashAndLose(h.t, h.mem, h.s, func(r *Record) bool {
 		if first == 0 && r.no > from && isTarget(r) {
 			first, h.lacksTruncation = r.no, isTruncation(r)
@@ -136,10 +136,10 @@ func (h *salvageHistory) findSurvivors(mem *vfs.Mem) *survivors {
 }
 
 func (v *survivors) addRows(s *Store) (err error) {
-	if s.rows, err = s.openRows("d/rows"); err != nil {
+	if err := s.rows.open("d/rows"); err != nil {
 		return err
 	}
-	return s.eachPointer(s.rows, []byte{keyReplica}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
+	return s.rows.eachPointer(s.rows, []byte{keyReplica}, func(key, value []byte, _ uint64, _ int64) (bool, error) {
 		v.versions[versionIn(key[prefixLen:], value)] = 0
 		return true, nil
 	})

@@ -66,7 +66,7 @@ func (s *Store) prepareNarrow(rows []index.Row) error {
 	if s.FreeNow() < need && s.free.last.Load().left() < need {
 		return &Error{Kind: ErrFull, Op: "narrow replica"}
 	}
-	return s.identity.MarkShares()
+	return s.dir.Identity.MarkShares()
 }
 
 // prepareChild creates a replica that has only c.Rows. An earlier attempt may have written some of them. It must not be undone

@@ -155,7 +155,7 @@ func (f *family) check() {
 		require.Empty(f.t, diffRows(r.rows, readRows(f.t, f.s, r.key)), r.key)
 		want += len(r.rows)
 	}
-	require.NoError(f.t, f.s.eachPointer(f.s.rows, []byte{keyReplica}, func(_, _ []byte, _ uint64, _ int64) (bool, error) { stored++; return true, nil }))
+	require.NoError(f.t, f.s.rows.eachPointer(f.s.rows, []byte{keyReplica}, func(_, _ []byte, _ uint64, _ int64) (bool, error) { stored++; return true, nil }))
 	require.Equal(f.t, want, stored)
 }
 
@@ -269,7 +269,7 @@ func TestRebuildFindsTheRowsThatADroppedChildPassedOn(t *testing.T) {
 	mem := vfs.NewMem()
 	f := newFamily(t, mem, mem)
 	child := f.split(f.addRoot(), 10)
-	created := f.s.completed.Load()
+	created := f.s.positions.completed.Load()
 	for f.s.log.First() <= created {
 		f.compact()
 	}

@@ -48,12 +48,12 @@ func (st *stager) commit() error {
 	defer st.b.Close()
 	for k, no := range st.newest {
 		if err := st.b.Set(metaKey(k, metaReflects), binary.AppendUvarint(nil, no), nil); err != nil {
-			return st.s.failure.Fail("stage rows", err)
+			return st.s.status.Fail("stage rows", err)
 		}
 	}
 	if st.s.rows.HasCounts() {
 		if err := st.counts.AddTo(st.s.rows, st.b); err != nil {
-			return st.s.failure.Fail("count chunks", err)
+			return st.s.status.Fail("count chunks", err)
 		}
 	}
 	return st.s.rows.Commit(st.b, nil)
@@ -156,9 +156,9 @@ func (st *stager) page(r *Record, c *pageRecord) error {
 				continue
 			}
 		}
-		value := st.s.encodePageRow(p)
+		value := st.s.rows.encoder.encodePageRow(p)
 		if r.origin == 0 { // not a copy
-			st.s.reserveForRow(key, value)
+			st.s.free.reserveForRow(key, value)
 		}
 		if err := errors.Join(b.Set(key, value, nil), markDamagedRow(b, r.key, p)); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,43 +13,39 @@ import (
 
 	"catena/chain"
 	"catena/objectd/store/internal/damage"
-	"catena/objectd/store/internal/identity"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/space"
-	"catena/objectd/store/internal/storeerr"
 	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
 // Store is the open store of one disk. Use Open to create one.
 type Store struct {
-	cfg      Config
-	metrics  *metrics
-	lock     vfs.Lock
-	identity *identity.File
-	failure  *storeerr.Failure
-	access   access
-	closing  atomic.Bool
-	// closingSoon is closed by BeginClose. From then on nothing may wait for disk space.
-	closingSoon chan struct{}
-	beginClose  sync.Once
+	// cfg is constant once the identity is read. Its FS does not check the lock, so all files are reached through dir.
+	cfg Config
+	// opened is when Open began.
+	opened    time.Time
+	metrics   *metrics
+	status    *status
+	dir       *directory.Dir
+	replicas  *replicaTable
+	positions *positions
+	rows      *rowDB
+	free      *diskSpace
+	damage    *damage.Tracker
+	pins      *pins
+	wake      wakeup
 
 	// feature is the level from SetFeature.
 	feature atomic.Uint32
 
-	segs *segment.Dir
-	log  *wal.Log
-	// rows is nil until Open opens the rows.
-	rows *rowDB
-	// floor is a replay position that the rows have durably reached. It never decreases after
-	// Open.
-	floor       atomic.Uint64
+	segs        *segment.Dir
+	log         *wal.Log
 	space       *space.Space      // nil while Open replays
 	chunks      *openchunk.Writer // nil while Open replays
-	pins        pins
 	maintenance *maintenance
-	free        freeReading
 	fileChecks  fileChecks
 	computed    computedSums
 	sizes       sizeTracker
@@ -58,32 +53,7 @@ type Store struct {
 	countCheck  countCheck
 	sweep       sweep
 
-	damaged damage.Chunks
-	// damagedReads is not reset by repairs.
-	damagedReads damage.Reads
-	readBack     damage.ReadBack
-	logRepair    damage.LogRepair
-
-	// rowReserve is the disk space that is kept free so that compaction can rewrite rows. A scan sets it. New rows raise
-	// it at once, because a late rise would take the space that creates have left for deletes.
-	rowReserve atomic.Int64
-	// reads measures the reads of all files.
-	reads vfs.Calls
-	// opened is when Open began.
-	opened time.Time
-	// notRebuilt is why Open could not rebuild damaged rows and uses them as they are. It is nil otherwise.
-	notRebuilt error
-
-	replicas replicaTable
-	found    []Recovered // released by Replicas
-
-	// completed is the number of the newest record that is durable and visible. Invariant:
-	// the changes of every record up to it are in the rows, unless it is a pending entry.
-	completed atomic.Uint64
-	// publishing is the number of the newest record whose changes may be in the rows.
-	publishing atomic.Uint64
-	// applied is the number of entries that were applied since Open.
-	applied atomic.Uint64
+	found []Recovered // released by Replicas
 }
 
 // Open opens the store in a directory, or creates one in an empty directory. It replays
@@ -106,29 +76,36 @@ func Open(cfg Config) (*Store, error) {
 		err = s.metrics.register()
 	}
 	if err != nil {
-		s.closing.Store(true)
+		s.status.closing.Store(true)
 		s.metrics.openFailed()
-		s.markDamagedRows(err)
+		s.rows.markDamaged(err)
 		return nil, errors.Join(openError(cfg.Dir, err), s.release())
 	}
-	s.access.waits.Store(true)
+	s.dir.WaitForAccess()
 	s.log.Start()
 	s.maintenance.start()
 	return s, nil
 }
 
+// newStore returns a store with the parts that need no file.
 func newStore(cfg Config) *Store {
 	cfg.setDefaults()
 	s := &Store{
-		cfg: cfg, opened: cfg.Now(), replicas: replicaTable{byKey: map[Key]*replica{}}, pins: pins{count: map[uint64]int{}},
-		closingSoon: make(chan struct{}), erasures: erasures{token: make(chan struct{}, 1)},
+		cfg: cfg, opened: cfg.Now(), wake: make(wakeup, 1), damage: &damage.Tracker{}, pins: &pins{count: map[uint64]int{}},
+		erasures:   erasures{token: make(chan struct{}, 1)},
 		countCheck: countCheck{requested: make(chan struct{}, 1)},
 	}
-	s.failure = storeerr.NewFailure(cfg.Dir, s.failed)
-	s.access = access{dir: cfg.Dir, logger: cfg.Logger, failure: s.failure}
+	s.status = newStatus(cfg.Dir, s.failed)
+	s.dir = directory.New(cfg.FS, cfg.Dir, cfg.Logger, s.status.Failure)
+	s.replicas = &replicaTable{byKey: map[Key]*replica{}}
+	s.positions = &positions{replicas: s.replicas}
+	s.free = newDiskSpace(&s.cfg, s.dir, s.status)
+	s.rows = &rowDB{
+		cfg: &s.cfg, dir: s.dir, status: s.status, positions: s.positions, encoder: rowEncoder{maxPayload: cfg.RowPayloadBytes},
+		flushed: s.wake.kick, makeRoom: s.makeRoom,
+	}
 	s.maintenance, s.fileChecks = newMaintenance(s), fileChecks{s: s}
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
-	s.free.init(s)
 	s.sweep.s = s
 	return s
 }
@@ -171,73 +148,59 @@ func areRowsMissing(err error) bool {
 }
 
 func (s *Store) open() error {
-	f, dir := s.cfg.FS, s.cfg.Dir
-	if err := f.MkdirAll(dir); err != nil {
-		return err
-	}
-	if err := f.SyncDir(filepath.Dir(filepath.Clean(dir))); err != nil {
+	if err := s.dir.Create(); err != nil {
 		return err
 	}
 	if err := s.lockDir(); err != nil {
 		return err
 	}
-	f = s.cfg.FS
-	if err := s.checkNoSalvage(); err != nil {
+	if err := checkNoSalvage(s.dir); err != nil {
 		return err
 	}
-	if err := s.claim(); err != nil {
+	id, err := s.dir.Claim(s.cfg.identity(), segDir, rowsDir)
+	if err != nil {
 		return err
 	}
-	if err := f.RemoveAll(vfs.Join(dir, sortDir)); err != nil {
+	s.cfg.SegmentSize, s.cfg.Refilled = id.SegmentSize, id.Refilled
+	if err := s.dir.FS.RemoveAll(s.dir.Join(sortDir)); err != nil {
 		return err
 	}
-	s.damagedReads.Load()
-	s.damaged.Load()
-	s.readBack.Load()
-	if err := f.MkdirAll(vfs.Join(dir, segDir)); err != nil {
+	s.damage.Load()
+	if err := s.dir.FS.MkdirAll(s.dir.Join(segDir)); err != nil {
 		return err
 	}
-	if err := f.SyncDir(dir); err != nil {
+	if err := s.dir.FS.SyncDir(s.dir.Path); err != nil {
 		return err
 	}
-	if err := s.loadSegments(s.identity.HasCatalog()); err != nil {
+	if err := s.loadSegments(id.HasCatalog); err != nil {
 		return err
 	}
 	if s.segs.ReliesOnCatalog() && s.segs.HasGap() {
 		return &Error{Kind: ErrDamaged, Op: "open", Detail: "the log has a gap"}
 	}
-	s.logRepair.Load(s.segs.Newest(), s.opened)
+	s.damage.LogRepair.Load(s.segs.Newest(), s.opened)
 	if err := s.recover(); err != nil {
 		return err
 	}
 	return s.segs.Start()
 }
 
-// lockDir locks the directory. The store's file system then refuses changes once the path leads elsewhere.
+// lockDir locks the directory. It must precede all reads and writes of the store's files.
 func (s *Store) lockDir() error {
-	f, dir := s.cfg.FS, s.cfg.Dir
-	lock, err := f.Lock(vfs.Join(dir, lockFile))
-	if errors.Is(err, vfs.ErrLocked) {
-		return &Error{Kind: ErrLocked, Op: "open", Detail: dir, Err: err}
-	}
-	if err != nil {
+	if err := s.dir.Lock(); err != nil {
 		return err
 	}
-	s.lock = lock
-	s.cfg.FS = vfs.Patient{FS: vfs.Held{FS: vfs.Watched{FS: f, Reads: &s.reads}, Intact: lock.Intact}, Retry: s.access.await}
-	disk := damage.Disk{FS: s.cfg.FS, Dir: dir, Logger: s.cfg.Logger, Wake: s.maintenance.kick}
-	s.damaged.Disk, s.damagedReads.Disk, s.readBack.Disk, s.logRepair.Disk = disk, disk, disk, disk
+	s.damage.SetDisk(damage.Disk{FS: s.dir.FS, Dir: s.dir.Path, Logger: s.cfg.Logger, Wake: s.wake.kick, Now: s.cfg.Now})
 	return nil
 }
 
-// openSegments reads every header, for an inspection or a repair.
-func (s *Store) openSegments() error { return s.loadSegments(false /* useCatalog */) }
-
+// loadSegments opens the segments. Without useCatalog it reads every header, as an inspection or a repair must.
 func (s *Store) loadSegments(useCatalog bool) (err error) {
 	s.segs, err = segment.Open(segment.Config{
-		FS: s.cfg.FS, Path: vfs.Join(s.cfg.Dir, segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
-		Floor: s.floor.Load, Failure: s.failure, ReadOnly: s.cfg.readOnly, SkipUnreadable: s.cfg.bestEffort, UseCatalog: useCatalog,
+		FS: s.dir.FS, Path: s.dir.Join(segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
+		Floor: s.positions.floor.Load, Failure: s.status.Failure, ReadOnly: s.cfg.readOnly, SkipUnreadable: s.cfg.bestEffort, UseCatalog: useCatalog,
 	})
+	s.rows.segs = s.segs
 	return err
 }
 
@@ -268,7 +231,7 @@ func (s *Store) Stats() Stats {
 	n, bytes := s.segs.Count()
 	st := Stats{
 		Failed: s.Failed(), RecordSegments: n[segment.Record], ChunkSegments: n[segment.Chunk], FreeSegments: n[segment.Free], Bytes: bytes,
-		LastRecord: s.completed.Load(), Replay: s.floor.Load(), Damaged: s.damaged.Count(s.cfg.IsNeeded), DamagedReads: s.damagedReads.Count(),
+		LastRecord: s.positions.completed.Load(), Replay: s.positions.floor.Load(), Damaged: s.damage.Chunks.Count(s.cfg.IsNeeded), DamagedReads: s.damage.Reads.Count(),
 	}
 	sp := s.space.Stats()
 	st.Chunks, st.Quarantined, st.ChunkBytes, st.ReservedBytes = sp.Chunks, sp.Quarantined, sp.Bytes, sp.Reserved

@@ -88,14 +88,14 @@ var verifyPhases = []func(*verifier) (more bool, err error){
 // Verify counts damage in Stats.DamagedReads. Damaged lists the chunks; Step.DamagedPayloads lists the payloads. The store repairs
 // its identity, headers and log itself. If the rows are damaged, the store fails and rebuilds them when it reopens.
 func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return Step{}, err
 	}
 	if at.Phase >= uint(len(verifyPhases)) { // saved by a newer release
 		at = Cursor{}
 	}
 	if at.Phase == 0 {
-		at.Position = s.replayPosition()
+		at.Position = s.positions.replayPosition()
 	}
 	v := &verifier{s: s, Step: Step{Cursor: at}, isNeeded: isNeeded}
 	more, err := verifyPhases[at.Phase](v)
@@ -114,7 +114,7 @@ func (s *Store) Verify(at Cursor, isNeeded func(Key) bool) (Step, error) {
 
 // EstimatePassBytes estimates the sum of Step.Bytes over a pass.
 func (s *Store) EstimatePassBytes() int64 {
-	if s.usable() != nil {
+	if s.status.usable() != nil {
 		return 0
 	}
 	rowAndLogBytes := int64(s.rows.Metrics().DiskSpaceUsage())
@@ -126,14 +126,14 @@ func (s *Store) EstimatePassBytes() int64 {
 
 func (v *verifier) verifyIdentity() (more bool, err error) {
 	s := v.s
-	if s.identity.IsIntact() {
+	if s.dir.Identity.IsIntact() {
 		return false, nil
 	}
-	if err := s.identity.Write(); err != nil {
-		return false, s.ioError("restore "+identity.FileName, err)
+	if err := s.dir.Identity.Write(); err != nil {
+		return false, s.status.ioError("restore "+identity.FileName, err)
 	}
-	s.damagedReads.Add()
-	s.cfg.Logger.Error("damaged file rewritten", slog.String("file", vfs.Join(s.cfg.Dir, identity.FileName)))
+	s.damage.Reads.Add()
+	s.cfg.Logger.Error("damaged file rewritten", slog.String("file", s.dir.Join(identity.FileName)))
 	return false, nil
 }
 
@@ -170,7 +170,7 @@ func (v *verifier) verifyNextHeaders(limit int) (more bool, err error) {
 }
 
 func (v *verifier) verifyLog() (more bool, err error) {
-	if until := v.s.logRepair.Until(); v.Cursor.Next <= until { // compaction is replacing these segments
+	if until := v.s.damage.LogRepair.Until(); v.Cursor.Next <= until { // compaction is replacing these segments
 		v.Cursor.Next, v.Cursor.Offset = until+1, 0
 	}
 	views := v.nextSegments(1, segment.Record)
@@ -193,7 +193,7 @@ func (v *verifier) verifyBatches(g *segment.File, inc uint64, offset, limit int6
 	if g.Inc == inc {
 		from = max(from, offset)
 	}
-	next, more, damage := v.s.log.Verify(g, from, limit, v.s.completed.Load())
+	next, more, damage := v.s.log.Verify(g, from, limit, v.s.positions.completed.Load())
 	v.Bytes += next - from
 	if !more {
 		return g.Inc + 1, 0, damage
@@ -207,7 +207,7 @@ func (v *verifier) reportSegment(view *segment.File, damage error) bool {
 	if !v.s.segs.IsCurrent(view) || v.s.Failed() != nil {
 		return false
 	}
-	v.s.damagedReads.Add()
+	v.s.damage.Reads.Add()
 	v.s.cfg.Logger.Error("segment damaged", slog.Any("err", damage))
 	return true
 }
@@ -222,7 +222,7 @@ func (v *verifier) verifyTables() (more bool, err error) {
 		v.Cursor.Last = slices.Max(numbers)
 	}
 	v.Cursor.Next = numbers[i] + 1
-	v.Bytes, err = v.s.rows.VerifyTable(vfs.Join(v.s.cfg.Dir, rowsDir), numbers[i])
+	v.Bytes, err = v.s.rows.VerifyTable(v.s.dir.Join(rowsDir), numbers[i])
 	return numbers[i] < v.Cursor.Last, v.failIfRowsDamaged(err)
 }
 
@@ -240,20 +240,20 @@ func (v *verifier) failIfRowsDamaged(err error) error {
 	case v.s.isLogRepairAdvancing(v.s.cfg.Now()):
 		return fmt.Errorf("damaged rows wait for the repair of the log: %w", err)
 	}
-	return v.s.failure.Fail("verify rows", err)
+	return v.s.status.Fail("verify rows", err)
 }
 
 // SaveScrubState persists the scrubber's state. An error does not fail the store.
 func (s *Store) SaveScrubState(state []byte) error {
-	if err := s.usable(); err != nil {
+	if err := s.status.usable(); err != nil {
 		return err
 	}
-	return vfs.WriteFile(s.cfg.FS, s.cfg.Dir, scrubStateFile, binary.LittleEndian.AppendUint32(slices.Clip(state), format.Sum(0, state)))
+	return s.dir.WriteFile(scrubStateFile, binary.LittleEndian.AppendUint32(slices.Clip(state), format.Sum(0, state)))
 }
 
 // ScrubState returns the saved state, or nil if it is missing or damaged.
 func (s *Store) ScrubState() []byte {
-	b, err := vfs.ReadFile(s.cfg.FS, vfs.Join(s.cfg.Dir, scrubStateFile), 1<<20)
+	b, err := vfs.ReadFile(s.dir.FS, s.dir.Join(scrubStateFile), 1<<20)
 	n := len(b) - 4
 	if err != nil || n < 0 || binary.LittleEndian.Uint32(b[n:]) != format.Sum(0, b[:n]) {
 		return nil

@@ -103,7 +103,7 @@ func fileToDamage(t *testing.T, s *Store, kind string) (name string) {
 		"STORE": "d/STORE", "chunks": segmentPath(s, segment.Chunk), "active": "d/seg/" + segment.Name(active),
 		"ended": "d/seg/" + segment.Name(s.segs.ByKind(segment.Record)[0].Slot),
 	}[kind]
-	names, err := s.cfg.FS.List("d/rows")
+	names, err := s.dir.FS.List("d/rows")
 	require.NoError(t, err)
 	for _, n := range names {
 		if strings.HasPrefix(n, kind) || strings.HasSuffix(n, kind) {

@@ -178,7 +178,7 @@ func (s *Store) readPayloadFromDisk(k Key, row []byte, p wal.Place) (cached []by
 	if err != nil {
 		return nil, err
 	}
-	s.damagedReads.Add()
+	s.damage.Reads.Add()
 	return cached, &Error{Kind: ErrDamaged, Op: "verify payload", Key: k, Detail: describeRow(row)}
 }
 

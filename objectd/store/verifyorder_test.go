@@ -251,14 +251,14 @@ func TestVerifyReportsExactlyTheDamagedRows(t *testing.T) {
 					d.damageRow()
 				}
 			}
-			lastRepair := d.logRepair.BeganAt()
+			lastRepair := d.damage.LogRepair.BeganAt()
 			reported := d.pass(during)
 			for _, key := range d.keys {
 				isReported, isDamaged := slices.Contains(reported, string(key)), d.isDamaged[string(key)]
 				require.True(t, isReported == isDamaged || isDamaged && d.isRemoved[string(key)], "%q: reported: %t", key, isReported)
 			}
 			if seed%3 != 0 {
-				require.Equal(t, d.hasDamagedLog, d.logRepair.BeganAt() != lastRepair)
+				require.Equal(t, d.hasDamagedLog, d.damage.LogRepair.BeganAt() != lastRepair)
 			}
 		})
 	}

@@ -43,6 +43,7 @@ var storeLayers = map[string][]string{
 	"damage":    {"wal", "segment", "storeerr"},
 	"identity":  {"segment", "format", "storeerr"},
 	"logend":    {"storeerr"},
+	"directory": {"identity", "logend", "storeerr"},
 }
 
 // topLevel lists the files and folders that the module's root may have.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"catena/chain"
 	"catena/objectd/store/internal/storeerr"
@@ -19,6 +20,7 @@ type Disk struct {
 	Logger *slog.Logger
 	// Wake triggers a round of the store's maintenance.
 	Wake func()
+	Now  func() time.Time
 }
 
 // Chunks holds the chunks that reads since Open found damaged.

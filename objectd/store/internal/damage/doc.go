@@ -6,5 +6,5 @@
 //   - ReadBack checks repaired copies, and decides whether the disk is failing.
 //   - LogRepair names the part of the log that compaction must replace.
 //
-// Each is used with its Disk set, and reads its file in Load. The store finds and repairs the damage.
+// A Tracker holds them all, and reports the damage that a start finds. The store finds and repairs the damage.
 package damage

@@ -1,4 +1,4 @@
-package store
+package directory
 
 import (
 	"log/slog"
@@ -16,7 +16,7 @@ type access struct {
 	dir     string
 	logger  *slog.Logger
 	failure *storeerr.Failure
-	// waits is set when Open has succeeded. Before that, an error ends it.
+	// waits is set once the store is open. Before that, an error ends the start.
 	waits atomic.Bool
 	// waiting is the number of calls that wait.
 	waiting atomic.Int64
@@ -26,14 +26,6 @@ type access struct {
 
 // accessPause is the delay between attempts to use a path.
 const accessPause = 200 * time.Millisecond
-
-// Inaccessible returns why the store cannot use its paths, or nil if it can.
-func (s *Store) Inaccessible() error {
-	if p := s.access.lost.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
 
 // await makes a call that uses a path. While the path is inaccessible, it repeats the call, until the store
 // fails.
@@ -68,4 +60,18 @@ func (a *access) regain() {
 	if a.waiting.Load() == 0 && a.lost.Swap(nil) != nil {
 		a.logger.Info("directory is accessible again", slog.String("dir", a.dir))
 	}
+}
+
+// WaitForAccess makes later calls wait while a path is inaccessible, instead of returning an error.
+func (d *Dir) WaitForAccess() { d.access.waits.Store(true) }
+
+// IsAwaited reports whether a call waits for access.
+func (d *Dir) IsAwaited() bool { return d.access.waiting.Load() > 0 }
+
+// Inaccessible returns why the paths cannot be used, or nil if they can.
+func (d *Dir) Inaccessible() error {
+	if p := d.access.lost.Load(); p != nil {
+		return *p
+	}
+	return nil
 }
