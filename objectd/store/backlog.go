@@ -98,7 +98,7 @@ func (s *Store) withoutBacklogs(old []*segment.File) []*segment.File {
 // ReadEntries returns consecutive applied entries of an index replica, starting at from. It stops at to, or after it has read about
 // maxBytes. It returns an error if it cannot return the first one: ErrGone if the backlog does not reach back to it.
 func (s *Store) ReadEntries(k Key, from, to uint64, maxBytes int64) (entries []*index.Entry, err error) {
-	r, err := s.replica("read entries", k, chain.KindIndex)
+	r, err := s.replicas.find("read entries", k, chain.KindIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (s *Store) ReadEntries(k Key, from, to uint64, maxBytes int64) (entries []*
 			break
 		}
 		var all []*index.Entry
-		if all, err = s.readRun(k, run); all == nil {
+		if all, err = s.segReader.readRun(k, run); all == nil {
 			break
 		}
 		entries = append(entries, all[from-run.first:min(to, run.last)-run.first+1]...)
@@ -128,8 +128,8 @@ func (s *Store) ReadEntries(k Key, from, to uint64, maxBytes int64) (entries []*
 }
 
 // readRun returns all entries of a run, or none if its segment was freed. That may happen during the read, which checksums detect.
-func (s *Store) readRun(k Key, run entryRun) ([]*index.Entry, error) {
-	g := s.segs.Get(run.Slot, run.Inc)
+func (sr *segmentReader) readRun(k Key, run entryRun) ([]*index.Entry, error) {
+	g := sr.segs.Get(run.Slot, run.Inc)
 	if g == nil {
 		return nil, nil
 	}

@@ -29,7 +29,7 @@ func (d *diskSpace) allowsDirect(size uint32) bool {
 // is no space for creates, and ErrInvalid if the id is in use. The id of a damaged chunk may be
 // reserved: Seal then replaces the damaged chunk.
 func (s *Store) Reserve(k Key, h data.Header) error {
-	r, err := s.replica("reserve", k, chain.KindData)
+	r, err := s.replicas.find("reserve", k, chain.KindData)
 	if err != nil {
 		return err
 	}
@@ -72,20 +72,6 @@ func (s *Store) Reserve(k Key, h data.Header) error {
 // replacedReason begins the reason for quarantining a damaged chunk.
 const replacedReason = "damaged, and replaced by a good copy: "
 
-// openChunk returns a reserved chunk and its replica.
-func (s *Store) openChunk(op string, k Key, id chain.ChunkID) (*replica, *openchunk.Chunk, error) {
-	r, err := s.replica(op, k, chain.KindData)
-	if err != nil {
-		return nil, nil, err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.open[id] == nil {
-		return nil, nil, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
-	}
-	return r, r.open[id], nil
-}
-
 // OpenChunks returns the headers of a data replica's reserved chunks. A chunk stays open until List returns it.
 func (s *Store) OpenChunks(k Key) (headers []data.Header) {
 	r := s.replicas.get(k)
@@ -107,7 +93,7 @@ func (s *Store) OpenChunks(k Key) (headers []data.Header) {
 // succeeded. release must not block. If the chunk fails, the store might not call it. If the write fails, so does Seal. WriteFrame
 // blocks while too many frames wait for the disk.
 func (s *Store) WriteFrame(k Key, id chain.ChunkID, offset uint32, bytes []byte, release func()) (data.Sums, error) {
-	_, oc, err := s.openChunk("write frame", k, id)
+	_, oc, err := s.replicas.openChunk("write frame", k, id)
 	if err != nil {
 		return nil, err
 	}
@@ -141,11 +127,11 @@ func (s *Store) seal(k Key, h data.Header, sums data.Sums, flags wal.Chunk, done
 	if chunk != nil {
 		chunk.Cold, chunk.IsCopy = flags.Cold, flags.IsCopy
 	}
-	s.put(wal.Item{Done: done, Err: err, Bulk: true, Chunk: chunk}, recs)
+	s.appender.put(wal.Item{Done: done, Err: err, Bulk: true, Chunk: chunk}, recs)
 }
 
 func (s *Store) sealRecord(k Key, h data.Header, sums data.Sums) ([]Record, *wal.Chunk, error) {
-	r, oc, err := s.openChunk("seal", k, h.ID)
+	r, oc, err := s.replicas.openChunk("seal", k, h.ID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -156,14 +142,14 @@ func (s *Store) sealRecord(k Key, h data.Header, sums data.Sums) ([]Record, *wal
 	c := &chunkRecord{chunk: &sealedChunk{header: h, extent: oc.Extent, sums: slices.Clone(sums)}}
 	rec := Record{key: k, rep: r, content: c}
 	if oc.Replaces != "" {
-		c.replaced, rec.finalize = s.newQuarantine(oc.Replaces), s.fillQuarantine
+		c.replaced, rec.finalize = s.quarantine.newCopy(oc.Replaces), s.quarantine.fill
 	}
 	return []Record{rec}, content, nil
 }
 
 // Release frees the space of an open chunk. Unknown ids are ignored.
 func (s *Store) Release(k Key, id chain.ChunkID) {
-	r, err := s.replica("release", k, chain.KindData)
+	r, err := s.replicas.find("release", k, chain.KindData)
 	if err != nil {
 		return
 	}
@@ -179,7 +165,7 @@ func (s *Store) Release(k Key, id chain.ChunkID) {
 // error, it does not call done. The error is ErrGone if the old chunk does not exist or its removal is
 // queued. Otherwise Clone calls done as Append does.
 func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, done func(error)) error {
-	r, err := s.replica("clone", k, chain.KindData)
+	r, err := s.replicas.find("clone", k, chain.KindData)
 	if err != nil {
 		return err
 	}
@@ -215,11 +201,11 @@ func (s *Store) Clone(k Key, h data.Header, old chain.ChunkID, offset uint32, do
 	content.damaged, _ = s.damage.Chunks.Get(k, old)
 	rec := Record{key: k, rep: r, content: content}
 	if n != nil {
-		content.replaced, rec.finalize = s.newQuarantine(replacedReason+why), s.fillQuarantine
+		content.replaced, rec.finalize = s.quarantine.newCopy(replacedReason+why), s.quarantine.fill
 	}
 	s.space.Ref(c.extent)
 	r.cloning[h.ID] = true
-	s.put(wal.Item{Done: done, Bulk: true}, []Record{rec})
+	s.appender.put(wal.Item{Done: done, Bulk: true}, []Record{rec})
 	return nil
 }
 

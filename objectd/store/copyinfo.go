@@ -20,7 +20,7 @@ type CopyInfo struct {
 // chunk from the disk to find out.
 func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo, err error) {
 	const op = "check chunk"
-	if _, err := s.replica(op, k, chain.KindData); err != nil {
+	if _, err := s.replicas.find(op, k, chain.KindData); err != nil {
 		return info, err
 	}
 	defer s.pins.unpin(s.pins.pin())
@@ -33,7 +33,7 @@ func (s *Store) CheckChunk(k Key, id chain.ChunkID, verify bool) (info CopyInfo,
 		return info, &Error{Kind: ErrGone, Op: op, Key: k, Chunk: id}
 	case verify:
 		info.Verified = true
-		return info, s.readChunkFromDisk(k, c)
+		return info, s.segReader.readChunkFromDisk(k, c)
 	case s.IsDamaged(k, id):
 		return info, &Error{Kind: ErrDamaged, Op: op, Key: k, Chunk: id}
 	}
@@ -64,13 +64,13 @@ func (s *Store) CheckRow(k Key, row []byte, verify bool) (CopyInfo, error) {
 	if verify {
 		return CopyInfo{Origin: h.origin, Verified: true}, s.verifyAndRepairPayload(k, row, p)
 	}
-	_, _, err = s.readPlace(k, row, p)
+	_, _, err = s.segReader.readPlace(k, row, p)
 	return CopyInfo{Origin: h.origin}, err
 }
 
 // verifyAndRepairPayload returns the damage of a payload on the disk, and starts a repair from the page cache if that is intact.
 func (s *Store) verifyAndRepairPayload(k Key, row []byte, p wal.Place) error {
-	cached, damage := s.readPayloadFromDisk(k, row, p)
+	cached, damage := s.segReader.readPayloadFromDisk(k, row, p)
 	if cached != nil {
 		s.RepairPayload(k, slices.Clone(row), cached, func(err error) {
 			if err != nil {

@@ -56,7 +56,7 @@ func (s *Store) loadChunks() error {
 		r.tally = summary.Replicas[r.key] // the replay has counted only some records
 		chunks += int(r.tally.Chunks)
 	}
-	if err := s.eachQuarantineRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
+	if err := s.quarantine.eachRow(allQuarantineKeys(), func(q QuarantinedChunk) bool {
 		chunks++
 		sp.Quarantine(int64(q.Header.Size), q.Since)
 		return true
@@ -68,6 +68,7 @@ func (s *Store) loadChunks() error {
 		sp.Confirm(census, s.positions.completed.Load(), 0)
 	}
 	s.countCheck.isDue.Store(isUsable)
+	s.publisher.space = sp
 	s.space, s.chunks = sp, openchunk.NewWriter(sp, s.status.Failure, s.status.closingSoon)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"catena/chain"
 	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/format"
+	"catena/objectd/vfs"
 )
 
 // DamagedChunk is a sealed chunk that a read found damaged. It is kept and listed, and its
@@ -38,10 +39,11 @@ func (s *Store) Damaged() []DamagedChunk {
 	return out
 }
 
-// rereadChunk reads a chunk that was damaged before Open.
-func (s *Store) rereadChunk(c damage.Chunk) {
-	if info, _ := s.Chunk(c.Key, c.ID); info.Header.ID == c.ID { // it may have been removed
-		_ = s.ReadChunk(c.Key, c.ID, make([]byte, info.Header.Size), 0) // it records the damage
+// reread reads a chunk that was damaged before Open, and so records its damage again.
+func (sr *segmentReader) reread(was damage.Chunk) {
+	c, err := sr.sealedChunk("read chunk", was.Key, was.ID)
+	if err == nil { // it may have been removed
+		_ = sr.readByID(was.Key, was.ID, make([]byte, c.header.Size), 0, vfs.File.ReadAt)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestDamageInTheLastWriteCostsOnlyItsRow(t *testing.T) {
 	damagePayload(t, mem, payload)
 	s = open(t, mem)
 	require.NoError(t, s.Replicas()[0].Err)
-	require.True(t, s.isRowDamaged(s.replicas.get(ix), []byte("k")))
+	require.True(t, s.segReader.isRowDamaged(s.replicas.get(ix), []byte("k")))
 	require.NoError(t, s.Close())
 }
 

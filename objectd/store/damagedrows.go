@@ -22,7 +22,7 @@ func markDamagedRow(b *pebble.Batch, k Key, p placedRow) error {
 
 // passDamageMarks moves the marks of the rows from an owner key on to the child of a split.
 func (st *stager) passDamageMarks(parent, child Key, start []byte) error {
-	it, err := st.s.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(parent, metaDamaged), UpperBound: metaKey(parent, metaDamaged+1)})
+	it, err := st.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(parent, metaDamaged), UpperBound: metaKey(parent, metaDamaged+1)})
 	if err != nil {
 		return err
 	}
@@ -37,16 +37,16 @@ func (st *stager) passDamageMarks(parent, child Key, start []byte) error {
 
 // findDamagedRows returns the marked rows of a replica that are still damaged. It removes the marks of the
 // others, which were repaired, replaced or deleted. Open calls it, so no row changes meanwhile.
-func (s *Store) findDamagedRows(r *replica) (damaged [][]byte, err error) {
-	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(r.key, metaDamaged), UpperBound: metaKey(r.key, metaDamaged+1)})
+func (sr *segmentReader) findDamagedRows(r *replica) (damaged [][]byte, err error) {
+	it, err := sr.rows.NewIter(&pebble.IterOptions{LowerBound: metaKey(r.key, metaDamaged), UpperBound: metaKey(r.key, metaDamaged+1)})
 	if err != nil {
 		return nil, err
 	}
-	b := s.rows.NewBatch()
+	b := sr.rows.NewBatch()
 	defer b.Close()
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
 		row := slices.Clone(it.Key()[prefixLen+1:])
-		if s.isRowDamaged(r, row) {
+		if sr.isRowDamaged(r, row) {
 			damaged = append(damaged, row)
 			continue
 		}
@@ -55,15 +55,15 @@ func (s *Store) findDamagedRows(r *replica) (damaged [][]byte, err error) {
 	if err = errors.Join(err, it.Error(), it.Close()); err != nil || b.Empty() {
 		return damaged, err
 	}
-	return damaged, s.rows.Commit(b, nil)
+	return damaged, sr.rows.Commit(b, nil)
 }
 
 // isRowDamaged reports whether a row exists and has a payload that cannot be read.
-func (s *Store) isRowDamaged(r *replica, row []byte) bool {
-	_, err := s.rows.row(r.rowKey(row), func(v []byte) error {
+func (sr *segmentReader) isRowDamaged(r *replica, row []byte) bool {
+	_, err := sr.rows.row(r.rowKey(row), func(v []byte) error {
 		h, rest, err := parseRowHead(v)
 		if err == nil && h.tag != tagValue {
-			_, _, err = s.payload(r.key, row, h, rest)
+			_, _, err = sr.payload(r.key, row, h, rest)
 		}
 		return err
 	})

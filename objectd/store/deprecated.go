@@ -22,7 +22,7 @@ func (s *Store) Quarantined() (all []QuarantinedChunk, err error) {
 //
 // Deprecated: the store writes queued frames after a short delay, and at Seal.
 func (s *Store) RequestFlush(k Key, id chain.ChunkID) {
-	if _, oc, err := s.openChunk("request flush", k, id); err == nil { // the next WriteFrame or Seal reports an error
+	if _, oc, err := s.replicas.openChunk("request flush", k, id); err == nil { // the next WriteFrame or Seal reports an error
 		oc.Flush()
 	}
 }

@@ -52,10 +52,17 @@ type Located struct {
 //
 // It holds no snapshot and no pin. So it may miss what is written, or moved by compaction, after its first Next.
 type DiskOrder struct {
-	s      *Store
-	sorter *disksort.Sorter
+	locator *locator
+	sorter  *disksort.Sorter
 	// found is the number of chunks and payloads at the last scan of InDiskOrder.
 	found int
+}
+
+// locator finds where the bytes of the rows and chunks are on the disk. It reads only rows.
+type locator struct {
+	rows     *rowDB
+	replicas *replicaTable
+	status   *status
 }
 
 // InDiskOrder returns the chunks of the given data replicas, and the payloads that the given index replicas have in the log.
@@ -67,29 +74,29 @@ func (s *Store) InDiskOrder(ctx context.Context, replicas []Key, after []byte) *
 	if cfg.Memory == 0 { // A store may sort for many others at once, each of which needs few of its replicas.
 		cfg.Memory = disksort.DefaultMemory / 8 * min(len(replicas), 8)
 	}
-	return s.inDiskOrder(ctx, cfg, replicas, after)
+	return s.locator.inDiskOrder(ctx, cfg, replicas, after)
 }
 
-func (s *Store) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas []Key, after []byte) *DiskOrder {
-	o := &DiskOrder{s: s}
+func (lc *locator) inDiskOrder(ctx context.Context, cfg disksort.Config, replicas []Key, after []byte) *DiskOrder {
+	o := &DiskOrder{locator: lc}
 	o.sorter = disksort.New(cfg, func(add func([]byte)) error {
 		o.found = 0
-		return s.scanPlaces(ctx, replicas, func(record []byte) { o.found++; add(record) })
+		return lc.scanPlaces(ctx, replicas, func(record []byte) { o.found++; add(record) })
 	}, after)
 	return o
 }
 
 // allInDiskOrder is InDiskOrder for all rows, also those that a split passes on meanwhile. pace may be nil: see Cursor.Pace.
-func (s *Store) allInDiskOrder(cfg disksort.Config, after []byte, pace func(bytes int64) error) *DiskOrder {
+func (lc *locator) allInDiskOrder(cfg disksort.Config, after []byte, pace func(bytes int64) error) *DiskOrder {
 	pause := func(bytes int64) error {
-		if err := s.status.usable(); err != nil || pace == nil || bytes == 0 {
+		if err := lc.status.usable(); err != nil || pace == nil || bytes == 0 {
 			return err
 		}
 		return pace(bytes)
 	}
 	keys := tablet.Span{From: []byte{keyReplica}, To: []byte{keyReplica + 1}}
-	scan := func(add func([]byte)) error { return s.scanPlacesIn(keys, func(Key) bool { return true }, add, pause) }
-	return &DiskOrder{s: s, sorter: disksort.New(cfg, scan, after)}
+	scan := func(add func([]byte)) error { return lc.scanPlacesIn(keys, func(Key) bool { return true }, add, pause) }
+	return &DiskOrder{locator: lc, sorter: disksort.New(cfg, scan, after)}
 }
 
 // SortConfig returns the configuration for a sort on this disk. Its scratch file leaves clients their headroom.
@@ -112,7 +119,7 @@ func (o *DiskOrder) Next() (Located, error) {
 	}
 	record = slices.Clone(record)
 	keyEnd := placeBytes + 2 + int(binary.BigEndian.Uint16(record[placeBytes:]))
-	l, _, err := o.s.locate(record[placeBytes+2:keyEnd], record[keyEnd:])
+	l, _, err := o.locator.locate(record[placeBytes+2:keyEnd], record[keyEnd:])
 	l.Mark, l.rowKey = record, record[placeBytes+2:keyEnd]
 	return l, err
 }
@@ -121,8 +128,8 @@ func (o *DiskOrder) Next() (Located, error) {
 func (o *DiskOrder) Close() { o.sorter.Close() }
 
 // locate describes the row with a complete key. ok is false if the row names no bytes in a segment.
-func (s *Store) locate(key, value []byte) (l Located, ok bool, err error) {
-	k, sub, row, _ := s.replicas.parseOwnedKey(key)
+func (lc *locator) locate(key, value []byte) (l Located, ok bool, err error) {
+	k, sub, row, _ := lc.replicas.parseOwnedKey(key)
 	switch sub {
 	case subChunks:
 		c, _, _, err := parseChunkRow(value)
@@ -138,8 +145,8 @@ func (s *Store) locate(key, value []byte) (l Located, ok bool, err error) {
 }
 
 // locateAgain is like locate, for the row that a result of DiskOrder.Next has now.
-func (s *Store) locateAgain(was *Located) (l Located, ok bool, err error) {
-	_, err = s.rows.row(was.rowKey, func(value []byte) (err error) { l, ok, err = s.locate(was.rowKey, value); return err })
+func (lc *locator) locateAgain(was *Located) (l Located, ok bool, err error) {
+	_, err = lc.rows.row(was.rowKey, func(value []byte) (err error) { l, ok, err = lc.locate(was.rowKey, value); return err })
 	return l, ok, err
 }
 
@@ -149,13 +156,13 @@ func (c *sealedChunk) located(k Key) Located {
 }
 
 // scanPlaces adds a record for each chunk and payload of the replicas: its position, and then its whole row.
-func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record []byte)) error {
+func (lc *locator) scanPlaces(ctx context.Context, replicas []Key, add func(record []byte)) error {
 	wanted := map[Key]bool{}
 	var homes []Key
 	for _, k := range replicas {
 		wanted[k] = true
 		homes = append(homes, k)
-		if r := s.replicas.get(k); r != nil {
+		if r := lc.replicas.get(k); r != nil {
 			homes = append(homes, r.shareOrAll().root)
 		}
 	}
@@ -165,19 +172,19 @@ func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record 
 		spans = append(spans, tablet.Span{From: replicaKey(home, subRows), To: replicaKey(home, subEnd)})
 	}
 	if len(replicas) == 1 { // the relatives of a tablet have most of the rows under their root
-		if r := s.replicas.get(replicas[0]); r != nil && r.share.Load() != nil {
+		if r := lc.replicas.get(replicas[0]); r != nil && r.share.Load() != nil {
 			sh := r.share.Load()
 			spans = []tablet.Span{sh.locate(r.key, tablet.BodySpan(sh.start, sh.end))}
 		}
 	}
 	for _, keys := range spans {
 		var stopped error
-		err := s.scanPlacesIn(keys, func(k Key) bool { return wanted[k] }, add, func(int64) error {
-			stopped = errors.Join(ctx.Err(), s.status.usable())
+		err := lc.scanPlacesIn(keys, func(k Key) bool { return wanted[k] }, add, func(int64) error {
+			stopped = errors.Join(ctx.Err(), lc.status.usable())
 			return stopped
 		})
 		if err != nil && stopped == nil {
-			return s.status.readError("list in disk order", Key{}, err)
+			return lc.status.readError("list in disk order", Key{}, err)
 		}
 		if err != nil {
 			return err
@@ -188,12 +195,12 @@ func (s *Store) scanPlaces(ctx context.Context, replicas []Key, add func(record 
 
 // scanPlacesIn is scanPlaces for a range of complete keys. Before each iterator, it calls pause with the size of the previous
 // one's rows.
-func (s *Store) scanPlacesIn(keys tablet.Span, isWanted func(Key) bool, add func(record []byte), pause func(bytes int64) error) (err error) {
+func (lc *locator) scanPlacesIn(keys tablet.Span, isWanted func(Key) bool, add func(record []byte), pause func(bytes int64) error) (err error) {
 	var record []byte
 	var bytes int64
 	visit := func(key, value []byte) error {
 		bytes += int64(len(key) + len(value))
-		l, ok, err := s.locate(key, value)
+		l, ok, err := lc.locate(key, value)
 		if ok && isWanted(l.Key) {
 			record = appendPosition(record[:0], l.Segment, l.Offset)
 			record = binary.BigEndian.AppendUint16(record, uint16(len(key)))
@@ -207,7 +214,7 @@ func (s *Store) scanPlacesIn(keys tablet.Span, isWanted func(Key) bool, add func
 			return err
 		}
 		bytes = 0
-		from, err = s.rows.visitSome(from, keys.To, visit)
+		from, err = lc.rows.visitSome(from, keys.To, visit)
 	}
 	return err
 }

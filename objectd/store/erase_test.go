@@ -229,7 +229,7 @@ func TestRunningSortKeepsNoErasedBytes(t *testing.T) {
 		}
 		cfg := e.s.SortConfig()
 		cfg.Memory = 1
-		order := e.s.allInDiskOrder(cfg, nil, nil)
+		order := e.s.locator.allInDiskOrder(cfg, nil, nil)
 		defer order.Close()
 		_, err := order.Next()
 		require.NoError(t, err)
@@ -434,7 +434,7 @@ func TestEraseKeepsClonesAndQuarantineButNoBacklog(t *testing.T) {
 		require.True(t, e.beginErase()())
 		requireNoSecret(t, mem)
 		e.requireLive(e.s)
-		_, got, _ := e.s.findQuarantined(dt.Chain, chunkID(quarantined))
+		_, got, _ := e.s.quarantine.find(dt.Chain, chunkID(quarantined))
 		require.Equal(t, body, got)
 	})
 }

@@ -258,7 +258,7 @@ func TestBitFlips(t *testing.T) {
 }
 
 func (s *Store) chunkExtent(t *testing.T, k Key, id chain.ChunkID) space.Extent {
-	c, err := s.sealedChunk("test", k, id)
+	c, err := s.segReader.sealedChunk("test", k, id)
 	require.NoError(t, err)
 	return c.extent
 }

@@ -1,20 +1,11 @@
 package store
 
 import (
-	"errors"
-	"slices"
 	"time"
 
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
-
-// maxCopyRows and Config.copyBytes limit a group of live records that is copied forward. All other writes wait while
-// the log checks, writes and syncs the group.
-const maxCopyRows = 128
-
-// maxExaminedRows limits the search for a group. The rows of old segments may lie together, behind most of the others.
-const maxExaminedRows = 1 << 16
 
 // One damaged object must not keep the whole log from being freed. So its copy has the flaw, which a repair can
 // remove later. But after a read error, the payload may be readable again, so the first attempt leaves it in place.
@@ -56,7 +47,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !mustErase && !m.s.log.IsFrugal() {
 		return
 	}
-	if old[0].Inc <= m.unread && time.Since(m.unreadAt) < rereadAfter {
+	if old[0].Inc <= m.s.copier.unread && time.Since(m.s.copier.unreadAt) < rereadAfter {
 		return
 	}
 	if old[0].Inc <= m.copied && time.Since(m.copiedAt) < flushEvery {
@@ -70,7 +61,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.free.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
 	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size)
 	if isNeeded || mustErase {
-		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.unread, left: oldest, onlyErases: !isNeeded,
+		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.s.copier.unread, left: oldest, onlyErases: !isNeeded,
 			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}
 }
@@ -110,14 +101,14 @@ func (m *maintenance) copyForward() error {
 }
 
 func (m *maintenance) copyGroup() error {
-	recs, err := m.collect(m.copying)
+	recs, err := m.s.copier.collect(m.copying)
 	if err != nil {
 		return m.s.status.readError("collect live records", Key{}, err)
 	}
 	if len(recs) == 0 {
 		return nil
 	}
-	return m.s.putCopies(recs)
+	return m.s.appender.putCopies(recs)
 }
 
 // worthCopying reports whether to copy the live records of the oldest n segments forward, one
@@ -223,186 +214,4 @@ func (m *maintenance) takePostponed() bool {
 	}
 	m.postponed = nil
 	return true
-}
-
-// collect returns copies of the next group of live records, and advances p.
-func (m *maintenance) collect(p *copying) ([]Record, error) {
-	c := collector{m: m, reread: p.reread, room: m.s.cfg.copyBytes, versions: map[*replica]uint64{}}
-	for _, r := range m.s.replicas.list() {
-		c.versions[r] = r.version.Load()
-	}
-	next := p.next
-	p.next = nil
-	examined := 0
-	err := m.s.rows.eachPointer(m.s.rows, next, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		if examined++; inc > p.until && examined < maxExaminedRows {
-			return true, nil
-		}
-		if examined >= maxExaminedRows || c.rows == maxCopyRows || c.rows > 0 && c.room < size+recordOverhead {
-			p.next = slices.Clone(key)
-			return false, nil
-		}
-		c.rows++
-		c.room -= size + recordOverhead
-		p.left.bytes -= size
-		p.left.rows -= int64(len(key) + len(v))
-		p.left.count--
-		return true, c.add(key, v, inc)
-	})
-	return c.recs, err
-}
-
-// collector copies live records.
-type collector struct {
-	m    *maintenance
-	recs []Record
-	// reread is that of copying.
-	reread uint64
-	// rows is the number of rows and chunks in recs. room is the size of those that still fit.
-	rows int
-	room int64
-	// versions holds the version of each replica before the rows were read.
-	versions map[*replica]uint64
-	// page is the last record with rows, of the replica pageKey.
-	page    *pageRecord
-	pageKey Key
-}
-
-// add copies the record of a row or chunk, which is in the segment with incarnation inc.
-func (c *collector) add(key, v []byte, inc uint64) error {
-	s := c.m.s
-	k, sub, rest, ok := s.replicas.parseOwnedKey(key)
-	if !ok {
-		q, err := parseQuarantineRow(key, v)
-		c.recs = append(c.recs, Record{key: q.Key, content: &quarantineRecord{q.Header.ID, q.quarantined}, origin: q.No, finalize: s.checkQuarantineCopy})
-		return err
-	}
-	rep := s.replicas.get(k)
-	version, ok := c.versions[rep]
-	if !ok {
-		return nil // the replica was dropped
-	}
-	if sub == subChunks {
-		chunk, _, origin, err := parseChunkRow(v)
-		c.recs = append(c.recs, Record{key: k, rep: rep, content: &chunkRecord{chunk: chunk}, origin: origin, finalize: func(r *Record) {
-			if rep.version.Load() != version {
-				s.checkChunkCopy(r)
-			}
-		}})
-		return err
-	}
-	row, err := s.copyRow(k, rest, v)
-	if err != nil && s.cfg.rereadsAtOnce {
-		row, err = s.copyRow(k, rest, v)
-	}
-	switch {
-	case err == nil:
-	case !errors.Is(err, ErrDamaged):
-		return err
-	default:
-		s.cfg.OnDamage(k, err)
-		if !errors.Is(err, errChecksum) && inc > c.reread && !s.cfg.rereadsAtOnce {
-			c.m.unread, c.m.unreadAt = max(c.m.unread, inc), time.Now()
-			return nil
-		}
-	}
-	c.addRow(rep, version, row)
-	return nil
-}
-
-// addRow adds a row to the last page, or to a new one if that is of another replica.
-func (c *collector) addRow(rep *replica, version uint64, row pageRow) {
-	if c.page == nil || c.pageKey != rep.key {
-		c.page, c.pageKey = &pageRecord{}, rep.key
-		c.recs = append(c.recs, Record{key: rep.key, rep: rep, content: c.page, origin: row.origin, finalize: func(r *Record) {
-			c.m.s.omitPendingRows(r)
-			if rep.version.Load() != version || rep.share.Load() != nil { // a shared row may have had another owner when it was read
-				c.m.s.omitReplacedRows(r)
-			}
-		}})
-	}
-	c.page.rows = append(c.page.rows, row)
-}
-
-// copyRow returns a copy of a row. If its payload is damaged, it returns the copy with the flaw together with the
-// error.
-func (s *Store) copyRow(k Key, key, v []byte) (pageRow, error) {
-	h, rest, err := parseRowHead(v)
-	row := pageRow{key: slices.Clone(key), rev: h.rev, origin: h.origin, inc: h.inc}
-	if err != nil {
-		return row, err
-	}
-	if h.tag == tagValue {
-		row.value = slices.Clone(rest)
-		return row, nil
-	}
-	row.hasPayload = true
-	row.payload, row.flaw, err = s.payload(k, key, h, slices.Clone(rest))
-	return row, err
-}
-
-// checkRowCopies finalizes a page of rows that are copied forward. It removes those that are no
-// longer current. It runs in the writer, when all earlier records are settled.
-func (s *Store) checkRowCopies(r *Record) {
-	s.omitPendingRows(r)
-	s.omitReplacedRows(r)
-}
-
-// omitPendingRows removes the rows that pending entries change. An entry that is applied meanwhile has changed the
-// replica's version.
-func (s *Store) omitPendingRows(r *Record) {
-	page := r.content.(*pageRecord)
-	pending, ok := s.pendingRows(r.rep)
-	if !ok {
-		page.rows = nil
-	}
-	page.rows = slices.DeleteFunc(page.rows, func(p pageRow) bool { return pending[string(p.key)] })
-}
-
-// omitReplacedRows removes the rows that have changed, or have passed to a child.
-func (s *Store) omitReplacedRows(r *Record) {
-	page := r.content.(*pageRecord)
-	page.rows = slices.DeleteFunc(page.rows, func(p pageRow) bool {
-		key := r.rep.rowKey(p.key)
-		if owner, _, _, _ := s.replicas.parseOwnedKey(key); owner != r.key {
-			return true
-		}
-		same, err := s.rows.sameRow(key, rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
-		return err != nil || !same
-	})
-}
-
-// pendingRows returns the keys of the rows that the pending entries of a replica change. ok is false
-// if they may change any row, or if the replica was dropped.
-func (s *Store) pendingRows(rep *replica) (keys map[string]bool, ok bool) {
-	rep.mu.Lock()
-	pending, dropped := slices.Clone(rep.pending), rep.dropped
-	rep.mu.Unlock()
-	if dropped {
-		return nil, false
-	}
-	keys = map[string]bool{}
-	for _, p := range pending {
-		rows, err := s.cfg.DecodeRows(p.entry.Body)
-		if err != nil {
-			return nil, false
-		}
-		for i := range rows.Puts {
-			keys[string(rows.Puts[i].Key)] = true
-		}
-		for _, d := range rows.Deletes {
-			keys[string(d)] = true
-		}
-	}
-	return keys, true
-}
-
-// checkChunkCopy finalizes a chunk record that is copied forward. If the chunk was removed or
-// replaced meanwhile, it replaces the record by an empty one. A removal that is still pending comes
-// later in the log.
-func (s *Store) checkChunkCopy(r *Record) {
-	same, err := s.rows.sameChunk(chunkRowKey(r.key, r.content.(*chunkRecord).chunk.header.ID), r.origin)
-	if err != nil || !same {
-		r.content = &pageRecord{}
-	}
 }

@@ -118,11 +118,11 @@ func TestDroppedReplicaIsNotCopiedForward(t *testing.T) {
 	require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
 	commit(t, s, ix, entryOf(1, putRow("k", "v"), nil))
 	require.NoError(t, writeChunk(s, dt, 1, 100))
-	recs, err := s.maintenance.collect(&copying{until: 1, next: []byte{keyReplica}})
+	recs, err := s.copier.collect(&copying{until: 1, next: []byte{keyReplica}})
 	require.NoError(t, err)
 	require.Len(t, recs, 2)
 	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex), DropReplica(dt, chain.KindData)))
-	require.NoError(t, s.putCopies(recs))
+	require.NoError(t, s.appender.putCopies(recs))
 	crash := mem.CrashClone(0, 1)
 	require.NoError(t, s.Close())
 	for _, c := range []*vfs.Mem{mem, crash} {
@@ -154,7 +154,7 @@ func TestLiveRecordsAreCopiedInSmallGroups(t *testing.T) {
 	fill(t, s)
 	copied := 0
 	for p := (&copying{until: 1, next: []byte{keyReplica}}); p.next != nil; {
-		recs, err := s.maintenance.collect(p)
+		recs, err := s.copier.collect(p)
 		require.NoError(t, err)
 		group := 0
 		for _, r := range recs {
@@ -188,14 +188,14 @@ func TestChunkIsRemovedInTheGroupOfItsCopy(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 		require.NoError(t, writeChunk(s, dt, 1, 100))
-		recs, err := s.maintenance.collect(&copying{until: 1, next: []byte{keyReplica}})
+		recs, err := s.copier.collect(&copying{until: 1, next: []byte{keyReplica}})
 		require.NoError(t, err)
 		require.Len(t, recs, 1)
 		blocked := make(chan bool)
 		s.Append(func(error) { <-blocked }, State(dt, chain.KindData, nil))
 		synctest.Wait()
 		batches := metric(t, reg, "catena_store_batches_total")
-		s.put(wal.Item{}, recs)
+		s.appender.put(wal.Item{}, recs)
 		removed := make(chan error, 1)
 		s.Append(func(err error) { removed <- err }, Remove(dt, []chain.ChunkID{chunkID(1)}))
 		synctest.Wait()

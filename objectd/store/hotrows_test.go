@@ -61,7 +61,7 @@ func TestCachedRowsFollowEveryChange(t *testing.T) {
 	require.NoError(t, s.EndInstall(ix, index.Applied{Seq: 9}))
 	want(9, "c")
 
-	rep, err := s.replica("test", ix, chain.KindIndex) // as by a reader that is about to take its snapshot
+	rep, err := s.replicas.find("test", ix, chain.KindIndex) // as by a reader that is about to take its snapshot
 	require.NoError(t, err)
 	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex)))
 	snap, hot := rep.cache.snapshot(s.rows)

@@ -39,7 +39,7 @@ func (m *maintenance) writeImages(kept uint64) error {
 	if len(recs) == 0 {
 		return nil
 	}
-	return m.s.putCopies(recs)
+	return m.s.appender.putCopies(recs)
 }
 
 // newImage returns an image record. It has the present state, so that its size is known. The caller holds r.mu.

@@ -13,6 +13,7 @@ import (
 
 	"catena/chain"
 	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/wal"
 	"catena/objectd/vfs"
 )
 
@@ -92,7 +93,7 @@ func TestALateImageDoesNotRestoreADroppedReplica(t *testing.T) {
 	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex)))
 	dropped := s.segs.ByKind(segment.Record)[0].Inc
 	fill(t, s)
-	require.NoError(t, s.putCopies([]Record{late}))
+	require.NoError(t, s.appender.putCopies([]Record{late}))
 	require.NoError(t, s.Maintain())
 	require.Greater(t, oldestUse(s), dropped, "the drop record is freed")
 	mem = mem.CrashClone(0, 1)
@@ -112,7 +113,7 @@ func TestALateImageDoesNotRestoreADroppedReplica(t *testing.T) {
 func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 	_, s := begin(t)
 	create := CreateReplica(Key{Chain: 9, Incarnation: 9}, chain.KindData)
-	require.NoError(t, s.admit(&create)) // the record is not in the log yet
+	require.NoError(t, s.replicas.admit(&create, wal.MaxRecord(s.cfg.SegmentSize))) // the record is not in the log yet
 	require.NoError(t, (&maintenance{s: s}).writeImages(math.MaxUint64))
 	var images []Key
 	require.NoError(t, newRebuilder(s, s.log.First(), s.log.Replay).eachRecord(func(r *Record) error {
@@ -123,7 +124,7 @@ func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 	}))
 	require.Subset(t, images, []Key{ix, dt})
 	require.NotContains(t, images, create.key)
-	s.withdraw(&create)
+	s.replicas.withdraw(&create)
 	require.NoError(t, s.Close())
 }
 

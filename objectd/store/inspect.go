@@ -179,7 +179,7 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if err := in.readPosition(s); err != nil {
 		return err
 	}
-	if err := s.loadReplicas(); err != nil {
+	if err := s.replicas.load(s.rows); err != nil {
 		return err
 	}
 	in.rowsEmpty = in.position == 1 && len(s.replicas.byKey) == 0
@@ -196,7 +196,7 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if err != nil || !in.withContent {
 		return err
 	}
-	return s.screenAll(func(l *Located, isIntact bool) error { return in.checkContent(s, l, isIntact) })
+	return s.locator.screenAll(s.segs, s.cfg.SortBytes, func(l *Located, isIntact bool) error { return in.checkContent(s, l, isIntact) })
 }
 
 // readPosition reads the replay position. It returns an error if the rows are stale.

@@ -36,13 +36,13 @@ func (in *inspection) checkRow(s *Store, key, v []byte) error {
 }
 
 // screenAll calls visit for the chunks and payloads of a closed store, in the order of the disk. isIntact is the result of
-// screen.clears.
-func (s *Store) screenAll(visit func(l *Located, isIntact bool) error) error {
-	s.replicas.indexShares()
+// screen.clears. sortBytes is Config.SortBytes.
+func (lc *locator) screenAll(segs *segment.Dir, sortBytes int, visit func(l *Located, isIntact bool) error) error {
+	lc.replicas.indexShares()
 	// The store must not change, so there is no scratch file. More memory saves scans of the rows instead.
-	order := s.allInDiskOrder(disksort.Config{Memory: cmp.Or(s.cfg.SortBytes, 4*disksort.DefaultMemory)}, nil, nil)
+	order := lc.allInDiskOrder(disksort.Config{Memory: cmp.Or(sortBytes, 4*disksort.DefaultMemory)}, nil, nil)
 	defer order.Close()
-	sc := screen{segs: s.segs}
+	sc := screen{segs: segs}
 	for {
 		l, err := order.Next()
 		if err == io.EOF {
@@ -63,7 +63,7 @@ func (in *inspection) checkContent(s *Store, l *Located, isIntact bool) error {
 	case isIntact:
 	case l.chunk != nil:
 		return in.checkChunk(s, l.Key, l.chunk)
-	case !s.isPayloadIntact(l.place):
+	case !s.segReader.isPayloadIntact(l.place):
 		in.contentFindings[string(l.rowKey)] = payloadFinding(l.Key, l.place.Slot, l.Row)
 	}
 	return nil
@@ -99,7 +99,7 @@ func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) (err error) {
 			return nil
 		}
 	case in.withContent:
-		blocks, err = s.countBlocks(c)
+		blocks, err = s.segReader.countBlocks(c)
 	}
 	if err != nil || !in.withContent {
 		return err
@@ -184,8 +184,8 @@ func (n blockCounts) isDamaged() bool { return n.unreadable+n.lost > 0 }
 
 // countBlocks verifies a chunk of a closed store. Unlike readChunkFromDisk, it needs no rows, records nothing, and continues
 // after damage.
-func (s *Store) countBlocks(c *sealedChunk) (blockCounts, error) {
-	g := s.segs.Get(c.extent.Slot, c.extent.Inc)
+func (sr *segmentReader) countBlocks(c *sealedChunk) (blockCounts, error) {
+	g := sr.segs.Get(c.extent.Slot, c.extent.Inc)
 	if g == nil {
 		return blockCounts{lost: len(c.sums)}, nil
 	}

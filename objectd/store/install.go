@@ -5,12 +5,12 @@ import "catena/chain/index"
 // InstallPage writes the rows of a snapshot page to an index replica, after BeginInstall.
 // It calls done as Append does. The rows are then readable.
 func (s *Store) InstallPage(k Key, page index.Page, done func(error)) {
-	s.Append(done, s.pageRecords(k, page.Rows)...)
+	s.Append(done, pageRecords(k, page.Rows, s.cfg.SegmentSize)...)
 }
 
 // pageRecords returns at least one record with the rows of a page.
-func (s *Store) pageRecords(k Key, page []index.Row) (recs []Record) {
-	limit := s.cfg.SegmentSize / 4
+func pageRecords(k Key, page []index.Row, segmentSize int64) (recs []Record) {
+	limit := segmentSize / 4
 	var rows []pageRow
 	size := int64(0)
 	flush := func() {
@@ -37,5 +37,5 @@ func (s *Store) pageRecords(k Key, page []index.Row) (recs []Record) {
 // EndInstall sets the position of the rows to the start of their snapshot, before any entry is applied. Further pages
 // may follow, but no row in them may be older than an earlier entry. EndInstall returns when the position is durable.
 func (s *Store) EndInstall(k Key, applied index.Applied) error {
-	return s.appendAndWait(Record{key: k, content: &endInstallRecord{applied}})
+	return s.appender.appendAndWait(Record{key: k, content: &endInstallRecord{applied}})
 }

@@ -46,7 +46,7 @@ func (s *Store) NewPager(k Key) *Pager { return &Pager{s: s, key: k, token: make
 func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 	p.token <- struct{}{}
 	defer func() { <-p.token }()
-	rep, err := p.s.replica("read", p.key, chain.KindIndex)
+	rep, err := p.s.replicas.find("read", p.key, chain.KindIndex)
 	if err != nil {
 		return page, err
 	}
@@ -173,7 +173,7 @@ func (p *Pager) appendCurrent(rows []index.Row, keys [][]byte, until uint64) ([]
 		}
 		if ok && h.inc <= until {
 			row := index.Row{Key: key}
-			if row.Payload, row.Flaw, row.Damage = p.s.payload(p.key, key, h, v); row.Payload == nil {
+			if row.Payload, row.Flaw, row.Damage = p.s.segReader.payload(p.key, key, h, v); row.Payload == nil {
 				return nil, errors.Join(row.Damage, rd.Close())
 			}
 			rows = append(rows, row)

@@ -79,7 +79,7 @@ func (d *timedDisk) load(t *testing.T, tablets, objects int, pick func(i int) in
 	var batch []Record
 	for i := range objects {
 		row := index.Row{Key: fmt.Appendf(nil, "\x30%016x", rng.Uint64()), Payload: chunkBytes(i, sweptBytes)}
-		if batch = append(batch, d.pageRecords(tabletKey(pick(i)), []index.Row{row})...); len(batch) == 100 || i == objects-1 {
+		if batch = append(batch, pageRecords(tabletKey(pick(i)), []index.Row{row}, d.cfg.SegmentSize)...); len(batch) == 100 || i == objects-1 {
 			require.NoError(t, appendAll(d.Store, batch...))
 			batch = nil
 		}

@@ -127,11 +127,11 @@ func TestCopyForwardKeepsARepair(t *testing.T) {
 	commit(t, s, ix, entryOf(1, bodyRow("a"), good))
 	damagePayload(t, mem, good)
 	fill(t, s)
-	recs, err := s.maintenance.collect(&copying{until: 1, next: []byte{keyReplica}})
+	recs, err := s.copier.collect(&copying{until: 1, next: []byte{keyReplica}})
 	require.NoError(t, err)
 	require.Len(t, recs, 1)
 	require.NoError(t, wait(func(done func(error)) { s.RepairPayload(ix, []byte("a"), good, done) }))
-	require.NoError(t, s.putCopies(recs))
+	require.NoError(t, s.appender.putCopies(recs))
 	require.Equal(t, map[string]string{"a": "payload:" + string(good)}, readRows(t, s, ix))
 	require.NoError(t, s.Close())
 }

@@ -6,28 +6,50 @@ import (
 	"time"
 
 	"catena/chain/index"
+	"catena/objectd/store/internal/damage"
+	"catena/objectd/store/internal/space"
 	"catena/objectd/store/internal/wal"
 )
+
+// publisher makes durable records visible: first in the rows, and then in memory. Only one goroutine at a time uses it: that of
+// Open during the replay, and then the writer of the log. So the records take effect in the order of the log.
+type publisher struct {
+	rows      *rowDB
+	replicas  *replicaTable
+	positions *positions
+	status    *status
+	free      *diskSpace
+	sizes     *sizeTracker
+	damage    *damage.Tracker
+	pins      *pins
+	segReader *segmentReader
+	// space is nil during the replay. The start counts the chunks afterwards.
+	space *space.Space
+}
+
+func (p *publisher) newStager() stager {
+	return stager{rows: p.rows, replicas: p.replicas, status: p.status, free: p.free, isReplay: p.space == nil}
+}
 
 // publish makes a group of durable records visible. last is the number of the newest one. It
 // first writes their changes to the rows in one batch (stage), and then updates the state in
 // memory in log order (settle). The replay at Open uses the same functions. Entries only become
 // pending: Apply writes their rows.
-func (s *Store) publish(items []wal.Item, last uint64) error {
-	s.positions.publishing.Store(last)
-	st := stager{s: s}
+func (p *publisher) publish(items []wal.Item, last uint64) error {
+	p.positions.publishing.Store(last)
+	st := p.newStager()
 	for r := range published(items) {
 		if err := st.stage(r); err != nil {
-			return s.status.Fail("stage rows", err)
+			return p.status.Fail("stage rows", err)
 		}
 	}
 	if err := st.commit(); err != nil {
 		return err
 	}
 	for r := range published(items) {
-		s.settle(r)
+		p.settle(r)
 	}
-	s.positions.completed.Store(last)
+	p.positions.completed.Store(last)
 	return nil
 }
 
@@ -48,42 +70,42 @@ func published(items []wal.Item) iter.Seq[*Record] {
 }
 
 // settle updates the state in memory after a record is durable.
-func (s *Store) settle(r *Record) {
+func (p *publisher) settle(r *Record) {
 	if r.rep != nil { // nil for a quarantined chunk whose replica was dropped
-		s.settleReplica(r)
+		p.settleReplica(r)
 		r.rep.settleTally(r.change)
 	}
-	if s.space != nil {
-		s.settleSpace(r)
-		s.queueReadBack(r)
+	if p.space != nil {
+		p.settleSpace(r)
+		p.segReader.queueReadBack(r)
 	}
 }
 
 // settleSpace updates the chunk space after a record.
-func (s *Store) settleSpace(r *Record) {
+func (p *publisher) settleSpace(r *Record) {
 	if r.origin == 0 { // not copied forward
 		if c, ok := r.content.(*chunkRecord); ok && !c.chunk.clone {
-			s.space.Seal(c.chunk.extent)
+			p.space.Seal(c.chunk.extent)
 		} else if ok {
-			s.space.SealClone(c.chunk.extent)
+			p.space.SealClone(c.chunk.extent)
 		}
 		if q := r.quarantined(); q != nil {
-			s.space.Quarantine(int64(q.chunk.header.Size), time.UnixMilli(q.since))
-			s.damage.Chunks.Forget(r.key, q.chunk.header.ID)
+			p.space.Quarantine(int64(q.chunk.header.Size), time.UnixMilli(q.since))
+			p.damage.Chunks.Forget(r.key, q.chunk.header.ID)
 		}
 		if c, ok := r.content.(*chunkRecord); ok && c.damaged != "" {
-			s.damage.Chunks.Note(r.key, c.chunk.header.ID, c.damaged)
+			p.damage.Chunks.Note(r.key, c.chunk.header.ID, c.damaged)
 		}
 	}
 	if c, ok := r.content.(*dropQuarantineRecord); ok {
-		s.space.Unquarantine(len(r.freed), c.bytes)
+		p.space.Unquarantine(len(r.freed), c.bytes)
 	}
 	for _, e := range r.freed {
-		s.space.Unref(e, r.no, s.pins.retire())
+		p.space.Unref(e, r.no, p.pins.retire())
 	}
 }
 
-func (s *Store) settleReplica(r *Record) {
+func (p *publisher) settleReplica(r *Record) {
 	rep := r.rep
 	rep.mu.Lock()
 	defer rep.mu.Unlock()
@@ -120,7 +142,7 @@ func (s *Store) settleReplica(r *Record) {
 			rep.version.Add(1)
 		}
 		switch id := c.chunk.header.ID; {
-		case s.space == nil || r.origin != 0:
+		case p.space == nil || r.origin != 0:
 		case c.chunk.clone:
 			delete(rep.cloning, id)
 		default:
@@ -129,32 +151,32 @@ func (s *Store) settleReplica(r *Record) {
 	case *removeRecord:
 		rep.version.Add(1)
 		rep.unremove(c.ids...)
-		s.damage.Chunks.Forget(r.key, c.ids...)
+		p.damage.Chunks.Forget(r.key, c.ids...)
 	case *quarantineRecord:
 		rep.version.Add(1)
 		rep.unremove(c.id)
 	case *imageRecord:
 		rep.image, rep.imageSeq = r.at.Inc, c.applied.Seq
 	case *narrowRecord:
-		s.settleNarrow(rep, c)
+		p.settleNarrow(rep, c)
 	case *dropRecord:
-		s.settleDrop(rep)
+		p.settleDrop(rep)
 	}
 }
 
-func (s *Store) settleNarrow(rep *replica, c *narrowRecord) {
+func (p *publisher) settleNarrow(rep *replica, c *narrowRecord) {
 	if !c.losesRows {
 		return
 	}
 	rep.version.Add(1)
 	if c.child != nil {
-		s.sizes.splits.Add(1)
+		p.sizes.splits.Add(1)
 	} else {
-		s.sizes.drops.Add(1)
+		p.sizes.drops.Add(1)
 	}
 }
 
-func (s *Store) settleDrop(rep *replica) {
+func (p *publisher) settleDrop(rep *replica) {
 	rep.dropped, rep.dropSettled = true, true
 	rep.version.Add(1)
 	rep.pending, rep.retained = nil, nil
@@ -164,7 +186,7 @@ func (s *Store) settleDrop(rep *replica) {
 		delete(rep.open, id)
 	}
 	rep.changed.Broadcast()
-	s.damage.Chunks.ForgetReplica(rep.key)
-	s.replicas.remove(rep.key)
-	s.sizes.drops.Add(1)
+	p.damage.Chunks.ForgetReplica(rep.key)
+	p.replicas.remove(rep.key)
+	p.sizes.drops.Add(1)
 }

@@ -48,38 +48,50 @@ type QuarantinedChunk struct {
 // maxWhy is the maximum length of a recorded reason, in bytes.
 const maxWhy = 512
 
+// quarantine finds and reads the quarantined copies, and completes the records that create them. The copies change only
+// through the log.
+type quarantine struct {
+	rows   *rowDB
+	segs   *segment.Dir
+	pins   *pins
+	status *status
+	now    func() time.Time
+	// opened stands in for the time of the copies from older releases.
+	opened time.Time
+}
+
 // Quarantine removes sealed chunks from a data replica, but keeps their content until
 // DropQuarantined. Ids that do not exist are ignored. Quarantine calls done as Append does. After
 // that the chunks can no longer be read, listed or cloned, and their ids may be reserved again.
 func (s *Store) Quarantine(k Key, ids []chain.ChunkID, why string, done func(error)) {
 	var recs []Record
 	for _, id := range ids {
-		recs = append(recs, Record{key: k, content: &quarantineRecord{id, s.newQuarantine(why)}, finalize: s.fillQuarantine})
+		recs = append(recs, Record{key: k, content: &quarantineRecord{id, s.quarantine.newCopy(why)}, finalize: s.quarantine.fill})
 	}
 	s.Append(done, recs...)
 }
 
-// newQuarantine returns a record without a chunk, which fillQuarantine adds.
-func (s *Store) newQuarantine(why string) *quarantinedCopy {
-	return &quarantinedCopy{why: why[:min(len(why), maxWhy)], since: s.cfg.Now().UnixMilli()}
+// newCopy returns a record without a chunk, which fill adds.
+func (qu *quarantine) newCopy(why string) *quarantinedCopy {
+	return &quarantinedCopy{why: why[:min(len(why), maxWhy)], since: qu.now().UnixMilli()}
 }
 
-// fillQuarantine adds the chunk to a record that quarantines it. It runs in the writer, when
+// fill adds the chunk to a record that quarantines it. It runs in the writer, when
 // all earlier records are settled.
-func (s *Store) fillQuarantine(r *Record) {
+func (qu *quarantine) fill(r *Record) {
 	switch c := r.content.(type) {
 	case *chunkRecord:
-		c.replaced = s.withChunk(c.replaced, r.key, c.chunk.header.ID)
+		c.replaced = qu.withChunk(c.replaced, r.key, c.chunk.header.ID)
 	case *quarantineRecord:
-		c.copy = s.withChunk(c.copy, r.key, c.id)
+		c.copy = qu.withChunk(c.copy, r.key, c.id)
 	}
 }
 
 // withChunk adds the chunk to q, or returns nil if it does not exist.
-func (s *Store) withChunk(q *quarantinedCopy, k Key, id chain.ChunkID) *quarantinedCopy {
-	c, err := s.rows.chunkAt(chunkRowKey(k, id))
+func (qu *quarantine) withChunk(q *quarantinedCopy, k Key, id chain.ChunkID) *quarantinedCopy {
+	c, err := qu.rows.chunkAt(chunkRowKey(k, id))
 	if err != nil {
-		_ = s.status.Fail("quarantine", err) // the next write returns the error
+		_ = qu.status.Fail("quarantine", err) // the next write returns the error
 	}
 	if c == nil {
 		return nil
@@ -110,13 +122,13 @@ func (s *Store) DropQuarantined(copies ...QuarantinedChunk) error {
 		q := &copies[i]
 		recs[i] = Record{key: q.Key, content: &dropQuarantineRecord{ids: []chain.ChunkID{q.Header.ID}, no: q.No}}
 	}
-	return s.appendAndWait(recs...)
+	return s.appender.appendAndWait(recs...)
 }
 
 // EachQuarantined calls visit for each quarantined copy until visit returns false. The copies are
 // ordered by replica, id and time. They include those of dropped replicas.
 func (s *Store) EachQuarantined(visit func(QuarantinedChunk) bool) error {
-	return s.eachQuarantinedIn(allQuarantineKeys(), visit)
+	return s.quarantine.each(allQuarantineKeys(), visit)
 }
 
 // ListQuarantined returns up to max quarantined copies of a chain that follow after, which may be nil.
@@ -125,7 +137,7 @@ func (s *Store) ListQuarantined(on chain.ChainID, after *QuarantinedChunk, max i
 	if after != nil {
 		keys.LowerBound = quarantineKey(after.Key, after.Header.ID, after.No+1)
 	}
-	err = s.eachQuarantinedIn(keys, func(q QuarantinedChunk) bool {
+	err = s.quarantine.each(keys, func(q QuarantinedChunk) bool {
 		page = append(page, q)
 		return len(page) < max
 	})
@@ -136,25 +148,27 @@ func allQuarantineKeys() *pebble.IterOptions {
 	return &pebble.IterOptions{LowerBound: []byte{keyQuarantine}, UpperBound: []byte{keyQuarantine + 1}}
 }
 
-func (s *Store) eachQuarantinedIn(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
-	if err := s.status.usable(); err != nil {
+func (qu *quarantine) each(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
+	if err := qu.status.usable(); err != nil {
 		return err
 	}
-	if err := s.eachQuarantineRow(keys, visit); err != nil {
-		return s.status.readError("list quarantine", Key{}, err)
+	if err := qu.eachRow(keys, visit); err != nil {
+		return qu.status.readError("list quarantine", Key{}, err)
 	}
 	return nil
 }
 
 // ReadQuarantined returns the content of a quarantined copy. If it does not match its checksums,
 // ReadQuarantined returns both the content and ErrDamaged.
-func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) {
-	if err := s.status.usable(); err != nil {
+func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) { return s.quarantine.read(q) }
+
+func (qu *quarantine) read(q QuarantinedChunk) ([]byte, error) {
+	if err := qu.status.usable(); err != nil {
 		return nil, err
 	}
-	defer s.pins.unpin(s.pins.pin())
+	defer qu.pins.unpin(qu.pins.pin())
 	c := q.quarantined.chunk
-	g := s.segs.Get(c.extent.Slot, c.extent.Inc)
+	g := qu.segs.Get(c.extent.Slot, c.extent.Inc)
 	if g == nil {
 		return nil, &Error{Kind: ErrGone, Op: "read quarantine", Key: q.Key, Chunk: q.Header.ID, Detail: segment.Name(c.extent.Slot)}
 	}
@@ -169,24 +183,34 @@ func (s *Store) ReadQuarantined(q QuarantinedChunk) ([]byte, error) {
 	return own, nil
 }
 
-// findQuarantined returns an intact quarantined copy of a chunk, and its content.
-func (s *Store) findQuarantined(on chain.ChainID, id chain.ChunkID) (c data.Chunk, content []byte, ok bool) {
-	if s.status.usable() != nil {
+// find returns an intact quarantined copy of a chunk, and its content.
+func (qu *quarantine) find(on chain.ChainID, id chain.ChunkID) (c data.Chunk, content []byte, ok bool) {
+	if qu.status.usable() != nil {
 		return c, nil, false
 	}
-	for _, q := range s.rows.quarantinedCopies(on, id) {
-		if b, err := s.ReadQuarantined(q); err == nil {
+	for _, q := range qu.rows.quarantinedCopies(on, id) {
+		if b, err := qu.read(q); err == nil {
 			return data.Chunk{Header: q.Header, Sums: Sums(b)}, b, true
 		}
 	}
 	return c, nil, false
 }
 
-// checkQuarantineCopy finalizes a quarantine record that is copied forward. If the copy has been
+// checkCopy finalizes a quarantine record that is copied forward. If the copy has been
 // dropped meanwhile, it replaces the record by one without effect.
-func (s *Store) checkQuarantineCopy(r *Record) {
-	found, err := s.rows.hasRow(quarantineKey(r.key, r.quarantined().chunk.header.ID, r.origin))
+func (qu *quarantine) checkCopy(r *Record) {
+	found, err := qu.rows.hasRow(quarantineKey(r.key, r.quarantined().chunk.header.ID, r.origin))
 	if err != nil || !found {
 		r.content, r.origin = &dropQuarantineRecord{}, 0
 	}
+}
+
+func (qu *quarantine) eachRow(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
+	return eachRow(qu.rows, keys, func(key, v []byte) (bool, error) {
+		q, err := parseQuarantineRow(key, v)
+		if err == nil && q.quarantined.since == 0 {
+			q.Since = qu.opened
+		}
+		return err == nil && visit(q), err
+	})
 }

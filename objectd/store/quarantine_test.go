@@ -287,7 +287,7 @@ func TestQuarantineKeepsItsTime(t *testing.T) {
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
 	require.NoError(t, writeChunk(s, dt, 2, 2000))
 	require.NoError(t, quarantineChunks(s, "new", chunkID(1)))
-	old := Record{key: dt, content: &quarantineRecord{chunkID(2), &quarantinedCopy{why: "old"}}, finalize: s.fillQuarantine}
+	old := Record{key: dt, content: &quarantineRecord{chunkID(2), &quarantinedCopy{why: "old"}}, finalize: s.quarantine.fill}
 	require.NoError(t, wait(func(done func(error)) { s.Append(done, old) }))
 	for i, lost := range []bool{false, true} {
 		require.NoError(t, s.Close())

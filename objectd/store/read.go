@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -12,8 +11,6 @@ import (
 	"catena/chain/index"
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/rows"
-	"catena/objectd/store/internal/segment"
-	"catena/objectd/store/internal/wal"
 )
 
 // Reader implements tablet.Reader on a snapshot of the rows. It is not safe for concurrent
@@ -33,7 +30,7 @@ type Reader struct {
 // Reader returns a reader on a snapshot of an index replica's rows. The caller must close it,
 // and should do so soon: segments cannot be reused while it is open.
 func (s *Store) Reader(k Key) (*Reader, error) {
-	rep, err := s.replica("read", k, chain.KindIndex)
+	rep, err := s.replicas.find("read", k, chain.KindIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +114,7 @@ func (r *Reader) Payload(key []byte) (bytes []byte, ok bool, err error) {
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	if bytes, _, err = r.s.payload(r.key, key, h, v); err != nil {
+	if bytes, _, err = r.s.segReader.payload(r.key, key, h, v); err != nil {
 		return nil, false, err
 	}
 	return bytes, true, nil
@@ -146,7 +143,7 @@ func (s *Store) FindPayload(on chain.ChainID, row []byte) ([]byte, bool) {
 // calls done as Append does.
 func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 	var h rowHead
-	rep, err := s.replica("repair payload", k, chain.KindIndex)
+	rep, err := s.replicas.find("repair payload", k, chain.KindIndex)
 	if err == nil {
 		_, err = s.rows.row(rep.rowKey(row), func(v []byte) (err error) { h, _, err = parseRowHead(v); return err })
 	}
@@ -159,51 +156,7 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 		rep.version.Add(1) // before the next group is finalized, which may contain a copy of the damaged row
 		done(err)
 	}
-	s.Append(settled, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.checkRowCopies, repairsPayload: true})
-}
-
-// payload returns the payload of a row with this head and value. If only the payload is damaged, it
-// returns the bytes as read and their flaw together with the error, and otherwise no bytes.
-func (s *Store) payload(k Key, row []byte, h rowHead, v []byte) (b []byte, flaw uint32, err error) {
-	switch h.tag {
-	case tagPayload:
-		return v, 0, nil
-	case tagPlace:
-		p, err := parsePlace(v, h.inc)
-		if err != nil {
-			return nil, 0, err
-		}
-		return s.readPlace(k, row, p)
-	}
-	return nil, 0, &Error{Kind: ErrInvalid, Op: "read payload", Key: k, Detail: "row has no payload"}
-}
-
-// errChecksum means that a payload could be read, but does not match its checksum.
-var errChecksum = errors.New("bad checksum")
-
-// readPlace reads and verifies the payload of a row in a record segment. See payload for its results.
-func (s *Store) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32, err error) {
-	b = make([]byte, p.N)
-	damaged := func(err error) ([]byte, uint32, error) {
-		if failed := s.Failed(); failed != nil {
-			return nil, 0, failed // the data itself may be intact
-		}
-		if s.damage.Reads.IsNew(p) && !s.rows.wasCopiedDamaged(k, row) {
-			s.damage.Reads.Add()
-		}
-		return b, p.Flaw(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.Slot), Err: err}
-	}
-	g := s.segs.Get(p.Slot, p.Inc)
-	if g == nil {
-		return damaged(errors.New("segment is missing or was reused"))
-	}
-	if _, err := g.ReadAt(b, p.Off); err != nil && err != io.EOF {
-		return damaged(err)
-	}
-	if p.Flaw(b) != 0 {
-		return damaged(errChecksum)
-	}
-	return b, 0, nil
+	s.Append(settled, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.copier.checkRowCopies, repairsPayload: true})
 }
 
 // describeRow names the object that a row belongs to, for people.

@@ -12,29 +12,29 @@ import (
 func (s *Store) IsFailing() bool { return s.damage.ReadBack.IsFailing() }
 
 // queueReadBack queues the copy that a durable record has written, if it is a repair.
-func (s *Store) queueReadBack(r *Record) {
+func (sr *segmentReader) queueReadBack(r *Record) {
 	if c, ok := r.content.(*chunkRecord); ok && c.replaced != nil && !c.chunk.clone {
 		k, chunk := r.key, c.chunk
-		s.cfg.Logger.Info("chunk repaired", slog.String("object", chunk.header.Key), slog.String("bucket_id", chunk.header.Bucket.String()))
-		s.damage.ReadBack.Add(func() error { return s.readBackChunk(k, chunk) })
+		sr.logger.Info("chunk repaired", slog.String("object", chunk.header.Key), slog.String("bucket_id", chunk.header.Bucket.String()))
+		sr.damage.ReadBack.Add(func() error { return sr.readBackChunk(k, chunk) })
 	}
 	if r.repairsPayload {
 		at := r.at
-		s.damage.ReadBack.Add(func() error { return s.readBackPayload(at) })
+		sr.damage.ReadBack.Add(func() error { return sr.readBackPayload(at) })
 	}
 }
 
-func (s *Store) readBackChunk(k Key, c *sealedChunk) error {
-	defer s.pins.unpin(s.pins.pin())
-	if s.rows.isReplaced(k, c) || s.readChunkFromDisk(k, c) == nil {
+func (sr *segmentReader) readBackChunk(k Key, c *sealedChunk) error {
+	defer sr.pins.unpin(sr.pins.pin())
+	if sr.rows.isReplaced(k, c) || sr.readChunkFromDisk(k, c) == nil {
 		return nil
 	}
-	return s.readChunkFromDisk(k, c) // the first error may have been transient
+	return sr.readChunkFromDisk(k, c) // the first error may have been transient
 }
 
-func (s *Store) readBackPayload(p wal.Place) error {
+func (sr *segmentReader) readBackPayload(p wal.Place) error {
 	for range 2 { // the first error may be transient
-		if s.isPayloadIntact(p) || s.segs.Get(p.Slot, p.Inc) == nil {
+		if sr.isPayloadIntact(p) || sr.segs.Get(p.Slot, p.Inc) == nil {
 			return nil
 		}
 	}

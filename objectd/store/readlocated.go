@@ -29,7 +29,7 @@ type ChunkRead struct {
 
 // Locate returns the position of a sealed chunk. It has no Mark.
 func (s *Store) Locate(k Key, id chain.ChunkID) (Located, error) {
-	c, err := s.sealedChunk("locate", k, id)
+	c, err := s.segReader.sealedChunk("locate", k, id)
 	if err != nil {
 		return Located{}, err
 	}
@@ -42,7 +42,7 @@ func (s *Store) DescribeLocated(l Located) (data.Chunk, bool) {
 	if l.chunk == nil || l.Header.Size != l.chunk.extent.N {
 		return data.Chunk{}, false
 	}
-	return s.describe(l.chunk, l.chunk.sums), true
+	return l.chunk.describe(l.chunk.sums, s.space), true
 }
 
 // ReadChunks reads chunks in the order of the disk, without their rows and without the page cache. It may succeed for a chunk
@@ -76,22 +76,22 @@ func (s *Store) ReadChunks(reads []*ChunkRead, depth int) {
 	var readers errgroup.Group
 	readers.SetLimit(depth)
 	for _, run := range runs {
-		readers.Go(func() error { s.readNeighbours(run); return nil })
+		readers.Go(func() error { s.segReader.readNeighbours(run); return nil })
 	}
 	_ = readers.Wait() // each read has its own error
 }
 
 // readNeighbours reads neighbouring chunks at once. If that fails, it reads each alone, so that only the damaged ones count as such.
-func (s *Store) readNeighbours(run []*ChunkRead) {
+func (sr *segmentReader) readNeighbours(run []*ChunkRead) {
 	read, first := vfs.File.ReadDirect, run[0]
-	if g := s.segs.Get(first.chunk.extent.Slot, first.Segment); g != nil && len(run) > 1 {
+	if g := sr.segs.Get(first.chunk.extent.Slot, first.Segment); g != nil && len(run) > 1 {
 		b := make([]byte, run[len(run)-1].end()-first.Offset)
 		if _, err := g.ReadDirect(b, first.Offset); err == nil {
 			read = func(_ vfs.File, p []byte, off int64) (int, error) { return copy(p, b[off-first.Offset:]), nil }
 		}
 	}
 	for _, r := range run {
-		r.Err = s.readChunk(r.Key, r.chunk, r.Bytes, 0, read)
+		r.Err = sr.readChunk(r.Key, r.chunk, r.Bytes, 0, read)
 	}
 }
 

@@ -176,11 +176,11 @@ func (r *ReadOnly) replayRebuilt(in *inspection) error {
 // replay replays the log, which must reach the record end, and applies all pending entries.
 func (r *ReadOnly) replay(end uint64) error {
 	s := r.s
-	if err := s.loadReplicas(); err != nil {
+	if err := s.replicas.load(s.rows); err != nil {
 		return err
 	}
 	s.replicas.indexShares()
-	last, err := s.replay()
+	last, err := s.publisher.replay(s.log, s.cfg.RetainBytes)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (r *ReadOnly) ReadChunk(on chain.ChainID, id chain.ChunkID, p []byte, off u
 		if uint64(off)+uint64(len(p)) > uint64(q.Header.Size) {
 			continue
 		}
-		if damage = r.s.readChunk(q.Key, q.quarantined.chunk, p, off, vfs.File.ReadAt); damage == nil {
+		if damage = r.s.segReader.readChunk(q.Key, q.quarantined.chunk, p, off, vfs.File.ReadAt); damage == nil {
 			return nil
 		}
 	}

@@ -100,7 +100,7 @@ func (p *pageReader) add(key []byte, h rowHead, v []byte) (err error) {
 		in := region{at.Inc, at.Off / regionBytes}
 		p.regions[in], size = append(p.regions[in], rowPlace{at, len(p.page.Rows)}), int(at.N)
 	default:
-		row.Payload, _, err = p.s.payload(p.key, key, h, append([]byte{}, v...))
+		row.Payload, _, err = p.s.segReader.payload(p.key, key, h, append([]byte{}, v...))
 	}
 	p.size += len(key) + size
 	p.page.Rows = append(p.page.Rows, row)
@@ -155,7 +155,7 @@ func (p *pageReader) readRegion(places []rowPlace, buf []byte) []byte {
 			row.Payload = slices.Clone(buf[at.Off-start:][:at.N])
 		}
 		if !isRead || at.Flaw(row.Payload) != 0 {
-			row.Payload, row.Flaw, row.Damage = p.s.readPlace(p.key, row.Key, at.Place)
+			row.Payload, row.Flaw, row.Damage = p.s.segReader.readPlace(p.key, row.Key, at.Place)
 		}
 	}
 	return buf

@@ -13,29 +13,29 @@ import (
 // It records no damage, so it starts no repair.
 func (s *Store) ReadVerified(l Located) ([]byte, error) {
 	defer s.pins.unpin(s.pins.pin())
-	if b, ok := s.readIntact(l); ok {
+	if b, ok := s.segReader.readIntact(l); ok {
 		return b, nil
 	}
-	now, exists, err := s.locateAgain(&l)
+	now, exists, err := s.locator.locateAgain(&l)
 	if err = errors.Join(s.status.usable(), err); err != nil {
 		return nil, s.status.readError("read", l.Key, err)
 	}
 	if !exists {
 		return nil, &Error{Kind: ErrGone, Op: "read", Key: l.Key, Chunk: l.Header.ID}
 	}
-	if b, ok := s.readIntact(now); ok {
+	if b, ok := s.segReader.readIntact(now); ok {
 		return b, nil
 	}
 	return nil, &Error{Kind: ErrDamaged, Op: "read", Key: l.Key, Chunk: l.Header.ID}
 }
 
 // readIntact reads the bytes at the position of l, and reports whether they match its checksums.
-func (s *Store) readIntact(l Located) ([]byte, bool) {
+func (sr *segmentReader) readIntact(l Located) ([]byte, bool) {
 	slot, read := l.place.Slot, (*segment.File).ReadAt
 	if l.chunk != nil {
 		slot, read = l.chunk.extent.Slot, (*segment.File).ReadDirect
 	}
-	g, b := s.segs.Get(slot, l.Segment), make([]byte, l.Size)
+	g, b := sr.segs.Get(slot, l.Segment), make([]byte, l.Size)
 	if g == nil {
 		return nil, false
 	}

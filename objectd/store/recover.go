@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"catena/chain"
 	"catena/objectd/store/internal/logend"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
@@ -33,11 +31,11 @@ func (s *Store) recover() error {
 	if err := s.rows.ResumeCounts(); err != nil {
 		return err
 	}
-	if err := s.loadReplicas(); err != nil {
+	if err := s.replicas.load(s.rows); err != nil {
 		return err
 	}
 	s.replicas.indexShares()
-	last, err := s.replay()
+	last, err := s.publisher.replay(s.log, s.cfg.RetainBytes)
 	if err != nil {
 		return err
 	}
@@ -66,11 +64,11 @@ func (s *Store) recover() error {
 	return s.collectRecovered()
 }
 
-// openLog opens the log. synced is a record that is known to have been durable, or 0.
+// openLog opens the log, and adds the parts that write to it. synced is a record that is known to have been durable, or 0.
 func (s *Store) openLog(synced uint64) (err error) {
 	m := s.metrics
 	cfg := wal.Config{
-		Segments: s.segs, Synced: synced, ReadOnly: s.cfg.readOnly, Publish: s.publish, RowReserve: s.free.rowReserve.Load,
+		Segments: s.segs, Synced: synced, ReadOnly: s.cfg.readOnly, Publish: s.publisher.publish, RowReserve: s.free.rowReserve.Load,
 		Wake: s.wake.kick, Abandoned: s.replicas.wakeAll, Skipped: s.damage.ReportSkipped,
 		Closing: s.status.closingSoon, Failure: s.status.Failure, Logger: s.cfg.Logger, Now: s.cfg.Now,
 		Metrics: wal.Metrics{Records: m.records, Batches: m.batches, Bytes: m.logBytes, SyncSeconds: m.syncSeconds, CommitSeconds: m.commitSeconds},
@@ -82,38 +80,9 @@ func (s *Store) openLog(synced uint64) (err error) {
 		return err
 	}
 	s.free.segs, s.free.log = s.segs, s.log
+	s.appender = &appender{log: s.log, replicas: s.replicas, status: s.status, maxRecord: wal.MaxRecord(s.cfg.SegmentSize)}
+	s.splitter = &splitter{cfg: &s.cfg, dir: s.dir, appender: s.appender, replicas: s.replicas, rows: s.rows, free: s.free}
 	return nil
-}
-
-// newReplayer returns a replayer that starts at the position of the rows.
-func (s *Store) newReplayer() (*replayer, error) {
-	pos, err := s.rows.ReadPosition(false)
-	if err != nil {
-		return nil, err
-	}
-	rp := &replayer{s: s, from: max(pos, 1), st: stager{s: s}}
-	s.positions.completed.Store(rp.from - 1)
-	_, err = s.rows.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
-	return rp, err
-}
-
-// replay applies the records that the rows do not reflect. It returns the number of the last record.
-func (s *Store) replay() (last uint64, err error) {
-	rp, err := s.newReplayer()
-	if err != nil {
-		return 0, err
-	}
-	pos := rp.from
-	if last, err = s.log.Replay(pos, rp.visit); err != nil {
-		return 0, err
-	}
-	if err := rp.flush(); err != nil {
-		return 0, err
-	}
-	if last == 0 && len(s.replicas.byKey) > 0 || last != 0 && last < pos-1 {
-		return 0, &Error{Kind: ErrDamaged, Op: "open", Detail: fmt.Sprintf("log ends at record %d, but the rows reflect record %d", last, pos-1)}
-	}
-	return max(last, pos-1), nil
 }
 
 // openOrRebuild opens the rows. It rebuilds them from the log if they are missing, corrupt,
@@ -191,62 +160,11 @@ func (s *Store) replaceDamaged(dir string) (replaced bool, err error) {
 	return false, nil
 }
 
-// loadReplicas reads the metadata of each replica from the rows.
-func (s *Store) loadReplicas() error {
-	it, err := s.rows.NewIter(&pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; {
-		k, sub, rest, good := parseReplicaKey(it.Key())
-		if !good || sub != subMeta || len(rest) != 1 {
-			ok = it.SeekGE(replicaKey(k, subEnd))
-			continue
-		}
-		err = s.loadMeta(k, rest[0], it.Value())
-		ok = it.Next()
-	}
-	if err := errors.Join(err, it.Error(), it.Close()); err != nil {
-		return err
-	}
-	for k, r := range s.replicas.byKey {
-		if r.kind == 0 {
-			return &Error{Kind: ErrDamaged, Op: "open", Key: k, Detail: "the rows do not record its kind"}
-		}
-	}
-	return nil
-}
-
-func (s *Store) loadMeta(k Key, what byte, v []byte) (err error) {
-	r := s.replicas.get(k)
-	if r == nil {
-		r = newReplica(k, 0)
-		s.replicas.add(r)
-	}
-	switch what {
-	case metaKind:
-		if len(v) == 1 {
-			r.kind = chain.Kind(v[0])
-		}
-	case metaState:
-		r.state = slices.Clone(v)
-	case metaApplied:
-		r.applied, err = decodeApplied(v)
-	case metaShare:
-		var sh *share
-		sh, err = decodeShare(v)
-		r.share.Store(sh)
-	case metaReflects:
-		r.reflected, err = parseUvarint(v)
-	}
-	return err
-}
-
 // collectRecovered prepares the result of Replicas.
 func (s *Store) collectRecovered() error {
-	s.trimRetained()
+	s.replicas.trimRetained(s.cfg.RetainBytes)
 	for _, r := range s.replicas.list() {
-		damaged, err := s.findDamagedRows(r)
+		damaged, err := s.segReader.findDamagedRows(r)
 		if err != nil {
 			return err
 		}

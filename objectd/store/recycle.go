@@ -31,10 +31,6 @@ type maintenance struct {
 	flushedAt int64
 	// imagesAt is the number of bytes written to the log at which images are written next.
 	imagesAt int64
-	// unread is the incarnation of the newest segment that was kept because the disk could not read a live
-	// payload in it. unreadAt is when that happened last.
-	unread   uint64
-	unreadAt time.Time
 	// pass limits how often the log is copied.
 	pass pass
 	// copying is nil if no live records are being copied forward.
@@ -75,7 +71,7 @@ type wakeup chan struct{}
 func (w wakeup) kick() { notify(w) }
 
 func (m *maintenance) start() {
-	m.running.Go(func() { m.s.damage.Chunks.Reread(m.quit, m.s.rereadChunk) })
+	m.running.Go(func() { m.s.damage.Chunks.Reread(m.quit, m.s.segReader.reread) })
 	m.running.Go(func() { m.s.fileChecks.watch(m.quit) })
 	m.running.Go(func() { m.s.damage.ReadBack.Run(m.quit, m.s.status.Failure, m.s.status.usable) })
 	m.running.Go(func() { m.trackLogEnd(m.quit) })

@@ -53,7 +53,7 @@ func (m *maintenance) prepareRepair(retry bool) (bool, error) {
 // rotatePast ends the active segment if it has at most this incarnation, and flushes the rows.
 func (m *maintenance) rotatePast(inc uint64) error {
 	if !m.s.WaitingForSpace() && m.s.log.RotatePast(inc) {
-		if err := m.s.putCopies([]Record{emptyRecord()}); err != nil {
+		if err := m.s.appender.putCopies([]Record{emptyRecord()}); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 
 	"catena/chain"
@@ -10,7 +11,12 @@ import (
 
 // replayer applies the log to the rows and the replicas, starting at a record.
 type replayer struct {
-	s    *Store
+	publisher *publisher
+	replicas  *replicaTable
+	positions *positions
+	// retainBytes is Config.RetainBytes.
+	retainBytes int64
+
 	from uint64 // the first record that the rows may not reflect
 	last uint64 // the number of the last record that was replayed
 	st   stager
@@ -18,6 +24,37 @@ type replayer struct {
 	dropped uint64
 	// retained is the size of the retained entries.
 	retained int64
+}
+
+// newReplayer returns a replayer that starts at the position of the rows.
+func (p *publisher) newReplayer(retainBytes int64) (*replayer, error) {
+	pos, err := p.rows.ReadPosition(false)
+	if err != nil {
+		return nil, err
+	}
+	rp := &replayer{publisher: p, replicas: p.replicas, positions: p.positions, retainBytes: retainBytes, from: max(pos, 1), st: p.newStager()}
+	p.positions.completed.Store(rp.from - 1)
+	_, err = p.rows.row([]byte{keyDropped}, func(v []byte) (err error) { rp.dropped, err = parseUvarint(v); return err })
+	return rp, err
+}
+
+// replay applies the records that the rows do not reflect. It returns the number of the last record.
+func (p *publisher) replay(log *wal.Log, retainBytes int64) (last uint64, err error) {
+	rp, err := p.newReplayer(retainBytes)
+	if err != nil {
+		return 0, err
+	}
+	pos := rp.from
+	if last, err = log.Replay(pos, rp.visit); err != nil {
+		return 0, err
+	}
+	if err := rp.flush(); err != nil {
+		return 0, err
+	}
+	if last == 0 && len(p.replicas.byKey) > 0 || last != 0 && last < pos-1 {
+		return 0, &Error{Kind: ErrDamaged, Op: "open", Detail: fmt.Sprintf("log ends at record %d, but the rows reflect record %d", last, pos-1)}
+	}
+	return max(last, pos-1), nil
 }
 
 // visit replays one record of the log.
@@ -32,7 +69,7 @@ func (rp *replayer) visit(from wal.Record) error {
 		}
 	}
 	if r.no != rp.last+1 { // the skipped records may have truncated the retained entries
-		for _, rep := range rp.s.replicas.byKey {
+		for _, rep := range rp.replicas.byKey {
 			rep.retained = nil
 		}
 	}
@@ -43,11 +80,11 @@ func (rp *replayer) visit(from wal.Record) error {
 // record applies a record, unless the rows already reflect it. Entries that the rows reflect are
 // retained for neighbors that rejoin.
 func (rp *replayer) record(r *Record) error {
-	r.rep = rp.s.replicas.get(r.key)
+	r.rep = rp.replicas.get(r.key)
 	kind, entry := r.content.kind(), r.entry()
 	if kind == recCreate && r.rep == nil && rp.mustCreate(r) {
 		r.rep = newReplica(r.key, r.content.chain())
-		rp.s.replicas.add(r.rep)
+		rp.replicas.add(r.rep)
 	}
 	switch {
 	case kind == recDropQuarantine || kind == recQuarantine && r.origin != 0:
@@ -86,7 +123,7 @@ func (rp *replayer) apply(r *Record) error {
 	if err := rp.st.stage(r); err != nil {
 		return err
 	}
-	rp.s.settle(r)
+	rp.publisher.settle(r)
 	if rp.st.b != nil && rp.st.b.Len() > maxBatchBytes {
 		return rp.flush()
 	}
@@ -128,7 +165,7 @@ func (rp *replayer) flush() error {
 	if err := rp.st.commit(); err != nil {
 		return err
 	}
-	rp.st = stager{s: rp.s}
-	rp.s.positions.completed.Store(max(rp.last, rp.from-1))
+	rp.st = rp.publisher.newStager()
+	rp.positions.completed.Store(max(rp.last, rp.from-1))
 	return nil
 }

@@ -2,12 +2,14 @@ package store
 
 import (
 	"bytes"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
 
 	"catena/chain"
 	"catena/chain/index"
+	"catena/chain/tablet"
 	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/openchunk"
 	"catena/objectd/store/internal/storeerr"
@@ -81,6 +83,13 @@ func newReplica(k Key, kind chain.Kind) *replica {
 	return r
 }
 
+// position returns the position of the rows of an index replica.
+func (r *replica) position() index.Applied {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.applied
+}
+
 // push adds a durable entry. It replaces all pending entries with the same or a higher seq.
 // The caller holds mu.
 func (r *replica) push(p pendingEntry) {
@@ -139,11 +148,11 @@ func equalEntries(a, b *index.Entry) bool {
 }
 
 // waitDurable waits until an appended entry is durable and returns its location.
-func (s *Store) waitDurable(r *replica, e *index.Entry) (pendingEntry, error) {
+func (r *replica) waitDurable(e *index.Entry, st *status, log *wal.Log) (pendingEntry, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for {
-		if err := s.Failed(); err != nil {
+		if err := st.Err(); err != nil {
 			return pendingEntry{}, err
 		}
 		if r.dropped {
@@ -152,7 +161,7 @@ func (s *Store) waitDurable(r *replica, e *index.Entry) (pendingEntry, error) {
 		if p, ok := r.find(e); ok {
 			return p, nil
 		}
-		if s.log.Abandoned() {
+		if log.Abandoned() {
 			return pendingEntry{}, storeerr.ClosedFull("apply")
 		}
 		if r.queued == 0 {
@@ -162,18 +171,30 @@ func (s *Store) waitDurable(r *replica, e *index.Entry) (pendingEntry, error) {
 	}
 }
 
-func (s *Store) replica(op string, k Key, kind chain.Kind) (*replica, error) {
-	if err := s.status.usable(); err != nil {
-		return nil, err
-	}
-	r := s.replicas.get(k)
-	if r == nil || r.kind != kind {
-		return nil, &Error{Kind: ErrGone, Op: op, Key: k}
-	}
+// rowDecoder is the type of Config.DecodeRows.
+type rowDecoder func(body []byte) (tablet.Rows, error)
+
+// pendingRows returns the keys of the rows that the pending entries of a replica change. ok is false
+// if they may change any row, or if the replica was dropped.
+func (r *replica) pendingRows(decode rowDecoder) (keys map[string]bool, ok bool) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.dropped {
-		return nil, &Error{Kind: ErrGone, Op: op, Key: k}
+	pending, dropped := slices.Clone(r.pending), r.dropped
+	r.mu.Unlock()
+	if dropped {
+		return nil, false
 	}
-	return r, nil
+	keys = map[string]bool{}
+	for _, p := range pending {
+		rows, err := decode(p.entry.Body)
+		if err != nil {
+			return nil, false
+		}
+		for i := range rows.Puts {
+			keys[string(rows.Puts[i].Key)] = true
+		}
+		for _, d := range rows.Deletes {
+			keys[string(d)] = true
+		}
+	}
+	return keys, true
 }

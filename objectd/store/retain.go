@@ -18,19 +18,19 @@ func (rp *replayer) retain(r *Record) {
 	}
 	rep.retained = append(rep.retained, pendingEntry{no: r.no, at: r.at, entry: e})
 	rp.retained += entrySize(e)
-	if rp.retained > 2*rp.s.cfg.RetainBytes {
-		rp.retained = rp.s.trimRetained()
+	if rp.retained > 2*rp.retainBytes {
+		rp.retained = rp.replicas.trimRetained(rp.retainBytes)
 	}
 }
 
 // entrySize returns the approximate size of an entry in memory.
 func entrySize(e *index.Entry) int64 { return int64(len(e.Body)+len(e.Payload)) + 200 }
 
-// trimRetained drops the oldest retained entries beyond RetainBytes. It returns the size of the
+// trimRetained drops the oldest retained entries beyond limit bytes. It returns the size of the
 // others.
-func (s *Store) trimRetained() int64 {
+func (t *replicaTable) trimRetained(limit int64) int64 {
 	var all []pendingEntry
-	for _, r := range s.replicas.byKey {
+	for _, r := range t.byKey {
 		all = append(all, r.retained...)
 	}
 	slices.SortFunc(all, func(a, b pendingEntry) int { return cmp.Compare(b.no, a.no) })
@@ -38,13 +38,13 @@ func (s *Store) trimRetained() int64 {
 	oldest := uint64(0)
 	for _, p := range all {
 		n := entrySize(p.entry)
-		if left+n > s.cfg.RetainBytes {
+		if left+n > limit {
 			oldest = p.no + 1
 			break
 		}
 		left += n
 	}
-	for _, r := range s.replicas.byKey {
+	for _, r := range t.byKey {
 		i := 0
 		for i < len(r.retained) && r.retained[i].no < oldest {
 			i++

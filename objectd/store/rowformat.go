@@ -35,7 +35,7 @@ const (
 	metaApplied  = 'a'
 	metaReflects = 'r'
 	metaShare    = 'p'
-	metaDamaged  = 'x' // after the others, because loadReplicas stops at longer keys
+	metaDamaged  = 'x' // after the others, because replicaTable.load stops at longer keys
 	prefixLen    = 18
 )
 

@@ -44,15 +44,15 @@ type Committed struct {
 // Apply applies one or more committed entries to the rows of an index replica, atomically. The entries must have been
 // appended to this store. If they are not durable yet, Apply waits. Each entry must be applied once, in order.
 func (s *Store) Apply(k Key, entries ...Committed) error {
-	r, err := s.replica("apply", k, chain.KindIndex)
+	r, err := s.replicas.find("apply", k, chain.KindIndex)
 	if err != nil {
 		return err
 	}
 	b := s.rows.NewBatch()
 	defer b.Close()
-	w := rowWriter{s: s, batch: b, rep: r, key: replicaKey(k, subRows), value: make([]byte, 0, 256)}
+	w := rowWriter{encoder: s.rows.encoder, free: s.free, batch: b, rep: r, key: replicaKey(k, subRows), value: make([]byte, 0, 256)}
 	for i := range entries {
-		p, err := s.waitDurable(r, entries[i].Entry)
+		p, err := r.waitDurable(entries[i].Entry, s.status, s.log)
 		if err != nil {
 			return err
 		}
@@ -79,9 +79,10 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 
 // rowWriter adds the changes of entries to a batch.
 type rowWriter struct {
-	s     *Store
-	batch *pebble.Batch
-	rep   *replica
+	encoder rowEncoder
+	free    *diskSpace
+	batch   *pebble.Batch
+	rep     *replica
 	// key and value are reused for each row.
 	key, value []byte
 }
@@ -92,8 +93,8 @@ func (w *rowWriter) write(c *Committed, p pendingEntry) error {
 	for i := range c.Rows.Puts {
 		put := &c.Rows.Puts[i]
 		w.key = sh.appendRowKey(w.key[:0], w.rep.key, put.Key)
-		w.value = w.s.rows.encoder.appendPut(w.value[:0], head, put, c.Entry.Payload, p.at)
-		w.s.free.reserveForRow(w.key, w.value)
+		w.value = w.encoder.appendPut(w.value[:0], head, put, c.Entry.Payload, p.at)
+		w.free.reserveForRow(w.key, w.value)
 		if err := w.batch.Set(w.key, w.value, nil); err != nil {
 			return err
 		}
@@ -109,21 +110,9 @@ func (w *rowWriter) write(c *Committed, p pendingEntry) error {
 
 // Applied returns the position of an index replica's rows.
 func (s *Store) Applied(k Key) (index.Applied, error) {
-	r, err := s.replica("applied", k, chain.KindIndex)
+	r, err := s.replicas.find("applied", k, chain.KindIndex)
 	if err != nil {
 		return index.Applied{}, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.applied, nil
-}
-
-func (s *Store) eachQuarantineRow(keys *pebble.IterOptions, visit func(QuarantinedChunk) bool) error {
-	return eachRow(s.rows, keys, func(key, v []byte) (bool, error) {
-		q, err := parseQuarantineRow(key, v)
-		if err == nil && q.quarantined.since == 0 {
-			q.Since = s.opened
-		}
-		return err == nil && visit(q), err
-	})
+	return r.position(), nil
 }

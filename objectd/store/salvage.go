@@ -168,7 +168,7 @@ func (v *salvager) openFiles() (err error) {
 // mergeRecords adds all valid records that the open rows do not reflect.
 func (v *salvager) mergeRecords() error {
 	v.batch = newRowBatch(v.s.rows)
-	if err := v.s.loadReplicas(); err != nil {
+	if err := v.s.replicas.load(v.s.rows); err != nil {
 		return err
 	}
 	v.s.replicas.indexShares()
@@ -200,7 +200,7 @@ func (s *Store) walkPrefix(next uint64, visit func(wal.Record) error) (last uint
 
 // replayPrefix replays the log as Open does, but only up to the first gap.
 func (v *salvager) replayPrefix() error {
-	rp, err := v.s.newReplayer()
+	rp, err := v.s.publisher.newReplayer(v.s.cfg.RetainBytes)
 	if err != nil {
 		return err
 	}
@@ -231,11 +231,11 @@ func (v *salvager) restartLog() error {
 	}
 	s.log.Start()
 	defer s.log.Stop()
-	if err := s.appendAndWait(emptyRecord()); err != nil { // a replay begins in the segment of the last reflected record
+	if err := s.appender.appendAndWait(emptyRecord()); err != nil { // a replay begins in the segment of the last reflected record
 		return err
 	}
 	for _, r := range s.replicas.list() {
-		if err := s.appendAndWait(v.checkpoint(r)); err != nil {
+		if err := s.appender.appendAndWait(v.checkpoint(r)); err != nil {
 			return err
 		}
 	}

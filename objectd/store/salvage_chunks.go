@@ -9,7 +9,7 @@ import (
 func (v *salvager) dropLostChunks() error {
 	kept := map[uint32]map[string]space.Extent{} // by slot and row key
 	check := func(key []byte, c *sealedChunk) error {
-		blocks, err := v.s.countBlocks(c)
+		blocks, err := v.s.segReader.countBlocks(c)
 		if err != nil {
 			return err
 		}
@@ -26,7 +26,7 @@ func (v *salvager) dropLostChunks() error {
 		kept[c.extent.Slot][string(key)] = c.extent
 		return nil
 	}
-	err := v.s.screenAll(func(l *Located, isIntact bool) error {
+	err := v.s.locator.screenAll(v.s.segs, v.s.cfg.SortBytes, func(l *Located, isIntact bool) error {
 		switch {
 		case l.chunk == nil:
 		case isIntact:

@@ -108,7 +108,7 @@ func TestSalvageAppliesASnapshotAfterAGap(t *testing.T) {
 	mem, s := beginWithObjects(t, "replaced")
 	require.NoError(t, writeChunk(s, dt, 101, 1000))
 	require.NoError(t, appendAll(s, BeginInstall(ix)))
-	require.NoError(t, appendAll(s, s.pageRecords(ix, []index.Row{{Key: []byte(objectRow("copied")), Value: []byte("copied")}})...))
+	require.NoError(t, appendAll(s, pageRecords(ix, []index.Row{{Key: []byte(objectRow("copied")), Value: []byte("copied")}}, s.cfg.SegmentSize)...))
 	require.NoError(t, s.EndInstall(ix, after(entryOf(5, tablet.Rows{}, nil))))
 	commit(t, s, ix, entryOf(6, objectPut("new"), nil))
 	for _, mem := range crashAndLose(t, mem, s, isSeal) {

@@ -10,6 +10,7 @@ import (
 	"catena/chain/codec"
 	"catena/chain/index"
 	"catena/chain/tablet"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/format"
 )
 
@@ -27,12 +28,23 @@ type Child struct {
 // splitPageRows is the number of a child's rows in one write. Other writes wait for it.
 const splitPageRows = 2048
 
+// splitter writes the records of splits and trims. Before each, it makes sure that the disk has room and that older releases
+// refuse the store.
+type splitter struct {
+	cfg      *Config
+	dir      *directory.Dir
+	appender *appender
+	replicas *replicaTable
+	rows     *rowDB
+	free     *diskSpace
+}
+
 // Split creates a child of an index replica, and returns when that is durable. The parent can still read the child's rows until
 // Trim. After a crash, the child is either complete or has no state; Split can then be called again with the same rows.
 //
 // The parent must have applied all its entries that change these rows. Calls of Split and Trim for it must not overlap.
 func (s *Store) Split(parent Key, c Child) error {
-	r, err := s.replica("split", parent, chain.KindIndex)
+	r, err := s.replicas.find("split", parent, chain.KindIndex)
 	if err != nil {
 		return err
 	}
@@ -40,13 +52,13 @@ func (s *Store) Split(parent Key, c Child) error {
 	if !old.canEndAt(c.Start) {
 		return &Error{Kind: ErrInvalid, Op: "split", Key: parent, Detail: "key is outside the replica's range"}
 	}
-	if err := s.prepareNarrow(c.Rows); err != nil {
+	if err := s.splitter.prepareNarrow(c.Rows); err != nil {
 		return err
 	}
-	if err := s.prepareChild(&c); err != nil {
+	if err := s.splitter.prepareChild(&c); err != nil {
 		return err
 	}
-	return s.narrow(r, &narrowRecord{
+	return s.splitter.narrow(r, &narrowRecord{
 		share: newShare(old.root, old.start, c.Start, old.end), childKey: c.Key,
 		child: &imageRecord{of: chain.KindIndex, state: c.State, applied: c.Applied, share: newShare(old.root, c.Start, old.end, old.end)},
 	})
@@ -58,27 +70,27 @@ func (sh *share) canEndAt(key []byte) bool {
 
 // prepareNarrow marks the store. It returns ErrFull unless there is room for a flush and for a child's rows. They may use the
 // reserve, because no object of the child can be deleted until the split ends.
-func (s *Store) prepareNarrow(rows []index.Row) error {
-	need := int64(s.cfg.MemTableBytes)
+func (sp *splitter) prepareNarrow(rows []index.Row) error {
+	need := int64(sp.cfg.MemTableBytes)
 	for i := range rows {
 		need += int64(RowSize(&rows[i]))
 	}
-	if s.FreeNow() < need && s.free.last.Load().left() < need {
+	if sp.free.exact() < need && sp.free.last.Load().left() < need {
 		return &Error{Kind: ErrFull, Op: "narrow replica"}
 	}
-	return s.dir.Identity.MarkShares()
+	return sp.dir.Identity.MarkShares()
 }
 
 // prepareChild creates a replica that has only c.Rows. An earlier attempt may have written some of them. It must not be undone
 // by BeginInstall: a rebuild would then discard the child's copies of its parent's older rows too.
-func (s *Store) prepareChild(c *Child) error {
-	if _, err := s.replica("split", c.Key, chain.KindIndex); err != nil {
-		if err := s.appendAndWait(CreateReplica(c.Key, chain.KindIndex)); err != nil {
+func (sp *splitter) prepareChild(c *Child) error {
+	if _, err := sp.replicas.find("split", c.Key, chain.KindIndex); err != nil {
+		if err := sp.appender.appendAndWait(CreateReplica(c.Key, chain.KindIndex)); err != nil {
 			return err
 		}
 	}
 	for rows := range slices.Chunk(c.Rows, splitPageRows) {
-		if err := s.appendAndWait(s.pageRecords(c.Key, rows)...); err != nil {
+		if err := sp.appender.appendAndWait(pageRecords(c.Key, rows, sp.cfg.SegmentSize)...); err != nil {
 			return err
 		}
 	}
@@ -88,7 +100,7 @@ func (s *Store) prepareChild(c *Child) error {
 // Trim shrinks an index replica's range to the owner keys below end. It deletes the other rows, unless a child has them.
 // It does nothing if the replica was trimmed before, or if end is empty. The conditions of Split apply.
 func (s *Store) Trim(k Key, end []byte) error {
-	r, err := s.replica("trim", k, chain.KindIndex)
+	r, err := s.replicas.find("trim", k, chain.KindIndex)
 	if err != nil {
 		return err
 	}
@@ -97,23 +109,25 @@ func (s *Store) Trim(k Key, end []byte) error {
 	if !hasChild && !old.canEndAt(end) {
 		return nil
 	}
-	if err := s.prepareNarrow(nil); err != nil {
+	if err := s.splitter.prepareNarrow(nil); err != nil {
 		return err
 	}
-	return s.narrow(r, &narrowRecord{share: newShare(old.root, old.start, end, end)})
+	return s.splitter.narrow(r, &narrowRecord{share: newShare(old.root, old.start, end, end)})
 }
 
 // narrow writes a narrowRecord. Afterwards the replica must never apply its earlier entries again, because they change rows
 // that it no longer owns. The flush prevents that in a replay, and the position in the record prevents it in a rebuild.
-func (s *Store) narrow(r *replica, c *narrowRecord) (err error) {
-	if c.applied, err = s.Applied(r.key); err != nil {
+func (sp *splitter) narrow(r *replica, c *narrowRecord) error {
+	current, err := sp.replicas.find("applied", r.key, chain.KindIndex)
+	if err != nil {
 		return err
 	}
-	if err := s.rows.Flush(); err != nil {
+	c.applied = current.position()
+	if err := sp.rows.Flush(); err != nil {
 		return err
 	}
-	err = s.appendAndWait(Record{key: r.key, content: c, finalize: func(rec *Record) {
-		_, childErr := s.replica("split", c.childKey, chain.KindIndex)
+	err = sp.appender.appendAndWait(Record{key: r.key, content: c, finalize: func(rec *Record) {
+		_, childErr := sp.replicas.find("split", c.childKey, chain.KindIndex)
 		if r.dropSettled || c.child != nil && errors.Is(childErr, ErrGone) { // write a record without effect
 			rec.content = &pageRecord{}
 		}
@@ -152,7 +166,7 @@ type narrowRecord struct {
 // narrow changes the shares in memory too, because a drop in the same batch must see them.
 func (st *stager) narrow(r *Record, c *narrowRecord) error {
 	b, old := st.batch(r), r.rep.shareOrAll()
-	defer st.s.replicas.indexShares()
+	defer st.replicas.indexShares()
 	r.rep.share.Store(c.share)
 	c.losesRows = !bytes.Equal(c.share.end, old.end)
 	if err := b.Set(metaKey(r.key, metaShare), c.share.encode(), nil); err != nil || !c.losesRows {
@@ -166,7 +180,7 @@ func (st *stager) narrow(r *Record, c *narrowRecord) error {
 
 // completeChild sets the share, position and state of a child. Nothing uses it before Split has returned.
 func (st *stager) completeChild(k Key, c *imageRecord) error {
-	child := st.s.replicas.get(k)
+	child := st.replicas.get(k)
 	if child == nil {
 		return &Error{Kind: ErrGone, Op: "split", Key: k}
 	}

@@ -62,7 +62,7 @@ func TestCompactionDuringARepeatedSplit(t *testing.T) {
 	f.s.maintenance.mu.Lock()
 	f.put(root, 12)
 	c := childAt(firstChild, 10, root.seq)
-	require.NoError(t, f.s.prepareChild(&c))
+	require.NoError(t, f.s.splitter.prepareChild(&c))
 	f.mem = mem.CrashClone(0, 1)
 	f.s.maintenance.mu.Unlock()
 	require.NoError(t, f.s.Close())

@@ -36,7 +36,7 @@ func (r *Reader) LocatePayload(key []byte) (at Spot, ref []byte, err error) {
 
 // PayloadAt is like Payload, for a reference from LocatePayload.
 func (r *Reader) PayloadAt(key, ref []byte) ([]byte, error) {
-	b, _, err := r.s.payload(r.key, key, rowHead{tag: rowTag(ref[0]), inc: binary.BigEndian.Uint64(ref[1:])}, ref[9:])
+	b, _, err := r.s.segReader.payload(r.key, key, rowHead{tag: rowTag(ref[0]), inc: binary.BigEndian.Uint64(ref[1:])}, ref[9:])
 	return b, err
 }
 
@@ -44,7 +44,7 @@ func (r *Reader) PayloadAt(key, ref []byte) ([]byte, error) {
 // no row. The reference is nil if there is no copy, or only one in quarantine.
 func (r *ReadOnly) LocateChunk(on chain.ChainID, id chain.ChunkID) (at Spot, ref []byte) {
 	for _, k := range slices.Backward(r.data[on]) {
-		if c, err := r.s.sealedChunk("locate", k, id); err == nil {
+		if c, err := r.s.segReader.sealedChunk("locate", k, id); err == nil {
 			c.header = data.Header{ID: id, Size: c.header.Size} // the object's key may be long
 			return Spot{c.extent.Inc, c.extent.Off + int64(c.offset)}, appendChunk(nil, c)
 		}
@@ -61,5 +61,5 @@ func (r *ReadOnly) ReadChunkAt(ref, p []byte, off uint32) error {
 	if uint64(off)+uint64(len(p)) > uint64(c.header.Size) {
 		return &Error{Kind: ErrInvalid, Op: "read chunk", Chunk: c.header.ID, Detail: "range is outside the chunk"}
 	}
-	return r.s.readChunk(Key{}, c, p, off, vfs.File.ReadAt)
+	return r.s.segReader.readChunk(Key{}, c, p, off, vfs.File.ReadAt)
 }

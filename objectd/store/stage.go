@@ -13,7 +13,13 @@ import (
 
 // stager collects the changes that a group of records makes to the rows in one batch.
 type stager struct {
-	s *Store
+	rows     *rowDB
+	replicas *replicaTable
+	status   *status
+	free     *diskSpace
+	// isReplay is set if the rows may already reflect some of the records.
+	isReplay bool
+
 	b *pebble.Batch
 	// chunks holds the sealed and quarantined chunks that this batch sets, by key, and nil for those it deletes.
 	chunks map[string]*sealedChunk
@@ -35,7 +41,7 @@ func (st *stager) batch(r *Record) *pebble.Batch {
 
 func (st *stager) begin() *pebble.Batch {
 	if st.b == nil {
-		st.b = st.s.rows.NewBatch()
+		st.b = st.rows.NewBatch()
 		st.chunks, st.newest, st.counts = map[string]*sealedChunk{}, map[Key]uint64{}, counts.Table{}
 	}
 	return st.b
@@ -48,15 +54,15 @@ func (st *stager) commit() error {
 	defer st.b.Close()
 	for k, no := range st.newest {
 		if err := st.b.Set(metaKey(k, metaReflects), binary.AppendUvarint(nil, no), nil); err != nil {
-			return st.s.status.Fail("stage rows", err)
+			return st.status.Fail("stage rows", err)
 		}
 	}
-	if st.s.rows.HasCounts() {
-		if err := st.counts.AddTo(st.s.rows, st.b); err != nil {
-			return st.s.status.Fail("count chunks", err)
+	if st.rows.HasCounts() {
+		if err := st.counts.AddTo(st.rows, st.b); err != nil {
+			return st.status.Fail("count chunks", err)
 		}
 	}
-	return st.s.rows.Commit(st.b, nil)
+	return st.rows.Commit(st.b, nil)
 }
 
 // count adds a chunk to the replica of a record if sign is 1, and removes it if sign is -1.
@@ -68,10 +74,10 @@ func (st *stager) count(r *Record, c *sealedChunk, sign int) {
 // release removes the reference of a chunk to its extent.
 func (st *stager) release(r *Record, e space.Extent) error {
 	r.freed = append(r.freed, e)
-	if !st.s.rows.HasCounts() {
+	if !st.rows.HasCounts() {
 		return nil
 	}
-	return st.counts.Release(st.s.rows, e)
+	return st.counts.Release(st.rows, e)
 }
 
 // discard counts the removal of a sealed chunk.
@@ -148,7 +154,7 @@ func (st *stager) page(r *Record, c *pageRecord) error {
 	for p := range r.placedRows(c) {
 		key := r.rep.rowKey(p.key)
 		if r.isReplayedCopy() {
-			same, err := st.s.rows.sameRow(key, rowHead{rev: p.head.rev, origin: p.head.origin})
+			same, err := st.rows.sameRow(key, rowHead{rev: p.head.rev, origin: p.head.origin})
 			if err != nil {
 				return err
 			}
@@ -156,9 +162,9 @@ func (st *stager) page(r *Record, c *pageRecord) error {
 				continue
 			}
 		}
-		value := st.s.rows.encoder.encodePageRow(p)
+		value := st.rows.encoder.encodePageRow(p)
 		if r.origin == 0 { // not a copy
-			st.s.free.reserveForRow(key, value)
+			st.free.reserveForRow(key, value)
 		}
 		if err := errors.Join(b.Set(key, value, nil), markDamagedRow(b, r.key, p)); err != nil {
 			return err
@@ -172,7 +178,7 @@ func (st *stager) chunk(r *Record, c *chunkRecord) error {
 	b := st.batch(r)
 	key := chunkRowKey(r.key, c.chunk.header.ID)
 	if r.isReplayedCopy() {
-		if same, err := st.s.rows.sameChunk(key, r.origin); err != nil || !same {
+		if same, err := st.rows.sameChunk(key, r.origin); err != nil || !same {
 			return err
 		}
 	}
@@ -218,7 +224,7 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 	id := q.chunk.header.ID
 	row := quarantineKey(r.key, id, r.originNo())
 	if r.origin != 0 {
-		if found, err := st.s.rows.hasRow(row); err != nil || !found {
+		if found, err := st.rows.hasRow(row); err != nil || !found {
 			return err
 		}
 		return st.begin().Set(row, encodeQuarantineRow(r, q), nil)
@@ -234,12 +240,12 @@ func (st *stager) quarantine(r *Record, q *quarantinedCopy) error {
 // checkNotQuarantined marks the counts as invalid if a replay quarantines a copy again, because they would include it twice. That happens if the rows reflect
 // the whole life of a replica, but a pending entry has kept their position before it.
 func (st *stager) checkNotQuarantined(row []byte) error {
-	if st.s.space != nil {
+	if !st.isReplay {
 		return nil
 	}
-	found, err := st.s.rows.hasRow(row)
+	found, err := st.rows.hasRow(row)
 	if found {
-		st.s.rows.SetHasCounts(false)
+		st.rows.SetHasCounts(false)
 	}
 	return err
 }
@@ -271,7 +277,7 @@ func (st *stager) chunkAt(key []byte) (c *sealedChunk, err error) {
 	if c, isStaged := st.chunks[string(key)]; isStaged {
 		return c, nil
 	}
-	_, err = st.s.rows.row(key, func(v []byte) (err error) { c, err = parseAnyChunk(key, v); return err })
+	_, err = st.rows.row(key, func(v []byte) (err error) { c, err = parseAnyChunk(key, v); return err })
 	return c, err
 }
 
@@ -294,7 +300,7 @@ func (st *stager) drop(r *Record, c *dropRecord) error {
 				return err
 			}
 		}
-		err := st.s.rows.eachChunk(r.key, chain.ChunkID{}, func(key []byte, v []byte) (bool, error) {
+		err := st.rows.eachChunk(r.key, chain.ChunkID{}, func(key []byte, v []byte) (bool, error) {
 			if seen[string(key)] {
 				return true, nil
 			}

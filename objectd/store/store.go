@@ -47,8 +47,14 @@ type Store struct {
 	chunks      *openchunk.Writer // nil while Open replays
 	maintenance *maintenance
 	fileChecks  fileChecks
-	computed    computedSums
-	sizes       sizeTracker
+	segReader   *segmentReader
+	quarantine  *quarantine
+	locator     *locator
+	copier      *copier
+	publisher   *publisher
+	appender    *appender
+	splitter    *splitter
+	sizes       *sizeTracker
 	erasures    erasures
 	countCheck  countCheck
 	sweep       sweep
@@ -91,19 +97,20 @@ func Open(cfg Config) (*Store, error) {
 func newStore(cfg Config) *Store {
 	cfg.setDefaults()
 	s := &Store{
-		cfg: cfg, opened: cfg.Now(), wake: make(wakeup, 1), damage: &damage.Tracker{}, pins: &pins{count: map[uint64]int{}},
+		cfg: cfg, opened: cfg.Now(), sizes: &sizeTracker{}, wake: make(wakeup, 1), damage: &damage.Tracker{}, pins: &pins{count: map[uint64]int{}},
 		erasures:   erasures{token: make(chan struct{}, 1)},
 		countCheck: countCheck{requested: make(chan struct{}, 1)},
 	}
 	s.status = newStatus(cfg.Dir, s.failed)
 	s.dir = directory.New(cfg.FS, cfg.Dir, cfg.Logger, s.status.Failure)
-	s.replicas = &replicaTable{byKey: map[Key]*replica{}}
+	s.replicas = &replicaTable{status: s.status, byKey: map[Key]*replica{}}
 	s.positions = &positions{replicas: s.replicas}
 	s.free = newDiskSpace(&s.cfg, s.dir, s.status)
 	s.rows = &rowDB{
 		cfg: &s.cfg, dir: s.dir, status: s.status, positions: s.positions, encoder: rowEncoder{maxPayload: cfg.RowPayloadBytes},
 		flushed: s.wake.kick, makeRoom: s.makeRoom,
 	}
+	s.locator = &locator{rows: s.rows, replicas: s.replicas, status: s.status}
 	s.maintenance, s.fileChecks = newMaintenance(s), fileChecks{s: s}
 	s.metrics = newMetrics(cfg.Registerer, cfg.StoreID.String()[:8], s)
 	s.sweep.s = s
@@ -194,14 +201,27 @@ func (s *Store) lockDir() error {
 	return nil
 }
 
-// loadSegments opens the segments. Without useCatalog it reads every header, as an inspection or a repair must.
+// loadSegments opens the segments, and adds the parts that need them. Without useCatalog it reads every header,
+// as an inspection or a repair must.
 func (s *Store) loadSegments(useCatalog bool) (err error) {
 	s.segs, err = segment.Open(segment.Config{
 		FS: s.dir.FS, Path: s.dir.Join(segDir), Store: s.cfg.StoreID, Size: s.cfg.SegmentSize, MaxOpen: s.cfg.openSegments,
 		Floor: s.positions.floor.Load, Failure: s.status.Failure, ReadOnly: s.cfg.readOnly, SkipUnreadable: s.cfg.bestEffort, UseCatalog: useCatalog,
 	})
+	if err != nil {
+		return err
+	}
 	s.rows.segs = s.segs
-	return err
+	s.segReader = &segmentReader{
+		segs: s.segs, rows: s.rows, replicas: s.replicas, pins: s.pins, status: s.status, damage: s.damage, logger: s.cfg.Logger,
+	}
+	s.quarantine = &quarantine{rows: s.rows, segs: s.segs, pins: s.pins, status: s.status, now: s.cfg.Now, opened: s.opened}
+	s.copier = &copier{cfg: &s.cfg, rows: s.rows, replicas: s.replicas, segReader: s.segReader, quarantine: s.quarantine}
+	s.publisher = &publisher{
+		rows: s.rows, replicas: s.replicas, positions: s.positions, status: s.status, free: s.free, sizes: s.sizes,
+		damage: s.damage, pins: s.pins, segReader: s.segReader,
+	}
+	return nil
 }
 
 // Refilled reports whether the store was created in place of one that had lost its files, now or at an earlier start.

@@ -20,22 +20,22 @@ func Sums(b []byte) (sums data.Sums) {
 
 // ownSums returns the checksums of a chunk's blocks. They are recorded if the blocks coincide with those
 // of the extent. For other clones ownSums computes them from the content.
-func (s *Store) ownSums(k Key, c *sealedChunk) (data.Sums, error) {
+func (sr *segmentReader) ownSums(k Key, c *sealedChunk) (data.Sums, error) {
 	end := c.offset + c.header.Size
 	first, n := int(c.offset/format.SumBlock), int(c.header.Size+format.SumBlock-1)/format.SumBlock
 	if c.offset%format.SumBlock == 0 && (end == c.extent.N || end%format.SumBlock == 0) {
 		return slices.Clone(c.sums[first : first+n]), nil
 	}
 	part := extentPart{c.extent, c.offset, c.header.Size}
-	if sums, ok := s.computed.get(part); ok {
+	if sums, ok := sr.computed.get(part); ok {
 		return sums, nil
 	}
 	b := make([]byte, c.header.Size)
-	if err := s.readChunk(k, c, b, 0, vfs.File.ReadAt); err != nil {
+	if err := sr.readChunk(k, c, b, 0, vfs.File.ReadAt); err != nil {
 		return nil, err
 	}
 	sums := Sums(b)
-	s.computed.add(part, sums)
+	sr.computed.add(part, sums)
 	return sums, nil
 }
 

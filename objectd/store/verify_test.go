@@ -229,7 +229,7 @@ func TestTransientReadErrorIsNotDamage(t *testing.T) {
 		chunk, err := s.rows.chunkAt(chunkRowKey(dt, chunkID(1)))
 		require.NoError(t, err)
 		failOnce(segDir)
-		require.NoError(t, s.readBackChunk(dt, chunk))
+		require.NoError(t, s.segReader.readBackChunk(dt, chunk))
 		require.Equal(t, 1, fault.Hits())
 	})
 }

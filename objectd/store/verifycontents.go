@@ -8,7 +8,6 @@ import (
 	"catena/objectd/store/internal/format"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
-	"catena/objectd/vfs"
 )
 
 // This file has the phase of Verify that follows the rows to their chunks and payloads, in the order of the disk.
@@ -60,7 +59,7 @@ func (v *verifier) verifyContents() (more bool, err error) {
 	if c.walk == nil || c.walk.order == nil || c.walk.steps != c.steps {
 		c.Close()
 		after := appendPosition(nil, c.Next, c.Offset)
-		c.walk = &contentWalk{order: v.s.allInDiskOrder(v.s.SortConfig(), after, c.Pace), screen: screen{segs: v.s.segs}}
+		c.walk = &contentWalk{order: v.s.locator.allInDiskOrder(v.s.SortConfig(), after, c.Pace), screen: screen{segs: v.s.segs}}
 	}
 	c.steps++
 	c.walk.steps = c.steps
@@ -132,27 +131,15 @@ func (v *verifier) verifySuspect(was *Located) error {
 	s := v.s
 	defer s.pins.unpin(s.pins.pin())
 	v.reads++
-	l, exists, err := s.locateAgain(was)
+	l, exists, err := s.locator.locateAgain(was)
 	switch {
 	case err != nil || !exists:
 		return err
 	case l.chunk != nil:
-		_ = s.readChunkFromDisk(l.Key, l.chunk) // Damaged lists it
+		_ = s.segReader.readChunkFromDisk(l.Key, l.chunk) // Damaged lists it
 	case l.place == was.place || s.rows.wasCopiedDamaged(l.Key, l.Row): // compaction has verified what else it has moved
-		if cached, damage := s.readPayloadFromDisk(l.Key, l.Row, l.place); damage != nil {
+		if cached, damage := s.segReader.readPayloadFromDisk(l.Key, l.Row, l.place); damage != nil {
 			v.DamagedPayloads = append(v.DamagedPayloads, DamagedPayload{Key: l.Key, Row: slices.Clone(l.Row), Cached: cached, Err: damage})
-		}
-	}
-	return nil
-}
-
-// readChunkFromDisk verifies a chunk, and records damage as any read does. The caller holds a pin.
-func (s *Store) readChunkFromDisk(k Key, c *sealedChunk) error {
-	r := c.blocks()
-	b := make([]byte, min(verifyPiece, r.to-r.from))
-	for from := r.from; from < r.to; from += verifyPiece {
-		if err := s.readBlocks(k, c, b[:min(verifyPiece, r.to-from)], from, vfs.File.ReadDirect); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -166,28 +153,4 @@ func parseRowPlace(value []byte) (p wal.Place, ok bool, err error) {
 	}
 	p, err = parsePlace(rest, h.inc)
 	return p, err == nil, err
-}
-
-// readPayloadFromDisk verifies a payload, and records damage as any read does. If it is damaged on the disk but intact in
-// the page cache, cached is the intact copy.
-func (s *Store) readPayloadFromDisk(k Key, row []byte, p wal.Place) (cached []byte, damage error) {
-	if s.isPayloadIntact(p) {
-		return nil, nil
-	}
-	cached, _, err := s.readPlace(k, row, p)
-	if err != nil {
-		return nil, err
-	}
-	s.damage.Reads.Add()
-	return cached, &Error{Kind: ErrDamaged, Op: "verify payload", Key: k, Detail: describeRow(row)}
-}
-
-func (s *Store) isPayloadIntact(p wal.Place) bool {
-	g := s.segs.Get(p.Slot, p.Inc)
-	if g == nil {
-		return false
-	}
-	b := make([]byte, p.N)
-	n, _ := g.ReadDirect(b, p.Off) // short after an error
-	return n == len(b) && p.Flaw(b) == 0
 }

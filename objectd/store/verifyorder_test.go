@@ -35,7 +35,7 @@ func shuffledStore(t *testing.T, cfg Config, n, payloadSize, chunkSize int) *Sto
 }
 
 func locateRow(t *testing.T, s *Store, key []byte) (l Located, ok bool) {
-	_, err := s.rows.row(key, func(v []byte) (err error) { l, ok, err = s.locate(key, v); return err })
+	_, err := s.rows.row(key, func(v []byte) (err error) { l, ok, err = s.locator.locate(key, v); return err })
 	require.NoError(t, err)
 	return l, ok
 }

@@ -77,7 +77,7 @@ func writeUnsealed(t *testing.T, s *Store, n, size int) (seal func(done func(err
 	require.NoError(t, s.Reserve(dt, h))
 	sums, err := s.WriteFrame(dt, h.ID, 0, chunkBytes(n, size), keepFrame)
 	require.NoError(t, err)
-	r, err := s.replica("test", dt, chain.KindData)
+	r, err := s.replicas.find("test", dt, chain.KindData)
 	require.NoError(t, err)
 	return func(done func(error)) { s.Seal(dt, h, sums, done) }, segment.Name(r.open[h.ID].Extent.Slot)
 }
