@@ -76,12 +76,12 @@ func (s *Store) KeepBacklog(k Key, keep bool) {
 }
 
 // withoutBacklogs returns those of the ended segments that compaction need not spare. Space, repairs and Erase come first.
-func (s *Store) withoutBacklogs(old []*segment.File) []*segment.File {
-	if s.NearlyFull() || s.WaitingForSpace() {
+func (m *maintenance) withoutBacklogs(old []*segment.File) []*segment.File {
+	if m.free.isNearlyFull() || m.log.WaitingForSpace() {
 		return old
 	}
 	oldest := uint64(math.MaxUint64)
-	for _, r := range s.replicas.list() {
+	for _, r := range m.replicas.list() {
 		r.mu.Lock()
 		if b := &r.backlog; b.keepFrom != 0 {
 			if runs := b.since(b.keepFrom); len(runs) > 0 {
@@ -91,8 +91,8 @@ func (s *Store) withoutBacklogs(old []*segment.File) []*segment.File {
 		r.mu.Unlock()
 	}
 	unneeded := sort.Search(len(old), func(i int) bool { return old[i].Inc >= oldest })
-	room := min(max(s.LastFree(), 0)/backlogDivisor, maxBacklogBytes) / s.cfg.SegmentSize
-	return old[:max(unneeded, len(old)-int(room), s.damage.LogRepair.Count(old), s.maintenance.countToErase(old))]
+	room := min(max(m.free.cached(), 0)/backlogDivisor, maxBacklogBytes) / m.cfg.SegmentSize
+	return old[:max(unneeded, len(old)-int(room), m.damage.LogRepair.Count(old), m.countToErase(old))]
 }
 
 // ReadEntries returns consecutive applied entries of an index replica, starting at from. It stops at to, or after it has read about

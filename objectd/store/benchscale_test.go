@@ -55,7 +55,9 @@ func benchmarkStore(b *testing.B, name string, segments, chunkSize int) {
 	assumeLongLog(b, cfg)
 	b.Run("start", func(b *testing.B) { benchmarkStart(b, cfg, segments) })
 	b.Run("idle", func(b *testing.B) { benchmarkIdle(b, cfg, segments) })
-	b.Run("verify", func(b *testing.B) { benchmarkScan(b, cfg, func(s *Store) error { return s.checkCounts(b.Context()) }) })
+	b.Run("verify", func(b *testing.B) {
+		benchmarkScan(b, cfg, func(s *Store) error { return s.countCheck.run(b.Context()) })
+	})
 	b.Run("scan", func(b *testing.B) {
 		benchmarkScan(b, cfg, func(s *Store) error { return s.maintenance.round(duty{scan: true}) })
 	})

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"catena/chain"
@@ -18,33 +19,44 @@ const (
 )
 
 // SetFeature tells the store the active feature level of its cluster. It never waits for the disk.
-func (s *Store) SetFeature(level uint32) { s.feature.Store(level) }
+func (s *Store) SetFeature(level uint32) { s.catalog.feature.Store(level) }
 
-// keepCatalog saves the catalog from time to time, until the store fails or quit is closed.
-func (s *Store) keepCatalog(quit <-chan struct{}) {
-	for s.status.pause(saveCatalogEvery, quit) {
-		s.saveCatalog()
+// catalogKeeper decides when a store gets a catalog of its segments, and keeps that up to date.
+type catalogKeeper struct {
+	dir    *directory.Dir
+	segs   *segment.Dir
+	status *status
+	// minSegments is Config.catalogFrom.
+	minSegments int
+	// feature is the level from SetFeature.
+	feature atomic.Uint32
+}
+
+// run saves the catalog from time to time, until the store fails or quit is closed.
+func (k *catalogKeeper) run(quit <-chan struct{}) {
+	for k.status.pause(saveCatalogEvery, quit) {
+		k.save()
 	}
 }
 
-// saveCatalog updates the catalog of the segments. A store gets one once it is large and no older release may open it.
+// save updates the catalog of the segments. A store gets one once it is large and no older release may open it.
 // Errors fail the store, unless the disk is full. Calls must not overlap.
-func (s *Store) saveCatalog() {
-	if !s.dir.Identity.HasCatalog() {
-		n, _ := s.segs.Count()
-		if s.feature.Load() < chain.FeatureCatalog || n[segment.Free]+n[segment.Record]+n[segment.Chunk] < s.cfg.catalogFrom {
+func (k *catalogKeeper) save() {
+	if !k.dir.Identity.HasCatalog() {
+		n, _ := k.segs.Count()
+		if k.feature.Load() < chain.FeatureCatalog || n[segment.Free]+n[segment.Record]+n[segment.Chunk] < k.minSegments {
 			return
 		}
-		err := removeCatalog(s.dir) // nothing has kept it up to date
+		err := removeCatalog(k.dir) // nothing has kept it up to date
 		if err == nil {
-			err = s.dir.Identity.MarkCatalog()
+			err = k.dir.Identity.MarkCatalog()
 		}
 		if err != nil {
-			_ = s.status.ioError("create catalog", err)
+			_ = k.status.ioError("create catalog", err)
 			return
 		}
 	}
-	_ = s.segs.SaveCatalog()
+	_ = k.segs.SaveCatalog()
 }
 
 // mayBlameCatalog reports whether a wrong catalog may have caused an error of open. Only the headers can prove damage.

@@ -118,7 +118,7 @@ func TestAWrongCatalogCostsNoData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
 			s, _ := storeWithCatalog(t, mem)
-			s.saveCatalog()
+			s.catalog.save()
 			old, err := vfs.ReadFile(mem, catalogPath, 1<<20)
 			require.NoError(t, err)
 			require.NoError(t, mem.Remove(catalogPath), "the store must continue without it")
@@ -223,7 +223,7 @@ func TestNoChunkIsWrittenToAHoleThatTheCatalogMisses(t *testing.T) {
 	s.SetFeature(chain.FeatureCatalog)
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, errors.Join(writeChunk(s, dt, 0, listedSize), writeChunk(s, dt, 1, listedSize)))
-	s.saveCatalog()
+	s.catalog.save()
 	path := vfs.Join(cfg.Dir, segment.CatalogFile)
 	old, err := os.ReadFile(path)
 	require.NoError(t, err)

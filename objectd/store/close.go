@@ -16,7 +16,10 @@ func (s *Store) Close() error {
 	}
 	s.BeginClose()
 	s.log.Stop()
-	s.maintenance.stop()
+	close(s.tasks.quit)
+	if s.Failed() == nil { // otherwise the disk may hang
+		s.tasks.running.Wait()
+	}
 	s.chunks.Wait()
 	if s.Failed() == nil {
 		s.fileChecks.check(true)
@@ -24,7 +27,7 @@ func (s *Store) Close() error {
 	}
 	var err error
 	if s.Failed() == nil && !s.log.Abandoned() {
-		s.saveCatalog()
+		s.catalog.save()
 		s.maintenance.mu.Lock()
 		s.damage.Save()
 		err = s.maintenance.flush()

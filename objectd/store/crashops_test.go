@@ -340,7 +340,7 @@ func (r *run) step() {
 	case x < 107:
 		r.repairSegment()
 	case x < 122:
-		r.s.saveCatalog()
+		r.s.catalog.save()
 	default:
 		r.wg.Wait()
 	}

@@ -255,8 +255,8 @@ func TestAFailureEndsTheWaitForADirectWrite(t *testing.T) {
 	}
 	closed := make(chan error)
 	go func() { closed <- s.Close() }()
-	<-s.maintenance.quit
-	s.maintenance.running.Wait() // Close waits for the write next
+	<-s.tasks.quit
+	s.tasks.running.Wait() // Close waits for the write next
 	for range 100 {
 		runtime.Gosched()
 	}

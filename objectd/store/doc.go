@@ -48,12 +48,22 @@
 //   - wal is the log, space allocates the space for chunks, and rows is the Pebble
 //     database. They do not import each other.
 //   - openchunk writes the content of chunks into their space, and counts keeps sums over them in the rows.
-//   - damage, identity and logend own the small files beside the segments and the rows.
+//   - directory owns the lock and the marker files. damage, identity and logend own the small files beside the segments and the rows.
 //   - segment manages the files that wal and space share.
 //   - format has the checksums and blocks of all files, storeerr the errors.
 //
-// A record passes through Append (append.go), the log, and publish, which changes the rows
-// (stage.go) and then the state in memory. Open replays the log through the same functions.
+// # Parts
+//
+// A Store consists of parts, which open.go puts together. Each owns its state, and knows only the parts that it needs.
+//
+//   - status, positions, replicaTable, rowDB, diskSpace and pins hold the state that the others share.
+//   - appender and splitter queue records in the log. publisher then changes the rows (stage.go), and after them
+//     the state in memory. Open replays the log through the same publisher.
+//   - segmentReader reads and verifies chunks and payloads, locator orders them by position, and quarantine
+//     finds the copies that are no longer used.
+//   - rowRecovery and countLoader restore the rows and the counts of chunks at a start.
+//   - maintenance flushes the rows and frees segments, with the records that copier builds. countCheck, catalogKeeper,
+//     fileChecks and sweep also work in the background.
 //
 // All methods but Close are safe for concurrent use. Records that several goroutines append for
 // the same replica have no defined order.

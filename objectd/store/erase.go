@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/objectd/store/internal/rows"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
@@ -152,10 +153,7 @@ func (e *erasure) runStage(ctx context.Context, step func(context.Context) (step
 		case result == stageDone:
 			return nil
 		}
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
-		}
+		_ = retry.Sleep(ctx, rest) // the loop checks ctx
 	}
 	return context.Cause(ctx)
 }
@@ -214,10 +212,10 @@ func (e *erasure) freeLog(context.Context) (stepResult, error) {
 
 // countToErase returns how many of the oldest segments Erase needs freed now.
 func (m *maintenance) countToErase(old []*segment.File) int {
-	if m.s.LastFree() <= 0 {
+	if m.free.cached() <= 0 {
 		return 0
 	}
-	return min(len(old), m.s.segs.CountUpTo(segment.Record, m.eraseUntil.Load()))
+	return min(len(old), m.segs.CountUpTo(segment.Record, m.eraseUntil.Load()))
 }
 
 func (e *erasure) zeroChunks(ctx context.Context) (stepResult, error) { return e.chunks.step(ctx, e.s) }

@@ -58,7 +58,7 @@ func (c *chunkErasure) step(ctx context.Context, s *Store) (stepResult, error) {
 
 // beginPass frees the space of removed chunks, and finds the extents of the others.
 func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
-	if err := s.checkCounts(ctx); err != nil {
+	if err := s.countCheck.run(ctx); err != nil {
 		return err
 	}
 	if !s.rows.HasCounts() {

@@ -1,6 +1,16 @@
 package store
 
-import "catena/objectd/store/internal/storeerr"
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"catena/objectd/store/internal/storeerr"
+	"catena/objectd/vfs"
+)
 
 // Kind classifies an error. Test for it with errors.Is, as in errors.Is(err, ErrGone).
 type Kind = storeerr.Kind
@@ -29,3 +39,26 @@ const (
 	// ErrTooNew means that a file was written by a newer, incompatible version.
 	ErrTooNew = storeerr.TooNew
 )
+
+// IsDamage reports whether an error means that data on disk is damaged. This includes damage that
+// Pebble found in the rows of a running store, which then fails with ErrFailed.
+func IsDamage(err error) bool { return errors.Is(err, ErrDamaged) || IsRebuilt(err) }
+
+// IsRepairable reports whether a store failed because its files are damaged or lost, and not because a write or sync failed.
+// Rebuild repairs or salvages such a store.
+func IsRepairable(err error) bool { return IsDamage(err) || IsRemoved(err) || IsTruncated(err) }
+
+// IsRebuilt reports whether the next start repairs what caused the error: it rebuilds damaged or missing rows.
+func IsRebuilt(err error) bool { return areRowsDamaged(err) || areRowsMissing(err) }
+
+// areRowsDamaged reports whether Pebble found damage. It returns io.EOF for a table that was cut short.
+func areRowsDamaged(err error) bool {
+	return pebble.IsCorruptionError(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// areRowsMissing reports whether a file of the rows does not exist, although the store's directory does.
+func areRowsMissing(err error) bool {
+	var e *fs.PathError
+	return errors.As(err, &e) && errors.Is(e, fs.ErrNotExist) && !errors.Is(err, vfs.ErrMoved) &&
+		(filepath.Base(e.Path) == rowsDir || filepath.Base(filepath.Dir(e.Path)) == rowsDir)
+}

@@ -43,26 +43,26 @@ func (c *copying) isBehind(written int64) bool {
 // record that deletes the row could precede the copy in the log and be freed first, and a
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
-	mustRepair, mustErase := m.s.damage.LogRepair.Count(old) > 0, m.countToErase(old) > 0
-	if m.copying != nil || len(old) == 0 || len(old) < m.s.cfg.forwardFrom && !mustRepair && !mustErase && !m.s.log.IsFrugal() {
+	mustRepair, mustErase := m.damage.LogRepair.Count(old) > 0, m.countToErase(old) > 0
+	if m.copying != nil || len(old) == 0 || len(old) < m.cfg.forwardFrom && !mustRepair && !mustErase && !m.log.IsFrugal() {
 		return
 	}
-	if old[0].Inc <= m.s.copier.unread && time.Since(m.s.copier.unreadAt) < rereadAfter {
+	if old[0].Inc <= m.copier.unread && time.Since(m.copier.unreadAt) < rereadAfter {
 		return
 	}
 	if old[0].Inc <= m.copied && time.Since(m.copiedAt) < flushEvery {
 		return // pending entries change its last rows, and may stay pending for long
 	}
-	free, size, divisors := m.s.free.last.Load(), m.s.cfg.SegmentSize, m.compactionDivisors()
+	free, size, divisors := m.free.last.Load(), m.cfg.SegmentSize, m.compactionDivisors()
 	// More than one, because all rows are scanned for them. Other writes need the rest of the space meanwhile.
-	n := m.s.log.Reserve(min((len(old)+divisors.step-1)/divisors.step, int(free.left()/4/size)))
+	n := m.log.Reserve(min((len(old)+divisors.step-1)/divisors.step, int(free.left()/4/size)))
 	oldest, all := liveIn(old[:n], live), liveIn(old, live)
 	dead := int64(len(old))*size - all.bytes
-	isDue := worthCopying(len(old), &m.s.cfg, all, free, m.s.free.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
-	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.s.log.Grown(), size)
+	isDue := worthCopying(len(old), m.cfg, all, free, m.free.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
+	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.log.Grown(), size)
 	if isNeeded || mustErase {
-		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.s.copier.unread, left: oldest, onlyErases: !isNeeded,
-			live: oldest.bytes, writtenAt: m.s.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
+		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.copier.unread, left: oldest, onlyErases: !isNeeded,
+			live: oldest.bytes, writtenAt: m.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}
 }
 
@@ -71,7 +71,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 func (m *maintenance) copyForward() error {
 	defer func() {
 		if m.copying == nil {
-			m.s.log.Reserve(0) // releases what forwardOldest has reserved
+			m.log.Reserve(0) // releases what forwardOldest has reserved
 		}
 	}()
 	c := m.copying
@@ -89,26 +89,26 @@ func (m *maintenance) copyForward() error {
 	}
 	m.noteCompaction()
 	rest := 3 * time.Since(start)
-	if m.s.NearlyFull() && !c.onlyErases || c.isBehind(m.s.log.Written()) {
+	if m.free.isNearlyFull() && !c.onlyErases || c.isBehind(m.log.Written()) {
 		rest = 0
 	}
 	if c.next == nil { // the next round frees the segments
 		m.copied, m.copiedAt = c.until, time.Now()
 		m.copying, m.scanAt, rest = nil, 0, 0
 	}
-	time.AfterFunc(rest, m.s.wake.kick)
+	time.AfterFunc(rest, m.wake.kick)
 	return nil
 }
 
 func (m *maintenance) copyGroup() error {
-	recs, err := m.s.copier.collect(m.copying)
+	recs, err := m.copier.collect(m.copying)
 	if err != nil {
-		return m.s.status.readError("collect live records", Key{}, err)
+		return m.status.readError("collect live records", Key{}, err)
 	}
 	if len(recs) == 0 {
 		return nil
 	}
-	return m.s.appender.putCopies(recs)
+	return m.appender.putCopies(recs)
 }
 
 // worthCopying reports whether to copy the live records of the oldest n segments forward, one
@@ -197,12 +197,12 @@ func (l liveness) rowReserve(cfg *Config, stored int64) int64 {
 // are freed only after the log has written the copies and the rows that refer to them are flushed. Pebble must then still
 // have room to compact level 0, which it rewrites as a whole.
 func (m *maintenance) hasRoomToCopy(l liveness) bool {
-	need := l.rewriteBytes() + m.s.rows.Metrics().Levels[0].TablesSize
-	if beyond := sizeOfCopies(&m.s.cfg, l) - m.s.log.Room(); beyond > 0 {
-		need += (beyond + m.s.cfg.SegmentSize - 1) / m.s.cfg.SegmentSize * m.s.cfg.SegmentSize
+	need := l.rewriteBytes() + m.rows.Metrics().Levels[0].TablesSize
+	if beyond := sizeOfCopies(m.cfg, l) - m.log.Room(); beyond > 0 {
+		need += (beyond + m.cfg.SegmentSize - 1) / m.cfg.SegmentSize * m.cfg.SegmentSize
 	}
-	m.s.Free() // queries the space again if the last result is old
-	f := m.s.free.last.Load()
+	m.free.recent() // queries the space again if the last result is old
+	f := m.free.last.Load()
 	return f.left() >= need && !f.lacksInodes
 }
 

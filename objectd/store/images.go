@@ -11,11 +11,11 @@ import "slices"
 // Config.ReplayBytes of log, or if now is set. The first ones are early because a store may often restart, or
 // have a long log without images from an earlier release.
 func (m *maintenance) writeDueImages(now bool) error {
-	written := m.s.log.Written()
-	if written == 0 || written < m.imagesAt && !now || m.s.WaitingForSpace() {
+	written := m.log.Written()
+	if written == 0 || written < m.imagesAt && !now || m.log.WaitingForSpace() {
 		return nil
 	}
-	m.imagesAt = written + m.s.cfg.ReplayBytes
+	m.imagesAt = written + m.cfg.ReplayBytes
 	return m.writeImages(0)
 }
 
@@ -27,9 +27,9 @@ func (m *maintenance) writeDueImages(now bool) error {
 // overtake that record, and a rebuild after a crash would then find a replica that recovery did not.
 func (m *maintenance) writeImages(kept uint64) error {
 	// A scan may have seen the rows of an Apply that has yet to update the position in memory.
-	m.s.rows.AwaitCallbacks()
+	m.rows.AwaitCallbacks()
 	var recs []Record
-	for _, r := range m.s.replicas.list() {
+	for _, r := range m.replicas.list() {
 		r.mu.Lock()
 		if !r.creating && (r.image < kept || r.imageSeq != r.applied.Seq) {
 			recs = append(recs, newImage(r))
@@ -39,7 +39,7 @@ func (m *maintenance) writeImages(kept uint64) error {
 	if len(recs) == 0 {
 		return nil
 	}
-	return m.s.appender.putCopies(recs)
+	return m.appender.putCopies(recs)
 }
 
 // newImage returns an image record. It has the present state, so that its size is known. The caller holds r.mu.

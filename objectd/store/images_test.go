@@ -114,9 +114,9 @@ func TestNoImagePrecedesTheCreateRecord(t *testing.T) {
 	_, s := begin(t)
 	create := CreateReplica(Key{Chain: 9, Incarnation: 9}, chain.KindData)
 	require.NoError(t, s.replicas.admit(&create, wal.MaxRecord(s.cfg.SegmentSize))) // the record is not in the log yet
-	require.NoError(t, (&maintenance{s: s}).writeImages(math.MaxUint64))
+	require.NoError(t, s.maintenance.writeImages(math.MaxUint64))
 	var images []Key
-	require.NoError(t, newRebuilder(s, s.log.First(), s.log.Replay).eachRecord(func(r *Record) error {
+	require.NoError(t, newRebuilder(s.rows, s.cfg.DecodeRows, s.log.First(), s.log.Replay).eachRecord(func(r *Record) error {
 		if r.content.kind() == recImage {
 			images = append(images, r.key)
 		}

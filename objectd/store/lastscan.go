@@ -67,32 +67,32 @@ func (s *scanStart) hashReplicas() uint64 {
 
 // saveScan stores the result of the last scan, unless a start can repeat that in no time. The caller holds mu.
 func (m *maintenance) saveScan() {
-	last := m.s.sizes.last.Load()
-	if last == nil || m.s.rows.areFew() {
+	last := m.sizes.last.Load()
+	if last == nil || m.rows.areFew() {
 		return
 	}
 	saved := lastScan{replicas: last.hashReplicas(), live: m.live, scanned: m.scanned, dead: m.dead.Load(), took: m.scanTook}
 	for k := range last.sizes {
 		saved.sizes = append(saved.sizes, scannedReplica{k, last.rest(k), last.middles[k]})
 	}
-	b := m.s.rows.NewBatch()
+	b := m.rows.NewBatch()
 	defer b.Close()
 	if b.Set([]byte{keyLastScan}, codec.Append(nil, &saved, lastScanSchema), nil) == nil {
-		_ = m.s.rows.Commit(b, nil) // after an error the store has failed, or closes
+		_ = m.rows.Commit(b, nil) // after an error the store has failed, or closes
 	}
 }
 
 // loadScan takes the stored result in place of a scan. It reports whether that is still about the same replicas. The caller holds mu.
 func (m *maintenance) loadScan() bool {
-	if m.s.rows.areFew() {
+	if m.rows.areFew() {
 		return false
 	}
 	var saved lastScan
-	found, err := m.s.rows.row([]byte{keyLastScan}, func(v []byte) error {
+	found, err := m.rows.row([]byte{keyLastScan}, func(v []byte) error {
 		return codec.Decode("result of the last scan", slices.Clone(v), &saved, lastScanSchema)
 	})
 	if err != nil {
-		m.s.cfg.Logger.Warn("cannot read the sizes of the replicas; measuring them again", slog.Any("err", err))
+		m.cfg.Logger.Warn("cannot read the sizes of the replicas; measuring them again", slog.Any("err", err))
 	}
 	scan := m.beginSizeScan()
 	if !found || saved.replicas != scan.hashReplicas() {
@@ -101,7 +101,7 @@ func (m *maintenance) loadScan() bool {
 	for _, r := range saved.sizes {
 		scan.sizes[r.key], scan.middles[r.key] = r.rest+scan.tallies[r.key].Written, r.middle
 	}
-	m.s.sizes.last.Store(scan.result())
+	m.sizes.last.Store(scan.result())
 	m.scanAt, m.scanned = saved.scanned+1, saved.scanned
 	m.dead.Store(saved.dead)
 	m.noteScan(saved.live, saved.took)

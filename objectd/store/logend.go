@@ -5,26 +5,27 @@ import (
 	"time"
 
 	"catena/chain/transport/ticks"
+	"catena/objectd/store/internal/directory"
 )
 
 // saveLogEndEvery limits the age of the records whose loss looks like a torn write after a crash.
 const saveLogEndEvery = 5 * time.Second
 
 // trackLogEnd saves the end of the log after it has grown, until the store fails or quit is closed.
-func (m *maintenance) trackLogEnd(quit <-chan struct{}) {
+func trackLogEnd(dir *directory.Dir, completed func() uint64, st *status, quit <-chan struct{}) {
 	var saved uint64
 	for {
 		select {
 		case <-ticks.Next(saveLogEndEvery):
-			end := m.s.positions.completed.Load()
+			end := completed()
 			if end <= saved {
 				continue
 			}
-			isSaved := m.s.dir.SaveLogEnd(end)
+			isSaved := dir.SaveLogEnd(end)
 			if isSaved {
 				saved = end
 			}
-		case <-m.s.status.Done():
+		case <-st.Done():
 			return
 		case <-quit:
 			return

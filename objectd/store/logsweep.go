@@ -34,7 +34,12 @@ const (
 // Each step continues the most urgent feed that is furthest behind, and serves all feeds at that position. So a new feed catches up
 // with the others, and then they move together. A feed whose joiner is slow falls behind, and delays nobody meanwhile.
 type sweep struct {
-	s    *Store
+	segs   *segment.Dir
+	status *status
+	tasks  *tasks
+	// inDiskOrder is Store.InDiskOrder.
+	inDiskOrder func(ctx context.Context, replicas []Key, after []byte) *DiskOrder
+
 	once sync.Once
 	// wake holds a token if a step may be possible.
 	wake chan struct{}
@@ -99,7 +104,7 @@ func notify(ch chan struct{}) {
 func (w *sweep) join(rep *replica, m *bookmark, q PageQuery) *feed {
 	w.once.Do(func() {
 		w.wake = make(chan struct{}, 1)
-		w.s.maintenance.running.Go(w.run)
+		w.tasks.running.Go(w.run)
 	})
 	f := &feed{
 		rep: rep, covers: coveredBySweep(rep), from: m.key, until: m.Until, at: m.Sent,
@@ -108,8 +113,8 @@ func (w *sweep) join(rep *replica, m *bookmark, q PageQuery) *feed {
 	w.update(func() { w.feeds = append(w.feeds, f) }) // before the scan, so that it misses no change
 	after := appendPosition(nil, m.Sent.Segment, m.Sent.Offset)
 	ctx, cancel := context.WithCancel(context.Background())
-	f.order, f.cancel = w.s.InDiskOrder(ctx, []Key{rep.key}, after), cancel
-	w.s.maintenance.running.Go(func() { w.list(f) })
+	f.order, f.cancel = w.inDiskOrder(ctx, []Key{rep.key}, after), cancel
+	w.tasks.running.Go(func() { w.list(f) })
 	return f
 }
 
@@ -128,7 +133,7 @@ func (w *sweep) update(change func()) {
 // list sorts the payloads of a feed. It ends the feed of a small replica, which must not wait for a pass over the whole log.
 func (w *sweep) list(f *feed) {
 	err := f.advance()
-	isSmall := int64(f.order.found)*seekBytes*smallDivisor < w.s.segs.Allocated(segment.Record)
+	isSmall := int64(f.order.found)*seekBytes*smallDivisor < w.segs.Allocated(segment.Record)
 	w.update(func() {
 		f.isListed, f.lookups = true, minLookups+f.order.found/rowsPerSeek
 		f.settle(err)
@@ -209,7 +214,7 @@ func (w *sweep) take(f *feed, q PageQuery) (got taken) {
 			case <-f.progress:
 			case <-deadline:
 				isReady = true
-			case <-w.s.status.closingSoon:
+			case <-w.status.closingSoon:
 				isReady = true
 			}
 		}
@@ -255,7 +260,7 @@ func (w *sweep) run() {
 			<-w.wake // a scan has yet to end
 		}
 	}()
-	for w.s.status.usable() == nil {
+	for w.status.usable() == nil {
 		var expired <-chan time.Time
 		if w.removeUnused() > 0 {
 			expired = time.After(feedLife)
@@ -267,8 +272,8 @@ func (w *sweep) run() {
 		select {
 		case <-w.wake:
 		case <-expired:
-		case <-w.s.maintenance.quit:
-		case <-w.s.status.Done():
+		case <-w.tasks.quit:
+		case <-w.status.Done():
 		}
 	}
 }
@@ -278,7 +283,7 @@ func (w *sweep) removeUnused() (left int) {
 	var unused []*feed
 	w.mu.Lock()
 	w.feeds = slices.DeleteFunc(w.feeds, func(f *feed) bool {
-		f.hasLeft = f.hasLeft || f.isListed && (time.Since(f.askedAt) >= feedLife || w.s.status.usable() != nil)
+		f.hasLeft = f.hasLeft || f.isListed && (time.Since(f.askedAt) >= feedLife || w.status.usable() != nil)
 		if f.hasLeft && f.isListed {
 			unused = append(unused, f)
 		}
@@ -338,7 +343,7 @@ func (w *sweep) step(from Spot, feeds []*feed, turn func(int) func()) {
 
 // read sets the bytes of the payloads that verify. It bypasses the page cache, so that it does not evict what clients read.
 func (w *sweep) read(all []sweptPayload) {
-	g := w.s.segs.Get(all[0].place.Slot, all[0].Segment)
+	g := w.segs.Get(all[0].place.Slot, all[0].Segment)
 	for len(all) > 0 && g != nil {
 		n, start, end := 0, all[0].Offset, all[0].Offset
 		for ; n < len(all) && all[n].Offset-end < seekBytes; n++ {

@@ -8,8 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"catena/objectd/idle"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/identity"
 	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/wal"
 )
 
 // A file that was removed still works while it is open, and a write extends one that was truncated. The store would
@@ -25,7 +28,14 @@ const (
 
 // fileChecks checks that the files of a store exist.
 type fileChecks struct {
-	s  *Store
+	dir       *directory.Dir
+	segs      *segment.Dir
+	log       *wal.Log
+	positions *positions
+	status    *status
+	idle      *idle.Tracker
+	logger    *slog.Logger
+
 	mu sync.Mutex // held during a check
 	// slots are the segments that are left in this round.
 	slots []uint32
@@ -39,8 +49,8 @@ type fileChecks struct {
 // watch checks the files until the store fails or quit is closed. Nothing else waits for it, because a check can take
 // seconds on a slow disk.
 func (c *fileChecks) watch(quit <-chan struct{}) {
-	for c.s.status.pause(checkFilesEvery, quit) {
-		if c.s.cfg.Idle.IsAwake() {
+	for c.status.pause(checkFilesEvery, quit) {
+		if c.idle.IsAwake() {
 			c.check(false)
 		}
 	}
@@ -54,11 +64,11 @@ func (s *Store) CheckFiles() { s.fileChecks.check(true) }
 func (c *fileChecks) check(last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.s.dir.Intact() != nil { // diskSpace.query handles that
+	if c.dir.Intact() != nil { // directory.Dir.Check handles that
 		return
 	}
-	loss, noIdentity := c.findLoss(), c.s.dir.Identity.IsMissing()
-	confirmed := (c.suspect || last) && c.s.dir.Intact() == nil
+	loss, noIdentity := c.findLoss(), c.dir.Identity.IsMissing()
+	confirmed := (c.suspect || last) && c.dir.Intact() == nil
 	c.suspect = loss != nil || noIdentity
 	if confirmed && noIdentity {
 		c.restoreIdentity()
@@ -74,25 +84,25 @@ func (c *fileChecks) failLostSegment(loss *segment.LostError) {
 	if loss.Kind == segment.Record { // without chunks, the store still opens
 		err = fmt.Errorf("%w: %w", ErrDamaged, loss)
 	}
-	c.s.status.Fail("check files", errors.Join(err, c.s.segs.DistrustCatalog()))
+	c.status.Fail("check files", errors.Join(err, c.segs.DistrustCatalog()))
 	// Others may be lost too, so the end of the log is recorded in either case.
-	c.s.dir.SaveLogEnd(c.s.positions.completed.Load())
+	c.dir.SaveLogEnd(c.positions.completed.Load())
 }
 
 // findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays
 // at the first one that is lost, so that the next check can confirm the loss.
 func (c *fileChecks) findLoss() *segment.LostError {
 	if len(c.slots) == 0 {
-		c.slots = c.s.segs.Slots()
+		c.slots = c.segs.Slots()
 	}
-	written := c.s.segs.TakeWritten()
-	if slot, ok := c.s.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
+	written := c.segs.TakeWritten()
+	if slot, ok := c.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
 		written = append(written, slot)
 	}
 	n := min(len(c.slots), checkBatch)
 	c.due, c.slots = slices.Concat(c.due, written, c.slots[:n]), c.slots[n:]
 	for ; len(c.due) > 0; c.due = c.due[1:] {
-		if loss := c.s.segs.Check(c.due[0]); loss != nil {
+		if loss := c.segs.Check(c.due[0]); loss != nil {
 			return loss
 		}
 	}
@@ -100,11 +110,11 @@ func (c *fileChecks) findLoss() *segment.LostError {
 }
 
 func (c *fileChecks) restoreIdentity() {
-	if err := c.s.dir.Identity.Write(); err != nil {
-		c.s.status.Fail("restore "+identity.FileName, err)
+	if err := c.dir.Identity.Write(); err != nil {
+		c.status.Fail("restore "+identity.FileName, err)
 		return
 	}
-	c.s.cfg.Logger.Warn("restored missing file; check what changes its directory", slog.String("file", c.s.dir.Join(identity.FileName)))
+	c.logger.Warn("restored missing file; check what changes its directory", slog.String("file", c.dir.Join(identity.FileName)))
 }
 
 // IsRemoved reports whether a store failed because a segment was removed or replaced. The process may still have the file open.

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/objectd/store/internal/damage"
+	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/segment"
 	"catena/objectd/vfs"
 )
@@ -93,7 +95,7 @@ func Rebuild(cfg Config, opts RebuildOptions) (Report, error) {
 }
 
 func repairWithoutLoss(cfg Config, in *inspection) error {
-	if err := offline(cfg, func(s *Store) error { return s.prepareOpen(in) }); err != nil {
+	if err := offline(cfg, func(s *Store) error { return in.prepareOpen(&s.cfg, s.dir, s.damage) }); err != nil {
 		return err
 	}
 	return openAndCompact(cfg)
@@ -114,48 +116,48 @@ func offline(cfg Config, work func(*Store) error) error {
 }
 
 // prepareOpen repairs the identity and the segment files, and writes marker files about the other damage.
-func (s *Store) prepareOpen(in *inspection) error {
-	if err := removeCatalog(s.dir); err != nil {
+func (in *inspection) prepareOpen(cfg *Config, dir *directory.Dir, found *damage.Tracker) error {
+	if err := removeCatalog(dir); err != nil {
 		return err
 	}
 	if in.lacksIdentity {
-		id := s.cfg.identity()
+		id := cfg.identity()
 		id.HasShares = in.hasShares
-		if err := s.dir.CreateIdentity(id); err != nil {
+		if err := dir.CreateIdentity(id); err != nil {
 			return err
 		}
-		s.cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", s.dir.Path))
+		cfg.Logger.Warn("restored the store's identity from its segments", slog.String("dir", dir.Path))
 	}
-	if err := s.repairSegmentFiles(in); err != nil {
+	if err := in.repairSegmentFiles(dir); err != nil {
 		return err
 	}
 	for _, gap := range in.survey.Gaps {
-		if err := s.damage.LogRepair.Begin(gap.Inc, s.cfg.Now()); err != nil {
+		if err := found.LogRepair.Begin(gap.Inc, cfg.Now()); err != nil {
 			return err
 		}
 	}
 	if len(in.Findings) > 0 {
-		s.damage.Reads.Load()
-		s.damage.Reads.Add()
-		s.damage.Reads.Save()
+		found.Reads.Load()
+		found.Reads.Add()
+		found.Reads.Save()
 	}
 	switch {
 	case !in.rowsUsable:
-		return s.dir.WriteFile(damagedRowsFile, nil)
+		return dir.WriteFile(damagedRowsFile, nil)
 	case in.rowsSuspect && !in.isLogComplete(): // the rows verify now, and the log cannot replace them
-		return s.dir.RemoveMarker(damagedRowsFile)
+		return dir.RemoveMarker(damagedRowsFile)
 	}
 	return nil
 }
 
 // repairSegmentFiles restores the headers of chunk segments, and sets aside the files that Open cannot use.
-func (s *Store) repairSegmentFiles(in *inspection) (err error) {
+func (in *inspection) repairSegmentFiles(dir *directory.Dir) (err error) {
 	for _, slot := range slices.Concat(in.headerless, in.obsolete) {
 		if inc, ok := in.restorable[slot]; ok {
 			h := segment.Header{Kind: segment.Chunk, Size: in.segmentSize, Store: in.Store, Slot: slot, Incarnation: inc}
-			err = segment.RestoreHeader(s.dir.FS, s.dir.Join(segDir), h)
+			err = segment.RestoreHeader(dir.FS, dir.Join(segDir), h)
 		} else {
-			err = s.dir.SetAside(segmentFile(slot))
+			err = dir.SetAside(segmentFile(slot))
 		}
 		if err != nil {
 			return err
@@ -176,7 +178,7 @@ func openAndCompact(cfg Config) error {
 	s.BeginClose()
 	err = s.rows.notRebuilt
 	if err == nil {
-		err = s.compactDamagedLog()
+		err = s.maintenance.compactDamagedLog()
 	}
 	if errors.Is(err, ErrFull) || errors.Is(err, ErrClosed) {
 		err = nil // the repair continues when there is space
@@ -188,16 +190,16 @@ func openAndCompact(cfg Config) error {
 }
 
 // compactDamagedLog runs maintenance until the repair of the log ends or stalls.
-func (s *Store) compactDamagedLog() error {
-	for before := math.MaxInt; s.IsRepairingLog(); {
+func (m *maintenance) compactDamagedLog() error {
+	for before := math.MaxInt; m.damage.LogRepair.IsActive(); {
 		for range 2 { // the first round copies records, the second frees their segments
-			if err := s.Maintain(); err != nil {
+			if err := m.catchUp(); err != nil {
 				return err
 			}
 		}
-		s.maintenance.mu.Lock() // a background round may free these segments
-		left := s.damage.LogRepair.Count(s.segs.ByKind(segment.Record))
-		s.maintenance.mu.Unlock()
+		m.mu.Lock() // a background round may free these segments
+		left := m.damage.LogRepair.Count(m.segs.ByKind(segment.Record))
+		m.mu.Unlock()
 		if left == before {
 			break
 		}

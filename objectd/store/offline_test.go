@@ -80,7 +80,7 @@ func TestVerifyKeepsDamagedRowsUntilTheLogIsRepaired(t *testing.T) {
 	s.maintenance.mu.Unlock()
 	require.Error(t, err)
 	require.NoError(t, s.Failed())
-	require.False(t, s.isLogRepairAdvancing(time.Now().Add(repairStallTimeout)))
+	require.False(t, s.maintenance.isLogRepairAdvancing(time.Now().Add(repairStallTimeout)))
 
 	finishRepair(t, s)
 	_, err = verifyPass(s)

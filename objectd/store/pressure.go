@@ -45,16 +45,16 @@ func (m *maintenance) compactionDivisors() compactionDivisors {
 
 // isCrowded ignores the size of the file system: a small store among other files has little to free.
 func (m *maintenance) isCrowded() bool {
-	n, _ := m.s.segs.Count()
-	return int64(n[segment.Record])*m.s.cfg.SegmentSize+m.s.space.Stats().Bytes > 2*m.s.LastFree()
+	n, _ := m.segs.Count()
+	return int64(n[segment.Record])*m.cfg.SegmentSize+m.space.Stats().Bytes > 2*m.free.cached()
 }
 
 // updateSettling is called every flushEvery. It reports whether the store is settling.
 func (m *maintenance) updateSettling() bool {
-	grown, nearlyFullAt := m.s.log.Grown(), m.s.free.last.Load().nearlyFullAt
-	isQuiet := grown-m.grown <= m.s.cfg.SegmentSize/idleGrowthDivisor
+	grown, nearlyFullAt := m.log.Grown(), m.free.last.Load().nearlyFullAt
+	isQuiet := grown-m.grown <= m.cfg.SegmentSize/idleGrowthDivisor
 	m.grown = grown
-	isSettling := isQuiet && !nearlyFullAt.IsZero() && m.s.cfg.Now().Sub(nearlyFullAt) < settleFor
+	isSettling := isQuiet && !nearlyFullAt.IsZero() && m.cfg.Now().Sub(nearlyFullAt) < settleFor
 	if was := m.settling.Swap(isSettling); isSettling && !was {
 		m.seen = 0 // the last scan allowed more dead records
 	}
@@ -64,9 +64,9 @@ func (m *maintenance) updateSettling() bool {
 // exceedsDeadLimit reports whether a crowded or settling store must compact its n ended segments. Chunks count
 // as live bytes, so a store of large objects rarely does.
 func (m *maintenance) exceedsDeadLimit(n int, live liveness) bool {
-	cfg := &m.s.cfg
+	cfg := m.cfg
 	copies, dead := sizeOfCopies(cfg, live), reclaimable(n, cfg, live)
-	if dead < max(cfg.SegmentSize, (copies+m.s.space.Stats().Bytes)/deadBytesDivisor) {
+	if dead < max(cfg.SegmentSize, (copies+m.space.Stats().Bytes)/deadBytesDivisor) {
 		return false
 	}
 	return m.settling.Load() || m.isCrowded() && copies <= maxCrowdedCost*dead
@@ -81,15 +81,14 @@ func (m *maintenance) scanPauseElapsed() bool {
 
 // shouldShrink reports whether the store is frugal, and these live records fit in a small part of a segment.
 func (m *maintenance) shouldShrink(live liveness) bool {
-	return m.s.log.IsFrugal() && sizeOfCopies(&m.s.cfg, live) <= m.s.cfg.SegmentSize/4
+	return m.log.IsFrugal() && sizeOfCopies(m.cfg, live) <= m.cfg.SegmentSize/4
 }
 
 // leaveDeadSegment ends the active segment of a frugal store if its log is almost all dead and the next segment is prepared.
 // Compaction then frees it, so a store whose objects were deleted shrinks to one segment.
 func (m *maintenance) leaveDeadSegment(live map[uint64]liveness) error {
-	s := m.s
-	if !s.log.IsFrugal() || s.log.Room() < s.cfg.SegmentSize || !m.shouldShrink(liveIn(s.segs.ByKind(segment.Record), live)) {
+	if !m.log.IsFrugal() || m.log.Room() < m.cfg.SegmentSize || !m.shouldShrink(liveIn(m.segs.ByKind(segment.Record), live)) {
 		return nil
 	}
-	return m.rotatePast(s.segs.Newest())
+	return m.rotatePast(m.segs.Newest())
 }

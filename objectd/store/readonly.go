@@ -163,7 +163,7 @@ func (r *ReadOnly) replayRebuilt(in *inspection) error {
 	if err := s.openLog(end); err != nil {
 		return err
 	}
-	err = s.build(newRebuilder(s, s.log.First(), s.log.Replay), s.dir.Join(previewDir))
+	err = s.rows.build(newRebuilder(s.rows, s.cfg.DecodeRows, s.log.First(), s.log.Replay), s.dir.Join(previewDir))
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (r *ReadOnly) salvage(in *inspection) error {
 	v := newSalvager(s, in, RebuildOptions{})
 	openRows := func() (err error) {
 		if !in.rowsUsable {
-			err = s.build(v.newRebuilder(), s.dir.Join(previewDir))
+			err = s.rows.build(v.newRebuilder(), s.dir.Join(previewDir))
 		}
 		if err == nil {
 			err = s.rows.open(s.dir.Join(previewDir))

@@ -19,7 +19,8 @@ import (
 // highest rev wins, unless a truncation discarded it. Of two versions with the same rev, the
 // later one wins.
 type rebuilder struct {
-	s          *Store
+	rows       *rowDB
+	decode     rowDecoder
 	replicas   map[Key]*rebuiltReplica
 	shareIndex shareIndex // of the replicas that exist
 	last       uint64     // the number of the last record in the log
@@ -36,8 +37,8 @@ type rebuilder struct {
 // recordSource visits records in order, starting at first. It returns the number of the last one.
 type recordSource func(first uint64, visit func(wal.Record) error) (last uint64, err error)
 
-func newRebuilder(s *Store, first uint64, source recordSource) *rebuilder {
-	return &rebuilder{s: s, replicas: map[Key]*rebuiltReplica{}, source: source, first: first}
+func newRebuilder(db *rowDB, decode rowDecoder, first uint64, source recordSource) *rebuilder {
+	return &rebuilder{rows: db, decode: decode, replicas: map[Key]*rebuiltReplica{}, source: source, first: first}
 }
 
 // rebuiltReplica is what the first pass finds out about a replica.
@@ -94,7 +95,7 @@ func (rb *rebuilder) run() error {
 		rb.inferMetadata()
 	}
 	rb.indexShares()
-	rb.b = newRowBatch(rb.s.rows)
+	rb.b = newRowBatch(rb.rows)
 	defer rb.b.release()
 	if err := rb.eachRecord(rb.writeRows); err != nil {
 		return err
@@ -196,14 +197,14 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 		}
 		return nil
 	}
-	rows, err := rb.s.cfg.DecodeRows(e.Body)
+	rows, err := rb.decode(e.Body)
 	if err != nil {
 		return &Error{Kind: ErrTooNew, Op: "rebuild rows", Key: r.key, Err: err}
 	}
 	h := rowHead{inc: r.at.Inc, rev: e.Rev, origin: r.originNo()}
 	for i := range rows.Puts {
 		p := &rows.Puts[i]
-		if err := rb.set(r, p.Key, h, rb.s.rows.encoder.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
+		if err := rb.set(r, p.Key, h, rb.rows.encoder.appendPut(nil, h, p, e.Payload, r.at)); err != nil {
 			return err
 		}
 	}
@@ -227,7 +228,7 @@ func (rb *rebuilder) page(k *rebuiltReplica, r *Record, c *pageRecord) error {
 		if !isOwned {
 			continue
 		}
-		if err := errors.Join(rb.set(r, p.key, p.head, rb.s.rows.encoder.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
+		if err := errors.Join(rb.set(r, p.key, p.head, rb.rows.encoder.encodePageRow(p)), markDamagedRow(rb.b.Batch, owner, p)); err != nil {
 			return err
 		}
 	}
@@ -296,7 +297,7 @@ func (rb *rebuilder) deleteTombstones() error {
 	if err := rb.b.commit(); err != nil {
 		return err
 	}
-	return eachRow(rb.s.rows, &pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}}, func(key, v []byte) (bool, error) {
+	return eachRow(rb.rows, &pebble.IterOptions{LowerBound: []byte{keyReplica}, UpperBound: []byte{keyReplica + 1}}, func(key, v []byte) (bool, error) {
 		if _, sub, _, _ := parseReplicaKey(key); sub == subRows && v[0] == byte(tagTombstone) {
 			return true, errors.Join(rb.b.Delete(key, nil), rb.b.commitIfFull())
 		}

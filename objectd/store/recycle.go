@@ -11,13 +11,32 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"catena/objectd/store/internal/damage"
 	"catena/objectd/store/internal/segment"
+	"catena/objectd/store/internal/space"
+	"catena/objectd/store/internal/wal"
 )
 
 // maintenance flushes the rows, frees space and prepares segments, one round at a time. Nothing
 // else frees record segments.
 type maintenance struct {
-	s  *Store
+	cfg        *Config
+	status     *status
+	positions  *positions
+	rows       *rowDB
+	segs       *segment.Dir
+	log        *wal.Log
+	space      *space.Space
+	free       *diskSpace
+	replicas   *replicaTable
+	pins       *pins
+	sizes      *sizeTracker
+	damage     *damage.Tracker
+	appender   *appender
+	copier     *copier
+	countCheck *countCheck
+	wake       wakeup
+
 	mu sync.Mutex // held during a round; guards the fields up to copiedAt
 	// scanAt is the number of ended record segments at which the rows are scanned next, before compactionDivisors.scan adds to it.
 	// scanned is their number after the last scan.
@@ -56,12 +75,6 @@ type maintenance struct {
 	eraseUntil atomic.Uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
 	compactedAt atomic.Pointer[time.Time]
-	quit        chan struct{}
-	running     sync.WaitGroup
-}
-
-func newMaintenance(s *Store) *maintenance {
-	return &maintenance{s: s, scanAt: scanFirst, quit: make(chan struct{})}
 }
 
 // wakeup holds a token if maintenance may have work. It exists before maintenance does, because the start may already find some.
@@ -69,26 +82,6 @@ type wakeup chan struct{}
 
 // kick triggers a round.
 func (w wakeup) kick() { notify(w) }
-
-func (m *maintenance) start() {
-	m.running.Go(func() { m.s.damage.Chunks.Reread(m.quit, m.s.segReader.reread) })
-	m.running.Go(func() { m.s.fileChecks.watch(m.quit) })
-	m.running.Go(func() { m.s.damage.ReadBack.Run(m.quit, m.s.status.Failure, m.s.status.usable) })
-	m.running.Go(func() { m.trackLogEnd(m.quit) })
-	m.running.Go(func() { m.s.keepCatalog(m.quit) })
-	m.running.Go(func() { m.s.verifyUnreadHeaders(m.quit) })
-	m.running.Go(func() { m.s.checkCountsOnRequest(m.quit) })
-	m.running.Go(m.run)
-	m.s.wake.kick()
-}
-
-// stop waits for the current round to end, unless the store failed: its disk may hang.
-func (m *maintenance) stop() {
-	close(m.quit)
-	if m.s.Failed() == nil {
-		m.running.Wait()
-	}
-}
 
 // Space can be freed only after a flush of the rows, and an idle store has no writes that would
 // cause one. So the rows are also flushed every flushEvery if space could be freed, and scanned
@@ -104,7 +97,7 @@ const (
 	scanEvery      = 30 * time.Second
 )
 
-func (m *maintenance) run() {
+func (m *maintenance) run(quit <-chan struct{}) {
 	flush, scan := time.NewTicker(flushEvery), time.NewTicker(scanEvery)
 	defer flush.Stop()
 	defer scan.Stop()
@@ -114,31 +107,31 @@ func (m *maintenance) run() {
 	for {
 		var due duty
 		select {
-		case <-m.quit:
+		case <-quit:
 			return
-		case <-m.s.status.Done():
+		case <-m.status.Done():
 			return
-		case <-m.s.wake:
+		case <-m.wake:
 		case <-flushFull.C:
 			if m.canShortenReplay() {
 				break
 			}
-			if m.s.free.last.Load().bytes > 0 || !m.s.space.CanReclaim() {
+			if m.free.last.Load().bytes > 0 || !m.space.CanReclaim() {
 				continue
 			}
 			due.flush = true
 		case <-flush.C:
 			unmeasured := !m.measureSplits()
 			due.images = true
-			due.flush = unmeasured && m.s.sizes.drops.Load() > 0 || m.s.space.CanReclaim()
-			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.s.NearlyFull() && m.s.rows.areFew()
-			mayScan = m.isFallingIdle() && (m.s.rows.areFew() || m.scanPauseElapsed()) || mayScan
+			due.flush = unmeasured && m.sizes.drops.Load() > 0 || m.space.CanReclaim()
+			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.free.isNearlyFull() && m.rows.areFew()
+			mayScan = m.isFallingIdle() && (m.rows.areFew() || m.scanPauseElapsed()) || mayScan
 			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
-			due.scan = (m.s.rows.areFew() || m.scanPauseElapsed() || m.s.Free() <= 0) && m.needsScan()
+			due.scan = (m.rows.areFew() || m.scanPauseElapsed() || m.free.recent() <= 0) && m.needsScan()
 		}
 		// A log that waits for space does not grow, so nothing else would flush the rows. A frugal store cannot wait for growth.
-		due.flush = due.flush || due.scan && (m.s.WaitingForSpace() || m.s.log.IsFrugal())
+		due.flush = due.flush || due.scan && (m.log.WaitingForSpace() || m.log.IsFrugal())
 		_ = m.round(due) // after an error the store has failed, or the disk is full
 	}
 }
@@ -151,7 +144,7 @@ func (m *maintenance) measure() {
 	if m.loadScan() {
 		return
 	}
-	if m.s.log.HasEnded(m.scanAt, m.s.positions.floor.Load()) && !m.s.NearlyFull() {
+	if m.log.HasEnded(m.scanAt, m.positions.floor.Load()) && !m.free.isNearlyFull() {
 		return // the first round scans, and has room for the flush that may precede that
 	}
 	_, _, _ = m.liveSegments() // after an error, a later round repeats it
@@ -162,26 +155,26 @@ func (m *maintenance) measure() {
 // count towards ReplayBytes, so a store that crashes often would otherwise replay more at each start. Replayed entries
 // are pending at first, and a flush helps only after their chains have applied them.
 func (m *maintenance) canShortenReplay() bool {
-	return m.s.positions.floor.Load() <= m.s.positions.replayed && m.s.positions.replayPosition() > m.s.positions.replayed
+	return m.positions.floor.Load() <= m.positions.replayed && m.positions.replayPosition() > m.positions.replayed
 }
 
 // isFallingIdle reports whether the log of a disk that may sleep has not grown since the last call. The next periodic scan then comes
 // early, because its writes would delay the sleep.
 func (m *maintenance) isFallingIdle() bool {
 	before := m.lastCompleted
-	m.lastCompleted = m.s.positions.completed.Load()
-	return m.s.cfg.Idle != nil && m.lastCompleted == before
+	m.lastCompleted = m.positions.completed.Load()
+	return m.cfg.Idle != nil && m.lastCompleted == before
 }
 
 // needsScan reports whether a periodic scan may free more than the last one: records were written, entries applied or backlogs
 // released since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
 // rows, or too early to read a payload again, so it is then repeated after rereadAfter.
 func (m *maintenance) needsScan() bool {
-	changes := m.s.positions.completed.Load() + m.s.positions.applied.Load() + m.released.Load()
-	if m.s.log.IsFrugal() {
-		changes += m.s.segs.Newest() // a prepared segment lets leaveDeadSegment act
+	changes := m.positions.completed.Load() + m.positions.applied.Load() + m.released.Load()
+	if m.log.IsFrugal() {
+		changes += m.segs.Newest() // a prepared segment lets leaveDeadSegment act
 	}
-	if changes == m.seen && !(m.s.WaitingForSpace() && time.Since(m.seenAt) >= rereadAfter) {
+	if changes == m.seen && !(m.log.WaitingForSpace() && time.Since(m.seenAt) >= rereadAfter) {
 		return false
 	}
 	m.seen, m.seenAt = changes, time.Now()
@@ -196,16 +189,19 @@ type duty struct {
 
 // Maintain flushes the rows, frees space and prepares segments, and returns when that is done. The
 // store also does this in the background. Tests call Maintain to avoid waiting for it.
-func (s *Store) Maintain() error {
-	if err := s.status.usable(); err != nil {
+func (s *Store) Maintain() error { return s.maintenance.catchUp() }
+
+// catchUp runs rounds until no records are being copied.
+func (m *maintenance) catchUp() error {
+	if err := m.status.usable(); err != nil {
 		return err
 	}
-	if err := s.checkCounts(context.Background()); err != nil {
+	if err := m.countCheck.run(context.Background()); err != nil {
 		return err
 	}
-	err := s.maintenance.round(duty{flush: true, scan: true})
-	for err == nil && s.maintenance.isCopying() {
-		err = s.maintenance.round(duty{})
+	err := m.round(duty{flush: true, scan: true})
+	for err == nil && m.isCopying() {
+		err = m.round(duty{})
 	}
 	return err
 }
@@ -229,7 +225,7 @@ func (m *maintenance) round(due duty) error {
 }
 
 func (m *maintenance) prepareLog(needsImages bool) error {
-	if err := m.s.log.Prepare(); err != nil {
+	if err := m.log.Prepare(); err != nil {
 		return err
 	}
 	return m.writeDueImages(needsImages)
@@ -237,30 +233,30 @@ func (m *maintenance) prepareLog(needsImages bool) error {
 
 // reclaim flushes the rows if that is due, and frees the space of removed chunks.
 func (m *maintenance) reclaim(needsFlush bool) error {
-	if err := m.s.Failed(); err != nil {
+	if err := m.status.Err(); err != nil {
 		return err
 	}
-	m.s.damage.Save()
-	m.s.requestCountCheck()
-	low := m.s.Free() <= 0 && m.s.space.CanReclaim()
-	if needsFlush || low || m.canShortenReplay() || m.s.log.Written()-m.flushedAt >= m.s.cfg.ReplayBytes {
+	m.damage.Save()
+	m.countCheck.request()
+	low := m.free.recent() <= 0 && m.space.CanReclaim()
+	if needsFlush || low || m.canShortenReplay() || m.log.Written()-m.flushedAt >= m.cfg.ReplayBytes {
 		if err := m.flush(); err != nil {
 			return err
 		}
-	} else if err := m.s.rows.updateFloor(); err != nil {
+	} else if err := m.rows.updateFloor(); err != nil {
 		return err
 	}
-	freed, err := m.s.space.Reclaim(m.s.positions.floor.Load(), m.s.positions.completed.Load(), m.s.log.KeepFree())
+	freed, err := m.space.Reclaim(m.positions.floor.Load(), m.positions.completed.Load(), m.log.KeepFree())
 	if err != nil {
 		return err
 	}
-	if !freed && m.s.WaitingForSpace() {
-		if _, err := m.s.space.MakeRoom(); err != nil {
+	if !freed && m.log.WaitingForSpace() {
+		if _, err := m.space.MakeRoom(); err != nil {
 			return err
 		}
 	}
 	if freed {
-		m.s.log.SpaceFreed()
+		m.log.SpaceFreed()
 	}
 	return nil
 }
@@ -274,9 +270,9 @@ func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) e
 	for {
 		var next []byte
 		rows, began := 0, time.Now()
-		err := m.s.rows.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
+		err := m.rows.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
 			rows++
-			if rows%clockEvery == 0 && time.Since(began) >= m.s.cfg.scanStep {
+			if rows%clockEvery == 0 && time.Since(began) >= m.cfg.scanStep {
 				next = slices.Clone(key)
 				return false, nil
 			}
@@ -291,7 +287,7 @@ func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) e
 			flushedAt = time.Now()
 		}
 		// The scan continues after an error of these steps: the store has failed then, or the disk is full.
-		err = m.reclaim(isFlushDue && m.s.space.CanReclaim())
+		err = m.reclaim(isFlushDue && m.space.CanReclaim())
 		if err == nil {
 			_ = m.prepareLog(isFlushDue)
 		}
@@ -307,14 +303,14 @@ func (m *maintenance) compact(due duty) error {
 	if err := m.recycleLog(m.takePostponed() || due.scan || canRepair); err != nil {
 		return err
 	}
-	m.s.damage.LogRepair.Finish(m.s.segs)
+	m.damage.LogRepair.Finish(m.segs)
 	return m.copyForward()
 }
 
 // flush makes all applied changes durable in the rows. The caller holds mu.
 func (m *maintenance) flush() error {
-	m.flushedAt = m.s.log.Written()
-	return m.s.rows.checkpoint()
+	m.flushedAt = m.log.Written()
+	return m.rows.makeDurable()
 }
 
 // recycleLog frees the oldest record segments that nothing needs. The conditions are:
@@ -330,24 +326,24 @@ func (m *maintenance) flush() error {
 // now forces a scan of the rows.
 func (m *maintenance) recycleLog(now bool) error {
 	// The scan is expensive: repeat it only when the log has grown.
-	if !now && (m.copying != nil || !m.s.log.HasEnded(m.scanAt+m.scanned/m.compactionDivisors().scan, m.s.positions.floor.Load())) {
+	if !now && (m.copying != nil || !m.log.HasEnded(m.scanAt+m.scanned/m.compactionDivisors().scan, m.positions.floor.Load())) {
 		return nil
 	}
-	old := m.s.log.Ended(m.s.positions.floor.Load())
+	old := m.log.Ended(m.positions.floor.Load())
 	gen, live, err := m.liveSegments()
 	if err != nil {
-		return m.s.status.readError("scan rows", Key{}, err)
+		return m.status.readError("scan rows", Key{}, err)
 	}
-	inheritLost(old[:m.s.damage.LogRepair.Count(old)], live)
+	inheritLost(old[:m.damage.LogRepair.Count(old)], live)
 	ended := old
-	old = m.s.withoutBacklogs(old)
+	old = m.withoutBacklogs(old)
 	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
 	if n < 0 {
 		n = len(old)
 	}
 	m.scanAt, m.scanned = len(ended)-n+1, len(ended)-n
 	if n > 0 {
-		if !m.s.pins.isClear(gen) {
+		if !m.pins.isClear(gen) {
 			m.scanAt = 0 // an older reader is open: retry in the next round
 			return nil
 		}
@@ -355,7 +351,7 @@ func (m *maintenance) recycleLog(now bool) error {
 			return err
 		}
 	}
-	m.dead.Store(reclaimable(len(ended)-n, &m.s.cfg, liveIn(ended[n:], live)))
+	m.dead.Store(reclaimable(len(ended)-n, m.cfg, liveIn(ended[n:], live)))
 	m.saveScan()
 	m.forwardOldest(old[n:], live)
 	return m.leaveDeadSegment(live)
@@ -376,7 +372,7 @@ func (m *maintenance) freeOldest(dead []*segment.File, live map[uint64]liveness)
 		oldestLive = min(oldestLive, inc)
 	}
 	for range dead {
-		if err := m.s.log.FreeOldest(oldestLive); err != nil {
+		if err := m.log.FreeOldest(oldestLive); err != nil {
 			return err
 		}
 	}
@@ -384,7 +380,7 @@ func (m *maintenance) freeOldest(dead []*segment.File, live map[uint64]liveness)
 }
 
 func (m *maintenance) noteCompaction() {
-	now := m.s.cfg.Now()
+	now := m.cfg.Now()
 	m.compactedAt.Store(&now)
 }
 
@@ -423,8 +419,8 @@ func liveIn(segments []*segment.File, live map[uint64]liveness) (sum liveness) {
 // replicas, and sets rowReserve and scanPauseEnd.
 func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
 	start, sizes := time.Now(), m.beginSizeScan()
-	snap := m.s.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
-	gen = m.s.pins.retire()
+	snap := m.rows.Snapshot() // the one that readers get, so that no later reader sees older rows
+	gen = m.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
 	err = m.scan(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
@@ -435,7 +431,7 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 		return true, sizes.add(key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {
-		m.s.sizes.last.Store(sizes.result())
+		m.sizes.last.Store(sizes.result())
 		m.noteScan(all, time.Since(start))
 	} else {
 		m.scanPauseEnd = time.Now().Add(scanPauseFactor * time.Since(start))
@@ -445,5 +441,5 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 
 func (m *maintenance) noteScan(all liveness, took time.Duration) {
 	m.live, m.scanTook, m.scanPauseEnd = all, took, time.Now().Add(scanPauseFactor*took)
-	m.s.free.rowReserve.Store(all.rowReserve(&m.s.cfg, int64(m.s.rows.Metrics().DiskSpaceUsage())))
+	m.free.rowReserve.Store(all.rowReserve(m.cfg, int64(m.rows.Metrics().DiskSpaceUsage())))
 }

@@ -15,9 +15,9 @@ import (
 const repairStallTimeout = 10 * rereadAfter
 
 // isLogRepairAdvancing reports whether a repair of the log is under way and has not stalled.
-func (s *Store) isLogRepairAdvancing(now time.Time) bool {
+func (m *maintenance) isLogRepairAdvancing(now time.Time) bool {
 	isRecent := func(t *time.Time) bool { return t != nil && now.Sub(*t) < repairStallTimeout }
-	return s.IsRepairingLog() && (isRecent(s.damage.LogRepair.BeganAt()) || isRecent(s.maintenance.compactedAt.Load()))
+	return m.damage.LogRepair.IsActive() && (isRecent(m.damage.LogRepair.BeganAt()) || isRecent(m.compactedAt.Load()))
 }
 
 // RepairSegment repairs a use of a segment, unless that has ended. It writes both headers again before it returns. If
@@ -37,23 +37,22 @@ func (s *Store) RepairSegment(slot uint32, inc uint64, hasDamagedRecords bool) e
 }
 
 // IsRepairingLog reports whether the log has a segment that is known to be damaged. It never waits for the disk.
-func (s *Store) IsRepairingLog() bool { return s.damage.LogRepair.Until() != 0 }
+func (s *Store) IsRepairingLog() bool { return s.damage.LogRepair.IsActive() }
 
 // prepareRepair ends a damaged segment and flushes the rows, so that no replay needs it. It reports whether compaction
 // can proceed. A pending entry or a full disk may delay that for long, so it tries again only if retry is set.
 func (m *maintenance) prepareRepair(retry bool) (bool, error) {
-	s := m.s
-	if !s.IsRepairingLog() || m.copying != nil || !s.damage.LogRepair.TakeNew() && !retry {
+	if !m.damage.LogRepair.IsActive() || m.copying != nil || !m.damage.LogRepair.TakeNew() && !retry {
 		return false, nil
 	}
-	err := m.rotatePast(s.damage.LogRepair.Until())
-	return s.damage.LogRepair.Count(s.log.Ended(s.positions.floor.Load())) > 0, err
+	err := m.rotatePast(m.damage.LogRepair.Until())
+	return m.damage.LogRepair.Count(m.log.Ended(m.positions.floor.Load())) > 0, err
 }
 
 // rotatePast ends the active segment if it has at most this incarnation, and flushes the rows.
 func (m *maintenance) rotatePast(inc uint64) error {
-	if !m.s.WaitingForSpace() && m.s.log.RotatePast(inc) {
-		if err := m.s.appender.putCopies([]Record{emptyRecord()}); err != nil {
+	if !m.log.WaitingForSpace() && m.log.RotatePast(inc) {
+		if err := m.appender.putCopies([]Record{emptyRecord()}); err != nil {
 			return err
 		}
 	}

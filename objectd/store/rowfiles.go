@@ -86,9 +86,9 @@ func (db *rowDB) updateFloor() error {
 	return nil
 }
 
-// checkpoint makes all applied changes durable, and advances the floor. It first updates the replay position, because the
+// makeDurable makes all applied changes durable, and advances the floor. It first updates the replay position, because the
 // position in the last batch still counts the entry of that batch as pending. Calls must not overlap.
-func (db *rowDB) checkpoint() error {
+func (db *rowDB) makeDurable() error {
 	b := db.NewBatch()
 	err := db.Commit(b, nil)
 	if err = errors.Join(err, b.Close()); err != nil {

@@ -16,7 +16,7 @@ import (
 // returns ErrFull: Open does not wait for space, because the other stores of the process wait for Open.
 func (s *Store) makeRoom() (freed bool, err error) {
 	if s.space != nil {
-		s.requestCountCheck() // maintenance may be the one that waits
+		s.countCheck.request() // maintenance may be the one that waits
 		if freed, err := s.space.MakeRoom(); freed || err != nil {
 			return freed, err
 		}

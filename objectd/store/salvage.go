@@ -11,6 +11,7 @@ import (
 	"catena/chain"
 	"catena/objectd/store/internal/directory"
 	"catena/objectd/store/internal/logend"
+	"catena/objectd/store/internal/segment"
 	"catena/objectd/store/internal/wal"
 )
 
@@ -144,7 +145,7 @@ func checkNoSalvage(dir *directory.Dir) error {
 // openFiles opens the log and the rows. It rebuilds unusable rows from all valid records.
 func (v *salvager) openFiles() (err error) {
 	s, in := v.s, v.in
-	if err := s.prepareOpen(in); err != nil {
+	if err := in.prepareOpen(&s.cfg, s.dir, s.damage); err != nil {
 		return err
 	}
 	if err := s.loadSegments(false /* useCatalog */); err != nil {
@@ -162,7 +163,7 @@ func (v *salvager) openFiles() (err error) {
 	if err := s.dir.SetAside(rowsDir); err != nil { // they may hold the only copy of what the log has lost
 		return err
 	}
-	return s.replaceRows(v.newRebuilder(), dir)
+	return s.rows.replace(v.newRebuilder(), dir)
 }
 
 // mergeRecords adds all valid records that the open rows do not reflect.
@@ -181,8 +182,8 @@ func (v *salvager) mergeRecords() error {
 var errGap = errors.New("gap in the log")
 
 // walkPrefix visits consecutive records starting at next. It returns the last one visited, or next-1.
-func (s *Store) walkPrefix(next uint64, visit func(wal.Record) error) (last uint64, err error) {
-	_, err = wal.Walk(s.segs, 0, func(r wal.Record) error {
+func walkPrefix(segs *segment.Dir, next uint64, visit func(wal.Record) error) (last uint64, err error) {
+	_, err = wal.Walk(segs, 0, func(r wal.Record) error {
 		switch {
 		case r.No < next:
 			return nil
@@ -205,7 +206,7 @@ func (v *salvager) replayPrefix() error {
 		return err
 	}
 	v.replayer = rp
-	if v.replayed, err = v.s.walkPrefix(rp.from, rp.visit); err != nil {
+	if v.replayed, err = walkPrefix(v.s.segs, rp.from, rp.visit); err != nil {
 		return err
 	}
 	return rp.flush()
@@ -239,7 +240,7 @@ func (v *salvager) restartLog() error {
 			return err
 		}
 	}
-	return s.rows.checkpoint()
+	return s.rows.makeDurable()
 }
 
 // checkpoint returns the record that marks a replica as salvaged.

@@ -30,7 +30,7 @@ func (v *salvager) openPreviewRows() (err error) {
 	if v.in.rowsUsable {
 		err = copyDir(s.dir.FS, s.dir.Join(rowsDir), s.dir.Join(previewDir))
 	} else {
-		err = s.build(v.newRebuilder(), s.dir.Join(previewDir))
+		err = s.rows.build(v.newRebuilder(), s.dir.Join(previewDir))
 	}
 	if err == nil {
 		err = s.rows.open(s.dir.Join(previewDir))

@@ -8,14 +8,12 @@ import (
 
 // This file extends the rebuilder to a log with gaps. Each row gets its newest surviving version, which may be stale.
 
-// walkAll is a recordSource that continues after gaps.
-func (s *Store) walkAll(_ uint64, visit func(wal.Record) error) (last uint64, err error) {
-	survey, err := wal.Walk(s.segs, 0, visit)
-	return survey.Last, err
-}
-
 func (v *salvager) newRebuilder() *rebuilder {
-	rb := newRebuilder(v.s, max(v.in.survey.First, 1), v.s.walkAll)
+	acrossGaps := func(_ uint64, visit func(wal.Record) error) (last uint64, err error) {
+		survey, err := wal.Walk(v.s.segs, 0, visit)
+		return survey.Last, err
+	}
+	rb := newRebuilder(v.s.rows, v.s.cfg.DecodeRows, max(v.in.survey.First, 1), acrossGaps)
 	rb.salvage = v
 	return rb
 }

@@ -11,6 +11,7 @@ import (
 	"catena/chain/tablet"
 	"catena/objectd/store/internal/counts"
 	"catena/objectd/store/internal/format"
+	"catena/objectd/store/internal/space"
 )
 
 // sizeTracker holds the result of the last scan of the rows, and tracks whether it is outdated.
@@ -55,7 +56,7 @@ type scanStart struct {
 
 // sizeScan is the state of a scan that measures the replicas.
 type sizeScan struct {
-	s *Store
+	space *space.Space
 	measured
 	// owners indexes the shares at the start. The index of the store lags behind them during a split.
 	owners  shareIndex
@@ -63,8 +64,8 @@ type sizeScan struct {
 }
 
 func (m *maintenance) beginSizeScan() *sizeScan {
-	start := scanStart{drops: m.s.sizes.drops.Load(), splits: m.s.sizes.splits.Load(), shares: m.s.replicas.shares(), tallies: m.s.replicas.tallies()}
-	return &sizeScan{m.s, measured{start, replicaSizes{}, map[Key]Middle{}}, newShareIndex(start.shares), map[Key]*rowSampler{}}
+	start := scanStart{drops: m.sizes.drops.Load(), splits: m.sizes.splits.Load(), shares: m.replicas.shares(), tallies: m.replicas.tallies()}
+	return &sizeScan{m.space, measured{start, replicaSizes{}, map[Key]Middle{}}, newShareIndex(start.shares), map[Key]*rowSampler{}}
 }
 
 func (m *sizeScan) result() *measured {
@@ -79,11 +80,11 @@ func (m *sizeScan) result() *measured {
 func (m *maintenance) measureSplits() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	last := m.s.sizes.last.Load()
-	if last == nil || last.drops != m.s.sizes.drops.Load() {
+	last := m.sizes.last.Load()
+	if last == nil || last.drops != m.sizes.drops.Load() {
 		return false
 	}
-	if last.splits == m.s.sizes.splits.Load() {
+	if last.splits == m.sizes.splits.Load() {
 		return true
 	}
 	scan := m.beginSizeScan()
@@ -92,26 +93,26 @@ func (m *maintenance) measureSplits() bool {
 		if old := last.shares[k]; old != nil && bytes.Equal(old.end, sh.end) {
 			continue
 		}
-		if scan.rescan(k, sh) != nil {
+		if err := m.rescan(scan, k, sh); err != nil {
 			return false
 		}
 	}
-	m.s.sizes.last.Store(scan.result())
+	m.sizes.last.Store(scan.result())
 	m.saveScan()
 	return true
 }
 
 // rescan replaces the measurement of a replica with a share.
-func (m *sizeScan) rescan(k Key, sh *share) error {
-	delete(m.sizes, k)
-	delete(m.middles, k)
+func (m *maintenance) rescan(scan *sizeScan, k Key, sh *share) error {
+	delete(scan.sizes, k)
+	delete(scan.middles, k)
 	for _, rows := range tablet.Spans(sh.start, sh.end) {
 		keys := sh.locate(k, rows)
-		err := m.s.maintenance.scan(m.s.rows, keys.From, func(key, v []byte, _ uint64, size int64) (bool, error) {
+		err := m.scan(m.rows, keys.From, func(key, v []byte, _ uint64, size int64) (bool, error) {
 			if bytes.Compare(key, keys.To) >= 0 {
 				return false, nil
 			}
-			return true, m.add(key, v, size)
+			return true, scan.add(key, v, size)
 		})
 		if err != nil {
 			return err
@@ -168,7 +169,7 @@ func (m *sizeScan) add(key, v []byte, record int64) error {
 		if err := c.parseSizes(v); err != nil {
 			return err
 		}
-		size += int64(c.extent.N) / int64(m.s.space.Refs(c.extent)) // clones share the content
+		size += int64(c.extent.N) / int64(m.space.Refs(c.extent)) // clones share the content
 	} else if tablet.CountsForSplit(row) {
 		if m.samples[k] == nil {
 			m.samples[k] = &rowSampler{}

@@ -75,3 +75,9 @@ func (st *status) pause(d time.Duration, quit <-chan struct{}) bool {
 	}
 	return false
 }
+
+// tasks are the goroutines of an open store, apart from those of its lower layers. They end when quit is closed.
+type tasks struct {
+	quit    chan struct{}
+	running sync.WaitGroup
+}

@@ -237,7 +237,7 @@ func (v *verifier) failIfRowsDamaged(err error) error {
 	switch {
 	case !IsRebuilt(err):
 		return err
-	case v.s.isLogRepairAdvancing(v.s.cfg.Now()):
+	case v.s.maintenance.isLogRepairAdvancing(v.s.cfg.Now()):
 		return fmt.Errorf("damaged rows wait for the repair of the log: %w", err)
 	}
 	return v.s.status.Fail("verify rows", err)

@@ -46,6 +46,9 @@ func (r *LogRepair) begin(until uint64, now time.Time) {
 // Until returns the incarnation of the newest damaged record segment, or 0.
 func (r *LogRepair) Until() uint64 { return r.until.Load() }
 
+// IsActive reports whether the log has a segment that is known to be damaged.
+func (r *LogRepair) IsActive() bool { return r.Until() != 0 }
+
 // BeganAt returns when Until was last set, or nil.
 func (r *LogRepair) BeganAt() *time.Time { return r.beganAt.Load() }
 
