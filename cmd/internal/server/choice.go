@@ -52,9 +52,8 @@ func (srv *server) waitForChoice(ctx context.Context) error {
 	if err := srv.WaitMap(ctx); err != nil {
 		return err
 	}
-	isFounder := srv.Identity.Plan().Fresh && !srv.Identity.Record().Joined
 	beganUnchosen := srv.network != nil && checkChosen(srv.network.Map) != nil
-	if !isFounder && !beganUnchosen && checkChosen(srv.Map()) == nil {
+	if !isFounder(srv.Identity) && !beganUnchosen && checkChosen(srv.Map()) == nil {
 		return nil
 	}
 	if err := srv.awaitMap(ctx, checkChosen); err != nil {
@@ -82,7 +81,10 @@ func (srv *server) announceLayout(ctx context.Context) error {
 	}
 	facts, warnings := status.FirstSummary(st)
 	if srv.Terminal != nil {
-		fmt.Fprintf(srv.Terminal, "\n%s\n", strings.Join(facts, "\n"))
+		fmt.Fprintf(srv.Terminal, "Created a new store. %s\n", strings.Join(facts, "\n"))
+		if code := st.Layout.Present.Code; !code.IsZero() {
+			fmt.Fprintf(srv.Terminal, "This code stores a large file as %d pieces, of which any %d restore it.\n", code.Width(), code.K)
+		}
 		for _, w := range warnings {
 			fmt.Fprintln(srv.Terminal, "WARNING:", w)
 		}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -23,7 +21,6 @@ import (
 	"catena/cmd/internal/admin/listener"
 	"catena/cmd/internal/admin/operator"
 	"catena/cmd/internal/base/buildinfo"
-	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/base/tlsconf"
 	"catena/cmd/internal/manage/provision"
@@ -83,6 +80,8 @@ type Process struct {
 	Metrics  *prometheus.Registry
 	// Terminal is standard output if that is a terminal, and otherwise nil.
 	Terminal io.Writer
+	// HeldLog, if set, holds the routine records of Log. A first start that goes well discards them.
+	HeldLog *logging.Hold
 	// Signals stops the server.
 	Signals <-chan os.Signal
 	// Probe is datadir.Config.Probe.
@@ -92,6 +91,8 @@ type Process struct {
 // Run runs a server until it stops.
 func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Overrides) error {
 	log, signals := p.Log, p.Signals
+	defer p.HeldLog.Show()
+	defer time.AfterFunc(quietStart, p.HeldLog.Show).Stop()
 	log.Info("starting catena", "version", buildinfo.Line(), "pid", os.Getpid())
 	for _, w := range l.Warnings {
 		log.Warn(w)
@@ -122,6 +123,9 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 	}
 	if err != nil {
 		return err
+	}
+	if !isFounder(set) || !l.Roles.HasAny(chain.RoleGateway) {
+		p.HeldLog.Show()
 	}
 	group, ready := rungroup.NewGroup(log), newReadiness()
 	defer releaseDirs(set, group)
@@ -160,7 +164,7 @@ func Run(ctx context.Context, p Process, l config.Loaded, overrides datadir.Over
 				log.Warn("cannot record this start: a later one may not notice that directories were restored from older copies", "err", err)
 			}
 			k.Keys = ring.Current()
-			announce(p.Terminal, log, l.Config, set, k)
+			announce(p, l.Config, set, k)
 		},
 	})
 	if errors.Is(context.Cause(ctx), errNodeRemoved) && !group.LeftRunning() {
@@ -347,46 +351,4 @@ func (r *readiness) ask(ctx context.Context) error {
 		return errors.New("stopping")
 	}
 	return (*r.check.Load())(ctx)
-}
-
-// announce logs that the server is up. It prints the secret key only if the key is new and
-// terminal is not nil.
-func announce(terminal io.Writer, log *slog.Logger, c config.Config, set *datadir.Set, k keys.Decision) {
-	if !c.Roles.HasAny(chain.RoleGateway) {
-		log.Info("serving the cluster", "roles", c.Roles.String(), "admin", c.Admin)
-		return
-	}
-	keyFile := filepath.Join(set.Dirs()[0], keys.FileName)
-	log.Info("serving S3", "s3", c.S3, "console", consoleURL(c), "admin", c.Admin, "access_key", k.Keys.Access, "keys", string(k.Source), "keys_file", keyFile)
-	if k.Source != keys.Created || terminal == nil {
-		return
-	}
-	scheme, extra := "http", ""
-	if c.TLSCert != "" || c.TLSSelfSigned {
-		scheme = "https"
-	}
-	if c.TLSSelfSigned {
-		extra = fmt.Sprintf("  export AWS_CA_BUNDLE=%s\n", phrase.ShellQuote(filepath.Join(set.Dirs()[0], tlsconf.SelfSignedCert)))
-	}
-	fmt.Fprintf(terminal, "\nCreated a new store. Its keys are in %s (`catena keys %s` prints them again). Try it:\n\n"+
-		"  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n"+
-		"  export AWS_DEFAULT_REGION=us-east-1\n  export AWS_ENDPOINT_URL=%s://%s\n%s"+
-		"  aws s3 mb s3://first\n  echo hello | aws s3 cp - s3://first/hello.txt\n  aws s3 ls s3://first\n\n",
-		keyFile, phrase.ShellQuote(set.Dirs()[0]), k.Keys.Access, k.Keys.Secret, scheme, clientAddress(c.S3[0]), extra)
-	if c.Console {
-		fmt.Fprintf(terminal, "Or sign in with these keys at %s\n\n", consoleURL(c))
-	}
-}
-
-// clientAddress returns a listen address as a client on this machine can use it. An unspecified
-// address becomes 127.0.0.1 and not localhost: for a host name, SDKs put the bucket in it.
-func clientAddress(addr string) string {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return net.JoinHostPort(host, port)
 }

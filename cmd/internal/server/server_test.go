@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -82,7 +81,7 @@ func TestUnwritableStateDirectoryIsOnlyLogged(t *testing.T) {
 	require.Contains(t, log, "cannot write state directory")
 }
 
-func TestAnnounceShowsSecretsOnlyOnATerminal(t *testing.T) {
+func TestAnnounceShowsNoSecret(t *testing.T) {
 	c := config.Default()
 	c.Dirs, c.StateDir = []string{filepath.Join(t.TempDir(), "a")}, t.TempDir()
 	c.S3 = []string{"[::]:9000"}
@@ -90,23 +89,13 @@ func TestAnnounceShowsSecretsOnlyOnATerminal(t *testing.T) {
 	set, k, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 	require.NoError(t, err)
 	defer set.Close()
-	for _, terminal := range []bool{true, false} {
-		var out, log bytes.Buffer
-		var w io.Writer
-		if terminal {
-			w = &out
-		}
-		announce(w, slog.New(slog.NewJSONHandler(&log, nil)), c, set, k)
-		require.Equal(t, terminal, strings.Contains(out.String(), "export AWS_SECRET_ACCESS_KEY="+k.Keys.Secret))
-		require.Equal(t, terminal, strings.Contains(out.String(), "AWS_ENDPOINT_URL=https://127.0.0.1:9000\n"))
-		require.Equal(t, terminal, strings.Contains(out.String(), "AWS_CA_BUNDLE="))
-		require.NotContains(t, log.String(), k.Keys.Secret)
-		require.Contains(t, log.String(), filepath.Join(c.Dirs[0], "keys"))
-	}
-	k.Source = keys.Stored
-	var out bytes.Buffer
-	announce(&out, quiet(), c, set, k)
-	require.Empty(t, out.String())
+	var out, log bytes.Buffer
+	announce(Process{Log: slog.New(slog.NewJSONHandler(&log, nil)), Terminal: &out}, c, set, k)
+	require.Contains(t, out.String(), "catena keys "+c.Dirs[0])
+	require.Contains(t, out.String(), "AWS_ENDPOINT_URL=https://127.0.0.1:9000 ")
+	require.Contains(t, out.String(), "AWS_CA_BUNDLE=")
+	require.Contains(t, log.String(), filepath.Join(c.Dirs[0], "keys"))
+	require.NotContains(t, out.String()+log.String(), k.Keys.Secret)
 }
 
 func TestReadiness(t *testing.T) {
