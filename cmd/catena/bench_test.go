@@ -26,7 +26,7 @@ func TestBenchMistakes(t *testing.T) {
 		{env, "bench --size big --part-size x", `--part-size: "x" is not valid`},
 		{env, "bench --ops fly --concurrency 0", "concurrency 0"},
 		{env, "bench --against-pid 3", "--against-pid without --against"},
-		{env, "bench x", "takes no arguments"},
+		{env, "bench x", "unknown command"},
 		{env, "bench --name a:1=A", "--name a:1=A: want the host:port of an endpoint"},
 		{env, "bench compare", "name one report with two endpoints"},
 		{env, "bench plot", "name at least one report"},

@@ -28,12 +28,15 @@ type memoryCluster struct {
 	backend *cluster.Cluster
 	index   *clustertest.Memory
 	runner  *rewind.Runner
-	// lateUsages is the number of requests for usage whose time runs out. The request for a rewind with the number failAt fails.
-	lateUsages, rewinds, failAt atomic.Int64
+	// lateUsages is the number of requests for usage whose time runs out. The request for a rewind or a removal with the number failAt fails.
+	lateUsages, rewinds, removals, failAt atomic.Int64
 }
 
 func (m *memoryCluster) handlers() []listener.Handler {
-	return []listener.Handler{listener.Bind(adminapi.OpUsage, m.Usage), listener.Bind(adminapi.OpRewind, m.Rewind), listener.Bind(adminapi.OpAbortUploads, m.AbortUploads)}
+	return []listener.Handler{
+		listener.Bind(adminapi.OpUsage, m.Usage), listener.Bind(adminapi.OpRewind, m.Rewind), listener.Bind(adminapi.OpAbortUploads, m.AbortUploads),
+		listener.Bind(adminapi.OpRemoveBucket, m.RemoveBucket),
+	}
 }
 
 func (m *memoryCluster) Usage(ctx context.Context, in adminapi.UsageRequest) (adminapi.UsageResponse, error) {

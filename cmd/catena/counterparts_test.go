@@ -1,12 +1,14 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/cli"
@@ -17,6 +19,7 @@ func TestCounterpartsOfMCExist(t *testing.T) {
 	files, err := filepath.Glob("../internal/minio/mc/*.go")
 	require.NoError(t, err)
 	root, found := newRoot(cli.Env{}), 0
+	cli.Run(t.Context(), func(cli.Env) *cobra.Command { return root }, cli.Env{Stdout: io.Discard}, []string{"help"}) // adds that command
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		require.NoError(t, err)

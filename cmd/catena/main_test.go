@@ -132,7 +132,7 @@ func TestAllProblemsAreReportedAtOnce(t *testing.T) {
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "many")
 	require.Contains(t, stderr, "few")
-	code, stdout, _ := command(t, nil, "server", "--help")
+	code, stdout, _ := command(t, nil, "help", "--all", "server")
 	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, stdout, "--drain-timeout")
 }
@@ -207,6 +207,11 @@ func freeAddr(t *testing.T) string {
 // startServer starts a server in this process, and waits until it is ready.
 func startServer(t *testing.T, c config.Config) (reg *prometheus.Registry, stop func()) {
 	c.S3, c.Admin, c.DrainDelay = []string{freeAddr(t)}, freeAddr(t), 0
+	return startServerAt(t, c)
+}
+
+// startServerAt is like startServer, but keeps the addresses of c.
+func startServerAt(t *testing.T, c config.Config) (reg *prometheus.Registry, stop func()) {
 	log, queue, err := logging.NewQueued(io.Discard, false, c)
 	require.NoError(t, err)
 	t.Cleanup(queue.Close)

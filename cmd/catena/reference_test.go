@@ -56,7 +56,31 @@ func TestReferenceOfCommands(t *testing.T) {
 		}
 		index += "\n"
 	}
+	if rows := olderForms(root); rows != "" {
+		index += tableHead("Older forms of `recover`, which no help lists", "") + rows
+	}
 	checkPage(t, commandsPage, map[string]string{"index": index, "connection": flagTable(client.Flags(), nil), "commands": commands})
+}
+
+// olderForms returns a table row for each hidden command below c, and for the hidden flags of a recovery. It omits the commands
+// that only Catena and its packages run.
+func olderForms(c *cobra.Command) (rows string) {
+	if slices.Contains([]string{"catena man", "catena probe", "catena node guard"}, c.CommandPath()) {
+		return ""
+	}
+	if c.Hidden || c.HasParent() && c.Parent().Hidden {
+		rows = tableRow(codeSpan(c.Parent().CommandPath()+" "+c.Use), escapeCell(c.Short))
+	}
+	for _, name := range []string{"older-state", "rebuild-identity"} {
+		if f := c.Flag(name); c.Name() == "server" && f.Hidden {
+			argument, meaning := pflag.UnquoteUsage(f)
+			rows += tableRow(codeSpan(strings.TrimSpace("catena server --"+name+" "+argument)), escapeCell(meaning))
+		}
+	}
+	for _, sub := range c.Commands() {
+		rows += olderForms(sub)
+	}
+	return rows
 }
 
 func TestReferenceOfMetrics(t *testing.T) {

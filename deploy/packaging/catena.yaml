@@ -1,7 +1,7 @@
 # The settings of catena.service. `man catena-server` explains them all.
 
-# One directory keeps one copy. Before the first start, name three disks for three copies, or more for an erasure code:
-#   dirs: [/data/disk1, /data/disk2, /data/disk3]
+# One directory keeps one copy. Before the first start, name your disks. Four survive the loss of any two:
+#   dirs: [/data/disk1, /data/disk2, /data/disk3, /data/disk4]
 # They must belong to the user catena. Give each these options in /etc/fstab:
 #   nofail,x-systemd.before=catena.service
 dirs: [/var/lib/catena/data]

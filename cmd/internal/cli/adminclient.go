@@ -35,10 +35,8 @@ type AdminFlags struct {
 
 // AdminHelp is the last paragraph in the help of each of these commands.
 const AdminHelp = "\n\n" +
-	"The command talks to the admin listener of a running server. It finds the address in the same flags, environment and\n" +
-	"file as the server, and signs its requests with the admin credentials: CATENA_ACCESS_KEY and CATENA_SECRET_KEY (or\n" +
-	"..._FILE), the keys in the data directory given with --dir, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which\n" +
-	"`catena keys` prints."
+	"The command needs a running server, and the admin credentials: run eval \"$(catena keys DIR)\" first, or add --dir DIR.\n" +
+	"It also reads the server's variables and --config file."
 
 func AddAdminFlags(c *cobra.Command, env Env) *AdminFlags {
 	f := &AdminFlags{Env: env}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -99,15 +100,16 @@ func Usage(err error) error {
 func Run(ctx context.Context, newRoot func(Env) *cobra.Command, env Env, args []string) int {
 	env.args = args
 	root := newRoot(env)
-	adaptFlags(root, env)
 	root.SilenceUsage, root.SilenceErrors = true, true
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return Usage(fmt.Errorf("%w; see %s --help", err, c.CommandPath()))
-	})
-	root.SetArgs(args)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return Usage(explainFlagError(c, err)) })
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
-	err := root.ExecuteContext(ctx)
+	root.InitDefaultCompletionCmd()
+	subcommand(root, "completion").Args = NoSubcommand
+	addHelpCommand(root)
+	addAliases(root)
+	adaptFlags(root, env)
+	err := execute(ctx, root, args)
 	var bad *usageError
 	switch {
 	case err == nil:
@@ -124,10 +126,27 @@ func Run(ctx context.Context, newRoot func(Env) *cobra.Command, env Env, args []
 	return ExitFailed
 }
 
+// execute runs a command line. It looks for an unknown command first: cobra would report the flags of the intended command as
+// unknown, or print the help of its parent and succeed.
+func execute(ctx context.Context, root *cobra.Command, args []string) error {
+	c, word := findCommand(root, args)
+	isCompletion := strings.HasPrefix(word, cobra.ShellCompRequestCmd) // cobra adds that command when it runs
+	if word != "" && !isCompletion && isUnknownCommand(c, word) {
+		return unknownCommand(c, word)
+	}
+	root.SetArgs(args)
+	err := root.ExecuteContext(ctx)
+	if err == nil || word == "" || !errors.As(err, new(*usageError)) {
+		return err
+	}
+	// A command with both arguments and subcommands takes a mistyped subcommand for an argument.
+	return fmt.Errorf("%w%s", err, didYouMean(likelyCommands(c, word)))
+}
+
 // NoSubcommand rejects the argument of a command that has only subcommands. It is none of them.
 func NoSubcommand(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return Usage(fmt.Errorf("unknown command %q; see %s --help", args[0], c.CommandPath()))
+		return unknownCommand(c, args[0])
 	}
 	return nil
 }
@@ -152,6 +171,9 @@ func WrongArgs(c *cobra.Command) error {
 
 // NoArgs rejects any argument.
 func NoArgs(c *cobra.Command, args []string) error {
+	if c.HasSubCommands() {
+		return NoSubcommand(c, args)
+	}
 	if len(args) > 0 {
 		return Usage(fmt.Errorf("%s takes no arguments, got %q; see %s --help", c.Name(), args[0], c.CommandPath()))
 	}

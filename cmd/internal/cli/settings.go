@@ -56,7 +56,7 @@ func (s *Settings) flagErrors(c *cobra.Command, first error) error {
 		problems = append(problems, first)
 	}
 	for i, p := range problems {
-		problems[i] = fmt.Errorf("%w; see %s --help", p, c.CommandPath())
+		problems[i] = explainFlagError(c, p)
 	}
 	s.flags.Reset()
 	if err := c.Flags().Parse(known); err == nil {
@@ -76,7 +76,7 @@ func (s *Settings) flagErrors(c *cobra.Command, first error) error {
 // tell where to continue. With ParseErrorsAllowlist.UnknownFlags it silently drops them all,
 // together with the argument after each, which is more often a directory than a value here.
 func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []error) {
-	args := s.env.args[slices.Index(s.env.args, c.Name())+1:]
+	args := s.env.args[slices.Index(s.env.args, c.CalledAs())+1:]
 	for i := 0; i < len(args); i++ {
 		a := args[i]
 		name, isLong := strings.CutPrefix(a, "--")
@@ -84,12 +84,12 @@ func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []erro
 		switch f := c.Flags().Lookup(name); {
 		case a == "--":
 			return append(known, args[i:]...), problems
-		case !isLong && len(a) > 1 && a[0] == '-' && a != "-h":
-			problems = append(problems, fmt.Errorf("unknown flag: %s", name)) // without its value, which may be a token
+		case !isLong && len(a) > 1 && a[0] == '-' && (len(a) > 2 || c.Flags().ShorthandLookup(a[1:]) == nil):
+			problems = append(problems, unknownFlag(c, name)) // without its value, which may be a token
 		case !isLong:
 			known = append(known, a)
 		case f == nil:
-			problems = append(problems, fmt.Errorf("unknown flag: --%s", name))
+			problems = append(problems, unknownFlag(c, "--"+name))
 		case f.NoOptDefVal != "" || hasValue:
 			known = append(known, a)
 		case i+1 == len(args):
@@ -100,6 +100,10 @@ func (s *Settings) splitFlags(c *cobra.Command) (known []string, problems []erro
 		}
 	}
 	return known, problems
+}
+
+func unknownFlag(c *cobra.Command, flag string) error {
+	return fmt.Errorf("unknown flag: %s%s", flag, didYouMean(likelyFlags(c, strings.TrimLeft(flag, "-"))))
 }
 
 // Load merges flags, environment, file and defaults.

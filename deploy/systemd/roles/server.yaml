@@ -1,4 +1,4 @@
-# /etc/catena/server.yaml, for catena@server. `catena server --help` explains all settings.
+# /etc/catena/server.yaml, for catena@server. `catena help --all server` explains all settings.
 dirs: [/data/disk1, /data/disk2]
 listen: ":9002"
 s3: ":9000"

@@ -70,7 +70,7 @@ func (s *subject) deleteAdvice(step string, releasing int64) Finding {
 		Step: step,
 		Lines: nonEmpty(
 			when(withoutPositions(s.st).Unwritable > 0, "Deletes can fail or free nothing while writes fail."),
-			when(len(s.st.Nodes) > 0, "Deleted files free their space only after `--release-grace`."),
+			when(len(s.st.Nodes) > 0, "Deleted files free their space only after `--release-grace`, by default 15 minutes."),
 			when(s.st.Feature >= chain.FeatureVersions, "In a bucket that keeps versions, only deleting the versions frees space."),
 		),
 		Details: []string{

@@ -30,11 +30,11 @@ const cloneNote = "A clone belongs to the account of its source, but gets neithe
 
 func BucketCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "bucket", Short: "Create, list, publish, restore and clone buckets, and abort their old uploads",
+		Use: "bucket", Short: "Create, list, remove, publish and restore buckets",
 		Args: cli.NoSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(createCommand(env), listCommand(env), publishCommand(env), unpublishCommand(env), encryptionCommand(env), compatibilityCommand(env), abortUploadsCommand(env))
+	c.AddCommand(createCommand(env), listCommand(env), removeCommand(env), publishCommand(env), unpublishCommand(env), encryptionCommand(env), compatibilityCommand(env), abortUploadsCommand(env))
 	c.AddCommand(rewindCommand(env, 1, &cobra.Command{
 		Use: "restore NAME --at TIME", Short: "Bring a versioned bucket back to an earlier time",
 		Long: "Restore the objects that a bucket had at TIME. The command only adds versions and delete markers, so it works with\n" +

@@ -15,10 +15,13 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
+// countTime is how long a command waits for the first count of a bucket.
+const countTime = 10 * time.Minute
+
 func DuCommand(env cli.Env) *cobra.Command {
 	f := &duFlags{env: env}
 	c := &cobra.Command{
-		Use: "du [BUCKET...]", Short: "Show the objects, bytes, versions, owners and unfinished uploads of buckets",
+		Use: "du [BUCKET...]", Short: "Show the sizes of buckets",
 		Long: "Show exact figures for the named buckets, or for all. Sizes are those that clients see: one copy, whether or not objects\n" +
 			"share their bytes. `catena status` shows the space on the disks. The last two columns count the unfinished multipart\n" +
 			"uploads, which `catena bucket abort-uploads` removes.\n\n" +
@@ -30,7 +33,7 @@ func DuCommand(env cli.Env) *cobra.Command {
 	f.flags = cli.AddAdminFlags(c, env)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	c.Flags().BoolVar(&f.inBytes, "bytes", false, "print sizes in bytes, without rounding")
-	c.Flags().DurationVar(&f.wait, "wait", 10*time.Minute, "how long to keep asking for buckets that are still being counted")
+	c.Flags().DurationVar(&f.wait, "wait", countTime, "how long to keep asking for buckets that are still being counted")
 	return c
 }
 
@@ -45,11 +48,7 @@ func (f *duFlags) run(c *cobra.Command, names []string) error {
 	if err := adminapi.CheckBucketNames(names...); err != nil {
 		return cli.Usage(err)
 	}
-	end := time.Now().Add(f.wait)
-	all, err := f.fetch(c.Context(), slices.Compact(slices.Sorted(slices.Values(names))))
-	for err == nil && slices.ContainsFunc(all, func(b adminapi.BucketUsage) bool { return b.Pending }) && time.Now().Before(end) {
-		err = f.fetchPending(c.Context(), all)
-	}
+	all, err := f.measure(c.Context(), slices.Compact(slices.Sorted(slices.Values(names))))
 	if err != nil {
 		return err
 	}
@@ -62,6 +61,16 @@ func (f *duFlags) run(c *cobra.Command, names []string) error {
 		return fmt.Errorf("du: no figures for bucket %s: %s", all[i].Name, all[i].Error)
 	}
 	return err
+}
+
+// measure is like fetch, but waits for the buckets that are still being counted.
+func (f *duFlags) measure(ctx context.Context, names []string) ([]adminapi.BucketUsage, error) {
+	end := time.Now().Add(f.wait)
+	all, err := f.fetch(ctx, names)
+	for err == nil && slices.ContainsFunc(all, func(b adminapi.BucketUsage) bool { return b.Pending }) && time.Now().Before(end) {
+		err = f.fetchPending(ctx, all)
+	}
+	return all, err
 }
 
 // fetch requests the usage of the named buckets, or of all buckets if there are no names.

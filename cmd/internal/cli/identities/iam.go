@@ -18,7 +18,7 @@ import (
 
 // This file contains helpers for the account, user, group, policy and key commands.
 
-const iamHelp = cli.AdminHelp + " Only the root of the first account may use it. The server must have the role s3api."
+const iamHelp = cli.AdminHelp + " The server must have the role s3api."
 
 // iamCall is one run of such a command.
 type iamCall struct {

@@ -1,15 +1,12 @@
 package identities
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/cli"
@@ -38,14 +35,12 @@ func SignInCommand(env cli.Env) *cobra.Command {
 
 // readSignIn refuses empty secrets, because the server would skip their steps.
 func (x *iamCall) readSignIn(c *cobra.Command, name string) (in adminapi.SignInTestRequest, err error) {
-	client, err := x.flags.Client()
-	if err != nil {
-		return in, err
-	}
 	in.Name = name
 	hasPassword, hasToken := c.Flag("password-stdin").Value.String() == "true", c.Flags().Changed("token-file")
-	if (hasPassword || hasToken) && client.TLS == nil && !adminapi.IsLocal(adminapi.HostOnly(client.Addr)) {
-		x.env.Warn("the password or token goes to " + client.Addr + " without TLS")
+	if hasPassword || hasToken {
+		if err := x.warnWithoutTLS("the password or token"); err != nil {
+			return in, err
+		}
 	}
 	if hasToken {
 		in.Token, err = x.readSecret(c.Flag("token-file").Value.String())
@@ -54,28 +49,12 @@ func (x *iamCall) readSignIn(c *cobra.Command, name string) (in adminapi.SignInT
 		}
 	}
 	if hasPassword && err == nil {
-		in.Password, err = readPassword(x.env)
+		in.Password, _, err = readPassword(x.env, "Password")
 		if err == nil && in.Password == "" {
 			err = cli.Usage(errors.New("the password is empty"))
 		}
 	}
 	return in, err
-}
-
-// readPassword returns the first line of standard input. It keeps spaces, which can be part of a password.
-func readPassword(env cli.Env) (string, error) {
-	if env.Stdin == nil {
-		return "", nil
-	}
-	if f, ok := env.Stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprint(env.Stderr, "Password: ")
-		password, err := term.ReadPassword(int(f.Fd()))
-		fmt.Fprintln(env.Stderr)
-		return string(password), err
-	}
-	lines := bufio.NewScanner(env.Stdin)
-	lines.Scan()
-	return lines.Text(), lines.Err()
 }
 
 func (x *iamCall) testSignIn(ctx context.Context, in adminapi.SignInTestRequest) error {

@@ -28,12 +28,13 @@ const presetHelp = "A policy is a managed policy (see `catena policy list`), or 
 const bucketFlagHelp = "a `bucket` for the preset, BUCKET/FOLDER/, or '*' for all; several allowed"
 
 func UserCommand(env cli.Env) *cobra.Command {
-	return parentCommand("user", "Manage users, who have their own keys and rights",
+	return parentCommand("user", "Manage users, who have their own keys, passwords and rights",
 		addIdentityCommand(env, iamclient.User, &cobra.Command{
 			Short: "Add a user, and print a pair of keys", Example: "  catena user add backup --policy readwrite --bucket backups >backup-keys",
 		}),
 		listIdentitiesCommand(env, iamclient.User),
 		showIdentityCommand(env, iamclient.User, "Show the keys, groups and policies of a user"),
+		passwordCommand(env),
 		statusCommand(env, iamclient.User, "disable", "End all access of a user or person in one step: keys, links, sessions and sign-ins"),
 		statusCommand(env, iamclient.User, "enable", "Let the active keys of a disabled user work again"),
 		removeIdentityCommand(env, iamclient.User, "Remove a user with all keys and inline policies; buckets and objects stay"),

@@ -78,7 +78,6 @@ func changeCommands(env cli.Env) []*cobra.Command {
 	remove, _ := changeCommand(env, adminapi.RemoveReplication, "Stop copying for good",
 		"Stop copying a bucket, and forget the target's keys and the changes that wait. The target keeps what it has.",
 		"%s no longer goes to %s. The target keeps what it has.\n")
-	remove.Aliases = []string{"rm"}
 	return []*cobra.Command{pause, resume, resync, remove}
 }
 

@@ -19,7 +19,7 @@ const noReplications = "No bucket is replicated. `catena replicate add` starts t
 
 func listCommand(env cli.Env) *cobra.Command {
 	c := reportCommand(env, formatList)
-	c.Use, c.Short, c.Aliases = "list [BUCKET]", "List the targets and their rules", []string{"ls"}
+	c.Use, c.Short = "list [BUCKET]", "List the targets and their rules"
 	c.Long = "List the targets of a bucket, or of all, with their rules.\n\n--json prints the response to POST /v1/replication/status." + cli.AdminHelp
 	return c
 }

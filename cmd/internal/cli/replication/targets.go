@@ -23,7 +23,7 @@ func targetsCommand(env cli.Env) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	list := &cobra.Command{
-		Use: "list", Short: "List the targets that wait", Args: cli.NoArgs, Aliases: []string{"ls"},
+		Use: "list", Short: "List the targets that wait", Args: cli.NoArgs,
 		Long: "List the targets that wait, with their addresses.\n\n--json prints the field `waiting` of the response to POST /v1/site." + cli.AdminHelp,
 	}
 	flags, out := cli.AddAdminFlags(list, env), cli.AddOutput(list, env)

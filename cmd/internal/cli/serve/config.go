@@ -26,6 +26,7 @@ func ConfigCommand(env cli.Env) *cobra.Command {
 		},
 	}
 	s = cli.AddSettings(c, env)
+	cli.ShortenHelp(c, cli.Section{Title: "Common flags:", Flags: []string{"config", "json"}})
 	out := cli.AddOutput(c, env)
 	s.Adapter = minioenv.AddFlags(c.Flags()).Adapter(env.Environ)
 	s.Show = func(l config.Loaded) error {

@@ -70,7 +70,7 @@ func adviceFor(name string) string {
 			}
 		}
 	}
-	return "No command takes its place. `catena --help` lists those that exist."
+	return "No command takes its place. `catena help --all` lists those that exist."
 }
 
 func notSupported(what, advice string) *s3err.Error {
