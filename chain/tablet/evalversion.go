@@ -92,7 +92,7 @@ func (x *eval) write(o *Object, old *Object) Answer {
 	if o.Meta.Lock != (Lock{}) && !x.bucket.Lock.Enabled {
 		return Answer{Status: NoObjectLock}
 	}
-	x.traceNew(o)
+	x.startTrace(o)
 	if x.c.Run != 0 {
 		return x.importVersion(o)
 	}
@@ -135,7 +135,7 @@ func (x *eval) makeNewest(id string) Answer {
 		return Answer{Status: NotFound}
 	}
 	x.unlink(x.c.Key, v)
-	x.traceChange(v.Object)
+	x.keepBeforeChange(v.Object)
 	x.record(ChangeReorder, x.c.Key, v.Object)
 	return x.linkNewest(v.Object)
 }
@@ -172,7 +172,7 @@ func (x *eval) deleteKey(d *DeleteKey) KeyAnswer {
 	case addsMarker:
 		x.markerID = id
 		marker := &Object{Rev: x.rev, VersionID: id, DeleteMarker: true, Modified: x.creationTime(), Meta: Meta{Owner: x.c.Account}}
-		x.traceNew(marker)
+		x.startTrace(marker)
 		x.link(d.Key, version{Object: marker})
 		x.record(d.kindOf(ChangeMarker, ChangeExpireMarker), d.Key, marker)
 	case old != nil:
@@ -306,7 +306,7 @@ func (x *eval) updateObject(a *UpdateObject) Answer {
 	case a.ACL != "" && v.Meta.Owner != a.IfOwner:
 		return Answer{Status: CompareFailed}
 	}
-	x.traceChange(v.Object)
+	x.keepBeforeChange(v.Object)
 	if a.ACL != "" || replacesAll {
 		v.Meta.ACL = a.ACL
 	}

@@ -8,37 +8,57 @@ import (
 	"catena/chain"
 )
 
-// This file has the rules for what a standby keeps. See "Replicas" in DESIGN.md.
+// This file lets a standby go back to an earlier time. A standby is a second site that receives the writes of a source site. If an
+// intruder or a mistake destroys objects at the source, those writes arrive here too. So for a set time (Migration.Keep), a standby's
+// bucket does not destroy a version that is removed or replaced. It moves the version to a kept row, which no client sees. A change of
+// a version's tags, lock or ACL leaves a kept row too, with the old attributes and without the bytes.
 //
-// Invariants, for a bucket that keeps:
+// A promotion makes the standby writable. It can first rewind each key to an earlier time, with Reinstate. The commands of the source
+// and of a rewind have a Run, and those of this site's clients have none. See "Kept versions" in DESIGN.md.
+//
+// Invariants, while a bucket keeps versions:
 //   - Each state that a version has had is in exactly one row: its current or version row, or a kept row.
-//   - Of the rows with one Trace.Birth, at most one has the bytes. The others have only attributes: see Trace.IsNote.
+//   - Of all rows of one version, at most one owns its bytes. The others have only attributes: see Trace.IsNote.
 
-// Trace is the history of a state of a version. It is zero for a version that was last changed while its bucket kept nothing.
+// Trace records when one state of a version was in effect at this site. It is zero if the version was last changed while its bucket
+// kept nothing.
 //
-// The revs give the order of the states. The times only name places in that order, by this site's clock, so no sender can choose them.
-// They are not tablet times, because those stay in the future once a clock has been ahead.
+// The order of the states is that of their revs, which are positions in the tablet's log. The times only let an operator choose a point
+// in that order. They come from this site's clock, so the source cannot forge them. They are not the tablet's own time, which never
+// goes back, and so stays in the future once a clock has been ahead.
 type Trace struct {
-	// Birth and Arrived are the rev and the time of the entry that wrote the version. See Object.Birth.
+	// Birth is the rev of the entry that first wrote the version here, and identifies it: see Object.Birth. Arrived is the time of that
+	// entry.
 	Birth   uint64
 	Arrived int64
-	// IsCopy reports whether another site has sent the version.
+	// IsCopy is set if another site has sent the version. Otherwise a client of this site has written it. It is unrelated to
+	// IsOnlyCopy.
 	IsCopy bool
-	// Since is when the version got its tags, its lock, its ACL and its place among the versions of its key.
+	// Since is when this state began: when the version got its tags, its lock, its ACL and its place among the versions of its key.
 	Since int64
 
-	// The remaining fields are set only in a kept row. Until is when the state ended, and Expires is when the row may go.
+	// The remaining fields are set only in a kept row. Until is when the state ended, and Expires is when the row may be removed.
 	Until, Expires int64
-	// IsNote means that the version lived on. The row has only its id, its tags, its lock and its ACL.
+	// IsNote is set if the row has only the version's id, tags, lock and ACL. The version existed beyond this state, so a later row got
+	// its bytes.
 	IsNote bool
-	// IsOnlyCopy marks a version that may exist at no other site, although no client has deleted it. It does not expire.
+	// IsOnlyCopy is set if the version may exist at no other site, and no client has asked for its removal. Such a row does not expire.
+	// Only an operator removes it.
 	IsOnlyCopy bool
 }
 
-// Birth identifies a version among all that its key has had. Unlike the id, it never repeats. Unlike the rev, it never changes.
+// ownsBytes reports whether a row has the version's content, and not only its attributes.
+func (t *Trace) ownsBytes() bool { return !t.IsNote }
+
+// wasWrittenHere reports whether a client of this site has written the version.
+func (t *Trace) wasWrittenHere() bool { return !t.IsCopy }
+
+// Birth returns the rev with which the version was first written. That identifies it among all versions that its key has had. The
+// version id does not, because the id "null" is reused. Nor does Rev, which changes when the version becomes the newest again.
 func (o *Object) Birth() uint64 { return cmp.Or(o.Trace.Birth, o.Rev) }
 
-// KeptID identifies a kept row among those of its key. Each change of a version changes its rev or its count of updates.
+// KeptID identifies a kept row among those of its key. It is unique because each change of a version changes its rev or its count of
+// updates.
 type KeptID struct{ Rev, Updates uint64 }
 
 // KeptID returns the id of the row that keeps this state of the version.
@@ -56,12 +76,14 @@ func ParseKeptID(text string) (id KeptID, ok bool) {
 }
 
 type (
-	// Reinstate makes a version the newest of its key, with the given tags, lock and ACL. What it displaces is kept.
+	// Reinstate makes a version the newest of its key, with the given tags, lock and ACL. If it replaces a version with the same id,
+	// that one moves to a kept row.
 	Reinstate struct {
-		// From is the kept row that owns the bytes. If it is zero, the version still exists, and needs the run of a rewind.
+		// From is the kept row that owns the version's bytes. It is zero if the version was never removed. Only a rewind may reinstate
+		// such a version.
 		From    KeptID
 		Version string
-		// Birth must be that of the version. Otherwise the status is NotFound.
+		// Birth is the Object.Birth of the version. If it differs, the id now names another version, and the status is NotFound.
 		Birth uint64
 		Tags  []Pair
 		Lock  Lock
@@ -70,7 +92,8 @@ type (
 	// DropKept removes a kept row with its bytes. The status is NotDue before it expires.
 	DropKept struct {
 		ID KeptID
-		// Force is an operator's decision to remove it early. It does not override the mode Compliance of an original.
+		// Force is an operator's decision to remove the row before it expires. It does not override a retention in the mode Compliance
+		// on a version that was written at this site.
 		Force bool
 	}
 	// AskKept requests a page of kept rows in Result.Kept, ordered by key and id. Result.More reports whether the tablet has more.
@@ -98,51 +121,56 @@ func (a *Reinstate) check() string {
 	return first(checkVersionID(a.Version), checkPairs(a.Tags), checkLen(a.ACL, maxBlob), a.Lock.check())
 }
 
-// isTracing reports whether the bucket records the history of its versions. That goes on after a promotion, because the operator may
-// have chosen the wrong time.
-func (x *eval) isTracing() bool {
+// keepsHistory reports whether the bucket keeps the earlier states of its versions. It goes on for the time Keep after a promotion,
+// because the operator may have rewound to the wrong time, and may want to try another.
+func (x *eval) keepsHistory() bool {
 	m := &x.bucket.Migration
 	return m.Keep > 0 && (m.IsReplica() || x.creationTime() < m.Finished+m.Keep)
 }
 
-// traceNew sets the Trace of a version that this entry writes.
-func (x *eval) traceNew(o *Object) {
+// startTrace sets the Trace of a version that this entry writes.
+func (x *eval) startTrace(o *Object) {
 	o.Trace = Trace{}
-	if x.isTracing() {
+	if x.keepsHistory() {
 		now := x.creationTime()
 		o.Trace = Trace{Birth: x.rev, Arrived: now, Since: now, IsCopy: x.c.Run != 0}
 	}
 }
 
-// mustKeep reports whether the removal of a version only moves it to a kept row. What clients write after a promotion is theirs.
+// mustKeep reports whether the removal of a version only moves it to a kept row. After a promotion, that holds only for the versions
+// from before it. A rewind needs no others, so clients can free the space of what they have written since.
 func (x *eval) mustKeep(o *Object) bool {
 	m := &x.bucket.Migration
-	return x.isTracing() && (m.IsReplica() || o.Trace.IsCopy || o.Trace.Arrived <= m.Finished)
+	isNewSincePromotion := !m.IsReplica() && o.Trace.wasWrittenHere() && o.Trace.Arrived > m.Finished
+	return x.keepsHistory() && !isNewSincePromotion
 }
 
-// keep writes the kept row for a state that ends with this entry.
+// keep writes the kept row for a state of a version that ends with this entry.
 func (x *eval) keep(key string, o Object) {
 	t := &o.Trace
-	t.Birth, t.Until, t.IsOnlyCopy = o.Birth(), x.creationTime(), x.hidesOnlyCopy(&o)
+	t.Birth, t.Until, t.IsOnlyCopy = o.Birth(), x.creationTime(), x.removesOnlyCopy(&o)
 	t.Expires = x.time + x.bucket.Migration.Keep // a clock that is behind must not shorten this
 	x.put(keptKey(x.c.Bucket, key, o.KeptID()), encObject(&o))
 }
 
-// hidesOnlyCopy reports whether the command hides a version that may exist at no other site, and must therefore not expire.
-func (x *eval) hidesOnlyCopy(o *Object) bool {
-	isByClient, livesOn := x.c.Run == 0, o.Trace.IsNote
-	if isByClient || livesOn {
+// removesOnlyCopy reports whether this command removes a version that may exist at no other site, without a client having asked for
+// that. The version's kept row must then not expire, or its bytes would be lost without anybody's consent.
+func (x *eval) removesOnlyCopy(o *Object) bool {
+	isByOwnClient := x.c.Run == 0
+	if isByOwnClient || !o.Trace.ownsBytes() {
 		return false
 	}
+	// The source lacks the version, and has no record that anybody deleted it. It may have lost it.
 	if a, isDelete := x.c.Action.(*DeleteObject); isDelete && a.IsOnlyCopy {
 		return true
 	}
-	// A client of the source has deleted or replaced the key. That is no consent to the loss of a write that the source has never had.
-	wasWrittenHere := !o.Trace.IsCopy
-	return wasWrittenHere && o.Modified > x.bucket.Migration.Shared
+	// A client of the source has deleted or replaced the key. That is no consent to the loss of a version that the source has never
+	// had.
+	neverReachedSource := o.Trace.wasWrittenHere() && o.Modified > x.bucket.Migration.Shared
+	return neverReachedSource
 }
 
-// withoutBytes returns the id and the attributes of a state of a version.
+// withoutBytes returns the id and the attributes of a version, for a kept row that does not own the bytes.
 func withoutBytes(o *Object) Object {
 	state := Object{
 		Rev: o.Rev, Updates: o.Updates, VersionID: o.VersionID, DeleteMarker: o.DeleteMarker, Modified: o.Modified, Trace: o.Trace,
@@ -152,13 +180,18 @@ func withoutBytes(o *Object) Object {
 	return state
 }
 
-// traceChange keeps the present state of a version of the command's key. The caller then changes its rev or its count of updates.
-// After a promotion only the state before the first change is kept, because a full store accepts changes of locks.
-func (x *eval) traceChange(o *Object) {
-	if !x.isTracing() {
+// keepBeforeChange writes a kept row with the present attributes of a version of the command's key. The caller then changes them, and
+// with them the version's rev or its count of updates.
+//
+// After a promotion, only the state before a version's first change is kept. A full store still accepts changes of locks, so clients
+// could otherwise use up its reserve with kept rows.
+func (x *eval) keepBeforeChange(o *Object) {
+	if !x.keepsHistory() {
 		return
 	}
-	if m := &x.bucket.Migration; m.IsReplica() || o.Trace.Since <= m.Finished+ClockTolerance {
+	m := &x.bucket.Migration
+	beganBeforePromotion := o.Trace.Since <= m.Finished+ClockTolerance
+	if m.IsReplica() || beganBeforePromotion {
 		x.keep(x.c.Key, withoutBytes(o))
 	}
 	o.Trace.Birth, o.Trace.Since = o.Birth(), x.creationTime()
@@ -179,7 +212,8 @@ func (x *eval) reinstate(a *Reinstate) Answer {
 	return x.linkNewest(o)
 }
 
-// takeVersion takes the version of a Reinstate out of its row. If the status is not OK, nothing has changed.
+// takeVersion takes the version that a Reinstate names out of its row, so that the caller can link it as the newest. If the status is
+// not OK, nothing has changed.
 func (x *eval) takeVersion(a *Reinstate) (*Object, Status) {
 	key := x.c.Key
 	live := findVersion(x, x.c.Bucket, key, a.Version)
@@ -191,13 +225,13 @@ func (x *eval) takeVersion(a *Reinstate) (*Object, Status) {
 			return nil, NotFound
 		}
 		x.unlink(key, live)
-		x.traceChange(live.Object)
+		x.keepBeforeChange(live.Object)
 		return live.Object, StatusOK
 	}
 	row := keptKey(x.c.Bucket, key, a.From)
 	o := load(x, row, decObject)
 	switch {
-	case o == nil || o.Trace.IsNote || o.Birth() != a.Birth || o.VersionID != a.Version:
+	case o == nil || !o.Trace.ownsBytes() || o.Birth() != a.Birth || o.VersionID != a.Version:
 		return nil, NotFound
 	case x.bucket.Versioning == Unversioned && (o.VersionID != NullVersion || o.DeleteMarker):
 		return nil, NoVersioning
@@ -208,6 +242,7 @@ func (x *eval) takeVersion(a *Reinstate) (*Object, Status) {
 		x.unlink(key, live)
 		x.keep(key, *live.Object)
 	}
+	// The kept row gives up the bytes, but stays as the record of that state. So another rewind can follow this one.
 	x.put(row, encObject(new(withoutBytes(o))))
 	o.Trace = Trace{Birth: o.Birth(), Arrived: o.Trace.Arrived, IsCopy: o.Trace.IsCopy, Since: x.creationTime()}
 	return o, StatusOK
@@ -219,16 +254,26 @@ func (x *eval) dropKept(a *DropKept) Answer {
 	if o == nil {
 		return Answer{Status: StatusOK}
 	}
-	t, retention := &o.Trace, o.Meta.Lock.Retention
 	switch {
-	case !a.Force && (t.IsOnlyCopy || x.agreedTime() < t.Expires):
+	case !a.Force && !x.hasExpired(&o.Trace):
 		return Answer{Status: NotDue}
-	case !t.IsNote && !t.IsCopy && retention.binds(x.timeFor(retention), true):
+	case x.isLockedOriginal(o):
 		return Answer{Status: Locked}
 	}
 	x.delete(row)
 	x.drop(x.c.Key, &o.Layout)
 	return Answer{Status: StatusOK, Existed: true}
+}
+
+// hasExpired reports whether the time of a kept row is over. The only copy of a version never expires. The clocks of two replicas must
+// agree, so that one clock that is ahead frees nothing.
+func (x *eval) hasExpired(t *Trace) bool { return !t.IsOnlyCopy && x.agreedTime() >= t.Expires }
+
+// isLockedOriginal reports whether a retention in the mode Compliance protects the bytes of a kept row. It protects only versions
+// that were written at this site. Otherwise an intruder at the source could fill this site's disks with locked versions.
+func (x *eval) isLockedOriginal(o *Object) bool {
+	retention := o.Meta.Lock.Retention
+	return o.Trace.ownsBytes() && o.Trace.wasWrittenHere() && retention.binds(x.timeFor(retention), true)
 }
 
 // kept answers AskKept.
@@ -253,7 +298,7 @@ func (x *queryRun) kept(a AskKept) {
 	}))
 }
 
-// keptVersion returns the kept version that a name stands for, or nil. Only a reader of stopped replicas can name one.
+// keptVersion returns the kept version whose KeptID is name, or nil. Only a reader of stopped replicas, such as an export, may see one.
 func (x *queryRun) keptVersion(name string) *Object {
 	if !x.v.AnyBucket {
 		return nil
@@ -270,13 +315,16 @@ func (x *rowFinder) keepsUpload(id chain.ID128) bool {
 	return !x.eachLayoutOf(kindKept, func(_ rowKey, l *Layout) bool { return l.Kind != LayoutUpload || l.Upload != id })
 }
 
-// keepKeptRows plans the salvage of the kept rows. No reader sees them, so uncertain ones stay, unless a lost entry has moved
-// their bytes. A surviving version owns the bytes, or else the state with the highest rev.
-func (x *keySalvage) keepKeptRows() {
+// salvageKeptRows decides which kept rows of a key stay when a salvage repairs a tablet that has lost log entries. No client sees these
+// rows, so they stay even if a lost entry may have removed them.
+//
+// A lost entry may also have moved a version's bytes to another row, so that two rows now claim them. A version that clients see then
+// owns the bytes, or else the kept row with the highest rev. The other rows keep only their attributes.
+func (x *keySalvage) salvageKeptRows() {
 	var found []foundVersion
 	x.eachRow(func(row, value []byte) {
 		o, err := decObject(value)
-		if err != nil || o.Trace.IsNote {
+		if err != nil || !o.Trace.ownsBytes() {
 			x.keep(row)
 			return
 		}
@@ -286,11 +334,11 @@ func (x *keySalvage) keepKeptRows() {
 		v := found[i]
 		rows, isWhole := x.contentRows(v.Object)
 		switch {
-		case x.births[v.Birth()]:
+		case x.hasOwner[v.Birth()]:
 			x.put(v.row, encObject(new(withoutBytes(v.Object))))
 		case isWhole || x.isUnclear:
 			x.keep(append(rows, v.row)...)
-			x.births[v.Birth()] = true
+			x.hasOwner[v.Birth()] = true
 		}
 	}
 }

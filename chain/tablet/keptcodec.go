@@ -7,6 +7,8 @@ import (
 	"catena/chain/codec"
 )
 
+// This file encodes the kept rows of kept.go, and the commands and queries about them. FORMAT.md lists the fields.
+
 // keptIDSize is the length of a KeptID at the end of a row's key.
 const keptIDSize = 16
 

@@ -166,7 +166,7 @@ func isSameImport(a, b *Object) bool {
 // lifted before a delete. An abandoned copy has never been the original. A rewind only undoes what has arrived, and keeps it.
 func (x *eval) lockOf(v version, bypass bool) Lock {
 	switch {
-	case x.bucket.Migration.State == MigrationAbandoned, x.bucket.Migration.State == ReplicaRewinding && x.isTracing():
+	case x.bucket.Migration.State == MigrationAbandoned, x.bucket.Migration.State == ReplicaRewinding && x.keepsHistory():
 		return Lock{}
 	case x.removesLostCopy(v):
 		return Lock{}

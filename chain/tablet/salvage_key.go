@@ -18,8 +18,8 @@ type keySalvage struct {
 	// ids has the ids of the kept versions, and newest is the newest of them.
 	ids    map[string]bool
 	newest version
-	// births has the Birth of each row that stays and owns bytes.
-	births map[uint64]bool
+	// hasOwner has the Object.Birth of each version whose bytes belong to a row that stays.
+	hasOwner map[uint64]bool
 	// isUnclear is set if a row of the key is malformed, or a manifest lacks parts. It may need any body, part or manifest, so these all stay.
 	isUnclear bool
 }
@@ -33,7 +33,7 @@ type foundVersion struct {
 
 func (s *Salvage) correctKey(rows *rowFinder, first []byte) Correction {
 	x := &keySalvage{
-		Salvage: s, rowFinder: rows, kept: map[string]bool{}, ids: map[string]bool{}, births: map[uint64]bool{},
+		Salvage: s, rowFinder: rows, kept: map[string]bool{}, ids: map[string]bool{}, hasOwner: map[uint64]bool{},
 		result: Correction{Bucket: rows.bucket, Key: rows.key, Row: first},
 	}
 	x.eachRow(func(row, value []byte) { x.isUnclear = x.isUnclear || checkRow(row, value) != nil },
@@ -42,7 +42,7 @@ func (s *Salvage) correctKey(rows *rowFinder, first []byte) Correction {
 		x.keepVersion(v)
 	}
 	x.addDeleteMarker()
-	x.keepKeptRows()
+	x.salvageKeptRows()
 	x.eachRow(x.keepUpload, kindUpload, kindPart)
 	if x.isUnclear {
 		x.eachRow(func(row, _ []byte) { x.keep(row) }, kindBody, kindPart, kindManifest)
@@ -89,7 +89,7 @@ func (x *keySalvage) keepVersion(v foundVersion) {
 		return
 	}
 	x.keep(append(rows, v.row)...)
-	x.ids[v.VersionID], x.births[v.Birth()] = true, true
+	x.ids[v.VersionID], x.hasOwner[v.Birth()] = true, true
 	if isNewest {
 		x.newest = v.version
 	}
