@@ -82,7 +82,7 @@ func (g *gateway) start(ctx context.Context) (err error) {
 		Backend: g.srv.Backend, Region: g.srv.Config.Region, Logger: requestLog(g.srv.Log), Registerer: g.srv.Metrics, TokenKey: new(g.srv.Keys.Current().FirstSecret())[:],
 		Capacity: g.srv.API.Capacity, Directory: directory, Grace: g.srv.Config.AccessGrace, Ownership: access.Ownership(g.srv.Config.ObjectOwnership),
 		ReleaseGrace: g.srv.Config.ReleaseGrace, IssuerAccess: issuer, Keys: g.srv.Keyring, EncryptAll: g.srv.Config.EncryptAll,
-		Notifications: g.srv.Events, Replications: replications, Listen: listeners.Listen, OnRead: listeners.NoteRead, Providers: providers,
+		Notifications: g.srv.Events, Replications: replications, Listen: listeners.Listen, OnRead: listeners.PublishRead, Providers: providers,
 		IsLenientByDefault: func() bool { return g.srv.Keys.Current().HasLenientBuckets },
 	})
 	if err != nil {

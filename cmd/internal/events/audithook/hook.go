@@ -27,10 +27,10 @@ const (
 	Stop  MarkKind = "Stop"
 )
 
-// Mark tells a receiver which records it can expect.
+// Mark is an extra record that tells the receiver of a start, a stop, or lost records.
 type Mark struct {
 	Kind MarkKind `json:"-"`
-	// Started is when the Hook was created. It identifies the run.
+	// Started is when the Hook was created. It identifies this run of the process.
 	Started time.Time `json:"started"`
 	// Lost counts from the start, so that a repeated mark does not count twice. LastLoss is when the last of them was given up.
 	Lost     int64     `json:"lost"`
@@ -64,30 +64,34 @@ type Report struct {
 type Hook struct {
 	cfg     Config
 	started time.Time
-	// added wakes the sender. Close closes stopping, and the sender closes done.
-	added, stopping, done chan struct{}
-	cancel                context.CancelFunc
+	// added wakes the goroutine that sends, which closes done at its end.
+	added, done chan struct{}
+	// stopping ends when Close begins. cancel ends the sends in progress.
+	stopping          context.Context
+	beginStop, cancel context.CancelFunc
 
 	mu     sync.Mutex
 	report Report
 	// queue omits the records that are being sent, but size includes their bytes.
 	queue []record
 	size  int
-	// marked is the part of report.Lost that the receiver knows of.
-	marked int64
+	// lostReported is the part of report.Lost that the receiver has confirmed in a Gap.
+	lostReported int64
 	// isAnnounced is set once the receiver has answered the Start.
 	isAnnounced, isClosed bool
 }
 
 type record struct {
 	line []byte
-	// isAlone is set if its batch was refused. Only a record that is refused by itself is given up.
-	isAlone bool
+	// mustGoAlone is set if the receiver has refused a batch with this record. Only a record that is refused by itself is given up.
+	mustGoAlone bool
 }
 
 // New returns a Hook, which collects records until Start is called.
 func New(cfg Config) *Hook {
-	return &Hook{cfg: cfg, started: time.Now().UTC(), added: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{})}
+	h := &Hook{cfg: cfg, started: time.Now().UTC(), added: make(chan struct{}, 1), done: make(chan struct{})}
+	h.stopping, h.beginStop = context.WithCancel(context.Background())
+	return h
 }
 
 // Start begins the delivery.
@@ -103,9 +107,9 @@ func (h *Hook) Add(line []byte) {
 	defer h.mu.Unlock()
 	switch {
 	case h.isClosed:
-		h.lose("the gateway has stopped")
+		h.countLost("the gateway has stopped")
 	case h.size+cap(line) > maxWaiting:
-		h.lose("too many records wait for the receiver")
+		h.countLost("too many records wait for the receiver")
 	default:
 		h.queue = append(h.queue, record{line: line})
 		h.size += cap(line)
@@ -117,8 +121,8 @@ func (h *Hook) Add(line []byte) {
 	}
 }
 
-// lose counts a record as lost, and logs the first of a series. The caller must hold h.mu.
-func (h *Hook) lose(reason string) {
+// countLost counts a record as lost, and logs the first of a series. The caller must hold h.mu.
+func (h *Hook) countLost(reason string) {
 	if time.Since(h.report.LastLoss) > time.Minute {
 		h.cfg.Logger.Error("audit webhook loses records", "reason", reason)
 	}
@@ -133,8 +137,8 @@ func (h *Hook) Report() Report {
 	return h.report
 }
 
-// Close delivers what waits, until an attempt fails or stopTime has passed. It returns an error if the receiver lacks records, and
-// has no mark for them. It must be called once, after Start.
+// Close delivers the records that wait, until an attempt fails or stopTime has passed. It returns an error if records are lost and no
+// Gap has told the receiver. It must be called once, after Start.
 func (h *Hook) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
@@ -142,7 +146,7 @@ func (h *Hook) Close(ctx context.Context) error {
 	h.mu.Lock()
 	h.isClosed = true
 	h.mu.Unlock()
-	close(h.stopping)
+	h.beginStop()
 	<-h.done
 	h.cancel()
 	_ = h.cfg.Sink.Close() // it only has idle connections
@@ -151,8 +155,8 @@ func (h *Hook) Close(ctx context.Context) error {
 	defer h.mu.Unlock()
 	h.report.Lost += h.report.Waiting
 	h.report.Waiting, h.queue, h.size = 0, nil, 0
-	if h.report.Lost > h.marked {
-		return fmt.Errorf("up to %d records are lost since the start, and the receiver was told of %d", h.report.Lost, h.marked)
+	if h.report.Lost > h.lostReported {
+		return fmt.Errorf("up to %d records are lost since the start, and the receiver was told of %d", h.report.Lost, h.lostReported)
 	}
 	return nil
 }

@@ -10,8 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/sink"
 )
+
+// This file is the goroutine of a Hook that sends. In each attempt it sends the marks that are due and some batches of records, all at
+// once, and waits for their results.
 
 const (
 	// maxBody bounds a message with several records. It is the default limit of nginx.
@@ -33,7 +37,7 @@ type message struct {
 // run sends until Close is called, and then for as long as the receiver confirms.
 func (h *Hook) run(ctx context.Context) {
 	defer close(h.done)
-	pause := firstPause
+	var pause time.Duration
 	for ctx.Err() == nil {
 		messages, isClosed := h.take()
 		if len(messages) == 0 && isClosed {
@@ -43,7 +47,7 @@ func (h *Hook) run(ctx context.Context) {
 		if len(messages) == 0 {
 			select {
 			case <-h.added:
-			case <-h.stopping:
+			case <-h.stopping.Done():
 			}
 			continue
 		}
@@ -52,18 +56,15 @@ func (h *Hook) run(ctx context.Context) {
 			sends.Go(func() { m.err = h.send(ctx, m) })
 		}
 		sends.Wait()
-		hasProgress := h.settle(messages)
+		hasProgress := h.applyResults(messages)
 		switch {
 		case hasProgress:
-			pause = firstPause
+			pause = 0
 		case isClosed:
 			return
 		default:
-			select {
-			case <-time.After(pause):
-			case <-h.stopping:
-			}
-			pause = min(2*pause, maxPause)
+			pause = retry.Backoff(pause, firstPause, maxPause)
+			retry.Pause(h.stopping, pause)
 		}
 	}
 }
@@ -75,7 +76,7 @@ func (h *Hook) take() (messages []*message, isClosed bool) {
 	if !h.isAnnounced {
 		messages = append(messages, &message{mark: Mark{Kind: Start, Started: h.started}})
 	}
-	if h.report.Lost > h.marked {
+	if h.report.Lost > h.lostReported {
 		messages = append(messages, &message{mark: h.newMark(Gap, h.report)})
 	}
 	for i := 0; i < h.cfg.Connections && len(h.queue) > 0; i++ {
@@ -96,7 +97,7 @@ func (h *Hook) batchLen() int {
 	size := 0
 	for n, r := range h.queue {
 		size += len(r.line)
-		if n > 0 && (n == h.cfg.Batch || size > maxBody || r.isAlone || h.queue[0].isAlone) {
+		if n > 0 && (n == h.cfg.Batch || size > maxBody || r.mustGoAlone || h.queue[0].mustGoAlone) {
 			return n
 		}
 	}
@@ -124,8 +125,8 @@ func (h *Hook) sendStop(ctx context.Context) {
 	}
 }
 
-// settle applies the results of an attempt, and reports whether the receiver has confirmed any message.
-func (h *Hook) settle(messages []*message) (hasProgress bool) {
+// applyResults applies the results of an attempt, and reports whether the receiver has confirmed any message.
+func (h *Hook) applyResults(messages []*message) (hasProgress bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var failure error
@@ -139,10 +140,10 @@ func (h *Hook) settle(messages []*message) (hasProgress bool) {
 			h.isAnnounced = m.err == nil || sink.IsRefused(m.err)
 		case Gap:
 			if m.err == nil {
-				h.marked = m.mark.Lost
+				h.lostReported = m.mark.Lost
 			}
 		default:
-			h.settleRecords(m)
+			h.applyToRecords(m)
 		}
 	}
 	switch {
@@ -159,17 +160,17 @@ func (h *Hook) settle(messages []*message) (hasProgress bool) {
 	return hasProgress
 }
 
-// settleRecords releases the records of a message, or queues them again. They go to the back, so that a record on which the receiver
+// applyToRecords releases the records of a message, or queues them again. They go to the back, so that a record on which the receiver
 // always fails cannot block the others. The caller must hold h.mu.
-func (h *Hook) settleRecords(m *message) {
+func (h *Hook) applyToRecords(m *message) {
 	isRefused := sink.IsRefused(m.err)
 	for _, r := range m.records {
 		switch {
 		case m.err == nil:
 		case isRefused && len(m.records) == 1:
-			h.lose(m.err.Error())
+			h.countLost(m.err.Error())
 		default:
-			r.isAlone = r.isAlone || isRefused
+			r.mustGoAlone = r.mustGoAlone || isRefused
 			h.queue = append(h.queue, r)
 			continue
 		}

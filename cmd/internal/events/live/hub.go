@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// maxQueueBytes bounds the events of one queue, and maxHubBytes those of all. Queues share their events.
-	maxQueueBytes = 16 << 20
-	maxHubBytes   = 64 << 20
+	// maxBufferBytes limits the events in one buffer, and maxHubBytes those in all. An event that is in several buffers counts once for
+	// the hub.
+	maxBufferBytes = 16 << 20
+	maxHubBytes    = 64 << 20
 	// maxBatchBytes is the size at which a reader stops taking events.
 	maxBatchBytes = 256 << 10
-	// eventBytes is the memory of an event without its texts.
+	// eventBytes is the memory of an event without its strings.
 	eventBytes = 400
 )
 
@@ -29,8 +30,8 @@ type event struct {
 	// LacksObject is set if the size, the ETag and the metadata must still be looked up.
 	LacksObject bool
 
-	// These fields belong to the mutex of the hub.
-	size, queues int
+	// size is the event's memory, and buffers the number of buffers that have it. Hub.mu guards both.
+	size, buffers int
 }
 
 func (e *event) estimateSize() int {
@@ -41,7 +42,7 @@ func (e *event) estimateSize() int {
 	return size
 }
 
-// scope is what a queue gets, before the filters of a listener.
+// scope selects the events of one bucket, or of all buckets of an account. A listener's filter narrows that further.
 type scope struct {
 	// Bucket is zero for all buckets of Account.
 	Bucket   chain.BucketID
@@ -59,80 +60,81 @@ func (s *scope) covers(e *event) bool {
 	return e.Owner == s.Account || e.Owner == ""
 }
 
-// queue holds events for a listener or for another gateway. Its fields belong to the mutex of the hub.
-type queue struct {
+// buffer holds the events that a listener or another gateway has not fetched yet. Hub.mu guards its fields.
+type buffer struct {
 	scopes []scope
-	// filter is set for a listener. Only such a queue gets the events of other nodes.
+	// filter is set for a listener, and nil for another gateway. Only listeners get the events of other nodes.
 	filter *filter
 	events []*event
 	bytes  int
-	// taken is the number of events that have left the queue.
+	// taken is the number of events that have left the buffer.
 	taken uint64
-	// hasOverflowed is final.
+	// hasOverflowed is set once the buffer was closed because its reader fell behind. It then gets no more events.
 	hasOverflowed bool
 	// wake has a value if something may have changed.
 	wake chan struct{}
 }
 
-func newQueue(f *filter, scopes ...scope) *queue {
-	return &queue{filter: f, scopes: scopes, wake: make(chan struct{}, 1)}
+func newBuffer(f *filter, scopes ...scope) *buffer {
+	return &buffer{filter: f, scopes: scopes, wake: make(chan struct{}, 1)}
 }
 
-func (q *queue) wants(e *event) bool {
-	isCovered := slices.ContainsFunc(q.scopes, func(s scope) bool { return s.covers(e) })
-	return isCovered && (q.filter == nil || q.filter.matches(e))
+func (buf *buffer) wants(e *event) bool {
+	isCovered := slices.ContainsFunc(buf.scopes, func(s scope) bool { return s.covers(e) })
+	return isCovered && (buf.filter == nil || buf.filter.matches(e))
 }
 
-func (q *queue) signal() {
+func (buf *buffer) signal() {
 	select {
-	case q.wake <- struct{}{}:
+	case buf.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Hub passes the events of a node to its queues. It is safe for concurrent use, and its zero value is ready.
+// Hub passes the events of a node to the buffers of its listeners, and of the gateways that poll it. It never blocks a write: if memory
+// runs short, it closes the longest buffer. It is safe for concurrent use, and its zero value is ready.
 type Hub struct {
-	// hasQueues and hasReaders let requests skip the mutex.
-	hasQueues, hasReaders atomic.Bool
+	// hasBuffers is set if anybody wants events, and wantsReads if anybody wants those of reads. They let requests skip the mutex.
+	hasBuffers, wantsReads atomic.Bool
 
 	mu       sync.Mutex
-	queues   []*queue
+	buffers  []*buffer
 	bytes    int
 	sessions map[string]*session
 }
 
-// add starts to fill a queue.
-func (h *Hub) add(q *queue) {
+// add starts to fill a buffer.
+func (h *Hub) add(buf *buffer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.queues = append(h.queues, q)
+	h.buffers = append(h.buffers, buf)
 	h.updateFlags()
 }
 
-// remove frees a queue. It may be repeated.
-func (h *Hub) remove(q *queue) {
+// remove frees a buffer. It may be repeated.
+func (h *Hub) remove(buf *buffer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.detach(q)
+	h.detach(buf)
 }
 
-func (h *Hub) detach(q *queue) {
-	h.drop(q, len(q.events))
-	h.queues = slices.DeleteFunc(h.queues, func(other *queue) bool { return other == q })
+func (h *Hub) detach(buf *buffer) {
+	h.drop(buf, len(buf.events))
+	h.buffers = slices.DeleteFunc(h.buffers, func(other *buffer) bool { return other == buf })
 	h.updateFlags()
 }
 
 func (h *Hub) updateFlags() {
-	h.hasQueues.Store(len(h.queues) > 0)
-	h.hasReaders.Store(slices.ContainsFunc(h.queues, func(q *queue) bool {
-		return slices.ContainsFunc(q.scopes, func(s scope) bool { return s.HasReads })
+	h.hasBuffers.Store(len(h.buffers) > 0)
+	h.wantsReads.Store(slices.ContainsFunc(h.buffers, func(buf *buffer) bool {
+		return slices.ContainsFunc(buf.scopes, func(s scope) bool { return s.HasReads })
 	}))
 }
 
-// publish adds events of this node to the queues that want them.
+// publish adds events of this node to the buffers that want them.
 func (h *Hub) publish(events ...*event) { h.distribute(events, false) }
 
-// relay adds events of another node to the queues of the listeners.
+// relay adds events of another node to the buffers of the listeners.
 func (h *Hub) relay(events []*event) { h.distribute(events, true) }
 
 func (h *Hub) distribute(events []*event, isRemote bool) {
@@ -141,82 +143,82 @@ func (h *Hub) distribute(events []*event, isRemote bool) {
 	for _, e := range events {
 		e.size = e.estimateSize()
 		isTooLong := false
-		for _, q := range h.queues {
-			if isRemote && q.filter == nil || !q.wants(e) {
+		for _, buf := range h.buffers {
+			if isRemote && buf.filter == nil || !buf.wants(e) {
 				continue
 			}
-			q.events, q.bytes = append(q.events, e), q.bytes+e.size
-			isTooLong = isTooLong || q.bytes > maxQueueBytes
-			e.queues++
-			q.signal()
+			buf.events, buf.bytes = append(buf.events, e), buf.bytes+e.size
+			isTooLong = isTooLong || buf.bytes > maxBufferBytes
+			e.buffers++
+			buf.signal()
 		}
-		if e.queues > 0 {
+		if e.buffers > 0 {
 			h.bytes += e.size
 		}
 		if isTooLong || h.bytes > maxHubBytes {
-			h.shed()
+			h.closeLongest()
 		}
 	}
 }
 
-// shed closes the longest queues until all bounds hold.
-func (h *Hub) shed() {
-	for len(h.queues) > 0 {
-		longest := slices.MaxFunc(h.queues, func(a, b *queue) int { return a.bytes - b.bytes })
-		if longest.bytes <= maxQueueBytes && h.bytes <= maxHubBytes {
+// closeLongest closes the longest buffers until all limits hold.
+func (h *Hub) closeLongest() {
+	for len(h.buffers) > 0 {
+		longest := slices.MaxFunc(h.buffers, func(a, b *buffer) int { return a.bytes - b.bytes })
+		if longest.bytes <= maxBufferBytes && h.bytes <= maxHubBytes {
 			return
 		}
 		h.overflow(longest)
 	}
 }
 
-func (h *Hub) overflow(q *queue) {
-	h.detach(q)
-	q.hasOverflowed = true
-	q.signal()
+func (h *Hub) overflow(buf *buffer) {
+	h.detach(buf)
+	buf.hasOverflowed = true
+	buf.signal()
 }
 
-// overflowListeners closes the queues of all listeners, because another node has lost events for them.
+// overflowListeners closes the buffers of all listeners, because another node has lost events for them.
 func (h *Hub) overflowListeners() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, q := range slices.Clone(h.queues) {
-		if q.filter != nil {
-			h.overflow(q)
+	for _, buf := range slices.Clone(h.buffers) {
+		if buf.filter != nil {
+			h.overflow(buf)
 		}
 	}
 }
 
-// drop removes the first n events of a queue.
-func (h *Hub) drop(q *queue, n int) {
-	for _, e := range q.events[:n] {
-		q.bytes -= e.size
-		e.queues--
-		if e.queues == 0 {
+// drop removes the first n events of a buffer.
+func (h *Hub) drop(buf *buffer, n int) {
+	for _, e := range buf.events[:n] {
+		buf.bytes -= e.size
+		e.buffers--
+		if e.buffers == 0 {
 			h.bytes -= e.size
 		}
 	}
-	clear(q.events[:n])
-	q.events, q.taken = q.events[n:], q.taken+uint64(n)
+	clear(buf.events[:n])
+	buf.events, buf.taken = buf.events[n:], buf.taken+uint64(n)
 }
 
-// peek returns the first events of a queue. The caller must hold the mutex.
-func (q *queue) peek() []*event {
+// peek returns the first events of a buffer. The caller must hold the mutex.
+func (buf *buffer) peek() []*event {
 	n := 0
-	for size := 0; n < len(q.events) && size < maxBatchBytes; n++ {
-		size += q.events[n].size
+	for size := 0; n < len(buf.events) && size < maxBatchBytes; n++ {
+		size += buf.events[n].size
 	}
-	return slices.Clone(q.events[:n])
+	return slices.Clone(buf.events[:n])
 }
 
-// take removes and returns the first events of a queue. It reports false if the queue has overflowed.
-func (h *Hub) take(q *queue) (events []*event, ok bool) {
+// take removes and returns the first events of a buffer. It reports false if the buffer has overflowed.
+func (h *Hub) take(buf *buffer) (events []*event, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	events = q.peek()
-	h.drop(q, len(events))
-	if len(q.events) > 0 {
-		q.signal()
+	events = buf.peek()
+	h.drop(buf, len(events))
+	if len(buf.events) > 0 {
+		buf.signal()
 	}
-	return events, !q.hasOverflowed
+	return events, !buf.hasOverflowed
 }

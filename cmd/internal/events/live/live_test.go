@@ -30,10 +30,10 @@ func queryOf(text string) (q route.Query) {
 	return q
 }
 
-func listenTo(t *testing.T, h *Hub, s scope) *queue {
+func listenTo(t *testing.T, h *Hub, s scope) *buffer {
 	f, err := parseFilter(queryOf("events=s3:ObjectCreated:*&events=s3:ObjectRemoved:*"))
 	require.NoError(t, err)
-	q := newQueue(f, s)
+	q := newBuffer(f, s)
 	h.add(q)
 	return q
 }
@@ -42,7 +42,7 @@ func put(bucket chain.BucketID, key string) *event {
 	return &event{BucketID: bucket, Event: message.Event{Name: message.Put, Owner: "owner", Key: key}}
 }
 
-func drain(t *testing.T, h *Hub, q *queue) (all []*event) {
+func drain(t *testing.T, h *Hub, q *buffer) (all []*event) {
 	for {
 		events, ok := h.take(q)
 		require.True(t, ok)
@@ -57,7 +57,7 @@ func TestOnlyTheSlowReaderOverflows(t *testing.T) {
 	var h Hub
 	slow, fast := listenTo(t, &h, scope{Bucket: bucketA}), listenTo(t, &h, scope{Account: "owner"})
 	idle, foreign := listenTo(t, &h, scope{Bucket: bucketB}), listenTo(t, &h, scope{Account: "other"})
-	for range maxQueueBytes/(1<<20) + 1 {
+	for range maxBufferBytes/(1<<20) + 1 {
 		h.publish(put(bucketA, strings.Repeat("k", 1<<20)))
 		require.Len(t, drain(t, &h, fast), 1)
 	}
@@ -67,7 +67,7 @@ func TestOnlyTheSlowReaderOverflows(t *testing.T) {
 	require.Empty(t, drain(t, &h, foreign))
 	require.Zero(t, h.bytes)
 
-	for _, q := range []*queue{slow, fast, idle, foreign} {
+	for _, q := range []*buffer{slow, fast, idle, foreign} {
 		h.remove(q)
 	}
 	require.False(t, h.IsWatched())
@@ -84,7 +84,7 @@ func TestAllQueuesShareABound(t *testing.T) {
 			require.LessOrEqual(t, h.bytes, maxHubBytes)
 		}
 	}
-	require.Len(t, h.queues, 6)
+	require.Len(t, h.buffers, 6)
 }
 
 // remote is another node, behind a link that loses polls and replies.
@@ -125,20 +125,20 @@ func (r *remote) Poll(ctx context.Context, _ chain.NodeID, p Poll) (b Batch, err
 	return b, err
 }
 
-func TestAFollowerGetsEachEventOnceAndInOrder(t *testing.T) {
+func TestAPollingGatewayGetsEachEventOnceAndInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var own Hub
 		other := &remote{random: rand.New(rand.NewPCG(1, 2))}
-		f, watched := newFollowing(&own, other), scope{Bucket: bucketA}
+		f, watched := newPoller(&own, other), scope{Bucket: bucketA}
 		q := listenTo(t, &own, watched)
-		f.await(t.Context(), f.join(watched))
+		f.await(t.Context(), f.addListener(watched))
 		other.setLoss(0.2)
 		const count = 500
 		for i := range count {
 			other.hub.publish(put(bucketA, strconv.Itoa(i)), put(bucketB, "unwatched"))
 			if i%7 == 0 { // other listeners interrupt the polls
-				f.join(scope{Bucket: chain.BucketID{3}})
-				f.leave(scope{Bucket: chain.BucketID{3}})
+				f.addListener(scope{Bucket: chain.BucketID{3}})
+				f.removeListener(scope{Bucket: chain.BucketID{3}})
 			}
 			time.Sleep(30 * time.Millisecond)
 		}
@@ -150,8 +150,8 @@ func TestAFollowerGetsEachEventOnceAndInOrder(t *testing.T) {
 			require.Equal(t, strconv.Itoa(i), e.Key)
 		}
 
-		f.leave(watched)
-		time.Sleep(lease + time.Second)
+		f.removeListener(watched)
+		time.Sleep(sessionTimeout + time.Second)
 		require.False(t, other.hub.IsWatched(), "a node keeps recording for a gateway without listeners")
 		other.hub.mu.Lock()
 		defer other.hub.mu.Unlock()
@@ -163,10 +163,10 @@ func TestAnOverflowAtAnotherNodeBreaksTheStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var own Hub
 		other := &remote{random: rand.New(rand.NewPCG(1, 2))}
-		f, watched := newFollowing(&own, other), scope{Bucket: bucketA}
+		f, watched := newPoller(&own, other), scope{Bucket: bucketA}
 		q := listenTo(t, &own, watched)
-		f.await(t.Context(), f.join(watched))
-		other.hub.publish(put(bucketA, strings.Repeat("k", maxQueueBytes)))
+		f.await(t.Context(), f.addListener(watched))
+		other.hub.publish(put(bucketA, strings.Repeat("k", maxBufferBytes)))
 		synctest.Wait()
 		_, ok := own.take(q)
 		require.False(t, ok)
@@ -175,8 +175,8 @@ func TestAnOverflowAtAnotherNodeBreaksTheStreams(t *testing.T) {
 		other.hub.publish(put(bucketA, "later"))
 		synctest.Wait()
 		require.Len(t, drain(t, &own, next), 1)
-		f.leave(watched)
-		time.Sleep(2 * lease)
+		f.removeListener(watched)
+		time.Sleep(2 * sessionTimeout)
 	})
 }
 
@@ -185,9 +185,9 @@ func TestOnlyChangesBecomeEvents(t *testing.T) {
 	q := listenTo(t, &h, scope{Bucket: bucketA})
 	ok := tablet.Answer{Status: tablet.StatusOK, VersionID: "marker"}
 	write := tablet.Command{Bucket: bucketA, Key: "k", Action: &tablet.PutObject{}}
-	h.NoteWrite(t.Context(), write, tablet.Answer{Status: tablet.PreconditionFailed})
+	h.PublishWrite(t.Context(), write, tablet.Answer{Status: tablet.PreconditionFailed})
 	write.Run = 1
-	h.NoteWrite(t.Context(), write, ok)
+	h.PublishWrite(t.Context(), write, ok)
 
 	expiry := &tablet.Expiry{}
 	deletes := &tablet.DeleteMany{Keys: []tablet.DeleteKey{
@@ -198,7 +198,7 @@ func TestOnlyChangesBecomeEvents(t *testing.T) {
 		{Status: tablet.StatusOK}, {Status: tablet.Locked, Existed: true}, {Status: tablet.StatusOK, Marker: true}, {Status: tablet.StatusOK, Existed: true, Marker: true},
 		{Status: tablet.StatusOK, Existed: true}, {Status: tablet.StatusOK, Existed: true, Marker: true}, {Status: tablet.RefusedEntryFull},
 	}
-	h.NoteWrite(t.Context(), tablet.Command{Bucket: bucketA, Action: deletes}, ok)
+	h.PublishWrite(t.Context(), tablet.Command{Bucket: bucketA, Action: deletes}, ok)
 	var got []string
 	for _, e := range drain(t, &h, q) {
 		got = append(got, string(e.Name)+" "+e.Key+" "+e.VersionID)

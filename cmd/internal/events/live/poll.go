@@ -6,45 +6,49 @@ import (
 	"time"
 )
 
+// This file answers the polls with which other gateways fetch this node's events for their listeners. The hub keeps a buffer for each
+// of them, and drops an event only when the next poll confirms it.
+
 const (
 	// pollWait is how long a poll waits for an event.
 	pollWait = 5 * time.Second
-	// lease is how long a node keeps events for a gateway after its last poll.
-	lease = 20 * time.Second
+	// sessionTimeout is how long a node keeps events for a gateway after its last poll.
+	sessionTimeout = 20 * time.Second
 )
 
 // Poll asks a node for its events. Repeating it after a lost reply returns the same events.
 type Poll struct {
-	// Session names the sender's queue.
+	// Session is a random name, by which the node finds the sender's buffer.
 	Session string
 	// Version grows with each change of Scopes, so that a late poll cannot restore earlier ones.
 	Version uint64
 	Scopes  []scope
-	// Queue and Next are from the last Batch.
+	// Queue and Next repeat those of the last Batch, and so confirm its events.
 	Queue string
 	Next  uint64
 }
 
 // Batch is the reply to a Poll.
 type Batch struct {
-	// Queue differs after the node has restarted, or the lease has ended.
+	// Queue identifies the buffer. It changes when the node has restarted, or the session has timed out.
 	Queue  string
 	Events []*event
 	// Next is the position after Events.
 	Next uint64
-	// HasOverflowed is set if events are missing. The queue has then ended.
+	// HasOverflowed is set if events are missing. The buffer has then ended.
 	HasOverflowed bool
 }
 
-// session is the queue of another gateway.
+// session is the buffer of another gateway.
 type session struct {
-	*queue
+	*buffer
 	id      string
 	version uint64
 	expiry  *time.Timer
 }
 
-// Serve answers a poll. It returns at once if the poll has changed what this node records, so that the sender knows from when it does.
+// Serve answers a poll. If the poll has changed which events this node collects, it returns at once. The sender then knows that all
+// later writes are covered.
 func (h *Hub) Serve(ctx context.Context, p Poll) Batch {
 	s, wake, hasChanged := h.renew(p)
 	timeout := time.NewTimer(pollWait)
@@ -64,7 +68,7 @@ func (h *Hub) Serve(ctx context.Context, p Poll) Batch {
 	}
 }
 
-// renew applies a poll to its session. The channel is the poll's own, because an abandoned poll may still wait on the previous one.
+// renew applies a poll to its session. It returns a new wake channel, because an abandoned poll may still wait on the previous one.
 func (h *Hub) renew(p Poll) (s *session, wake <-chan struct{}, hasChanged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,19 +85,19 @@ func (h *Hub) renew(p Poll) (s *session, wake <-chan struct{}, hasChanged bool) 
 		h.updateFlags()
 	}
 	if p.Queue == s.id && p.Next > s.taken {
-		h.drop(s.queue, int(min(p.Next-s.taken, uint64(len(s.events)))))
+		h.drop(s.buffer, int(min(p.Next-s.taken, uint64(len(s.events)))))
 	}
-	s.expiry.Reset(lease)
+	s.expiry.Reset(sessionTimeout)
 	s.wake = make(chan struct{}, 1)
 	return s, s.wake, hasChanged
 }
 
 func (h *Hub) begin(name string) *session {
-	s := &session{queue: newQueue(nil), id: rand.Text()}
-	s.expiry = time.AfterFunc(lease, func() {
+	s := &session{buffer: newBuffer(nil), id: rand.Text()}
+	s.expiry = time.AfterFunc(sessionTimeout, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.detach(s.queue)
+		h.detach(s.buffer)
 		if h.sessions[name] == s {
 			delete(h.sessions, name)
 		}
@@ -101,7 +105,7 @@ func (h *Hub) begin(name string) *session {
 	if h.sessions == nil {
 		h.sessions = map[string]*session{}
 	}
-	h.sessions[name], h.queues = s, append(h.queues, s.queue)
+	h.sessions[name], h.buffers = s, append(h.buffers, s.buffer)
 	h.updateFlags()
 	return s
 }

@@ -38,10 +38,10 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// Service is the live stream of a gateway.
+// Service serves the listen calls of one gateway. Each call is a response that never ends, with one line for each event.
 type Service struct {
 	cfg       Config
-	following *following
+	poller    *poller
 	overflows prometheus.Counter
 	open      prometheus.Gauge
 
@@ -53,7 +53,7 @@ type Service struct {
 
 // New returns a Service. It has no goroutine while nobody listens.
 func New(cfg Config) (*Service, error) {
-	s := &Service{cfg: cfg, following: newFollowing(cfg.Hub, cfg.Peers), listeners: map[string]int{}}
+	s := &Service{cfg: cfg, poller: newPoller(cfg.Hub, cfg.Peers), listeners: map[string]int{}}
 	s.open = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "catena_s3_events_listeners", Help: "Live streams of events that this gateway serves.",
 	})
@@ -63,7 +63,7 @@ func New(cfg Config) (*Service, error) {
 	return s, errors.Join(cfg.Registerer.Register(s.open), cfg.Registerer.Register(s.overflows))
 }
 
-// Attach adds the events of buckets to the configuration of a server that has the S3 API.
+// Attach wraps the handler of an S3 server, so that listeners get an event when a bucket is created or deleted.
 func (s *Service) Attach(s3 edge.Config) edge.Config {
 	next := s3.Handler
 	s3.Handler = func(ctx context.Context, req *edge.Request) (*edge.Response, error) {
@@ -84,8 +84,8 @@ func (s *Service) Attach(s3 edge.Config) edge.Config {
 	return s3
 }
 
-// Listen implements s3api.Config.Listen. It answers once all nodes record, so the client sees each write that begins after it
-// has the headers.
+// Listen implements s3api.Config.Listen. It answers once all nodes collect events for the listener. So the client sees each write that
+// begins after it has received the headers.
 func (s *Service) Listen(ctx context.Context, req *edge.Request) (*edge.Response, error) {
 	if req.SignedAt.IsZero() { // it does not sign the parameter that makes a listing a listen call
 		return nil, s3err.NewMessage(s3err.InvalidRequest, "Listening for events needs Signature Version 4.")
@@ -100,12 +100,12 @@ func (s *Service) Listen(ctx context.Context, req *edge.Request) (*edge.Response
 		return nil, s3err.NewMessage(s3err.SlowDown, "This server has too many listeners for events.")
 	}
 	st := &stream{
-		Service: s, ctx: ctx, permit: permit, req: req, scope: within, queue: newQueue(f, within), expires: expiryOf(req),
+		Service: s, ctx: ctx, permit: permit, req: req, scope: within, buffer: newBuffer(f, within), expires: expiryOf(req),
 		ping: time.NewTicker(f.ping), check: time.NewTicker(checkInterval), names: map[objects.BucketID]string{},
 	}
-	s.cfg.Hub.add(st.queue)
-	version := s.following.join(within)
-	s.following.await(ctx, version)
+	s.cfg.Hub.add(st.buffer)
+	version := s.poller.addListener(within)
+	s.poller.await(ctx, version)
 	res := &edge.Response{Stream: st, Length: edge.Endless}
 	return res.Set("Content-Type", "text/event-stream").Set("Cache-Control", "no-cache").Set("X-Accel-Buffering", "no"), nil
 }
@@ -119,6 +119,7 @@ func expiryOf(req *edge.Request) time.Time {
 	return req.SignedAt.Add(time.Duration(seconds) * time.Second)
 }
 
+// admit counts a new listener of an account, unless there are too many.
 func (s *Service) admit(account string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +132,7 @@ func (s *Service) admit(account string) bool {
 	return true
 }
 
-func (s *Service) dismiss(account string) {
+func (s *Service) removeFromCount(account string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total--

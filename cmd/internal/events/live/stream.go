@@ -17,22 +17,24 @@ import (
 const (
 	// checkInterval is how often a stream without events checks the rights of its listener.
 	checkInterval = time.Second
-	// lookupTimeout limits each read that completes an event.
+	// lookupTimeout limits each lookup of a bucket's name or an object's metadata for an event.
 	lookupTimeout = 5 * time.Second
 )
 
-// stream is the response to a listen call. Only the goroutine of its connection uses it.
+// stream is the response to a listen call. It takes events from the listener's buffer in the hub, removes what the listener may not
+// see, and encodes them. Only the goroutine of its connection uses it.
 type stream struct {
 	*Service
 	ctx    context.Context
 	permit *access.Permit
 	req    *edge.Request
 	scope  scope
-	queue  *queue
-	// expires is zero if the request has no end.
+	buffer *buffer
+	// expires is when a presigned URL ends. It is zero for other requests.
 	expires     time.Time
 	ping, check *time.Ticker
-	// names has the buckets of events that came without a name. The name is empty for those of other accounts.
+	// names has the names of buckets by their ids, for events that came without one. The name is empty for the buckets of other
+	// accounts.
 	names map[objects.BucketID]string
 	// isLast is set once the bucket is gone.
 	isLast bool
@@ -45,9 +47,9 @@ func (s *stream) Next() (frame []byte, err error) {
 		case <-s.ctx.Done():
 			return nil, io.EOF
 		case <-s.ping.C:
-			return s.queue.filter.pingFrame(), nil
+			return s.buffer.filter.pingFrame(), nil
 		case <-s.check.C:
-		case <-s.queue.wake:
+		case <-s.buffer.wake:
 		}
 		frame, err = s.nextEvents()
 	}
@@ -67,7 +69,7 @@ func isRefusal(err error) bool {
 
 // nextEvents returns the lines of the events that wait, which may be none.
 func (s *stream) nextEvents() (frame []byte, err error) {
-	events, ok := s.cfg.Hub.take(s.queue)
+	events, ok := s.cfg.Hub.take(s.buffer)
 	if !ok {
 		s.overflows.Inc()
 		return nil, edge.ErrSlowReader
@@ -165,7 +167,8 @@ func (s *stream) nameOf(id objects.BucketID) (string, error) {
 	return name, nil
 }
 
-// describeObject adds what the command of an update lacks. The event goes out without it if the object is gone or unreadable.
+// describeObject adds the size, ETag and metadata to the event of a change of tags, lock or ACL, whose command has none. The event goes
+// out without them if the object is gone or unreadable.
 func (s *stream) describeObject(e *message.Event) {
 	ctx, cancel := context.WithTimeout(s.ctx, lookupTimeout)
 	defer cancel()
@@ -178,8 +181,8 @@ func (s *stream) describeObject(e *message.Event) {
 func (s *stream) Close() error {
 	s.ping.Stop()
 	s.check.Stop()
-	s.cfg.Hub.remove(s.queue)
-	s.following.leave(s.scope)
-	s.dismiss(s.scope.Account)
+	s.cfg.Hub.remove(s.buffer)
+	s.poller.removeListener(s.scope)
+	s.removeFromCount(s.scope.Account)
 	return nil
 }

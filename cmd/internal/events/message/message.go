@@ -36,7 +36,7 @@ type Event struct {
 // IsRead reports whether the event is one of Reads.
 func (n Name) IsRead() bool { return slices.Contains(Reads, n) }
 
-// Site has what all messages of a cluster share.
+// Site has the facts about the cluster that each message repeats.
 type Site struct {
 	Region, DeploymentID, Endpoint string
 }

@@ -56,7 +56,7 @@ var minioNames = map[Name]Name{
 	LegalHoldPut:            "s3:ObjectCreated:PutLegalHold",
 }
 
-// In returns the name in a form.
+// In returns the event's name in Amazon's or MinIO's form of messages.
 func (n Name) In(form target.Form) string {
 	if form == target.MinIO {
 		return string(cmp.Or(minioNames[n], n))
@@ -64,9 +64,9 @@ func (n Name) In(form target.Form) string {
 	return string(n)
 }
 
-// Matches reports whether the event of a rule, such as s3:ObjectCreated:*, selects an event for a target with the form.
-// The form decides what a family contains: MinIO counts tags as creations, and expiry as removals, but Amazon does not.
-// A name that only the other form has works too.
+// Matches reports whether a pattern in a rule, such as s3:ObjectCreated:*, selects an event. The target's form of messages decides what
+// a wildcard covers: MinIO counts changes of tags as creations, and expiry as removals, but Amazon does not. A name that only the other
+// form has works too.
 func Matches(pattern string, n Name, form target.Form) bool {
 	if covers(pattern, string(n)) {
 		return true
@@ -94,7 +94,7 @@ func (n Name) isRemovalOrMarker() bool {
 
 func (n Name) isExpiration() bool { return n == ExpirationDelete || n == ExpirationMarkerCreated }
 
-// neverSent has the events of Amazon and MinIO that Catena has no cause for. Rules may name them, because tools add them by default.
+// neverSent has the events of Amazon and MinIO that never happen in Catena. Rules may name them, because tools add them by default.
 var neverSent = strings.Fields(`
 	s3:ReducedRedundancyLostObject s3:LifecycleTransition s3:IntelligentTiering
 	s3:ObjectRestore:Post s3:ObjectRestore:Completed s3:ObjectRestore:Delete

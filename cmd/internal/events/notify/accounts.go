@@ -9,7 +9,8 @@ import (
 	"catena/s3api/iam"
 )
 
-// maySend reports whether the buckets of an owner may send to a target. The first account controls those whose account is gone.
+// maySend reports whether the buckets of an owner may send events to a target. A bucket whose account is gone counts as one of the
+// first account.
 func (s *Service) maySend(owner string, t target.Target) bool {
 	account := s.firstAccount
 	if s.cfg.Directory != nil {
@@ -27,7 +28,8 @@ func (s *Service) accounts(ctx context.Context) ([]iam.Account, error) {
 	return s.cfg.Directory.Accounts(ctx)
 }
 
-// resolveAccounts returns the ids for names or ids. A target stores ids, because a later account may get the name.
+// resolveAccounts returns the ids of accounts that are given by name or id. A target stores ids, because a later account may reuse a
+// name.
 func (s *Service) resolveAccounts(ctx context.Context, given []string) (ids []string, _ error) {
 	if len(given) == 0 {
 		return []string{s.firstAccount}, nil

@@ -20,6 +20,8 @@ import (
 	"catena/s3api/s3xml"
 )
 
+// This file reads and changes the notification rules of a bucket. They are stored in the bucket's subscribers, one for each target.
+
 func (s *Service) subscribers(ctx context.Context, bucket string) (subs []tablet.Subscriber, _ error) {
 	feeds, err := s.cfg.Store.Subscribers(ctx, bucket)
 	for _, f := range feeds {
@@ -28,7 +30,7 @@ func (s *Service) subscribers(ctx context.Context, bucket string) (subs []tablet
 	return subs, err
 }
 
-// Rules implements s3api.Notifications. Each later write is recorded for the rules that it returns.
+// Rules implements s3api.Notifications. The rules that it returns apply to every write that begins afterwards.
 func (s *Service) Rules(ctx context.Context, bucket string) (s3xml.Notification, error) {
 	subs, err := s.subscribers(ctx, bucket)
 	return rules.Document(subs), err
@@ -68,13 +70,13 @@ func (s *Service) EditRules(ctx context.Context, bucket string, edit func(*s3xml
 	return err
 }
 
-// newChange returns a change without a document.
+// newChange returns a change with the targets to which the bucket may send. The caller sets its Document.
 func (s *Service) newChange(ctx context.Context, b objects.Bucket) (rules.Change, error) {
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	change := rules.Change{Nonce: rand.Uint64()>>12 | 1}
-	for _, o := range set {
-		if o.problem == "" && s.maySend(b.Owner, o.Target) {
-			change.Targets = append(change.Targets, o.Target)
+	for _, snd := range set {
+		if snd.problem == "" && s.maySend(b.Owner, snd.Target) {
+			change.Targets = append(change.Targets, snd.Target)
 		}
 	}
 	return change, err
@@ -106,8 +108,9 @@ func (s *Service) changeRules(ctx context.Context, b objects.Bucket, change rule
 	return nil
 }
 
-// testAdded validates a change, and sends the test message to the targets in Amazon's form that it adds. A target that has rules
-// already is not tested, so that they can be changed while it is away.
+// testAdded validates a change, and sends Amazon's test message to each target that gets its first rule in this bucket. It skips
+// targets with MinIO's message form, whose consumers know no such message. A target that already has rules is not tested, so that they
+// can be changed while it is down.
 func (s *Service) testAdded(ctx context.Context, bucket string, change rules.Change) error {
 	old, err := s.subscribers(ctx, bucket)
 	if err != nil {
@@ -126,9 +129,10 @@ func (s *Service) testAdded(ctx context.Context, bucket string, change rules.Cha
 	return tests.Wait()
 }
 
-// testForRule logs the reason of a failure, because that may have the target's address, which only operators may see.
+// testForRule sends the test message. It only logs the reason of a failure, because that may contain the target's address, which only
+// operators may see.
 func (s *Service) testForRule(ctx context.Context, bucket string, t target.Target) error {
-	err := s.try(ctx, t, func(ctx context.Context, to sink.Sink) error {
+	err := s.runTest(ctx, t, func(ctx context.Context, to sink.Sink) error {
 		if err := s.sendTest(ctx, to, bucket); !sink.IsRefused(err) { // many receivers understand only real events
 			return err
 		}

@@ -9,21 +9,21 @@ import (
 // cache has the last result of a load. Loads run one at a time, so an older result never replaces a newer one.
 type cache[T any] struct {
 	load func(context.Context) (T, error)
-	// turn is a lock whose wait can be canceled.
-	turn  chan struct{}
-	last  atomic.Pointer[loaded[T]]
-	edits atomic.Uint64
+	// loading is a lock whose wait can be canceled. A load holds it.
+	loading       chan struct{}
+	last          atomic.Pointer[loaded[T]]
+	invalidations atomic.Uint64
 }
 
-// loaded has a value, and the time and the count of edits at which its load began.
+// loaded has a value, with the time and the number of invalidations at which its load began.
 type loaded[T any] struct {
-	value T
-	began time.Time
-	edits uint64
+	value         T
+	began         time.Time
+	invalidations uint64
 }
 
 func newCache[T any](load func(context.Context) (T, error)) *cache[T] {
-	c := &cache[T]{load: load, turn: make(chan struct{}, 1)}
+	c := &cache[T]{load: load, loading: make(chan struct{}, 1)}
 	c.last.Store(&loaded[T]{})
 	return c
 }
@@ -32,25 +32,25 @@ func newCache[T any](load func(context.Context) (T, error)) *cache[T] {
 func (c *cache[T]) peek() T { return c.last.Load().value }
 
 // invalidate makes the next get load the value again.
-func (c *cache[T]) invalidate() { c.edits.Add(1) }
+func (c *cache[T]) invalidate() { c.invalidations.Add(1) }
 
 // get returns a value that is younger than maxAge. With an error, it returns the last value.
 func (c *cache[T]) get(ctx context.Context, maxAge time.Duration) (T, error) {
-	oldest, edits := time.Now().Add(-maxAge), c.edits.Load()
-	isFresh := func() bool { l := c.last.Load(); return l.began.After(oldest) && l.edits >= edits }
+	oldest, invalidations := time.Now().Add(-maxAge), c.invalidations.Load()
+	isFresh := func() bool { l := c.last.Load(); return l.began.After(oldest) && l.invalidations >= invalidations }
 	if isFresh() {
 		return c.peek(), nil
 	}
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.loading <- struct{}{}:
+		defer func() { <-c.loading }()
 	case <-ctx.Done():
 		return c.peek(), ctx.Err()
 	}
 	if isFresh() {
 		return c.peek(), nil
 	}
-	next := &loaded[T]{began: time.Now(), edits: c.edits.Load()}
+	next := &loaded[T]{began: time.Now(), invalidations: c.invalidations.Load()}
 	value, err := c.load(ctx)
 	if err != nil {
 		return c.peek(), err
@@ -62,6 +62,6 @@ func (c *cache[T]) get(ctx context.Context, maxAge time.Duration) (T, error) {
 
 // wait returns once a load that is in progress has ended.
 func (c *cache[T]) wait() {
-	c.turn <- struct{}{}
-	<-c.turn
+	c.loading <- struct{}{}
+	<-c.loading
 }

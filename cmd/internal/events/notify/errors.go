@@ -34,9 +34,9 @@ func (e *UnreachableError) Error() string {
 	return fmt.Sprintf("the test of target %s has failed: %s", e.Target, e.Reason)
 }
 
-// Use is what depends on a target.
+// Use is what the removal of a target would lose: rules, events that wait, and events that are set aside.
 type Use struct {
-	// Buckets has those with rules for the target.
+	// Buckets has the buckets with rules for the target.
 	Buckets           []string
 	Backlog, SetAside uint64
 }

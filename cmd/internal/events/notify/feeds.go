@@ -15,9 +15,11 @@ import (
 	"catena/s3api/objects"
 )
 
-// A feed is the subscription of one bucket to one target, with its rows.
+// This file finds and changes the feeds of a target. A feed is the subscription of one bucket to one target. A cluster.FeedBacklog
+// describes one, with the counts of its events: those that wait, those that were set aside because the target refused them, and those
+// that were dropped because the backlog was full. A feed outlives its bucket until its events are delivered.
 
-// loadBacklogs returns the feeds of all targets, and updates the rules for reads.
+// loadBacklogs returns the feeds of all targets. It also updates this gateway's copy of the rules that select reads.
 func (s *Service) loadBacklogs(ctx context.Context) ([]cluster.FeedBacklog, error) {
 	if !s.cfg.Allowed() {
 		return nil, nil
@@ -28,19 +30,19 @@ func (s *Service) loadBacklogs(ctx context.Context) ([]cluster.FeedBacklog, erro
 		return nil, fmt.Errorf("read the backlogs: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(b cluster.FeedBacklog) bool { return b.Subscriber.IsReplica })
-	readers := map[string][]reader{}
+	subscriptions := map[string][]readSubscription{}
 	for _, b := range all {
 		if !b.IsDeleted {
-			addReaders(readers, b.BucketName, b.Owner, b.Subscriber)
+			addReadSubscriptions(subscriptions, b.BucketName, b.Owner, b.Subscriber)
 		}
 	}
-	s.reads.replace(readers, edits)
+	s.reads.replace(subscriptions, edits)
 	return all, nil
 }
 
 func targetOf(b *cluster.FeedBacklog) target.ID { return target.ID(b.Subscriber.Name) }
 
-func hasRules(b *cluster.FeedBacklog) bool { return !b.IsDeleted && !rules.IsRetired(&b.Subscriber) }
+func hasRules(b *cluster.FeedBacklog) bool { return !b.IsDeleted && !rules.IsDraining(&b.Subscriber) }
 
 func selectFeeds(all []cluster.FeedBacklog, id target.ID) []cluster.FeedBacklog {
 	return slices.DeleteFunc(slices.Clone(all), func(b cluster.FeedBacklog) bool { return targetOf(&b) != id })
@@ -52,9 +54,9 @@ func (s *Service) feedsOf(ctx context.Context, id target.ID) ([]cluster.FeedBack
 	return selectFeeds(all, id), err
 }
 
-// find returns the ID and the current feeds of a target, which may exist only in rules.
+// find returns the ID and the current feeds of a target. It also finds a target that rules name, but that has no definition.
 func (s *Service) find(ctx context.Context, name string) (target.ID, []cluster.FeedBacklog, error) {
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	if err != nil {
 		return "", nil, err
 	}
@@ -83,7 +85,7 @@ func useOf(feeds []cluster.FeedBacklog) (u Use) {
 	return u
 }
 
-// changeFeed changes the subscriber of a feed, if it still exists. change reports whether the subscriber stays.
+// changeFeed applies change to the subscriber of a feed, if that still exists. If change returns false, the subscriber is removed.
 func (s *Service) changeFeed(ctx context.Context, f *tablet.Feed, change func(*tablet.Subscriber) (bool, error)) error {
 	defer s.backlogs.invalidate()
 	err := s.cfg.Store.ChangeSubscribers(ctx, f.BucketName, func(old []tablet.Subscriber) (next []tablet.Subscriber, _ error) {
@@ -107,7 +109,7 @@ func (s *Service) changeFeed(ctx context.Context, f *tablet.Feed, change func(*t
 	return nil
 }
 
-// unsubscribe removes feeds with their rows. Without force, it refuses one that has got rules since it was read.
+// unsubscribe removes feeds with their events. Without force, it refuses a feed whose rules have changed since the caller read it.
 func (s *Service) unsubscribe(ctx context.Context, feeds []cluster.FeedBacklog, force bool) error {
 	for i := range feeds {
 		b := &feeds[i]
@@ -130,7 +132,7 @@ func (s *Service) unsubscribe(ctx context.Context, feeds []cluster.FeedBacklog, 
 	return nil
 }
 
-// discardAll empties the feed of a deleted bucket, which has no record to change.
+// discardAll deletes the events of a deleted bucket's feed. The bucket has no record any more from which to remove the subscriber.
 func (s *Service) discardAll(ctx context.Context, b *cluster.FeedBacklog) error {
 	for _, verb := range []tablet.EditVerb{tablet.EditRemove, tablet.EditDiscard} {
 		if _, err := s.cfg.Store.EditAllChanges(ctx, b.ID(), verb); err != nil {
@@ -140,11 +142,11 @@ func (s *Service) discardAll(ctx context.Context, b *cluster.FeedBacklog) error 
 	return s.cfg.Store.AcknowledgeDrops(ctx, b)
 }
 
-// follow sets the form and the bound of a target in its feeds.
-func (s *Service) follow(ctx context.Context, feeds []cluster.FeedBacklog, t target.Target) error {
+// copySettings copies a target's message form and its limit for the backlog into the subscribers of its feeds.
+func (s *Service) copySettings(ctx context.Context, feeds []cluster.FeedBacklog, t target.Target) error {
 	for i := range feeds {
-		if b := &feeds[i]; !b.IsDeleted && !rules.Follows(&b.Subscriber, t) {
-			err := s.changeFeed(ctx, &b.Feed, func(sub *tablet.Subscriber) (bool, error) { rules.Follow(sub, t); return true, nil })
+		if b := &feeds[i]; !b.IsDeleted && !rules.HasTargetSettings(&b.Subscriber, t) {
+			err := s.changeFeed(ctx, &b.Feed, func(sub *tablet.Subscriber) (bool, error) { rules.CopyTargetSettings(sub, t); return true, nil })
 			if err != nil {
 				return err
 			}
@@ -153,7 +155,7 @@ func (s *Service) follow(ctx context.Context, feeds []cluster.FeedBacklog, t tar
 	return nil
 }
 
-// Refused is a message that was set aside.
+// Refused describes an event that was set aside: the target has refused it, or an operator has skipped it.
 type Refused struct {
 	Bucket, Key, VersionID, Event, Reason string
 	// Time is that of the event.
@@ -167,8 +169,8 @@ func (s *Service) SetAside(ctx context.Context, name string, limit int) (list []
 		return nil, err
 	}
 	form := target.Amazon
-	if o := s.outlets.peek()[id]; o != nil {
-		form = o.Form
+	if snd := s.senders.peek()[id]; snd != nil {
+		form = snd.Form
 	}
 	for _, b := range feeds {
 		var after tablet.ChangeID
@@ -234,5 +236,5 @@ func (s *Service) AcknowledgeDrops(ctx context.Context, name string) (total uint
 	return total, nil
 }
 
-// droppedOf returns the drops that no operator has acknowledged.
+// droppedOf returns the number of dropped events that no operator has acknowledged.
 func droppedOf(b *cluster.FeedBacklog) uint64 { return uint64(max(0, b.Dropped-b.Acknowledged)) }

@@ -42,5 +42,5 @@ func TestRefusalsCountOnceTheTargetAcceptsAnotherMessage(t *testing.T) {
 	require.Equal(t, retryKey, next, "this refusal may be from before a repair")
 	require.Empty(t, refuse(&h, pending))
 	require.False(t, h.isFailing)
-	require.Empty(t, h.suspects)
+	require.Empty(t, h.refused)
 }

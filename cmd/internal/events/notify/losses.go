@@ -9,20 +9,20 @@ import (
 	"catena/cmd/internal/events/target"
 )
 
-// lossLog logs what only reports reveal: dropped events, and targets that this gateway lacks.
+// lossLog logs the problems that only a report of the whole cluster shows: dropped events, and targets that this gateway lacks.
 type lossLog struct {
 	mu     sync.Mutex
 	logged map[target.ID]loggedLoss
 }
 
-// loggedLoss is what the log has about a target.
+// loggedLoss is what was last logged about a target.
 type loggedLoss struct {
 	dropped   uint64
 	droppedAt time.Time
 	isMissing bool
 }
 
-// log logs the news in a complete report. Further drops of a target wait for logEvery.
+// log logs what has changed since the last report. It logs the drops of a target at most once in logEvery.
 func (l *lossLog) log(to *slog.Logger, r *Report, host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -50,7 +50,7 @@ var counters = []struct {
 		func(h *health) uint64 { return h.droppedReads.Load() }},
 }
 
-// collector has series only for the targets that exist.
+// collector exports the metrics of the targets that exist now, so a removed target leaves no series.
 type collector struct{ s *Service }
 
 // Describe implements prometheus.Collector.
@@ -66,9 +66,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, t := range c.s.LastReport().Targets {
 		gauges.Collect(out, &t, string(t.ID()))
 	}
-	for id, o := range c.s.outlets.peek() {
+	for id, snd := range c.s.senders.peek() {
 		for _, n := range counters {
-			out <- prometheus.MustNewConstMetric(n.desc, prometheus.CounterValue, float64(n.value(o.health)), string(id))
+			out <- prometheus.MustNewConstMetric(n.desc, prometheus.CounterValue, float64(n.value(snd.health)), string(id))
 		}
 	}
 }

@@ -105,7 +105,7 @@ func TestAMisconfiguredReceiverLosesNothing(t *testing.T) {
 			if status == http.StatusBadRequest {
 				wantAside = maxAsideInARow
 			}
-			health := f.outlets.peek()["hook:webhook"].health
+			health := f.senders.peek()["hook:webhook"].health
 			report := f.await(func(r TargetReport) bool {
 				return health.failures.Load() > keys*refusalsNeeded && r.IsFailing && r.SetAside == wantAside && r.Backlog == keys-wantAside
 			})
@@ -155,17 +155,17 @@ func TestTheBacklogOutlastsChangesOfRulesTargetAndBucket(t *testing.T) {
 	f.put("a", "b")
 	require.NoError(t, f.client.RemoveAllBucketNotification(ctx, bucket))
 	f.put("b")
-	f.survey(ctx)
+	f.maintain(ctx)
 	require.Empty(t, f.await(func(r TargetReport) bool { return r.Backlog == 2 }).Buckets)
 
 	require.Equal(t, Changed, f.addTarget(other.target("hook", target.Amazon)).Outcome)
 	f.await(func(r TargetReport) bool { return r.Backlog == 0 })
 	other.expect("a", putEvent)
 	other.expect("b", putEvent)
-	f.survey(ctx)
+	f.maintain(ctx)
 	subs, err := f.subscribers(ctx, bucket)
 	require.NoError(t, err)
-	require.Empty(t, subs, "the retired subscriber has left")
+	require.Empty(t, subs, "the drained subscriber is removed")
 
 	f.subscribe("", arn)
 	other.answerAll(http.StatusServiceUnavailable)
@@ -320,7 +320,7 @@ func TestReadsAreSentWithoutRows(t *testing.T) {
 	require.False(t, f.WantsReads(bucket))
 	require.NoError(t, f.client.SetBucketNotification(t.Context(), bucket, configuration("in", []notification.EventType{notification.ObjectAccessedAll}, arn)))
 	require.True(t, f.WantsReads(bucket))
-	f.survey(t.Context())
+	f.maintain(t.Context())
 	for _, key := range []string{"out", "in"} {
 		f.PublishRead(message.Event{Name: message.AccessedGet, Bucket: bucket, Key: key})
 	}

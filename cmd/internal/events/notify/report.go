@@ -13,7 +13,12 @@ import (
 	"catena/s3api/cluster"
 )
 
-// failureAge is how long a gateway's last failure counts if it has not tried again. It may have lost its tablets to another.
+// This file describes the targets for the whole cluster. The counts of events come from the tablets, one set for each feed, which is
+// one bucket's subscription to one target. Errors and deliveries are known only to the gateway that sent, so a report asks all
+// gateways.
+
+// failureAge is how long a gateway's last failure marks a target as failing if the gateway does not try again. Another gateway may have
+// taken over its tablets.
 const failureAge = 5 * time.Minute
 
 // Report describes all targets of the cluster. It is read-only.
@@ -30,16 +35,17 @@ type Report struct {
 // TargetReport describes one target.
 type TargetReport struct {
 	Info
-	// Buckets has those with rules for the target.
+	// Buckets has the buckets with rules for the target.
 	Buckets               []string
 	Backlog, BacklogBytes uint64
-	// Fill is the part of its bound that the fullest backlog has reached, from 0 to 1.
+	// Fill is how full the fullest backlog is, from 0 to 1. At 1, new events are dropped.
 	Fill float64
-	// LacksSpace is set if events wait on disks with so little space that the bound is about to fall.
+	// LacksSpace is set if events wait on disks with so little free space that the backlog may hold fewer than its limit.
 	LacksSpace bool
 	// Oldest is the time of the oldest event in the backlog, or zero.
 	Oldest time.Time
-	// Dropped counts since the last acknowledgement, and Delivered since the start of each gateway.
+	// Dropped counts the events that were lost at a full backlog, since an operator last acknowledged that. SetAside counts the refused
+	// events that wait for an operator. Delivered counts since the start of each gateway.
 	Dropped, SetAside, Delivered uint64
 	// IsFailing is set if events wait, and the last attempt of a gateway has failed or an event is stuck. LastError stays after a success.
 	IsFailing   bool
@@ -47,7 +53,7 @@ type TargetReport struct {
 	LastErrorAt time.Time
 	// Stuck is the event that has failed for longest.
 	Stuck Stuck
-	// MissingAt has the gateways whose environment lacks the target. The events of their tablets wait.
+	// MissingAt has the gateways whose environment lacks the target. The events in the tablets that they serve are not delivered.
 	MissingAt []string
 	// IsUnknown is set if rules name the target, but no gateway that has answered knows it. Info then has only its name and kind.
 	IsUnknown bool
@@ -76,19 +82,19 @@ type Peer struct {
 
 // State returns the state of this gateway without blocking.
 func (s *Service) State() (state State) {
-	set := s.outlets.peek()
+	set := s.senders.peek()
 	if set == nil { // it has not read the registry yet, but must not seem to lack these
 		for _, t := range s.environment {
 			state.Targets = append(state.Targets, TargetState{Info: s.infoOf(definition{Target: t, isFromEnvironment: true})})
 		}
 	}
-	for _, o := range set.sorted() {
-		h := o.health
-		stuck := h.findStuck(time.Now(), failureAge+o.timeout)
+	for _, snd := range set.sorted() {
+		h := snd.health
+		stuck := h.findStuck(time.Now(), failureAge+snd.timeout)
 		h.mu.Lock()
 		state.Targets = append(state.Targets, TargetState{
-			Info: s.infoOf(o.definition), Delivered: h.delivered.Load(), Stuck: stuck,
-			IsFailing: h.isFailing && time.Since(h.lastErrorAt) < failureAge+o.timeout, LastError: h.lastError, LastErrorAt: h.lastErrorAt,
+			Info: s.infoOf(snd.definition), Delivered: h.delivered.Load(), Stuck: stuck,
+			IsFailing: h.isFailing && time.Since(h.lastErrorAt) < failureAge+snd.timeout, LastError: h.lastError, LastErrorAt: h.lastErrorAt,
 		})
 		h.mu.Unlock()
 	}
@@ -104,13 +110,14 @@ func (s *Service) Report(ctx context.Context) (Report, error) {
 // LastReport returns the last report without blocking. It is a few seconds old.
 func (s *Service) LastReport() Report { return *s.report.Load() }
 
+// refreshReport builds a report, and stores it as the last one unless a newer one was stored meanwhile.
 func (s *Service) refreshReport(caller context.Context) *Report {
-	ctx, cancel := context.WithTimeout(caller, surveyEvery)
+	ctx, cancel := context.WithTimeout(caller, reportEvery)
 	defer cancel()
 	r := &Report{At: time.Now()}
 	peers := make(chan []Peer, 1)
 	go func() { peers <- s.askPeers(ctx) }()
-	set, targetsErr := s.outlets.get(ctx, 0)
+	set, targetsErr := s.senders.get(ctx, 0)
 	feeds, feedsErr := s.backlogs.get(ctx, 0)
 	r.Problem = phrase.FirstLine(errors.Join(targetsErr, feedsErr))
 	r.merge(append([]Peer{{Host: s.cfg.Host, State: new(s.State())}}, <-peers...), feeds)
@@ -119,8 +126,8 @@ func (s *Service) refreshReport(caller context.Context) *Report {
 	for i := range r.Targets {
 		t := &r.Targets[i]
 		unnamed = append(unnamed, &t.Info)
-		if o := set[t.ID()]; o != nil && t.Problem == "" {
-			t.Problem = s.checkRights(o.Target, feeds)
+		if snd := set[t.ID()]; snd != nil && t.Problem == "" {
+			t.Problem = s.checkRights(snd.Target, feeds)
 		}
 	}
 	s.nameAccounts(ctx, unnamed...)
@@ -137,7 +144,7 @@ func (s *Service) askPeers(ctx context.Context) []Peer {
 	return s.cfg.Peers(ctx)
 }
 
-// checkRights returns a problem if route holds back a feed.
+// checkRights returns a problem if a bucket has rules or events for a target to which its account may not send.
 func (s *Service) checkRights(t target.Target, feeds []cluster.FeedBacklog) string {
 	for i := range feeds {
 		if b := &feeds[i]; targetOf(b) == t.ID() && (hasRules(b) || b.Rows > 0) && !s.maySend(b.Owner, t) {
@@ -156,7 +163,8 @@ func (r *Report) merge(gateways []Peer, feeds []cluster.FeedBacklog) {
 			continue
 		}
 		for _, state := range g.State.Targets {
-			// A stored target that this gateway has just found to be removed stays in the others for a moment.
+			// gateways[0] is this gateway, which has just read the registry. The others may still list a stored target that was
+			// removed, so only the targets from their environments count.
 			if id := state.Info.ID(); all[id] == nil && (g.State == gateways[0].State || state.Info.FromEnvironment) {
 				all[id] = &TargetReport{Info: state.Info}
 			}
@@ -194,7 +202,7 @@ func (t *TargetReport) addFeeds(feeds []cluster.FeedBacklog) {
 	}
 }
 
-// addGateway follows addFeeds.
+// addGateway adds what one gateway knows about the target. It must be called after addFeeds.
 func (t *TargetReport) addGateway(g Peer) {
 	i := slices.IndexFunc(g.State.Targets, func(state TargetState) bool { return state.Info.ID() == t.ID() })
 	if i < 0 {

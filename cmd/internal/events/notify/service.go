@@ -27,14 +27,15 @@ import (
 const (
 	// cacheTime is how long a gateway may miss a change of the targets that another has made.
 	cacheTime = 2 * time.Second
-	// surveyEvery is the interval of reports. A cluster without targets uses idleSurveyEvery, because a report asks each tablet.
-	surveyEvery     = 5 * time.Second
-	idleSurveyEvery = time.Minute
+	// reportEvery is the interval between reports. A cluster without targets uses idleReportEvery, because a report queries each
+	// tablet.
+	reportEvery     = 5 * time.Second
+	idleReportEvery = time.Minute
 	// roundTimeout bounds one round of background work.
 	roundTimeout = 20 * time.Second
 )
 
-// Store has the subscribers of buckets and their rows. *cluster.Cluster implements it.
+// Store has the subscribers of buckets and their change rows. *cluster.Cluster implements it.
 type Store interface {
 	pump.Store
 	Bucket(ctx context.Context, name string) (objects.Bucket, error)
@@ -52,19 +53,20 @@ type Config struct {
 	Registry *registry.Registry
 	// Allowed reports whether the cluster has the feature level for events.
 	Allowed func() bool
-	// Tablets is that of pump.Config.
+	// Tablets returns the tablets whose events this gateway delivers.
 	Tablets func() []chain.Tablet
 	// Host names this gateway in reports. Peers returns the State of each other gateway, and may be nil.
 	Host  string
 	Peers func(context.Context) []Peer
 
-	// Openers has the sink of each kind of target. A queue needs none.
+	// Openers has the function that opens the sink for each kind of target. A queue needs none.
 	Openers map[target.Kind]sink.Opener
 	// CAs has certificates in PEM that all targets trust, besides those of the system. It may be nil.
 	CAs []byte
 	// Environment has the targets that only this gateway's settings define. They hide stored ones with the same ID.
 	Environment []target.Target
-	// Site is what messages tell about the cluster. AmazonRegion replaces its region in Amazon's form, whose consumers need one.
+	// Site has the region, id and endpoint that messages name. Messages in Amazon's form have AmazonRegion instead, because their
+	// consumers need a region.
 	Site         message.Site
 	AmazonRegion string
 	// FirstAccount is the canonical id of the first account. It is the only account if Directory is nil.
@@ -83,18 +85,19 @@ type Service struct {
 	firstAccount string // 12 digits
 	environment  []target.Target
 
-	// ctx ends with Run. workers counts the goroutines of outlets.
+	// ctx ends with Run. workers counts the goroutines of the senders.
 	ctx     context.Context
 	stop    context.CancelFunc
 	workers sync.WaitGroup
 
-	outlets  *cache[outletSet]
+	senders  *cache[senderSet]
 	backlogs *cache[[]cluster.FeedBacklog]
 	reads    readIndex
 	report   atomic.Pointer[Report]
 	losses   lossLog
-	// hasFollowedEnvironment belongs to the goroutine of the surveys.
-	hasFollowedEnvironment bool
+	// hasCopiedEnvironment is set once the settings of the environment's targets were copied to their subscribers. Only maintain uses
+	// it.
+	hasCopiedEnvironment bool
 }
 
 // New returns a Service, which needs Run to deliver events.
@@ -111,7 +114,7 @@ func New(cfg Config) (*Service, error) {
 		}
 		s.environment = append(s.environment, t)
 	}
-	s.outlets, s.backlogs = newCache(s.loadOutlets), newCache(s.loadBacklogs)
+	s.senders, s.backlogs = newCache(s.loadSenders), newCache(s.loadBacklogs)
 	s.report.Store(&Report{})
 	if cfg.Registerer != nil {
 		if err := cfg.Registerer.Register(collector{s}); err != nil {
@@ -130,13 +133,13 @@ func (s *Service) Run(ctx context.Context) {
 	})
 	loops.Go(func() {
 		repeat(ctx, cacheTime/2, func(ctx context.Context) {
-			_, _ = s.outlets.get(ctx, cacheTime/2) // the known targets stay in use, and the next report has the error
+			_, _ = s.senders.get(ctx, cacheTime/2) // the known targets stay in use, and the next report has the error
 		})
 	})
-	loops.Go(func() { repeat(ctx, surveyEvery, s.survey) })
+	loops.Go(func() { repeat(ctx, reportEvery, s.maintain) })
 	loops.Wait()
 	s.stop()
-	s.outlets.wait() // a later load starts no worker
+	s.senders.wait() // a later load starts no worker
 	s.workers.Wait()
 }
 

@@ -38,8 +38,8 @@ type failedMessage struct {
 	triedAt time.Time
 }
 
-// noteFailed needs h.mu.
-func (h *health) noteFailed(a attempt, reason string, now time.Time) {
+// recordFailure remembers a message that waits for a retry. The caller must hold h.mu.
+func (h *health) recordFailure(a attempt, reason string, now time.Time) {
 	m, isKnown := h.failed[a.id]
 	if !isKnown {
 		m.Stuck = Stuck{Bucket: a.bucket, Key: a.key, Since: now}
@@ -49,6 +49,7 @@ func (h *health) noteFailed(a attempt, reason string, now time.Time) {
 	h.failed[a.id] = m
 }
 
+// hasFailed reports whether a message waits for a retry.
 func (h *health) hasFailed(id string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,7 +61,7 @@ func (h *health) forget(id string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.failed, id)
-	delete(h.suspects, id)
+	delete(h.refused, id)
 }
 
 // findStuck returns the oldest stuck event. It forgets the messages that were not tried for maxAge, which another gateway may have sent.
@@ -78,7 +79,7 @@ func (h *health) findStuck(now time.Time, maxAge time.Duration) (oldest Stuck) {
 	return oldest
 }
 
-// readKey returns the next pending rows of the key of after. It returns none only if there are no more.
+// readKey returns the pending rows of after.Key that follow after. It returns none only if there are no more.
 func (s *Service) readKey(ctx context.Context, f tablet.FeedID, after tablet.ChangeID, limit int) ([]tablet.Change, error) {
 	for {
 		res, err := s.cfg.Store.ScanChanges(ctx, f.Bucket, tablet.AskChangeList{Slot: f.Slot, After: after, OneKey: true, Max: limit})
@@ -92,7 +93,8 @@ func (s *Service) readKey(ctx context.Context, f tablet.FeedID, after tablet.Cha
 	}
 }
 
-// hasLeftBacklog reports whether a row that the pump has in memory is known to be no longer pending. Skip may have run on any gateway.
+// hasLeftBacklog reports whether a row that the pump has in memory is no longer pending in its tablet. An operator may have skipped it
+// through any gateway. After an error, it reports false.
 func (s *Service) hasLeftBacklog(ctx context.Context, f *tablet.Feed, id tablet.ChangeID) bool {
 	first, err := s.readKey(ctx, f.ID(), tablet.ChangeID{Key: id.Key}, 1)
 	return err == nil && (len(first) == 0 || first[0].Sequencer.Compare(id.Sequencer) > 0)
@@ -121,7 +123,8 @@ func (s *Service) Skip(ctx context.Context, name, bucket, key string) (total int
 	return total, nil
 }
 
-// skipInFeed takes at most the rows that b has counted, so that it ends although the key is still written.
+// skipInFeed sets the waiting events of a key in one bucket aside. It stops after the number of rows that b has counted, so it ends
+// even if clients keep writing the key.
 func (s *Service) skipInFeed(ctx context.Context, b *cluster.FeedBacklog, key string) (n int, _ error) {
 	maxRows, _ := b.Subscriber.Bound()
 	after := tablet.ChangeID{Key: key}

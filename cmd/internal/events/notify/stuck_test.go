@@ -53,7 +53,7 @@ func TestHangingRetriesOfSeveralBucketsLeaveConnectionsFree(t *testing.T) {
 		_, err := f.client.PutObject(ctx, name, "bad", strings.NewReader("body"), 4, minio.PutObjectOptions{})
 		require.NoError(t, err)
 	}
-	h := f.outlets.peek()["hook:webhook"].health
+	h := f.senders.peek()["hook:webhook"].health
 	eventually(t, func(c *assert.CollectT) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -82,7 +82,7 @@ func TestAStuckKeyIsNamedAndCanBeSkipped(t *testing.T) {
 	f.put("a b c")
 	r.expect("a b c", putEvent)
 
-	h := f.outlets.peek()["hook:webhook"].health
+	h := f.senders.peek()["hook:webhook"].health
 	h.mu.Lock()
 	for id, m := range h.failed {
 		m.Since = m.Since.Add(-stuckAfter)
@@ -156,8 +156,8 @@ func TestAMissingTargetIsNamedAndKeepsItsForm(t *testing.T) {
 	restarted, err := New(cfg)
 	require.NoError(t, err)
 	t.Cleanup(restarted.stop)
-	restarted.survey(ctx)
-	restarted.survey(ctx)
+	restarted.maintain(ctx)
+	restarted.maintain(ctx)
 	require.Equal(t, 1, strings.Count(logged.text(), "target=env:webhook backlog=1"))
 	require.ErrorIs(t, restarted.Test(ctx, "env"), ErrMissing)
 	require.ErrorIs(t, restarted.Test(ctx, "other"), ErrNotFound)

@@ -17,6 +17,9 @@ import (
 	"catena/s3api/cluster"
 )
 
+// This file has the operator's actions on targets: list, add, change, test and remove. A target's form is the layout of its messages,
+// Amazon's or MinIO's. Its feeds are the subscriptions of buckets to it.
+
 const testTimeout = 10 * time.Second
 
 // Outcome is what Add has done.
@@ -54,13 +57,13 @@ func (s *Service) infoOf(d definition) Info {
 
 // Targets returns the targets that this gateway knows, sorted by ID.
 func (s *Service) Targets(ctx context.Context) ([]Info, error) {
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
 	infos, unnamed := make([]Info, len(set)), make([]*Info, len(set))
-	for i, o := range set.sorted() {
-		infos[i], unnamed[i] = s.infoOf(o.definition), &infos[i]
+	for i, snd := range set.sorted() {
+		infos[i], unnamed[i] = s.infoOf(snd.definition), &infos[i]
 	}
 	s.nameAccounts(ctx, unnamed...)
 	return infos, nil
@@ -72,14 +75,14 @@ type AddOptions struct {
 	Replace bool
 	// SkipTest stores a target that cannot be reached now.
 	SkipTest bool
-	// Force consents to the removal of the rules and the backlog of accounts that may no longer send to the target.
+	// Force allows a change that takes the target away from some accounts. Their rules and waiting events are then removed.
 	Force bool
 	// DryRun only returns what would happen, and connects to nothing.
 	DryRun bool
 }
 
-// Add validates a target, connects to it, and stores it. Adding the same target again is no error.
-// Without a form, it keeps the one that its consumers have got so far.
+// Add validates a target, connects to it, and stores it. Adding the same target again is no error. If given has no form, the target
+// keeps the form that its consumers have received so far.
 func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) (Info, error) {
 	t, err := given.Normalize()
 	if err != nil {
@@ -91,7 +94,7 @@ func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) 
 	if t.Accounts, err = s.resolveAccounts(ctx, t.Accounts); err != nil {
 		return Info{}, err
 	}
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	if err != nil {
 		return Info{}, err
 	}
@@ -115,8 +118,9 @@ func (s *Service) Add(ctx context.Context, given target.Target, opt AddOptions) 
 	return info, nil
 }
 
-// formInUse returns the form of old, which may be nil, or else the one that the feeds of the target record. The default is Amazon's.
-func (s *Service) formInUse(ctx context.Context, id target.ID, old *outlet) (target.Form, error) {
+// formInUse returns the form that a target's consumers have received: that of old, which may be nil, or else the one in its feeds. The
+// default is Amazon's.
+func (s *Service) formInUse(ctx context.Context, id target.ID, old *sender) (target.Form, error) {
 	if old != nil && old.Form != "" {
 		return old.Form, nil
 	}
@@ -132,10 +136,11 @@ func (s *Service) formInUse(ctx context.Context, id target.ID, old *outlet) (tar
 	return target.Amazon, nil
 }
 
-func planAdd(set outletSet, t target.Target, opt AddOptions) (Outcome, error) {
-	for _, o := range set {
-		if o.Name == t.Name && o.Kind != t.Kind && o.Form == target.Amazon && t.Form == target.Amazon { // they would share an ARN
-			return "", fmt.Errorf("%w, of another kind: %s", ErrExists, o.ID())
+// planAdd returns what adding a target would do, or why it is refused.
+func planAdd(set senderSet, t target.Target, opt AddOptions) (Outcome, error) {
+	for _, snd := range set {
+		if snd.Name == t.Name && snd.Kind != t.Kind && snd.Form == target.Amazon && t.Form == target.Amazon { // they would share an ARN
+			return "", fmt.Errorf("%w, of another kind: %s", ErrExists, snd.ID())
 		}
 	}
 	switch old := set[t.ID()]; {
@@ -152,8 +157,9 @@ func planAdd(set outletSet, t target.Target, opt AddOptions) (Outcome, error) {
 }
 
 // add stores a target in place of old, which may be nil.
-func (s *Service) add(ctx context.Context, t target.Target, old *outlet, opt AddOptions) (err error) {
-	// A new address or password must not need every tablet, so feeds are read only if they may have to change.
+func (s *Service) add(ctx context.Context, t target.Target, old *sender, opt AddOptions) (err error) {
+	// Reading the feeds needs every tablet, and a new address or password must work without that. So they are read only if they may
+	// have to change.
 	var feeds []cluster.FeedBacklog
 	if old != nil && (old.Form != t.Form || !slices.Equal(old.Accounts, t.Accounts) || old.Number(target.MaxBacklog) != t.Number(target.MaxBacklog)) {
 		if feeds, err = s.feedsOf(ctx, t.ID()); err != nil {
@@ -168,7 +174,7 @@ func (s *Service) add(ctx context.Context, t target.Target, old *outlet, opt Add
 		return nil
 	}
 	if !opt.SkipTest {
-		if err := s.try(ctx, t, func(ctx context.Context, to sink.Sink) error { return to.Check(ctx) }); err != nil {
+		if err := s.runTest(ctx, t, func(ctx context.Context, to sink.Sink) error { return to.Check(ctx) }); err != nil {
 			return err
 		}
 	}
@@ -178,7 +184,7 @@ func (s *Service) add(ctx context.Context, t target.Target, old *outlet, opt Add
 	if err := s.unsubscribe(ctx, lockedOut, opt.Force); err != nil {
 		return err
 	}
-	return s.follow(ctx, feeds, t)
+	return s.copySettings(ctx, feeds, t)
 }
 
 func (s *Service) store(ctx context.Context, t target.Target, mayReplace bool) error {
@@ -200,13 +206,13 @@ func (s *Service) update(ctx context.Context, id target.ID, change func(*registr
 	if err := s.cfg.Registry.Update(ctx, namespace, string(id), change); err != nil {
 		return err
 	}
-	_, _ = s.outlets.get(ctx, 0) // the change is stored, and Run repeats a failed load
+	_, _ = s.senders.get(ctx, 0) // the change is stored, and Run repeats a failed load
 	return nil
 }
 
 // Test connects to a target from this gateway. It also sends a test message, unless the target has MinIO's form, whose consumers know none.
 func (s *Service) Test(ctx context.Context, name string) error {
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	if err != nil {
 		return err
 	}
@@ -219,12 +225,12 @@ func (s *Service) Test(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	o := set[id]
-	if o.problem != "" {
-		return &UnreachableError{Target: id, Reason: o.problem}
+	snd := set[id]
+	if snd.problem != "" {
+		return &UnreachableError{Target: id, Reason: snd.problem}
 	}
-	return s.try(ctx, o.Target, func(ctx context.Context, to sink.Sink) error {
-		if o.Form == target.MinIO {
+	return s.runTest(ctx, snd.Target, func(ctx context.Context, to sink.Sink) error {
+		if snd.Form == target.MinIO {
 			return to.Check(ctx)
 		}
 		return s.sendTest(ctx, to, "")
@@ -235,8 +241,8 @@ func (s *Service) sendTest(ctx context.Context, to sink.Sink, bucket string) err
 	return errors.Join(to.Send(ctx, []sink.Message{s.cfg.Site.Test(bucket, rand.Text(), time.Now())})...)
 }
 
-// try calls test with a connection of its own, so that it does not wait behind a backlog. The error is an *UnreachableError.
-func (s *Service) try(ctx context.Context, t target.Target, test func(context.Context, sink.Sink) error) error {
+// runTest calls test with a connection of its own, so that it does not wait behind a backlog. The error is an *UnreachableError.
+func (s *Service) runTest(ctx context.Context, t target.Target, test func(context.Context, sink.Sink) error) error {
 	if t.Kind == target.Queue && s.cfg.Openers[t.Kind] == nil {
 		return nil
 	}
@@ -260,7 +266,7 @@ func (s *Service) Remove(ctx context.Context, name string, force bool) (Use, err
 	if err != nil {
 		return Use{}, err
 	}
-	if o := s.outlets.peek()[id]; o != nil && o.isFromEnvironment {
+	if snd := s.senders.peek()[id]; snd != nil && snd.isFromEnvironment {
 		return Use{}, fmt.Errorf("%w: %s", ErrFromEnvironment, id)
 	}
 	use := useOf(feeds)

@@ -1,14 +1,19 @@
-// Package pump hands the change rows of tablets to handlers, and removes those that are handled.
+// Package pump reads the changes that tablets have recorded, passes them to a handler, and removes those that are handled.
 //
-// A watcher waits for activity in each tablet. It starts a lane for each slot of a bucket that has rows. The lane reads them with
-// a cursor, keeps a bounded number in a schedule, calls the handler, and removes the rows in batches. Only the lanes of one target share a
-// budget for memory, so a slow one delays no other. Failing keys are evicted from memory, so they stop no others: see evict.go.
-// A lane without rows costs nothing, and ends after a while.
+// A bucket has subscribers, such as a target of events or a replica. Each has a numbered slot in the bucket. A write commits one change
+// row for each subscriber that it matches. A feed is one subscriber of one bucket, with its rows. The sequencer of a row orders it
+// among the rows of its key.
+//
+// The pump runs one watcher for each tablet, and the watcher runs one worker for each feed that has rows. A worker reads the rows into
+// its schedule, which decides what to handle next. The worker calls the handler, and removes the handled rows in batches.
+//
+// The workers of one target share a memory budget, and workers of different targets share nothing. So a slow target delays no other.
+// Keys that keep failing are evicted from memory, so that they do not block other keys: see evict.go.
 //
 // Invariants:
-//   - A row is removed only after its handler has succeeded, or if the tail reports that its subscriber is gone.
-//   - A lane passes on a row only after all older pending rows of its key are handled, or together with them.
-//   - Neither depends on who owns a tablet. Two pumps on one tablet repeat changes, but lose none.
+//   - A row is removed only after its handler has succeeded, or if the tablet reports that its subscriber is gone.
+//   - The handler gets a row only after all older pending rows of its key are handled, or together with them.
+//   - Neither depends on which gateway serves a tablet. Two pumps on one tablet repeat changes, but lose none.
 //
-// chain/tablet/DESIGN.md explains the rows and the cursor.
+// "The record of changes" in chain/tablet/DESIGN.md explains how tablets store and return the rows.
 package pump

@@ -8,50 +8,68 @@ import (
 	"catena/chain/tablet"
 )
 
-// A schedule evicts failed keys, so that any number of them leave room for others. Their rows stay in the tablet, and a sweep,
-// which is a scan apart from the cursor, brings them back a few at a time.
+// A worker has a limited number of change rows in memory. Keys that keep failing would fill that space, and no other key would be
+// delivered. So the schedule evicts failed keys: it forgets their rows, which stay in the tablet.
 //
-// Invariant: a key with pending rows that the cursor has passed is in schedule.keys or is marked. A marked key is read from its
-// oldest row on, which keeps its order. Keys share marks, so these need little memory, and a false one costs only a read.
+// The worker's cursor only moves forward, and does not return these rows again. A second scan of the tablet, the rescan, brings evicted
+// keys back a few at a time. It starts over as long as any key is evicted.
+//
+// Invariant: if the cursor has passed a pending row, its key is in schedule.keys, or the key's hash is in evictions.hashes. A key with
+// such a hash is read again from its oldest row, which keeps its rows in order. The hashes have 16 bits, so they need little memory. A
+// collision costs one needless read.
 
-// evictFrom is the backoff at which a key makes way for evicted ones. A key that a sweep has loaded reaches it with three tries.
-const evictFrom = 8 * minBackoff
+// evictAtBackoff is the backoff at which a failed key is evicted if other evicted keys wait for their turn. A key that a rescan has
+// loaded reaches it after three tries.
+const evictAtBackoff = 8 * minBackoff
+
+// These numbers slow the rescan down while retries fail.
+const (
+	// The rescan then reads small pages, of which smallPagesPerPage make a usual one.
+	smallPagesPerPage = 8
+	// The rescan reads its next page at once if memory has at most one failed key for rowsPerFailedKey rows of that page.
+	rowsPerFailedKey = 4
+	// Otherwise it waits for retriesPerRow retries for each row. So the failed keys in memory get half of the retries or more.
+	retriesPerRow = 2
+)
 
 // evictions describes the keys that a schedule has evicted.
 type evictions struct {
-	// marks has the round in which each was last set. A round begins with each sweep.
-	marks map[uint16]uint8
-	round uint8
-	// oldest is the time of the oldest row that was evicted in this round, and oldestBefore that for the previous one.
+	// hashes has the hashes of the evicted keys, each with the number of the rescan during which it was last added. rescan is the
+	// number of the current one.
+	hashes map[uint16]uint8
+	rescan uint8
+	// oldest is the time of the oldest row that was evicted during this rescan. oldestBefore is the same for the previous rescan, and
+	// counts until this one ends.
 	oldest, oldestBefore int64
 
-	// after is the position of the sweep, or zero between two.
+	// after is the position of the rescan, or zero between two rescans.
 	after tablet.ChangeID
-	// retries counts the retries since the sweep's last page. hasRetryWorked reports whether the last one has made progress.
+	// retries counts the retries since the rescan read its last page. hasRetryWorked reports whether the last retry has handled a row.
 	retries        int
 	hasRetryWorked bool
 }
 
 func newEvictions() evictions {
-	return evictions{marks: map[uint16]uint8{}, oldest: math.MaxInt64, oldestBefore: math.MaxInt64}
+	return evictions{hashes: map[uint16]uint8{}, oldest: math.MaxInt64, oldestBefore: math.MaxInt64}
 }
 
-func markOf(key string) uint16 { return uint16(crc32.ChecksumIEEE([]byte(key))) }
+func hashOf(key string) uint16 { return uint16(crc32.ChecksumIEEE([]byte(key))) }
 
-func (e *evictions) isEmpty() bool { return len(e.marks) == 0 }
+func (e *evictions) isEmpty() bool { return len(e.hashes) == 0 }
 
+// mayHave reports whether a key may be evicted. It is never wrong about a key that is.
 func (e *evictions) mayHave(key string) bool {
 	if e.isEmpty() {
 		return false
 	}
-	_, ok := e.marks[markOf(key)]
+	_, ok := e.hashes[hashOf(key)]
 	return ok
 }
 
-// evict forgets a failed key that is in no queue.
+// evict forgets a failed key and its rows. The caller has taken the key out of the schedule's queues.
 func (s *schedule) evict(k *keyState) {
 	e := &s.evicted
-	e.marks[markOf(k.name)] = e.round
+	e.hashes[hashOf(k.name)] = e.rescan
 	e.oldest = min(e.oldest, k.waiting[0].Sequencer.Time())
 	for i := range k.waiting {
 		s.forget(k.waiting[i].ChangeID)
@@ -67,27 +85,31 @@ func (s *schedule) keepFailed(n int) {
 	}
 }
 
-// sweepRows returns how many rows the sweep should read now. It takes at most half of the lane, and half of the retries if
-// other failed keys wait.
-func (s *schedule) sweepRows(room int) int {
-	e, page := &s.evicted, min(room, max(room/8, minPageRows))
-	switch {
-	case e.isEmpty() || len(s.rows) >= maxLaneRows/2 || len(s.drained) >= room:
-	case len(s.failed) > page/4 && e.retries < 2*page:
-	case e.hasRetryWorked:
-		return room
-	default:
-		return page
+// rescanRows returns how many rows the rescan should read now. limit is the most that the worker may read.
+func (s *schedule) rescanRows(limit int) int {
+	e := &s.evicted
+	// The rescan leaves half of the worker's rows to the cursor, and waits while the keys that are known already fill a read.
+	isFull := len(s.rows) >= maxWorkerRows/2 || len(s.toRead) >= limit
+	if e.isEmpty() || isFull {
+		return 0
 	}
-	return 0
+	smallPage := min(limit, max(limit/smallPagesPerPage, minPageRows))
+	hasFailedKeys := len(s.failed) > smallPage/rowsPerFailedKey
+	if hasFailedKeys && e.retries < smallPage*retriesPerRow {
+		return 0
+	}
+	if e.hasRetryWorked {
+		return limit
+	}
+	return smallPage
 }
 
-// addSweepPage loads the evicted keys in the rows after evictions.after. They count as fresh while retries succeed, so that
-// a target that has recovered gets full batches.
-func (s *schedule) addSweepPage(res *tablet.ChangesResult) {
+// addRescanPage loads the oldest row of each evicted key in a page of the rescan. While retries succeed, these keys start without a
+// backoff, so that a target that has recovered gets full batches.
+func (s *schedule) addRescanPage(res *tablet.ChangesResult) {
 	e := &s.evicted
 	if e.after.Key == "" {
-		e.round++
+		e.rescan++
 		e.oldest, e.oldestBefore = math.MaxInt64, e.oldest
 	}
 	e.retries = 0
@@ -101,7 +123,7 @@ func (s *schedule) addSweepPage(res *tablet.ChangesResult) {
 		switch {
 		case isKnown:
 		case loaded != nil && loaded.name == c.Key:
-			loaded.isCut = true
+			loaded.hasUnloadedRows = true
 		case s.keys[c.Key] == nil && e.mayHave(c.Key):
 			loaded = &keyState{name: c.Key}
 			s.keys[c.Key] = loaded
@@ -113,8 +135,9 @@ func (s *schedule) addSweepPage(res *tablet.ChangesResult) {
 		}
 	}
 	e.after = tablet.ChangeID{Key: res.Next.Key, Sequencer: tablet.LastSequencer}
+	// At the end of a rescan, each key that was evicted before it began has been loaded, so the older hashes can go.
 	if !res.More {
 		e.after, e.oldestBefore = tablet.ChangeID{}, math.MaxInt64
-		maps.DeleteFunc(e.marks, func(_ uint16, round uint8) bool { return round != e.round })
+		maps.DeleteFunc(e.hashes, func(_ uint16, addedIn uint8) bool { return addedIn != e.rescan })
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 func TestMoreFailingKeysThanFitBlockNoOthersAndKeepTheirOrder(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		const bad = maxLaneRows + 1000
+		const bad = maxWorkerRows + 1000
 		var isMended, isFlakyMended atomic.Bool
 		var firstTries atomic.Int64
 		s := &target{fail: func(_ context.Context, c *tablet.Change) error {
@@ -41,7 +41,7 @@ func TestMoreFailingKeysThanFitBlockNoOthersAndKeepTheirOrder(t *testing.T) {
 		run(t, p)
 		time.Sleep(time.Minute)
 		require.Equal(t, 1, s.count())
-		require.Less(t, p.loaded(), int64(maxLaneRows/2*rowSize))
+		require.Less(t, p.loaded(), int64(maxWorkerRows/2*rowSize))
 		require.Less(t, firstTries.Load(), int64(bad+1000))
 
 		last := map[string]string{}
@@ -101,7 +101,7 @@ func TestEachTargetHasItsOwnBoundedMemory(t *testing.T) {
 				}}
 				routes := map[string]Route{"dead": {Handle: dead.handle}, "hook": {Handle: live.handle, BatchSize: 100}}
 				p := New(Config{Store: w, Tablets: w.mem.Tablets, Route: func(f *tablet.Feed) (Route, bool) { return routes[f.Subscriber.Name], true }})
-				p.maxLoaded = budget
+				p.memoryLimit = budget
 				run(t, p)
 				time.Sleep(20 * time.Second)
 				require.Less(t, p.loaded(), int64(buckets*events/4*rowSize))
@@ -131,7 +131,7 @@ func TestRandomWritesArriveInOrderThroughEvictions(t *testing.T) {
 			}}
 			route := Route{Handle: s.handle, BatchSize: 1 + int(seed), Parallel: 3, WholeKeys: seed == 1}
 			p := New(Config{Store: w, Tablets: w.mem.Tablets, Route: func(*tablet.Feed) (Route, bool) { return route, true }})
-			p.maxLoaded = int64(seed) * 10 * rowSize
+			p.memoryLimit = int64(seed) * 10 * rowSize
 			run(t, p)
 			want := map[string][]string{}
 			for i := range 600 {

@@ -7,7 +7,7 @@ import (
 	"catena/chain/tablet"
 )
 
-// Route describes how the changes of a feed are handled.
+// Route describes how the changes of a feed, which is one subscriber of one bucket, are handled.
 type Route struct {
 	Handle Handler
 	// BatchSize is the maximum number of keys in one call; default 1.
@@ -25,10 +25,12 @@ type Route struct {
 // modify its arguments.
 type Handler func(ctx context.Context, feed *tablet.Feed, changes []tablet.Change) []error
 
-// SetAside returns the result for a change that the target has refused for good. Its row is kept with the text of cause, and blocks no other.
+// SetAside returns the result for a change that the target has refused permanently. The tablet keeps its row, with the text of cause,
+// until an operator retries or discards it. Later changes of the key go on.
 func SetAside(cause error) error { return &asideError{cause} }
 
-// Away returns the result for a change that has failed because the whole target is unavailable. The feed then tries one batch from time to time.
+// Away returns the result for a change that has failed because the whole target is unavailable. The pump then pauses the feed, and
+// tries one batch from time to time.
 func Away(cause error) error { return &awayError{cause} }
 
 type (

@@ -72,7 +72,7 @@ func start(t testing.TB, cfg Config) (stop func()) { return run(t, New(cfg)) }
 func (p *Pump) loaded() (sum int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, n := range p.loadedBy {
+	for _, n := range p.memoryByTarget {
 		sum += n.Load()
 	}
 	return sum

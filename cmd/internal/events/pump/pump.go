@@ -24,10 +24,10 @@ type Store interface {
 // Config configures a Pump. Only Logger is optional.
 type Config struct {
 	Store Store
-	// Tablets returns the tablets to serve now: see Share. It is called each second.
+	// Tablets returns the tablets that this gateway serves now, usually from Share. It is called each second.
 	Tablets func() []chain.Tablet
-	// Route returns the route of a feed. It is called concurrently and often, and must not block. If it returns false, the rows stay,
-	// and it is called again each second.
+	// Route returns how to handle the rows of a feed, which is one subscriber of one bucket. It is called concurrently and often, and
+	// must not block. If it returns false, the rows stay, and it is called again each second.
 	Route  func(*tablet.Feed) (Route, bool)
 	Logger *slog.Logger
 }
@@ -35,21 +35,21 @@ type Config struct {
 // Pump delivers the changes of some tablets.
 type Pump struct {
 	cfg Config
-	// maxLoaded is the budget of each name of a subscriber.
-	maxLoaded int64
+	// memoryLimit is the memory budget of each target. A target is identified by the name of its subscribers.
+	memoryLimit int64
 
-	mu       sync.Mutex
-	loadedBy map[string]*atomic.Int64
+	mu             sync.Mutex
+	memoryByTarget map[string]*atomic.Int64
 }
 
-// loadedFor returns the size of the rows that the lanes for a subscriber's name have in memory.
-func (p *Pump) loadedFor(name string) *atomic.Int64 {
+// memoryOf returns the counter of the bytes that the workers of a target have in memory.
+func (p *Pump) memoryOf(name string) *atomic.Int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.loadedBy[name] == nil {
-		p.loadedBy[name] = new(atomic.Int64)
+	if p.memoryByTarget[name] == nil {
+		p.memoryByTarget[name] = new(atomic.Int64)
 	}
-	return p.loadedBy[name]
+	return p.memoryByTarget[name]
 }
 
 // recheckEvery is the interval between the calls of Config.Tablets, and of a Config.Route that has returned false.
@@ -58,10 +58,11 @@ const recheckEvery = time.Second
 // New returns a Pump.
 func New(cfg Config) *Pump {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Pump{cfg: cfg, maxLoaded: maxLoadedBytes, loadedBy: map[string]*atomic.Int64{}}
+	return &Pump{cfg: cfg, memoryLimit: maxTargetMemory, memoryByTarget: map[string]*atomic.Int64{}}
 }
 
-// rangeID identifies the range of a tablet. A split ends the lanes of the parent, because they may hold rows of the child.
+// rangeID identifies a tablet with its range of keys. A split changes the generation, and so restarts the tablet's workers. They may
+// have rows that now belong to the new tablet.
 type rangeID struct {
 	tablet     chain.TabletID
 	generation uint64

@@ -27,12 +27,12 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 
 func TestABacklogIsDeliveredOnceAndThenCostsNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		addMarkers(t, w.Cluster, "k", 2*maxLaneRows)
+		addMarkers(t, w.Cluster, "k", 2*maxWorkerRows)
 		var s target
 		w.start(map[string]Route{"hook": {Handle: s.handle, BatchSize: 100, Parallel: 4}})
 		w.put("a")
 		w.awaitRows("hook", 0)
-		require.Equal(t, 2*maxLaneRows+1, s.count())
+		require.Equal(t, 2*maxWorkerRows+1, s.count())
 		require.Equal(t, time.Now(), w.backlog("hook").CompleteUntil)
 		require.Less(t, w.mem.Arrived("EditChanges"), 40)
 
@@ -128,7 +128,7 @@ func TestFailingKeysBlockNoOthers(t *testing.T) {
 
 func TestSlowKeysWithManyRowsBlockNoOthers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		const slowKeys = maxLaneRows/maxKeyRows + 4
+		const slowKeys = maxWorkerRows/maxKeyRows + 4
 		for range maxKeyRows {
 			addMarkers(t, w.Cluster, "a", slowKeys)
 		}
@@ -264,6 +264,6 @@ func TestARowThatIsSentAgainBeforeItsEditIsConfirmedNeedsAScan(t *testing.T) {
 	b.results = []error{SetAside(errRefused)}
 	s.finish(b, time.Time{})
 	s.addPage(page)
-	require.True(t, s.confirm(1))
+	require.True(t, s.editsCommitted(1))
 	require.True(t, s.isEmpty())
 }

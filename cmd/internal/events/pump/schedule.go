@@ -5,42 +5,47 @@ import (
 	"time"
 
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 )
 
 const (
-	// maxKeyRows limits the rows of one key in memory, so that it leaves room for others.
+	// maxKeyRows limits the rows of one key in memory, so that a busy key leaves space for others.
 	maxKeyRows = 256
 	// A failing key waits between minBackoff and maxBackoff.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 30 * time.Second
-	// retryPause follows a failed retry, so that many failing keys cost no more than a few.
+	// retryPause is the pause after a failed retry. It limits the rate of retries, however many keys fail.
 	retryPause = 100 * time.Millisecond
-	// maxAwayPause limits the interval between the batches for a target that is away.
+	// maxAwayPause limits the pause between the batches for a target that is unavailable.
 	maxAwayPause = 5 * time.Second
-	// After maxStreak batches that have all failed at their first try, the next ones are streakPause apart for each parallel call.
-	maxStreak   = 64
-	streakPause = 50 * time.Millisecond
+	// After maxFailedInARow batches whose first tries have all failed, the target probably fails every key. Each parallel call then
+	// gets only one batch in slowPause.
+	maxFailedInARow = 64
+	slowPause       = 50 * time.Millisecond
 )
 
-// schedule has the rows that a lane has read, and decides which are handled next. It has no I/O, clock or goroutine.
+// schedule has the change rows that a worker has read, and decides which of them the handler gets next. It has no I/O, clock or
+// goroutine. The result of a handled row is an edit, which tells the tablet to remove the row or to set it aside.
 //
-// Invariant: each key is in exactly one of fresh, failed and drained, or in one running batch.
+// Invariant: each key is in exactly one of the queues ready, failed and toRead, or in one running batch. So the handler never has a key
+// in two calls at once.
 type schedule struct {
-	// rows has each row from its read until its edit is confirmed. bytes is their size.
+	// rows has each row from its read until its edit has committed. bytes is their size in memory.
 	rows  map[tablet.ChangeID]rowState
 	bytes int64
 	keys  map[string]*keyState
-	// fresh has the keys whose next row has not failed. failed has the others, by the time of their retry. drained has the cut keys
-	// without rows.
-	fresh, failed, drained []*keyState
-	// edits has the edits that are not confirmed, oldest first.
+	// ready has the keys whose next row has not failed. failed has the keys that wait for a retry, earliest first. toRead has the keys
+	// with no rows in memory, and more in the tablet.
+	ready, failed, toRead []*keyState
+	// edits has the edits that have not committed, oldest first.
 	edits   []tablet.Edit
 	evicted evictions
 
-	// awayPause is 0 unless the target is away. No batch starts before batchAt, and no retry before retryAt.
+	// awayPause is the pause between batches while the target is unavailable, and otherwise 0. No batch starts before batchAt, and no
+	// retry before retryAt.
 	awayPause        time.Duration
 	batchAt, retryAt time.Time
-	streak           int
+	failedInARow     int
 	// retrying is the number of running retries. wasRetry reports whether the last batch was one.
 	retrying int
 	wasRetry bool
@@ -57,9 +62,10 @@ type keyState struct {
 	name string
 	// waiting has the rows that are in no batch, in order.
 	waiting []tablet.Change
-	// last is the newest row that was accepted. If isCut is set, later ones were left out, and are read when the key has drained.
-	last  tablet.Sequencer
-	isCut bool
+	// last is the newest row that was loaded. hasUnloadedRows is set if later rows were left in the tablet. They are read once the
+	// loaded ones are handled.
+	last            tablet.Sequencer
+	hasUnloadedRows bool
 	// backoff is 0 unless the next row has failed. It is then tried again at due.
 	backoff time.Duration
 	due     time.Time
@@ -78,7 +84,7 @@ func newSchedule() *schedule {
 
 func (s *schedule) isEmpty() bool { return len(s.rows) == 0 && len(s.keys) == 0 && s.evicted.isEmpty() }
 
-// rowSize is the memory of a row without its texts.
+// rowSize is the memory of a row without its strings.
 const rowSize = 1000
 
 // sizeOf estimates the memory of a row.
@@ -98,6 +104,7 @@ func (s *schedule) addPage(res *tablet.ChangesResult) {
 	for i := range res.Changes {
 		s.add(&res.Changes[i])
 	}
+	// Stale rows belong to a subscriber that is gone, so they are removed without a call of the handler.
 	for _, id := range res.Stale {
 		if _, isKnown := s.rows[id]; !isKnown {
 			s.edit(tablet.Edit{ChangeID: id, Verb: tablet.EditRemove})
@@ -105,6 +112,7 @@ func (s *schedule) addPage(res *tablet.ChangesResult) {
 	}
 }
 
+// add loads a row, unless it is in memory already, or its key has no space for it.
 func (s *schedule) add(c *tablet.Change) {
 	if state, isKnown := s.rows[c.ChangeID]; isKnown {
 		state.isReadAgain = state.verb != 0
@@ -115,9 +123,10 @@ func (s *schedule) add(c *tablet.Change) {
 	if k == nil {
 		k = s.addKey(c.Key)
 	}
-	if c.Sequencer.Compare(k.last) > 0 { // an older row was set aside and is sent again
-		k.isCut = k.isCut || !s.hasRoom(k)
-		if k.isCut {
+	// A row that is older than the last one was set aside, and an operator has retried it. It is always loaded.
+	if c.Sequencer.Compare(k.last) > 0 {
+		k.hasUnloadedRows = k.hasUnloadedRows || !s.hasRoom(k)
+		if k.hasUnloadedRows {
 			return
 		}
 		k.last = c.Sequencer
@@ -129,43 +138,43 @@ func (s *schedule) add(c *tablet.Change) {
 	s.bytes += size
 }
 
-// addKey adds a key without rows. One that may be evicted counts as cut before its first row.
+// addKey adds a key without rows. If it may be evicted, it may have older rows, so it is first read from its beginning.
 func (s *schedule) addKey(name string) *keyState {
-	k := &keyState{name: name, isCut: s.evicted.mayHave(name)}
+	k := &keyState{name: name, hasUnloadedRows: s.evicted.mayHave(name)}
 	s.keys[name] = k
-	if k.isCut {
-		s.drained = append(s.drained, k)
+	if k.hasUnloadedRows {
+		s.toRead = append(s.toRead, k)
 	} else {
-		s.fresh = append(s.fresh, k)
+		s.ready = append(s.ready, k)
 	}
 	return k
 }
 
-// hasRoom reports whether a key may have another row in memory. Half of a lane is kept for the first rows of keys, so that
-// a few busy ones with slow handlers cannot fill it.
+// hasRoom reports whether a key may load another row. A failing key may not. Half of a worker's rows are reserved for the first row of
+// each key, so that a few busy keys with slow handlers cannot block the others.
 func (s *schedule) hasRoom(k *keyState) bool {
 	if k.backoff > 0 {
 		return false
 	}
-	return len(k.waiting) == 0 || len(k.waiting) < maxKeyRows && len(s.rows) < maxLaneRows/2
+	return len(k.waiting) == 0 || len(k.waiting) < maxKeyRows && len(s.rows) < maxWorkerRows/2
 }
 
-func (s *schedule) hasKeyToRead() bool { return len(s.drained) > 0 }
+func (s *schedule) hasKeyToRead() bool { return len(s.toRead) > 0 }
 
-// keyToRead returns the position after which the first drained key continues.
+// keyToRead returns the position after which the first key in toRead continues.
 func (s *schedule) keyToRead() tablet.ChangeID {
-	return tablet.ChangeID{Key: s.drained[0].name, Sequencer: s.drained[0].last}
+	return tablet.ChangeID{Key: s.toRead[0].name, Sequencer: s.toRead[0].last}
 }
 
 // addKeyPage adds the rows after keyToRead.
 func (s *schedule) addKeyPage(res *tablet.ChangesResult) {
-	k := pop(&s.drained)
-	k.isCut = false
+	k := pop(&s.toRead)
+	k.hasUnloadedRows = false
 	for i := range res.Changes {
 		s.add(&res.Changes[i])
 	}
-	if res.More && !k.isCut {
-		k.isCut, k.last = true, res.Next.Sequencer
+	if res.More && !k.hasUnloadedRows {
+		k.hasUnloadedRows, k.last = true, res.Next.Sequencer
 	}
 	s.enqueue(k)
 }
@@ -179,15 +188,15 @@ func pop(queue *[]*keyState) *keyState {
 // enqueue puts a key into the queue for its state, or forgets it.
 func (s *schedule) enqueue(k *keyState) {
 	switch {
-	case k.backoff >= evictFrom && !s.evicted.isEmpty():
+	case k.backoff >= evictAtBackoff && !s.evicted.isEmpty():
 		s.evict(k)
 	case k.backoff > 0:
 		i, _ := slices.BinarySearchFunc(s.failed, k.due, func(f *keyState, due time.Time) int { return f.due.Compare(due) })
 		s.failed = slices.Insert(s.failed, i, k)
 	case len(k.waiting) > 0:
-		s.fresh = append(s.fresh, k)
-	case k.isCut:
-		s.drained = append(s.drained, k)
+		s.ready = append(s.ready, k)
+	case k.hasUnloadedRows:
+		s.toRead = append(s.toRead, k)
 	default:
 		delete(s.keys, k.name)
 	}
@@ -201,9 +210,9 @@ func (s *schedule) retryDue(r Route) (at time.Time, ok bool) {
 	return later(s.failed[0].due, later(s.retryAt, s.batchAt)), true
 }
 
-// due returns when take has a batch.
+// due returns when take will have a batch. ok is false if no time is known.
 func (s *schedule) due(r Route) (at time.Time, ok bool) {
-	if len(s.fresh) > 0 {
+	if len(s.ready) > 0 {
 		return s.batchAt, true
 	}
 	return s.retryDue(r)
@@ -216,28 +225,29 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// take returns the next batch, or nil. A retry has only one key, so that it cannot make others fail.
+// take returns the next batch, or nil. A retry has only one key, so that it cannot make others fail. If both retries and first tries
+// are due, they take turns.
 func (s *schedule) take(r Route, now time.Time) *batch {
 	if at, ok := s.due(r); !ok || now.Before(at) {
 		return nil
 	}
 	at, hasRetry := s.retryDue(r)
-	b := &batch{isRetry: hasRetry && !now.Before(at) && (len(s.fresh) == 0 || !s.wasRetry)}
+	b := &batch{isRetry: hasRetry && !now.Before(at) && (len(s.ready) == 0 || !s.wasRetry)}
 	s.wasRetry = b.isRetry
 	if b.isRetry {
 		s.retrying++
 		b.add(pop(&s.failed), r)
 	} else {
-		for range min(r.BatchSize, len(s.fresh)) {
-			b.add(pop(&s.fresh), r)
+		for range min(r.BatchSize, len(s.ready)) {
+			b.add(pop(&s.ready), r)
 		}
 	}
 	switch {
 	case s.awayPause > 0:
-		s.awayPause = min(2*s.awayPause, maxAwayPause)
+		s.awayPause = retry.Backoff(s.awayPause, minBackoff, maxAwayPause)
 		s.batchAt = now.Add(s.awayPause)
-	case s.streak >= maxStreak:
-		s.batchAt = now.Add(streakPause / time.Duration(max(r.Parallel, 1)))
+	case s.failedInARow >= maxFailedInARow:
+		s.batchAt = now.Add(slowPause / time.Duration(max(r.Parallel, 1)))
 	}
 	return b
 }
@@ -251,7 +261,7 @@ func (b *batch) add(k *keyState, r Route) {
 	k.waiting = k.waiting[n:]
 }
 
-// finish applies the results of a batch.
+// finish applies the results of a batch, and sets the pause before the next one.
 func (s *schedule) finish(b *batch, now time.Time) {
 	edits := len(s.edits)
 	for from, to := 0, 0; from < len(b.changes); from = to {
@@ -268,7 +278,7 @@ func (s *schedule) finish(b *batch, now time.Time) {
 	}
 	switch {
 	case hasProgress:
-		s.awayPause, s.batchAt, s.streak = 0, time.Time{}, 0
+		s.awayPause, s.batchAt, s.failedInARow = 0, time.Time{}, 0
 	case slices.ContainsFunc(b.results, isAway):
 		if s.awayPause == 0 {
 			s.awayPause, s.batchAt = minBackoff, now.Add(minBackoff)
@@ -277,7 +287,7 @@ func (s *schedule) finish(b *batch, now time.Time) {
 		s.awayPause, s.retryAt = 0, now.Add(retryPause)
 	default:
 		s.awayPause = 0
-		s.streak++
+		s.failedInARow++
 	}
 }
 
@@ -305,7 +315,7 @@ func (s *schedule) finishKey(changes []tablet.Change, results []error, now time.
 
 // postpone makes a key wait after a failure. It keeps only the first row, because the wait may be long.
 func (s *schedule) postpone(k *keyState, now time.Time) {
-	k.backoff = min(max(2*k.backoff, minBackoff), maxBackoff)
+	k.backoff = retry.Backoff(k.backoff, minBackoff, maxBackoff)
 	k.due = now.Add(k.backoff)
 	if len(k.waiting) == 1 {
 		return
@@ -314,7 +324,7 @@ func (s *schedule) postpone(k *keyState, now time.Time) {
 		s.forget(k.waiting[1+i].ChangeID)
 	}
 	k.waiting = slices.Clone(k.waiting[:1])
-	k.isCut, k.last = true, k.waiting[0].Sequencer
+	k.hasUnloadedRows, k.last = true, k.waiting[0].Sequencer
 }
 
 func (s *schedule) edit(e tablet.Edit) {
@@ -327,9 +337,9 @@ func (s *schedule) forget(id tablet.ChangeID) {
 	delete(s.rows, id)
 }
 
-// confirm forgets the rows of the first n edits. It reports whether one that was set aside may have been sent again meanwhile. The
-// cursor has then passed it.
-func (s *schedule) confirm(n int) (needsScan bool) {
+// editsCommitted forgets the rows of the first n edits. It reports whether the cursor must scan the tablet again. That is so if a row
+// was set aside, and a read has returned it since: an operator may have retried it, and the cursor has passed it.
+func (s *schedule) editsCommitted(n int) (needsScan bool) {
 	for _, e := range s.edits[:n] {
 		needsScan = needsScan || e.Verb == tablet.EditSetAside && s.rows[e.ChangeID].isReadAgain
 		s.forget(e.ChangeID)
@@ -338,7 +348,8 @@ func (s *schedule) confirm(n int) (needsScan bool) {
 	return needsScan
 }
 
-// oldestAfter returns the time of the oldest row that was read and is still pending after the first n edits, but at most limit.
+// oldestAfter returns a lower bound for the time of the rows that the cursor has passed, and that stay pending after the first n edits.
+// It returns at most limit. The tablet computes the age of the backlog from it.
 func (s *schedule) oldestAfter(n int, limit int64) int64 {
 	limit = min(limit, s.evicted.oldest, s.evicted.oldestBefore)
 	for id, state := range s.rows {
@@ -350,7 +361,7 @@ func (s *schedule) oldestAfter(n int, limit int64) int64 {
 		limit = min(limit, e.Sequencer.Time())
 	}
 	for _, k := range s.keys {
-		if k.isCut {
+		if k.hasUnloadedRows {
 			limit = min(limit, k.last.Time())
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"catena/chain"
 )
 
+// This file divides the tablets among the gateways, so that each tablet's changes are normally delivered by one of them.
+
 // Gateways returns the nodes that are gateways and alive. If isAlive is nil, all count as alive.
 func Gateways(m *chain.Map, isAlive func(chain.NodeID) bool) (ids []chain.NodeID) {
 	for _, n := range m.Nodes {
@@ -19,8 +21,8 @@ func Gateways(m *chain.Map, isAlive func(chain.NodeID) bool) (ids []chain.NodeID
 	return ids
 }
 
-// Owner returns the gateway that delivers the changes of a tablet, or zero if there is none or no network. It prefers the node of
-// the tail, which reads without the network. Gateways may disagree for a while, which is safe.
+// Owner returns the gateway that delivers the changes of a tablet, or zero if the map has no gateway. It prefers the node of the
+// tablet's tail, which reads without the network. Gateways may disagree for a while, which only repeats changes.
 func Owner(m *chain.Map, t *chain.Tablet, isAlive func(chain.NodeID) bool) chain.NodeID {
 	return ownerAmong(Gateways(m, isAlive), m, t)
 }
@@ -40,8 +42,8 @@ func ownerAmong(gateways []chain.NodeID, m *chain.Map, t *chain.Tablet) (owner c
 	return owner
 }
 
-// Share returns the tablets of which self is the Owner, or all of them without a network. It returns none if m is nil, or
-// before chain.FeatureChanges.
+// Share returns the tablets of which self is the Owner. A single process without a network gets all of them. It returns none if m is
+// nil, or if the cluster's feature level is below chain.FeatureChanges.
 func Share(m *chain.Map, self chain.NodeID, isAlive func(chain.NodeID) bool) []chain.Tablet {
 	switch {
 	case m == nil || m.Feature < chain.FeatureChanges:
@@ -53,7 +55,8 @@ func Share(m *chain.Map, self chain.NodeID, isAlive func(chain.NodeID) bool) []c
 	return slices.DeleteFunc(slices.Clone(m.Tablets), func(t chain.Tablet) bool { return ownerAmong(gateways, m, &t) != self })
 }
 
-// History changes whenever a tablet may have gone back to an older state: with a forced start, a recovery or an accepted loss.
+// History is a value that changes whenever a tablet may have gone back to an older state, and so may have lost change rows. That
+// happens when an operator recovers the cluster, forces a tablet to start without all its replicas, or accepts a loss.
 type History struct {
 	Recovery uint32 `json:"recovery"`
 	// Forced is the sum of the epochs in which tablets last had a forced start.

@@ -12,34 +12,35 @@ import (
 )
 
 const (
-	// awaitFor is how long a query for activity waits at the tail.
+	// awaitFor is how long the tablet holds a query for activity while nothing happens.
 	awaitFor = 15 * time.Second
 	// pollPause separates these queries, so that each covers several writes of a busy tablet. Each query and its read cost as much as
 	// a delivery. The pause adds half its length to the median delay, but only while writes follow each other closely.
 	pollPause = 8 * time.Millisecond
-	// errorPause follows a query or command that has failed. The store has already retried it.
+	// errorPause is the pause after a query or command has failed. Config.Store has already retried it.
 	errorPause = 500 * time.Millisecond
 )
 
-// watcher waits for the activity of one tablet, and wakes its lanes.
+// watcher keeps one long poll open at a tablet, which returns the subscribers that have new change rows. It wakes the worker of each,
+// or starts one. A subscriber is identified by its bucket and its slot in that bucket.
 type watcher struct {
 	pump   *Pump
 	tablet chain.Tablet
 
 	running sync.WaitGroup
 	mu      sync.Mutex
-	lanes   map[tablet.BucketSlot]*signal
+	workers map[tablet.BucketSlot]*wakeup
 }
 
-// signal carries the news for one slot to its lane.
-type signal struct {
+// wakeup passes the activity of one slot from the watcher to the slot's worker.
+type wakeup struct {
 	wake chan struct{}
 	// isChanged is set if the subscriber may have changed.
 	isChanged atomic.Bool
 }
 
 func newWatcher(p *Pump, t chain.Tablet) *watcher {
-	return &watcher{pump: p, tablet: t, lanes: map[tablet.BucketSlot]*signal{}}
+	return &watcher{pump: p, tablet: t, workers: map[tablet.BucketSlot]*wakeup{}}
 }
 
 func (w *watcher) run(ctx context.Context) {
@@ -61,18 +62,18 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// wake wakes the lane of a slot, or starts one.
+// wake wakes the worker of a slot, or starts one.
 func (w *watcher) wake(ctx context.Context, active tablet.ActiveSlot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.lanes[active.BucketSlot]
+	s := w.workers[active.BucketSlot]
 	if s == nil {
 		firstKey, hasKeys := w.tablet.FirstKeyOf(active.Bucket)
 		if !hasKeys {
 			return
 		}
-		s = &signal{wake: make(chan struct{}, 1)}
-		w.lanes[active.BucketSlot] = s
+		s = &wakeup{wake: make(chan struct{}, 1)}
+		w.workers[active.BucketSlot] = s
 		w.running.Go(func() { w.serve(ctx, active.BucketSlot, firstKey, s) })
 		return
 	}
@@ -85,11 +86,11 @@ func (w *watcher) wake(ctx context.Context, active tablet.ActiveSlot) {
 	}
 }
 
-// serve runs a lane for each subscriber that has the slot in turn, until one is idle.
-func (w *watcher) serve(ctx context.Context, at tablet.BucketSlot, firstKey string, s *signal) {
+// serve runs the worker of a slot until it is idle. If another subscriber takes the slot, it starts a new worker.
+func (w *watcher) serve(ctx context.Context, at tablet.BucketSlot, firstKey string, s *wakeup) {
 	for ctx.Err() == nil {
-		l := newLane(w.pump, at, firstKey, s)
-		if isIdle := l.run(ctx); isIdle && w.forget(at) {
+		isIdle := newWorker(w.pump, at, firstKey, s).run(ctx)
+		if isIdle && w.forget(at) {
 			return
 		}
 	}
@@ -99,9 +100,9 @@ func (w *watcher) serve(ctx context.Context, at tablet.BucketSlot, firstKey stri
 func (w *watcher) forget(at tablet.BucketSlot) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.lanes[at].wake) > 0 {
+	if len(w.workers[at].wake) > 0 {
 		return false
 	}
-	delete(w.lanes, at)
+	delete(w.workers, at)
 	return true
 }

@@ -14,8 +14,12 @@ import (
 	"catena/s3api/s3err"
 )
 
-// pollSlice is the longest wait of one order. A long poll consists of several, so it follows a change of the queue's owner.
-const pollSlice = 2 * time.Second
+// This file carries out the SQS calls of consumers after they were authorized. Whatever concerns messages becomes a request to the
+// gateway that owns the queue.
+
+// maxOwnerWait is the longest wait of one request to the owner. A long poll consists of several, so it notices when the queue gets
+// another owner.
+const maxOwnerWait = 2 * time.Second
 
 func (c *call) execute(ctx context.Context) (*sqs.Result, error) {
 	if c.action == sqs.ListQueues {
@@ -37,10 +41,10 @@ func (c *call) execute(ctx context.Context) (*sqs.Result, error) {
 	case sqs.ReceiveMessage:
 		return c.receive(ctx, q)
 	}
-	return c.settle(ctx)
+	return c.deleteOrHide(ctx)
 }
 
-// lookUp returns the queue of the call. That of another account does not exist for it.
+// lookUp returns the queue that the call names. A queue of another account is reported as missing.
 func (c *call) lookUp(ctx context.Context) (target.Target, error) {
 	q, err := c.cfg.Targets.Lookup(ctx, targetID(c.in.Queue))
 	isMissing := errors.Is(err, notify.ErrNotFound) || err == nil && !c.isOwn(q)
@@ -116,7 +120,7 @@ func (c *call) getAttributes(ctx context.Context, q target.Target) (*sqs.Result,
 	all["CreatedTimestamp"] = strconv.FormatInt(q.Created.Unix(), 10)
 	all["ApproximateNumberOfMessagesDelayed"] = "0"
 	if c.in.Wants(attributeVisible) || c.in.Wants(attributeHidden) {
-		rep, err := c.owners.ask(ctx, order{Queue: c.queueID(), Verb: verbCount})
+		rep, err := c.owners.ask(ctx, ownerRequest{Queue: c.queueID(), Verb: verbCount})
 		if err != nil {
 			return nil, unavailable(err)
 		}
@@ -131,18 +135,18 @@ func (c *call) queueID() queueID { return queueID{Account: c.in.Account, Name: c
 func (c *call) signer() signer { return signer{secret: c.cfg.Secret(), queue: c.queueID()} }
 
 func (c *call) receive(ctx context.Context, q target.Target) (*sqs.Result, error) {
-	o := order{Queue: c.queueID(), Verb: verbReceive, Limit: c.in.Limit, Visibility: q.Duration("visibility"), Wait: q.Duration("wait")}
+	req := ownerRequest{Queue: c.queueID(), Verb: verbReceive, Limit: c.in.Limit, Visibility: q.Duration("visibility"), Wait: q.Duration("wait")}
 	if c.in.Visibility != nil {
-		o.Visibility = *c.in.Visibility
+		req.Visibility = *c.in.Visibility
 	}
 	if c.in.Wait != nil {
-		o.Wait = *c.in.Wait
+		req.Wait = *c.in.Wait
 	}
 	var (
 		deliveries []delivery
 		pollErr    error
 	)
-	err := c.http.Idle(ctx, func(ctx context.Context) { deliveries, pollErr = c.poll(ctx, o) })
+	err := c.http.Idle(ctx, func(ctx context.Context) { deliveries, pollErr = c.poll(ctx, req) })
 	if err == nil {
 		err = c.authorize(ctx) // the key may have been revoked during the wait
 	}
@@ -162,13 +166,13 @@ func (c *call) receive(ctx context.Context, q target.Target) (*sqs.Result, error
 }
 
 // poll waits for messages. It returns none if ctx ends first, so that a server can shut down without an error for its consumers.
-func (c *call) poll(ctx context.Context, o order) ([]delivery, error) {
+func (c *call) poll(ctx context.Context, req ownerRequest) ([]delivery, error) {
 	c.metrics.waiting.Inc()
 	defer c.metrics.waiting.Dec()
-	end := time.Now().Add(o.Wait)
+	end := time.Now().Add(req.Wait)
 	for {
-		o.Wait = min(max(time.Until(end), 0), pollSlice)
-		rep, err := c.owners.ask(ctx, o)
+		req.Wait = min(max(time.Until(end), 0), maxOwnerWait)
+		rep, err := c.owners.ask(ctx, req)
 		switch {
 		case len(rep.Deliveries) > 0, ctx.Err() != nil:
 			return rep.Deliveries, nil
@@ -178,16 +182,16 @@ func (c *call) poll(ctx context.Context, o order) ([]delivery, error) {
 	}
 }
 
-// giveBack makes messages visible again that their consumer will not get.
+// giveBack makes received messages visible again, because the call fails and its consumer will not get them.
 func (c *call) giveBack(ctx context.Context, deliveries []delivery) {
 	if len(deliveries) == 0 {
 		return
 	}
-	o := order{Queue: c.queueID(), Verb: verbHide}
+	req := ownerRequest{Queue: c.queueID(), Verb: verbHide}
 	for _, d := range deliveries {
-		o.Items = append(o.Items, item{Receipt: d.Receipt, IsUnsent: true})
+		req.Items = append(req.Items, messageRef{Receipt: d.Receipt, IsUnsent: true})
 	}
-	_, _ = c.owners.ask(context.WithoutCancel(ctx), o) // after a failure, their timeout has the same effect
+	_, _ = c.owners.ask(context.WithoutCancel(ctx), req) // after a failure, their timeout has the same effect
 }
 
 func (c *call) message(d delivery) sqs.Message {
@@ -202,11 +206,11 @@ func (c *call) message(d delivery) sqs.Message {
 	return m
 }
 
-// settle deletes the messages of the call, or changes their visibility.
-func (c *call) settle(ctx context.Context) (*sqs.Result, error) {
-	o := order{Queue: c.queueID(), Verb: verbHide}
+// deleteOrHide deletes the messages of the call, or changes their visibility.
+func (c *call) deleteOrHide(ctx context.Context) (*sqs.Result, error) {
+	req := ownerRequest{Queue: c.queueID(), Verb: verbHide}
 	if c.action == sqs.DeleteMessage || c.action == sqs.DeleteMessageBatch {
-		o.Verb = verbDelete
+		req.Verb = verbDelete
 	}
 	var valid []*sqs.Entry
 	for i := range c.in.Entries {
@@ -220,12 +224,12 @@ func (c *call) settle(ctx context.Context) (*sqs.Result, error) {
 			continue
 		}
 		valid = append(valid, entry)
-		o.Items = append(o.Items, item{Receipt: r, Visibility: entry.Visibility})
+		req.Items = append(req.Items, messageRef{Receipt: r, Visibility: entry.Visibility})
 	}
 	if len(valid) == 0 {
 		return sqs.ResultOf(c.in)
 	}
-	rep, err := c.owners.ask(ctx, o)
+	rep, err := c.owners.ask(ctx, req)
 	if err != nil {
 		return nil, unavailable(err)
 	}

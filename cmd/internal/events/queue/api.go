@@ -72,7 +72,8 @@ func (c *call) admit(ctx context.Context) (err error) {
 	return c.authorize(ctx)
 }
 
-// authorize decides the call with the caller's current rights. A queue has no policy, so no other account can have any.
+// authorize decides the call with the caller's current rights. A queue has no policy of its own, so callers from other accounts are
+// always denied.
 func (c *call) authorize(ctx context.Context) error {
 	caller, err := c.cfg.Directory.Identify(ctx, c.http.Principal)
 	if err != nil {
@@ -94,7 +95,7 @@ func (c *call) authorize(ctx context.Context) error {
 	return nil
 }
 
-// arn returns the resource of the call. That of a listing stands for all queues of the account.
+// arn returns the resource of the call for policies. For ListQueues, that is all queues of the account.
 func (c *call) arn() string {
 	return "arn:aws:sqs:" + c.cfg.Region + ":" + c.in.Account + ":" + cmp.Or(c.in.Queue, "*")
 }

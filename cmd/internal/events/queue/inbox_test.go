@@ -53,13 +53,13 @@ func TestVisibility(t *testing.T) {
 		first := r.expect("a")[0]
 		time.Sleep(59 * time.Second)
 		r.expect()
-		require.Empty(r.t, r.hide(item{Receipt: first, Visibility: time.Hour}))
+		require.Empty(r.t, r.hide(messageRef{Receipt: first, Visibility: time.Hour}))
 		time.Sleep(time.Hour - time.Second)
 		r.expect()
-		require.Equal(r.t, refusedTooLong, r.hide(item{Receipt: first, Visibility: 11 * time.Hour}))
+		require.Equal(r.t, refusedTooLong, r.hide(messageRef{Receipt: first, Visibility: 11 * time.Hour}))
 		time.Sleep(time.Second)
 		r.expect("a")
-		require.Equal(r.t, refusedNotInFlight, r.hide(item{Receipt: first}))
+		require.Equal(r.t, refusedNotInFlight, r.hide(messageRef{Receipt: first}))
 		r.expect()
 		require.Empty(r.t, result)
 
@@ -73,7 +73,7 @@ func TestVisibility(t *testing.T) {
 
 func TestAWaitingConsumerGetsAMessageAtOnce(t *testing.T) {
 	withInbox(t, defaultLimits, func(r inboxRig) {
-		got := make(chan []taken, 3)
+		got := make(chan []receivedMessage, 3)
 		for range cap(got) {
 			go func() { got <- r.receive(r.t.Context(), 10, time.Minute) }()
 		}
@@ -103,10 +103,10 @@ func TestStateOutlastsAnOffer(t *testing.T) {
 }
 
 func TestUndeletedMessagesAreSetAsideOnlyWhileOthersSucceed(t *testing.T) {
-	withInbox(t, limits{offered: 10, prefetch: 2, remembered: 10, asideCredit: 1, undeleted: 10}, func(r inboxRig) {
+	withInbox(t, limits{held: 10, prefetch: 2, remembered: 10, asideAllowance: 1, undeleted: 10}, func(r inboxRig) {
 		r.setMaxReceives(2)
 		a := r.offerKey(r.t.Context(), "a")
-		require.Empty(r.t, r.hide(item{Receipt: r.expect("a")[0], IsUnsent: true}))
+		require.Empty(r.t, r.hide(messageRef{Receipt: r.expect("a")[0], IsUnsent: true}))
 		for range 2 {
 			r.expect("a")
 			time.Sleep(time.Minute)
@@ -144,7 +144,7 @@ func TestDeletesOfUnknownRowsTakeBoundedMemory(t *testing.T) {
 }
 
 func TestUndeletedMessagesMakeRoomAndKeepTheirCounts(t *testing.T) {
-	withInbox(t, limits{offered: 2, prefetch: 2, remembered: 10, undeleted: 1}, func(r inboxRig) {
+	withInbox(t, limits{held: 2, prefetch: 2, remembered: 10, undeleted: 1}, func(r inboxRig) {
 		a := r.offerKey(r.t.Context(), "a")
 		r.expect("a")
 		time.Sleep(time.Second)

@@ -13,72 +13,77 @@ import (
 	"catena/s3api/iam"
 )
 
+// This file is the side of the gateway that owns a queue. For each queue that consumers use, it runs a pump that reads the queue's
+// change rows from all tablets into an inbox. It answers the requests of all gateways from that inbox.
+
 const (
 	// minWait is how long even a short poll waits, so that it finds the event of a write that has just been acknowledged.
 	// startWait is the same for a pump that has just started.
 	minWait   = 100 * time.Millisecond
 	startWait = time.Second
-	// A gateway drops a queue without orders after handoverTime if it is not the owner any more. Otherwise it does so after idleTime,
-	// unless messages were received and not deleted. handoverTime is longer than any wait of an order.
+	// A gateway that no longer owns a queue drops its inbox after handoverTime without requests. That is longer than any request waits.
+	// The owner drops it after idleTime, unless messages were received and not deleted.
 	handoverTime = 5 * time.Second
 	idleTime     = 5 * time.Minute
-	// minParallel is how many messages each bucket and tablet may have in an inbox that has no room. So a busy one blocks no other.
+	// minParallel is how many messages each bucket may have from each tablet, even if the inbox is full. So a busy bucket blocks no
+	// other.
 	minParallel = 4
 )
 
 var errClosed = errors.New("queue: the gateway is stopping")
 
-// ownedQueue is a queue at its owner.
+// ownedQueue is the state of a queue at the gateway that owns it.
 type ownedQueue struct {
 	id    queueID
 	inbox *inbox
 	began time.Time
-	// lastOrder is guarded by Service.mu.
-	lastOrder time.Time
+	// lastRequest is guarded by Service.mu.
+	lastRequest time.Time
 }
 
-// carryOut executes an order as the owner of its queue. An error means that another gateway should take over.
-func (s *Service) carryOut(ctx context.Context, o order) (rep reply, err error) {
+// serveAsOwner executes a request. An error means that another gateway should take over the queue.
+func (s *Service) serveAsOwner(ctx context.Context, req ownerRequest) (rep ownerReply, err error) {
 	if s.ctx.Err() != nil {
-		return reply{}, errClosed
+		return ownerReply{}, errClosed
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Wait+storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, req.Wait+storeTimeout)
 	defer cancel()
 	stop := context.AfterFunc(s.ctx, cancel)
 	defer stop()
 
-	switch o.Verb {
+	switch req.Verb {
 	case "":
 	case verbReceive:
-		rep.Deliveries, err = s.deliver(ctx, o)
+		rep.Deliveries, err = s.deliver(ctx, req)
 	case verbDelete:
-		err = s.remove(ctx, o)
+		err = s.remove(ctx, req)
 	case verbHide:
-		rep.Refusals = s.hide(o)
+		rep.Refusals = s.hide(req)
 	case verbCount:
-		rep.Visible, rep.Hidden, err = s.count(ctx, o.Queue)
+		rep.Visible, rep.Hidden, err = s.count(ctx, req.Queue)
 	default:
-		err = fmt.Errorf("queue: unknown order %q", o.Verb)
+		err = fmt.Errorf("queue: unknown request %q", req.Verb)
 	}
 	switch {
 	case s.ctx.Err() != nil:
-		return reply{}, errClosed
+		return ownerReply{}, errClosed
 	case err != nil:
-		return reply{Failure: err.Error()}, nil
+		return ownerReply{Failure: err.Error()}, nil
 	}
 	return rep, nil
 }
 
-func (s *Service) deliver(ctx context.Context, o order) (deliveries []delivery, err error) {
-	t, err := s.cfg.Targets.Lookup(ctx, targetID(o.Queue.Name))
+// deliver executes a receive.
+func (s *Service) deliver(ctx context.Context, req ownerRequest) (deliveries []delivery, err error) {
+	t, err := s.cfg.Targets.Lookup(ctx, targetID(req.Queue.Name))
 	if err != nil {
 		return nil, err
 	}
-	q := s.own(o.Queue)
+	q := s.own(req.Queue)
 	q.inbox.setMaxReceives(int(t.Number("max_receives")))
-	ctx, cancel := context.WithTimeout(ctx, max(o.Wait, minWait, startWait-time.Since(q.began)))
+	ctx, cancel := context.WithTimeout(ctx, max(req.Wait, minWait, startWait-time.Since(q.began)))
 	defer cancel()
-	for _, m := range q.inbox.receive(ctx, o.Limit, o.Visibility) {
+	for _, m := range q.inbox.receive(ctx, req.Limit, req.Visibility) {
 		deliveries = append(deliveries, delivery{
 			Receipt: m.receipt(m.delivery), Body: string(s.cfg.Targets.Message(t.Form, m.feed, m.change).Body),
 			Sent: m.change.Time, FirstReceived: m.firstReceived.UnixMilli(), Receives: m.receives,
@@ -87,11 +92,11 @@ func (s *Service) deliver(ctx context.Context, o order) (deliveries []delivery, 
 	return deliveries, nil
 }
 
-// remove removes rows itself, although the pump will repeat that. The consumer must not get its answer before they are gone, and
-// after a failover the inbox may not have them.
-func (s *Service) remove(ctx context.Context, o order) error {
+// remove deletes messages. It removes their rows from the tablets itself, although the pump will repeat that. The consumer must not get
+// its answer before they are gone, and after a failover the inbox may not hold them.
+func (s *Service) remove(ctx context.Context, req ownerRequest) error {
 	edits := map[tablet.FeedID][]tablet.Edit{}
-	for _, it := range o.Items {
+	for _, it := range req.Items {
 		r := it.Receipt
 		edits[r.Feed] = append(edits[r.Feed], tablet.Edit{ChangeID: r.Change, Verb: tablet.EditRemove})
 	}
@@ -100,19 +105,19 @@ func (s *Service) remove(ctx context.Context, o order) error {
 			return err
 		}
 	}
-	q, delivered := s.own(o.Queue), 0
-	for _, it := range o.Items {
+	q, delivered := s.own(req.Queue), 0
+	for _, it := range req.Items {
 		if q.inbox.deleted(it.Receipt) {
 			delivered++
 		}
 	}
-	s.cfg.Targets.CountDelivered(targetID(o.Queue.Name), delivered)
+	s.cfg.Targets.CountDelivered(targetID(req.Queue.Name), delivered)
 	return nil
 }
 
-func (s *Service) hide(o order) map[int]refusal {
-	q, refusals := s.own(o.Queue), map[int]refusal{}
-	for i, it := range o.Items {
+func (s *Service) hide(req ownerRequest) map[int]refusal {
+	q, refusals := s.own(req.Queue), map[int]refusal{}
+	for i, it := range req.Items {
 		if r := q.inbox.hide(it); r != "" {
 			refusals[i] = r
 		}
@@ -120,7 +125,7 @@ func (s *Service) hide(o order) map[int]refusal {
 	return refusals
 }
 
-// count returns the depths of a queue. A message that waits for an earlier one of its key counts as visible.
+// count returns the numbers of visible and hidden messages. A message that waits for an earlier one of its key counts as visible.
 func (s *Service) count(ctx context.Context, id queueID) (visible, hidden int64, err error) {
 	backlogs, err := s.cfg.Store.Backlogs(ctx, "")
 	if err != nil {
@@ -140,7 +145,7 @@ func (s *Service) count(ctx context.Context, id queueID) (visible, hidden int64,
 	return rows - hidden, hidden, nil
 }
 
-// has reports whether the rows of a feed are messages of the queue. Rows that another account has left under the same name are not.
+// has reports whether a bucket's subscriber sends to this queue. One that another account has left under the same name does not.
 func (id queueID) has(f *tablet.Feed) bool {
 	return !f.Subscriber.IsReplica && f.Subscriber.Name == string(targetID(id.Name)) && iam.AccountID(f.Owner) == id.Account
 }
@@ -157,7 +162,7 @@ func (s *Service) own(id queueID) *ownedQueue {
 			s.running.Go(func() { s.run(q) })
 		}
 	}
-	q.lastOrder = time.Now()
+	q.lastRequest = time.Now()
 	return q
 }
 
@@ -184,7 +189,7 @@ func (s *Service) dropIfUnused(q *ownedQueue) bool {
 	isOwner := s.owners.find(q.id.Name) == s.owners.self
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	idle := time.Since(q.lastOrder)
+	idle := time.Since(q.lastRequest)
 	if idle < handoverTime || isOwner && (idle < idleTime || q.inbox.hasReceived()) {
 		return false
 	}
@@ -196,7 +201,7 @@ func (s *Service) dropIfUnused(q *ownedQueue) bool {
 func (q *ownedQueue) route(f *tablet.Feed) (pump.Route, bool) {
 	r := pump.Route{Handle: q.handle, BatchSize: 1, Parallel: minParallel}
 	if q.inbox.hasRoom() {
-		r.Parallel = q.inbox.limits.offered
+		r.Parallel = q.inbox.limits.held
 	}
 	return r, q.id.has(f)
 }

@@ -130,7 +130,7 @@ func TestAMessageThatNobodyDeletesIsSetAside(t *testing.T) {
 	require.Equal(t, poison.ID, c.next("key").ID)
 }
 
-// TestHiddenMessagesDoNotStarveOthers has more rows behind hidden messages than a lane of the pump holds.
+// TestHiddenMessagesDoNotStarveOthers has more rows behind hidden messages than a worker of the pump holds.
 func TestHiddenMessagesDoNotStarveOthers(t *testing.T) {
 	f := newFixture(t, 1)
 	c := f.gateways[0].consumer()
@@ -157,22 +157,22 @@ func TestTheInboxDoesNotGrowWithTheBacklog(t *testing.T) {
 	}
 	id, most := queueID{Account: firstAccount, Name: "jobs"}, 0
 	for left := backlog; left > 0; {
-		rep, err := g.owners.ask(t.Context(), order{Queue: id, Verb: verbReceive, Limit: 10, Visibility: time.Hour, Wait: pollSlice})
+		rep, err := g.owners.ask(t.Context(), ownerRequest{Queue: id, Verb: verbReceive, Limit: 10, Visibility: time.Hour, Wait: maxOwnerWait})
 		require.NoError(t, err)
 		b := g.own(id).inbox
 		b.mu.Lock()
 		most = max(most, len(b.messages)-b.remembered.Len())
 		b.mu.Unlock()
-		o := order{Queue: id, Verb: verbDelete}
+		o := ownerRequest{Queue: id, Verb: verbDelete}
 		for _, d := range rep.Deliveries {
-			o.Items = append(o.Items, item{Receipt: d.Receipt})
+			o.Items = append(o.Items, messageRef{Receipt: d.Receipt})
 		}
 		_, err = g.owners.ask(t.Context(), o)
 		require.NoError(t, err)
 		left -= len(o.Items)
 	}
 	t.Log("most rows in the inbox:", most)
-	require.Less(t, most, defaultLimits.offered)
+	require.Less(t, most, defaultLimits.held)
 	require.Equal(t, "0+0", g.consumer().depths())
 }
 
@@ -184,7 +184,7 @@ func TestMessagesThatAreNeverDeletedBlockNoOthers(t *testing.T) {
 		f.put(bucket, fmt.Sprint(i))
 	}
 	f.put(bucket, "good")
-	o := order{Queue: queueID{Account: firstAccount, Name: "jobs"}, Verb: verbReceive, Limit: 10, Visibility: 200 * time.Millisecond, Wait: pollSlice}
+	o := ownerRequest{Queue: queueID{Account: firstAccount, Name: "jobs"}, Verb: verbReceive, Limit: 10, Visibility: 200 * time.Millisecond, Wait: maxOwnerWait}
 	for received := 0; ; {
 		rep, err := f.gateways[0].owners.ask(t.Context(), o)
 		require.NoError(t, err)

@@ -12,7 +12,8 @@ import (
 	"catena/cmd/internal/events/queue/sqs"
 )
 
-// receipt names one delivery of a row.
+// receipt identifies one receive of a message. Feed and Change name the message's change row: its bucket, subscriber, key and
+// sequencer.
 type receipt struct {
 	Feed   tablet.FeedID
 	Change tablet.ChangeID

@@ -62,22 +62,24 @@ type Service struct {
 	running sync.WaitGroup
 
 	mu sync.Mutex
-	// owned has the queues that consumers have lately used through this gateway as their owner.
+	// owned has the queues for which this gateway has recently acted as the owner.
 	owned map[queueID]*ownedQueue
 }
 
-// New returns a service, which at once answers the orders of other gateways. It reads no rows until a consumer asks.
+// New returns a service, which at once answers the requests of other gateways. It reads no rows until a consumer asks.
 func New(cfg Config) (*Service, error) {
 	s := &Service{cfg: cfg, limits: defaultLimits, owned: map[queueID]*ownedQueue{}}
 	if err := s.registerMetrics(); err != nil {
 		return nil, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.owners = &owners{cfg: &s.cfg, ctx: s.ctx, local: s.carryOut, silent: map[chain.NodeID]bool{}}
+	s.owners = &owners{cfg: &s.cfg, ctx: s.ctx, local: s.serveAsOwner, unreachable: map[chain.NodeID]bool{}}
 	if cfg.Endpoint != nil {
 		s.owners.self = cfg.Endpoint.Self().Node
-		transport.HandleJSON(cfg.Endpoint, serviceName, chain.RoleGateway, maxOrder,
-			func(ctx context.Context, _ transport.Peer, o order) (reply, error) { return s.carryOut(ctx, o) })
+		transport.HandleJSON(cfg.Endpoint, serviceName, chain.RoleGateway, maxRequestBytes,
+			func(ctx context.Context, _ transport.Peer, req ownerRequest) (ownerReply, error) {
+				return s.serveAsOwner(ctx, req)
+			})
 	}
 	return s, nil
 }

@@ -10,7 +10,7 @@ import (
 	"catena/cmd/internal/events/message"
 )
 
-// names has the event of each kind of change that has one.
+// names maps the kinds of change rows to their events. Some kinds have none.
 var names = map[tablet.ChangeKind]message.Name{
 	tablet.ChangePut:          message.Put,
 	tablet.ChangePost:         message.Post,

@@ -15,6 +15,8 @@ import (
 	"catena/s3api/s3xml"
 )
 
+// This file validates a bucket's new notification rules, and turns them into the bucket's subscribers, one for each target.
+
 const (
 	maxID     = 255
 	maxARN    = 512
@@ -24,16 +26,16 @@ const (
 // Change is a request to replace the rules of a bucket.
 type Change struct {
 	Document s3xml.Notification
-	// Targets has the targets to which the bucket may send. So an error does not reveal whether another one exists.
+	// Targets has only the targets to which the bucket may send, so that no error reveals whether another one exists.
 	Targets []target.Target
 	// AllowsFanOut accepts overlapping rules for different targets, which Amazon refuses.
 	AllowsFanOut bool
-	// Nonce is not 0, and differs for each change.
+	// Nonce is a random number other than 0. It is stored in the subscribers that lose their last rule.
 	Nonce uint64
 }
 
-// bound is a rule with its target.
-type bound struct {
+// resolvedRule is a rule with the target that its ARN names.
+type resolvedRule struct {
 	rule
 	to target.ID
 	// isOld is set if the bucket has this rule already.
@@ -41,9 +43,9 @@ type bound struct {
 }
 
 // Apply returns the subscribers that a bucket has after the change, and the targets that had no rule before. A target keeps its
-// subscriber, and with it its backlog. Replicas are left alone. The error is an *s3err.Error.
+// subscriber, and with it the events that wait. The subscribers of replication are left alone. The error is an *s3err.Error.
 func (c Change) Apply(old []tablet.Subscriber) (subs []tablet.Subscriber, added []target.Target, err error) {
-	all, err := c.bind(old)
+	all, err := c.resolve(old)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -62,7 +64,7 @@ func (c Change) Apply(old []tablet.Subscriber) (subs []tablet.Subscriber, added 
 		}
 		hadRules := len(settingsOf(&subs[i]).Rules) > 0
 		c.update(&subs[i], all)
-		if t, ok := c.target(target.ID(subs[i].Name)); ok && !hadRules && !IsRetired(&subs[i]) {
+		if t, ok := c.target(target.ID(subs[i].Name)); ok && !hadRules && !IsDraining(&subs[i]) {
 			added = append(added, t)
 		}
 	}
@@ -77,8 +79,8 @@ func (c Change) target(id target.ID) (target.Target, bool) {
 	return c.Targets[i], true
 }
 
-// update replaces the rules of a subscriber with its part of all.
-func (c Change) update(sub *tablet.Subscriber, all []bound) {
+// update replaces the rules of a subscriber with those in all that name its target.
+func (c Change) update(sub *tablet.Subscriber, all []resolvedRule) {
 	s := settingsOf(sub)
 	s.Rules = nil
 	for _, b := range all {
@@ -93,14 +95,14 @@ func (c Change) update(sub *tablet.Subscriber, all []bound) {
 	}
 	if t, ok := c.target(target.ID(sub.Name)); ok && len(s.Rules) > 0 {
 		s.Form = t.Form
-		setBound(sub, t)
+		setBacklogLimit(sub, t)
 	}
 	s.applyTo(sub)
 }
 
-// bind validates each rule, and finds its target. An ARN that the bucket uses already keeps its target, even if this gateway
-// lacks that. Otherwise a client that reads, edits and writes the document could change no other rule.
-func (c Change) bind(old []tablet.Subscriber) (all []bound, _ error) {
+// resolve validates each rule, and finds its target. An ARN that the bucket already uses keeps its target, even if this gateway lacks
+// that target. Otherwise a client that reads, edits and writes the document could change no other rule.
+func (c Change) resolve(old []tablet.Subscriber) (all []resolvedRule, _ error) {
 	if len(c.Document.Rules) > s3xml.MaxNotificationRules {
 		return nil, s3err.NewMessage(s3err.InvalidArgument, fmt.Sprintf("A bucket can have at most %d notification rules.", s3xml.MaxNotificationRules))
 	}
@@ -111,7 +113,7 @@ func (c Change) bind(old []tablet.Subscriber) (all []bound, _ error) {
 		}
 	}
 	for i, r := range c.Document.Rules {
-		b := bound{rule: rule{Position: i, Type: r.Type, ID: r.ID, ARN: r.ARN, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix}}
+		b := resolvedRule{rule: rule{Position: i, Type: r.Type, ID: r.ID, ARN: r.ARN, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix}}
 		if err := b.check(); err != nil {
 			return nil, err
 		}
@@ -159,9 +161,9 @@ func (r *rule) check() error {
 	return nil
 }
 
-// checkPairs refuses overlaps only between rules in Amazon's spelling, because MinIO accepts them.
-// A repeated rule gets MinIO's message, for which `mc event add --ignore-existing` searches.
-func (c Change) checkPairs(all []bound) error {
+// checkPairs refuses rules that conflict with each other. It refuses overlaps only between rules with Amazon's ARNs, because MinIO
+// accepts them. A repeated rule gets MinIO's message, for which `mc event add --ignore-existing` searches.
+func (c Change) checkPairs(all []resolvedRule) error {
 	for i, a := range all {
 		for _, b := range all[:i] {
 			mayOverlap := !isAmazonARN(a.ARN) || !isAmazonARN(b.ARN) || a.to != b.to && (c.AllowsFanOut || a.isOld && b.isOld)

@@ -92,7 +92,7 @@ func TestFilters(t *testing.T) {
 	require.False(t, reads.Matches(&message.Event{Name: message.AccessedHead, Key: "in/7/x"}))
 	require.False(t, reads.Matches(&message.Event{Name: message.AccessedGet, Key: "out"}))
 
-	Follow(&amazon, target.Target{Kind: target.Webhook, Form: target.MinIO, Options: map[string]string{target.MaxBacklog: "7"}})
+	CopyTargetSettings(&amazon, target.Target{Kind: target.Webhook, Form: target.MinIO, Options: map[string]string{target.MaxBacklog: "7"}})
 	require.True(t, records(amazon, tablet.ChangePutTags, "day%3D1/a+b.jpg"))
 	require.EqualValues(t, 7, amazon.MaxRows)
 }
@@ -148,7 +148,7 @@ func TestATargetKeepsItsSubscriber(t *testing.T) {
 	require.True(t, records(subs[1], tablet.ChangePut, "b"))
 
 	subs = apply(t, changeTo(), subs)
-	require.True(t, IsRetired(&subs[1]))
+	require.True(t, IsDraining(&subs[1]))
 	require.Empty(t, subs[1].Filters)
 	require.Empty(t, Document(subs).Rules)
 
@@ -158,7 +158,7 @@ func TestATargetKeepsItsSubscriber(t *testing.T) {
 	require.Len(t, subs, 2)
 	require.Equal(t, replica, subs[0])
 	require.EqualValues(t, 2, subs[1].ID)
-	require.False(t, IsRetired(&subs[1]))
+	require.False(t, IsDraining(&subs[1]))
 }
 
 // The sample must never change.
@@ -172,7 +172,7 @@ func FuzzSettings(f *testing.F) {
 		if text == sampleSettings {
 			require.Equal(t, []s3xml.NotificationRule{{Type: s3xml.TopicRule, ID: "i", ARN: "a", Events: []string{created}, Prefix: "p", Suffix: "s"}}, doc.Rules)
 		}
-		Follow(&subs[0], targets[0])
+		CopyTargetSettings(&subs[0], targets[0])
 		require.Equal(t, doc, Document(subs))
 		require.Empty(t, Document(apply(t, changeTo(), subs)).Rules)
 	})

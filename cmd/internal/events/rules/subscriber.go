@@ -13,9 +13,13 @@ import (
 	"catena/s3api/s3xml"
 )
 
+// This file stores the rules for one target in a bucket's subscriber, and reads them back. The tablets evaluate only the subscriber's
+// filters and limits. doc.go has the format of the rest.
+
 const formatVersion = 1
 
-// rowBytes is a generous size of a row. With it, the bound in bytes follows a large bound in events.
+// rowBytes is more than the size of a usual change row. A backlog may have that many bytes for each event of max_backlog, so that
+// raising that option also raises the limit in bytes.
 const rowBytes = 512
 
 // settings is the content of Subscriber.Settings.
@@ -36,7 +40,8 @@ type rule struct {
 	Suffix   string                 `json:"suffix,omitempty"`
 }
 
-// settingsOf returns the zero value for a replica, and for settings that this release cannot read.
+// settingsOf decodes the settings of a subscriber. It returns the zero value for a subscriber of replication, and for settings that
+// this release cannot read.
 func settingsOf(sub *tablet.Subscriber) settings {
 	var s settings
 	if sub.IsReplica || json.Unmarshal(sub.Settings, &s) != nil || s.Format != formatVersion {
@@ -70,8 +75,8 @@ func (r *rule) kinds(form target.Form) (kinds tablet.ChangeKind) {
 	return kinds
 }
 
-// filters returns a second filter if the rule may be escaped. Amazon wants special characters in filters escaped as in its messages,
-// but many users write them as they are.
+// filters returns the filters for a rule. Amazon wants special characters in a prefix or suffix escaped as in its messages, but many
+// users write them as they are. So a rule in Amazon's form gets a filter for each reading.
 func (r *rule) filters(form target.Form, kinds tablet.ChangeKind) []tablet.Filter {
 	plain := tablet.Filter{Kinds: kinds, Prefix: r.Prefix, Suffix: r.Suffix, HasWildcards: strings.Contains(r.Prefix+r.Suffix, "*")}
 	if form == target.MinIO { // its messages have no id of a rule
@@ -103,35 +108,36 @@ func Document(subs []tablet.Subscriber) (n s3xml.Notification) {
 	return n
 }
 
-// IsRetired reports whether a subscriber only waits for the delivery of its backlog.
-func IsRetired(sub *tablet.Subscriber) bool { return settingsOf(sub).Ended != 0 }
+// IsDraining reports whether a subscriber has lost its last rule, and only waits for the delivery of its events.
+func IsDraining(sub *tablet.Subscriber) bool { return settingsOf(sub).Ended != 0 }
 
-// FormOf returns the form that the target of a subscriber had last, or "" if that is unknown.
+// FormOf returns the message form that the target of a subscriber had last, or "" if that is unknown.
 func FormOf(sub *tablet.Subscriber) target.Form { return settingsOf(sub).Form }
 
-// Follows reports whether a subscriber has the form and the bound of its target, or cannot get them.
-func Follows(sub *tablet.Subscriber, t target.Target) bool {
+// HasTargetSettings reports whether a subscriber has its target's message form and backlog limit. A subscriber without rules needs
+// neither.
+func HasTargetSettings(sub *tablet.Subscriber, t target.Target) bool {
 	s := settingsOf(sub)
 	return len(s.Rules) == 0 || s.Form == t.Form && sub.MaxRows == t.Number(target.MaxBacklog)
 }
 
-// Follow sets the form and the bound of a subscriber to those of its target. The rules and the backlog stay.
-func Follow(sub *tablet.Subscriber, t target.Target) {
-	if Follows(sub, t) {
+// CopyTargetSettings gives a subscriber its target's message form and backlog limit. The rules and the waiting events stay.
+func CopyTargetSettings(sub *tablet.Subscriber, t target.Target) {
+	if HasTargetSettings(sub, t) {
 		return
 	}
 	s := settingsOf(sub)
 	s.Form = t.Form
 	s.applyTo(sub)
-	setBound(sub, t)
+	setBacklogLimit(sub, t)
 }
 
-func setBound(sub *tablet.Subscriber, t target.Target) {
+func setBacklogLimit(sub *tablet.Subscriber, t target.Target) {
 	sub.MaxRows = t.Number(target.MaxBacklog)
 	sub.MaxBytes = max(tablet.DefaultMaxChangeBytes, sub.MaxRows*rowBytes)
 }
 
-// ReadRule selects events of reads, which no subscriber records.
+// ReadRule selects events of reads. Tablets do not record reads, so the gateway matches these rules itself.
 type ReadRule struct {
 	ID      string
 	names   []message.Name

@@ -9,7 +9,7 @@ import (
 	"catena/cmd/internal/events/target"
 )
 
-// Message is one event, in the form of its target.
+// Message is one event, encoded for its target in Amazon's or MinIO's form.
 type Message struct {
 	// ID is the same for each repeat of the message. It has 32 hex digits.
 	ID string
@@ -18,7 +18,7 @@ type Message struct {
 	// Event is the event's name in the target's form, with the prefix "s3:".
 	Event string
 	Time  time.Time
-	// Sequencer is that of a write's event, and empty for a read.
+	// Sequencer orders the events of one key. It is empty for a read.
 	Sequencer string
 	// IsRemoval is set if an object or version was deleted, and not for a new delete marker.
 	IsRemoval bool
@@ -48,8 +48,8 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
-// Refuse marks an error as the target's verdict on one message, such as its size. Repeating that message would not help.
-// An error that any other message would get too, such as a wrong password, is no refusal.
+// Refuse marks an error as the target's rejection of one message, for example for its size. Repeating that message would not help. An
+// error that any other message would get too, such as a wrong password, is no refusal.
 func Refuse(err error) error { return refusal{err} }
 
 // IsRefused reports whether err comes from Refuse.

@@ -16,7 +16,7 @@ type TLSOptions struct {
 	CA         string
 	Cert, Key  string
 	SkipVerify bool
-	// GatewayCAs is that of target.Target.
+	// GatewayCAs has the CAs in PEM that this gateway trusts for all targets.
 	GatewayCAs []byte
 }
 

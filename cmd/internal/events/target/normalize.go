@@ -38,7 +38,8 @@ func (e *InvalidError) Error() string {
 
 var errQueueName = &InvalidError{Reason: "the name of a queue has 1 to 80 letters, digits, underscores and hyphens, and begins with no hyphen; SQS allows no dots"}
 
-// CheckNew returns an *InvalidError if a normalized target is valid only because an earlier release may have stored it.
+// CheckNew returns an *InvalidError if a normalized target may not be created any more. Normalize accepts it, because an earlier
+// release may have stored it.
 func (t Target) CheckNew() error {
 	if t.Kind == Queue && strings.Contains(t.Name, ".") {
 		return errQueueName

@@ -32,7 +32,7 @@ type Option struct {
 	Usage   string
 	Default string
 	Choices []string
-	// IsIgnored marks an option that is accepted for the sake of MinIO's set-ups, and has no effect.
+	// IsIgnored marks an option that has no effect. It is accepted so that MinIO's settings work unchanged.
 	IsRequired, IsSecret, IsIgnored bool
 }
 

@@ -35,7 +35,7 @@ func ParseKind(name string) (Kind, error) {
 	return kind, nil
 }
 
-// Form is the layout of the messages that a target gets.
+// Form is the layout of the messages that a target gets: that of Amazon S3, or that of MinIO.
 type Form string
 
 // The forms of messages.

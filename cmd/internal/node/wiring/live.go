@@ -32,7 +32,7 @@ func (x watchedIndex) Do(ctx context.Context, owner []byte, cmd tablet.Command) 
 	defer x.idle.NoteChange(ctx)
 	a, err := x.Client.Do(ctx, owner, cmd)
 	if err == nil && x.hub.IsWatched() {
-		x.hub.NoteWrite(ctx, cmd, a)
+		x.hub.PublishWrite(ctx, cmd, a)
 	}
 	return a, err
 }

@@ -9,14 +9,14 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"catena/cmd/internal/events/sink"
-	"catena/cmd/internal/events/sink/link"
+	"catena/cmd/internal/events/sink/broker"
 	"catena/cmd/internal/events/target"
 )
 
 var errRejected = errors.New("the broker has rejected the message: a queue may be full or unavailable")
 
 // Open returns the sink of an AMQP target.
-func Open(t target.Target) (sink.Sink, error) { return link.NewSink(t, connect), nil }
+func Open(t target.Target) (sink.Sink, error) { return broker.NewSink(t, connect), nil }
 
 type conn struct {
 	target     target.Target
@@ -28,7 +28,7 @@ type conn struct {
 	blocks  chan amqp091.Blocking
 }
 
-func connect(_ context.Context, t target.Target, dialer *link.Dialer) (link.Conn, error) {
+func connect(_ context.Context, t target.Target, dialer *broker.Dialer) (broker.Conn, error) {
 	config, err := configure(t)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func connect(_ context.Context, t target.Target, dialer *link.Dialer) (link.Conn
 		return nil, fmt.Errorf("connect to %s: %w", t.Address(), err)
 	}
 	c := &conn{target: t, connection: connection}
-	c.blocks = connection.NotifyBlocked(make(chan amqp091.Blocking, link.MaxBatch))
+	c.blocks = connection.NotifyBlocked(make(chan amqp091.Blocking, broker.MaxBatch))
 	if err := c.ensureExchange(); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("exchange %q: %w", t.Text("exchange"), err)
@@ -103,7 +103,7 @@ func (c *conn) ensureChannel() error {
 	c.channel = channel
 	c.closes = channel.NotifyClose(make(chan *amqp091.Error, 1))
 	// The library drops a return that does not fit, and its message would count as delivered.
-	c.returns = channel.NotifyReturn(make(chan amqp091.Return, link.MaxBatch))
+	c.returns = channel.NotifyReturn(make(chan amqp091.Return, broker.MaxBatch))
 	return channel.Confirm(false)
 }
 
@@ -111,7 +111,7 @@ func (c *conn) ensureChannel() error {
 func (c *conn) Check(context.Context) error { return nil }
 
 func (c *conn) Send(ctx context.Context, batch []sink.Message) []error {
-	return link.SendIsolating(batch, isTooLarge, func(part []sink.Message) []error { return c.publish(ctx, part) })
+	return broker.SendIsolating(batch, isTooLarge, func(part []sink.Message) []error { return c.publish(ctx, part) })
 }
 
 func (c *conn) publish(ctx context.Context, batch []sink.Message) []error {
@@ -168,7 +168,7 @@ func (c *conn) publishing(m sink.Message) amqp091.Publishing {
 func (c *conn) failure(ctx context.Context) error {
 	if blocks := drain(c.blocks); len(blocks) > 0 && ctx.Err() != nil {
 		if last := blocks[len(blocks)-1]; last.Active {
-			return link.Stall("the broker blocks publishers: " + last.Reason)
+			return broker.StallError("the broker blocks publishers: " + last.Reason)
 		}
 	}
 	if !c.channel.IsClosed() {

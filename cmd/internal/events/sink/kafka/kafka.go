@@ -17,7 +17,7 @@ import (
 
 	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/sink"
-	"catena/cmd/internal/events/sink/link"
+	"catena/cmd/internal/events/sink/broker"
 	"catena/cmd/internal/events/target"
 )
 
@@ -28,7 +28,7 @@ const (
 )
 
 // Open returns the sink of a Kafka target.
-func Open(t target.Target) (sink.Sink, error) { return link.NewSink(t, connect), nil }
+func Open(t target.Target) (sink.Sink, error) { return broker.NewSink(t, connect), nil }
 
 type conn struct {
 	client *kgo.Client
@@ -37,8 +37,8 @@ type conn struct {
 	partitions []kmsg.MetadataResponseTopicPartition
 }
 
-func connect(ctx context.Context, t target.Target, dialer *link.Dialer) (link.Conn, error) {
-	tlsConfig, err := link.TLSConfig(t)
+func connect(ctx context.Context, t target.Target, dialer *broker.Dialer) (broker.Conn, error) {
+	tlsConfig, err := broker.TLSConfig(t)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (c *conn) awaitTopic(ctx context.Context) error {
 			return fmt.Errorf("topic %s: %w", c.topic, err)
 		}
 		if !retry.Pause(ctx, retryPause) {
-			return link.Stall(fmt.Sprintf("topic %s: %v", c.topic, err))
+			return broker.StallError(fmt.Sprintf("topic %s: %v", c.topic, err))
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (c *conn) Check(ctx context.Context) error {
 }
 
 func (c *conn) Send(ctx context.Context, batch []sink.Message) []error {
-	return link.SendIsolating(batch, isTooLarge, func(part []sink.Message) []error { return c.produce(ctx, part) })
+	return broker.SendIsolating(batch, isTooLarge, func(part []sink.Message) []error { return c.produce(ctx, part) })
 }
 
 func (c *conn) produce(ctx context.Context, batch []sink.Message) []error {

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"catena/cmd/internal/events/sink"
-	"catena/cmd/internal/events/sink/link"
+	"catena/cmd/internal/events/sink/broker"
 	"catena/cmd/internal/events/target"
 )
 
@@ -23,7 +23,7 @@ const greetingTime = 5 * time.Second
 const codeTooLarge jetstream.ErrorCode = 10054
 
 // Open returns the sink of a NATS target.
-func Open(t target.Target) (sink.Sink, error) { return link.NewSink(t, connect), nil }
+func Open(t target.Target) (sink.Sink, error) { return broker.NewSink(t, connect), nil }
 
 type conn struct {
 	name, subject string
@@ -36,7 +36,7 @@ type conn struct {
 
 // connect also serves a server that demands TLS from a target without the option. The library then begins TLS by itself, but it
 // takes further CAs only from a client that demands TLS too.
-func connect(_ context.Context, t target.Target, dialer *link.Dialer) (link.Conn, error) {
+func connect(_ context.Context, t target.Target, dialer *broker.Dialer) (broker.Conn, error) {
 	c, err := dial(t, dialer)
 	if !errors.Is(err, natsgo.ErrTLS) || t.Bool("tls") || len(t.GatewayCAs) == 0 {
 		return c, err
@@ -46,7 +46,7 @@ func connect(_ context.Context, t target.Target, dialer *link.Dialer) (link.Conn
 	return dial(t, dialer)
 }
 
-func dial(t target.Target, dialer *link.Dialer) (link.Conn, error) {
+func dial(t target.Target, dialer *broker.Dialer) (broker.Conn, error) {
 	options, err := securityOptions(t)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func securityOptions(t target.Target) ([]natsgo.Option, error) {
 		}
 		options = append(options, option)
 	}
-	tlsConfig, err := link.TLSConfig(t)
+	tlsConfig, err := broker.TLSConfig(t)
 	if err != nil {
 		return nil, err
 	}

@@ -2,9 +2,10 @@ package redis
 
 import "catena/cmd/internal/events/sink"
 
-// orderScript runs an HSET or HDEL unless the hash has seen a later event of the object. Around a failover, a gateway can send
-// an old one late. The sequencer of a field is the last one in its value, and a removal leaves its own in a key for ten minutes.
-// Those of reads, and MinIO's shorter ones, cannot be compared.
+// orderScript runs an HSET or HDEL, unless the hash has seen a later event of the object. Around a failover, a gateway can send an old
+// event late. The script compares sequencers, which grow with each write of a key. It finds the last one in the field's value. A
+// removal leaves no value, so it stores its sequencer in a Redis key of its own for ten minutes. The sequencers of reads, and MinIO's
+// shorter ones, cannot be compared.
 //
 // KEYS are the hash and the key for a removal. ARGV are the sequencer, the field, and the value unless this is a removal.
 const orderScript = `

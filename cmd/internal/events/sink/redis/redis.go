@@ -10,7 +10,7 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"catena/cmd/internal/events/sink"
-	"catena/cmd/internal/events/sink/link"
+	"catena/cmd/internal/events/sink/broker"
 	"catena/cmd/internal/events/target"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 // Open returns the sink of a Redis target.
-func Open(t target.Target) (sink.Sink, error) { return link.NewSink(t, connect), nil }
+func Open(t target.Target) (sink.Sink, error) { return broker.NewSink(t, connect), nil }
 
 type conn struct {
 	client redigo.Conn
@@ -30,8 +30,8 @@ type conn struct {
 	lacksScripts bool
 }
 
-func connect(ctx context.Context, t target.Target, dialer *link.Dialer) (link.Conn, error) {
-	tlsConfig, err := link.TLSConfig(t)
+func connect(ctx context.Context, t target.Target, dialer *broker.Dialer) (broker.Conn, error) {
+	tlsConfig, err := broker.TLSConfig(t)
 	if err != nil {
 		return nil, err
 	}

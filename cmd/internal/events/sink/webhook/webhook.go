@@ -122,7 +122,7 @@ func (w *webhook) postTo(ctx context.Context, at *url.URL, m *sink.Message) (sta
 	defer res.Body.Close()
 	if res.ContentLength != 0 && res.StatusCode != http.StatusSwitchingProtocols { // that body would outlive ctx
 		defer time.AfterFunc(drainTimeout, cancel).Stop()
-		_, _ = io.CopyN(io.Discard, res.Body, maxResponse) // the status is the verdict
+		_, _ = io.CopyN(io.Discard, res.Body, maxResponse) // only the status counts
 	}
 	return res.StatusCode, res.Header.Get("Location"), nil
 }

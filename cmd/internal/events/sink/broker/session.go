@@ -1,4 +1,4 @@
-package link
+package broker
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 // closeTime is how long a broker may take to acknowledge the end of a connection.
 const closeTime = time.Second
 
-// Stall is an error that explains why the broker has not answered. After a deadline, the other errors of a Conn
-// are dropped, because they only describe the reset of its sockets.
-type Stall string
+// StallError explains why the broker has not answered. After a deadline, the other errors of a Conn are dropped, because they only
+// describe the reset of its sockets.
+type StallError string
 
-func (s Stall) Error() string { return string(s) }
+func (s StallError) Error() string { return string(s) }
 
 // session is a connection with its sockets.
 type session struct {
@@ -75,7 +75,7 @@ func (s *session) explain(ctx context.Context, err error) error {
 	if sink.IsRefused(err) {
 		return sink.Refuse(errors.New(s.target.Scrub(err.Error())))
 	}
-	if ctx.Err() != nil && !errors.As(err, new(Stall)) {
+	if ctx.Err() != nil && !errors.As(err, new(StallError)) {
 		err = fmt.Errorf("no answer from %s: %w", s.target.Address(), context.Cause(ctx))
 	}
 	cause := s.dialer.lastFailure()

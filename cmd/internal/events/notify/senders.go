@@ -12,7 +12,10 @@ import (
 	"catena/cmd/internal/events/target"
 )
 
-// namespace is that of targets in the registry. An entry's secret is the whole target, and its public part the redacted one.
+// This file loads the targets from the registry and the environment, and keeps one sender for each.
+
+// namespace is the registry's namespace for targets. An entry's secret is the whole target, and its public part is the target without
+// secrets.
 const namespace = "target"
 
 // definition is a target, with where it comes from.
@@ -23,10 +26,10 @@ type definition struct {
 	problem string
 }
 
-// outletSet has the targets that this gateway knows. It is immutable.
-type outletSet map[target.ID]*outlet
+// senderSet has a sender for each target that this gateway knows. It is immutable.
+type senderSet map[target.ID]*sender
 
-func (set outletSet) sorted() (list []*outlet) {
+func (set senderSet) sorted() (list []*sender) {
 	for _, id := range slices.Sorted(maps.Keys(set)) {
 		list = append(list, set[id])
 	}
@@ -74,26 +77,26 @@ func (s *Service) loadDefinitions(ctx context.Context) (map[target.ID]definition
 	return all, nil
 }
 
-// loadOutlets keeps the outlets of unchanged targets, and closes the others.
-func (s *Service) loadOutlets(ctx context.Context) (outletSet, error) {
+// loadSenders keeps the senders of unchanged targets, and closes the others.
+func (s *Service) loadSenders(ctx context.Context) (senderSet, error) {
 	all, err := s.loadDefinitions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	old, next := s.outlets.peek(), outletSet{}
+	old, next := s.senders.peek(), senderSet{}
 	for id, d := range all {
-		switch o := old[id]; {
-		case o == nil:
-			next[id] = s.newOutlet(d, &health{})
-		case o.Equal(d.Target) && o.Created.Equal(d.Created) && o.problem == d.problem:
-			next[id] = o
+		switch snd := old[id]; {
+		case snd == nil:
+			next[id] = s.newSender(d, &health{})
+		case snd.Equal(d.Target) && snd.Created.Equal(d.Created) && snd.problem == d.problem:
+			next[id] = snd
 		default:
-			next[id] = s.newOutlet(d, o.health)
+			next[id] = s.newSender(d, snd.health)
 		}
 	}
-	for id, o := range old {
-		if next[id] != o {
-			o.close()
+	for id, snd := range old {
+		if next[id] != snd {
+			snd.close()
 		}
 	}
 	return next, nil
@@ -115,34 +118,34 @@ func findID(name string, ids []target.ID) (target.ID, error) {
 
 // Lookup returns a target with its secrets. Another gateway may have changed it in the last two seconds.
 func (s *Service) Lookup(ctx context.Context, id target.ID) (target.Target, error) {
-	o := s.outlets.peek()[id]
-	if o == nil {
-		set, err := s.outlets.get(ctx, 0)
+	snd := s.senders.peek()[id]
+	if snd == nil {
+		set, err := s.senders.get(ctx, 0)
 		if err != nil {
 			return target.Target{}, err
 		}
-		o = set[id]
+		snd = set[id]
 	}
 	switch {
-	case o == nil:
+	case snd == nil:
 		return target.Target{}, fmt.Errorf("%w: %.100q", ErrNotFound, id)
-	case o.problem != "":
-		return target.Target{}, fmt.Errorf("target %s: %s", id, o.problem)
+	case snd.problem != "":
+		return target.Target{}, fmt.Errorf("target %s: %s", id, snd.problem)
 	}
-	t := o.Target
+	t := snd.Target
 	t.Accounts, t.Options = slices.Clone(t.Accounts), maps.Clone(t.Options)
 	return t, nil
 }
 
-// Queues returns the targets of kind queue, with the delay of Lookup. They are read-only.
+// Queues returns the targets of kind queue. As in Lookup, they may be two seconds old. The caller must not modify them.
 func (s *Service) Queues(ctx context.Context) (list []target.Target, _ error) {
-	set, err := s.outlets.get(ctx, cacheTime)
+	set, err := s.senders.get(ctx, cacheTime)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range set.sorted() {
-		if o.Kind == target.Queue && o.problem == "" {
-			list = append(list, o.Target)
+	for _, snd := range set.sorted() {
+		if snd.Kind == target.Queue && snd.problem == "" {
+			list = append(list, snd.Target)
 		}
 	}
 	return list, nil
@@ -150,12 +153,12 @@ func (s *Service) Queues(ctx context.Context) (list []target.Target, _ error) {
 
 // ARNs returns the ARNs of all targets, in MinIO's spelling.
 func (s *Service) ARNs(ctx context.Context) (list []string, _ error) {
-	set, err := s.outlets.get(ctx, 0)
+	set, err := s.senders.get(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range set.sorted() {
-		list = append(list, o.MinIOARN(s.cfg.Site.Region))
+	for _, snd := range set.sorted() {
+		list = append(list, snd.MinIOARN(s.cfg.Site.Region))
 	}
 	return list, nil
 }

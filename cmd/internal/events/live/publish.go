@@ -14,13 +14,15 @@ import (
 	"catena/s3api/route"
 )
 
-// This file turns what a node has done into events.
+// This file turns the writes and reads of this node into events for listeners. It builds the event of a write from the command that the
+// node sent to a tablet, and from the tablet's answer. So it needs no subscriber and no change row.
 
-// IsWatched reports whether NoteWrite should be called.
-func (h *Hub) IsWatched() bool { return h.hasQueues.Load() }
+// IsWatched reports whether anybody listens. Otherwise callers can skip PublishWrite.
+func (h *Hub) IsWatched() bool { return h.hasBuffers.Load() }
 
-// NoteWrite publishes the changes of a command that a tablet has answered. Imports have no events.
-func (h *Hub) NoteWrite(ctx context.Context, cmd tablet.Command, a tablet.Answer) {
+// PublishWrite publishes the changes of a command that a tablet has answered. The commands of a migration or a replication, which have
+// a Run, have no events.
+func (h *Hub) PublishWrite(ctx context.Context, cmd tablet.Command, a tablet.Answer) {
 	if a.Status != tablet.StatusOK || cmd.Run != 0 {
 		return
 	}
@@ -42,7 +44,8 @@ func (h *Hub) NoteWrite(ctx context.Context, cmd tablet.Command, a tablet.Answer
 		}
 		c.Time, c.Origin = now.UnixMilli(), origin
 		c.IsVersioned = cmd.Versioned || cmp.Or(c.VersionID, tablet.NullVersion) != tablet.NullVersion
-		// An answer lacks the entry's rev. The clock orders the writes of this node within a millisecond of the tablet.
+		// A sequencer orders the events of a key by the tablet's time and the position in its log. An answer lacks that position, so
+		// this node's clock orders the writes within one millisecond.
 		c.Sequencer = tablet.NewSequencer(a.Time, uint64(now.UnixNano()), uint16(i))
 		_, isUpdate := cmd.Action.(*tablet.UpdateObject)
 		events[i] = &event{Event: rules.EventOf(&feed, c), BucketID: cmd.Bucket, LacksObject: isUpdate}
@@ -139,9 +142,9 @@ var readNames = map[route.Operation]message.Name{
 	route.GetObjectLegalHold:  message.AccessedGetLegalHold,
 }
 
-// NoteRead implements s3api.Config.OnRead.
-func (s *Service) NoteRead(req *edge.Request, info objects.Info) {
-	hasListeners, hasRules := s.cfg.Hub.hasReaders.Load(), s.cfg.Targets.WantsReads(req.Bucket)
+// PublishRead implements s3api.Config.OnRead.
+func (s *Service) PublishRead(req *edge.Request, info objects.Info) {
+	hasListeners, hasRules := s.cfg.Hub.wantsReads.Load(), s.cfg.Targets.WantsReads(req.Bucket)
 	if !hasListeners && !hasRules {
 		return
 	}
@@ -159,7 +162,8 @@ func (s *Service) NoteRead(req *edge.Request, info objects.Info) {
 	}
 }
 
-// requestEvent returns the event of a request that has written no object. Its sequencer is below those of all writes after a time.
+// requestEvent returns the event of a request that has written no object. Its sequencer is lower than that of any write later than
+// after.
 func requestEvent(req *edge.Request, name message.Name, after time.Time) *event {
 	p := req.Permit.(*access.Permit)
 	c := tablet.Change{Time: time.Now().UnixMilli(), Origin: p.Origin()}

@@ -1,4 +1,4 @@
-package link_test
+package broker_test
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 
 	"catena/cmd/internal/events/sink"
 	"catena/cmd/internal/events/sink/amqp"
+	"catena/cmd/internal/events/sink/broker"
 	"catena/cmd/internal/events/sink/kafka"
-	"catena/cmd/internal/events/sink/link"
 	"catena/cmd/internal/events/sink/nats"
 	"catena/cmd/internal/events/sink/redis"
 	"catena/cmd/internal/events/target"
@@ -49,7 +49,7 @@ type faultyConn struct {
 
 func (b *faultyBroker) sink() sink.Sink {
 	t := target.Target{Name: "t", Kind: target.Redis, Options: map[string]string{"password": password}}
-	return link.NewSink(t, func(context.Context, target.Target, *link.Dialer) (link.Conn, error) {
+	return broker.NewSink(t, func(context.Context, target.Target, *broker.Dialer) (broker.Conn, error) {
 		b.opened++
 		return faultyConn{broker: b, id: b.opened}, nil
 	})
@@ -69,7 +69,7 @@ func (c faultyConn) Close()                      { c.broker.ends++ }
 func TestOnlyAFailureReplacesAConnection(t *testing.T) {
 	b := &faultyBroker{result: func(int, sink.Message) error { return nil }}
 	s := b.sink()
-	require.NoError(t, errors.Join(s.Send(t.Context(), messages(link.MaxBatch+1))...))
+	require.NoError(t, errors.Join(s.Send(t.Context(), messages(broker.MaxBatch+1))...))
 
 	b.result = func(int, sink.Message) error { return sink.Refuse(errors.New("too large")) }
 	require.True(t, sink.IsRefused(s.Send(t.Context(), messages(1))[0]))
@@ -111,7 +111,7 @@ func TestIsolationRefusesExactlyTheLargeMessages(t *testing.T) {
 			batch[i].IsTest = isLarge[i]
 		}
 		confirmed := map[string]int{}
-		results := link.SendIsolating(batch, func(err error) bool { return errors.Is(err, errLarge) }, func(part []sink.Message) []error {
+		results := broker.SendIsolating(batch, func(err error) bool { return errors.Is(err, errLarge) }, func(part []sink.Message) []error {
 			results := make([]error, len(part))
 			hasLarge := slices.ContainsFunc(part, func(m sink.Message) bool { return m.IsTest })
 			for i, m := range part {

@@ -1,4 +1,4 @@
-package link
+package broker
 
 import "catena/cmd/internal/events/sink"
 
@@ -12,13 +12,13 @@ func SendIsolating(batch []sink.Message, isTooLarge func(error) bool, send func(
 		}
 		return results
 	}
-	resend(batch, results, isTooLarge, func(suspects []sink.Message) []error {
-		half := len(suspects) / 2
+	resend(batch, results, isTooLarge, func(failed []sink.Message) []error {
+		half := len(failed) / 2
 		if half == 0 {
-			return SendIsolating(suspects, isTooLarge, send)
+			return SendIsolating(failed, isTooLarge, send)
 		}
-		first := SendIsolating(suspects[:half], isTooLarge, send)
-		second := SendIsolating(suspects[half:], isTooLarge, send)
+		first := SendIsolating(failed[:half], isTooLarge, send)
+		second := SendIsolating(failed[half:], isTooLarge, send)
 		return append(first, second...)
 	})
 	return results

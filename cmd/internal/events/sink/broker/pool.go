@@ -1,4 +1,4 @@
-package link
+package broker
 
 import (
 	"context"
@@ -24,7 +24,7 @@ var errClosed = errors.New("the sink is closed")
 
 // Conn is an authenticated connection to a broker. It has one caller at a time, whose context has a deadline.
 type Conn interface {
-	// Send is like that of sink.Sink.
+	// Send returns a result for each message, as sink.Sink.Send does.
 	Send(ctx context.Context, batch []sink.Message) []error
 	// Check finds what would fail a Send, without sending a message. The connection is not used for a Send afterwards.
 	Check(ctx context.Context) error
@@ -35,6 +35,8 @@ type Conn interface {
 // Connect connects to a target. It must open all sockets with the dialer.
 type Connect func(context.Context, target.Target, *Dialer) (Conn, error)
 
+// pool is a sink that keeps the working connections to a broker for later batches. calls limits the batches in flight, and so the
+// connections.
 type pool struct {
 	target  target.Target
 	connect Connect
@@ -53,7 +55,7 @@ func NewSink(t target.Target, connect Connect) sink.Sink {
 }
 
 func (p *pool) Send(ctx context.Context, batch []sink.Message) []error {
-	ctx, cancel := p.bound(ctx)
+	ctx, cancel := p.withDeadline(ctx)
 	defer cancel()
 	select {
 	case p.calls <- struct{}{}:
@@ -70,7 +72,7 @@ func (p *pool) Send(ctx context.Context, batch []sink.Message) []error {
 
 // Check uses a new connection, because an old one proves nothing about today's password or certificate.
 func (p *pool) Check(ctx context.Context) error {
-	ctx, cancel := p.bound(ctx)
+	ctx, cancel := p.withDeadline(ctx)
 	defer cancel()
 	s, err := p.open(ctx)
 	if err != nil {
@@ -95,8 +97,8 @@ func (p *pool) Close() error {
 	return nil
 }
 
-// bound returns a context that has a deadline, and ends when the sink closes. Its cause explains its end.
-func (p *pool) bound(ctx context.Context) (context.Context, func()) {
+// withDeadline returns a context that has a deadline, and ends when the sink closes. Its cause explains its end.
+func (p *pool) withDeadline(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	ctx, stopTimer := context.WithTimeout(ctx, maxCallTime)
 	stopWatch := context.AfterFunc(p.life, func() { cancel(errClosed) })

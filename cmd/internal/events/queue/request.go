@@ -6,16 +6,17 @@ import (
 	"catena/cmd/internal/events/queue/sqs"
 )
 
-// order is what a gateway asks of the owner of a queue, for a call that it has authorized. Orders and replies travel as JSON.
-type order struct {
+// ownerRequest is what a gateway asks of the gateway that owns a queue, for a consumer's call that it has authorized. Requests and
+// replies travel as JSON between releases, so the names of their fields must stay.
+type ownerRequest struct {
 	Queue queueID
-	// Verb is empty in a probe, which has no effect.
+	// Verb is the action. It is empty in a probe, which only tests whether the owner answers.
 	Verb verb
-	// Limit, Visibility and Wait are those of a receive.
+	// Limit, Visibility and Wait are the parameters of a receive.
 	Limit            int
 	Visibility, Wait time.Duration
 	// Items are the messages to delete or to hide.
-	Items []item
+	Items []messageRef
 }
 
 // queueID names a queue. It includes the account, because an operator can give the name to another one.
@@ -30,14 +31,16 @@ const (
 	verbCount   verb = "count"
 )
 
-type item struct {
+// messageRef names a message to delete or to hide.
+type messageRef struct {
 	Receipt    receipt
 	Visibility time.Duration
 	// IsUnsent is set if the consumer did not get the message, so that the receive does not count.
 	IsUnsent bool
 }
 
-type reply struct {
+// ownerReply is the result of an ownerRequest.
+type ownerReply struct {
 	Deliveries []delivery
 	// Refusals has the items that had no effect, by index.
 	Refusals        map[int]refusal
