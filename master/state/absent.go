@@ -30,131 +30,131 @@ type absence struct {
 }
 
 // absenceOf returns nil if the members that work can commit, if none of them is settled, or if too few of the others may return.
-func (p *planner) absenceOf(c *Chain) *absence {
+func (wt *waits) absenceOf(c *Chain) *absence {
 	cfg, a := &c.Config, &absence{}
 	for _, r := range cfg.Serving {
-		h, known := p.obs.Stores[r.Store]
+		h, known := wt.obs.Stores[r.Store]
 		if !known {
-			h.Since = p.obs.Now
+			h.Since = wt.obs.Now
 		}
 		a.since = max(a.since, h.Since)
-		if p.obs.down(p.st, r.Store) {
+		if wt.members.isDown(r.Store) {
 			a.members = append(a.members, r)
 		}
 	}
 	lacking := int(cfg.MinAck) - (len(cfg.Serving) - len(a.members))
-	if lacking <= 0 || !p.hasWorkingMember(c) {
+	if lacking <= 0 || !wt.members.hasWorkingMember(c) {
 		return nil
 	}
 	returning, awaited := 0, int64(0)
 	for _, r := range a.members {
-		if p.mayReturn(c, r, a.members) {
+		if wt.mayReturn(c, r, a.members) {
 			returning++
-			awaited = max(awaited, p.obs.WaitLeft(r.Store))
+			awaited = max(awaited, wt.obs.WaitLeft(r.Store))
 		}
 	}
 	if returning < lacking {
 		return nil
 	}
-	a.lasted = int64(p.obs.Now - a.since)
-	a.patience = p.obs.Limits.patience(p.obs.Estimates[cfg.Chain], max(p.obs.Limits.ReplaceAfter, a.lasted+awaited))
+	a.lasted = int64(wt.obs.Now - a.since)
+	a.patience = wt.obs.Limits.patience(wt.obs.Estimates[cfg.Chain], max(wt.obs.Limits.ReplaceAfter, a.lasted+awaited))
 	return a
 }
 
 // graceLeft returns how much longer a chain waits for absent members before it turns to a joiner. A former member with its rows
 // need not wait. A large chain waits for members that an operator has all put into maintenance.
-func (p *planner) graceLeft(c *chainView, a *absence, joiner chain.ReplicaID) int64 {
+func (wt *waits) graceLeft(c *chainView, a *absence, joiner chain.ReplicaID) int64 {
 	if c.wasFilled(joiner) {
 		return 0
 	}
-	isUnplanned := func(r chain.ReplicaID) bool { return p.obs.Stores[r.Store].MaintenanceLeft == 0 }
-	if c.estimate > p.obs.Limits.copiedIn(p.obs.Limits.Patience) && !slices.ContainsFunc(a.members, isUnplanned) {
+	isUnplanned := func(r chain.ReplicaID) bool { return wt.members.health(r.Store).MaintenanceLeft == 0 }
+	if c.estimate > wt.obs.Limits.copiedIn(wt.obs.Limits.Patience) && !slices.ContainsFunc(a.members, isUnplanned) {
 		return max(0, a.patience-a.lasted)
 	}
-	end := max(a.since.Add(restartGrace), min(a.since, p.lastArrival).Add(startGrace))
-	return max(0, min(int64(end-p.obs.Now), a.patience-a.lasted))
+	end := max(a.since.Add(restartGrace), min(a.since, wt.lastArrival).Add(startGrace))
+	return max(0, min(int64(end-wt.obs.Now), a.patience-a.lasted))
 }
 
 // keepsAbsent reports whether members that are down must stay in their chain for now.
-func (p *planner) keepsAbsent(c *Chain, down []chain.ReplicaID) bool {
-	a := p.absenceOf(c)
+func (wt *waits) keepsAbsent(c *Chain, down []chain.ReplicaID) bool {
+	a := wt.absenceOf(c)
 	if a == nil {
-		return p.awaitsHeartbeat(c, down)
+		return wt.awaitsHeartbeat(c, down)
 	}
 	if len(c.Config.Syncing) == 0 {
 		return true
 	}
-	v, joiner := p.view(c), c.Config.Syncing[0]
-	return !p.works(c, joiner) || p.graceLeft(v, a, joiner) > 0 || !p.mayDependOnJoiner(v, a.lasted, a.patience)
+	v, joiner := wt.cluster.view(c), c.Config.Syncing[0]
+	return !wt.members.works(c, joiner) || wt.graceLeft(v, a, joiner) > 0 || !wt.mayDependOnJoiner(v, a.lasted, a.patience)
 }
 
 // awaitsHeartbeat reports whether the settled members that would remain may all have been cut off, which is noticed later than a
 // restart. They would be the whole recoverable set, and the member that returns could not restart the chain.
-func (p *planner) awaitsHeartbeat(c *Chain, down []chain.ReplicaID) bool {
-	isHeard := func(r chain.ReplicaID) bool { return p.works(c, r) && !p.obs.Stores[r.Store].Unheard }
-	mayReturn := func(r chain.ReplicaID) bool { return p.mayReturn(c, r, down) }
+func (wt *waits) awaitsHeartbeat(c *Chain, down []chain.ReplicaID) bool {
+	isHeard := func(r chain.ReplicaID) bool { return wt.members.works(c, r) && !wt.members.health(r.Store).Unheard }
+	mayReturn := func(r chain.ReplicaID) bool { return wt.mayReturn(c, r, down) }
 	return !slices.ContainsFunc(c.Config.Settled, isHeard) && slices.ContainsFunc(down, mayReturn)
 }
 
 // mayDependOnJoiner reports whether a chain that has not committed for the time lasted should go below min_ack. It does when the rest
 // of the copy takes no longer than that, so a member that returns a moment later at most doubles the outage. It also does if the copy
 // has not grown for the time patience, because a source of an older release may fill no joiner while its predecessor is silent.
-func (p *planner) mayDependOnJoiner(c *chainView, lasted, patience int64) bool {
-	limits, joiner, target := &p.obs.Limits, c.Config.Syncing[0], &c.newest().health
-	left, isNew := p.leftToCopy(c, joiner), !c.wasFilled(joiner)
+func (wt *waits) mayDependOnJoiner(c *chainView, lasted, patience int64) bool {
+	limits, joiner, target := &wt.obs.Limits, c.Config.Syncing[0], &c.newest().health
+	left, isNew := wt.space.leftToCopy(c, joiner), !c.wasFilled(joiner)
 	if isNew && (target.Full || target.Free != 0 && target.Free < left) {
 		return false
 	}
 	isShort := left <= max(maxCatchUp, limits.copiedIn(min(lasted, limits.Patience)))
-	if isShort && (!isNew || p.isSizeKnown(c)) {
+	if isShort && (!isNew || wt.isSizeKnown(c)) {
 		return true
 	}
-	return lasted >= patience && !p.hasCopiedWithin(c, patience)
+	return lasted >= patience && !wt.hasCopiedWithin(c, patience)
 }
 
 // isSizeKnown reports whether a chain's estimate can be trusted. After a start, it is 0 until a member's store is measured.
-func (p *planner) isSizeKnown(c *chainView) bool {
-	_, isListed := p.obs.Estimates[c.Config.Chain]
-	isMeasured := func(s *storeView) bool { return p.obs.Held[s.ID] != nil }
+func (wt *waits) isSizeKnown(c *chainView) bool {
+	_, isListed := wt.obs.Estimates[c.Config.Chain]
+	isMeasured := func(s *storeView) bool { return wt.obs.Held[s.ID] != nil }
 	return isListed || slices.ContainsFunc(c.serving(), isMeasured)
 }
 
 // hasCopiedWithin reports whether a chain's joiner has grown recently. For a data chain, all joiners on its store count, because it may await its turn.
-func (p *planner) hasCopiedWithin(c *chainView, period int64) bool {
-	return slices.ContainsFunc(p.unsteady, func(o *chainView) bool {
-		at, grew := p.obs.JoinerGrewAt[o.Config.Chain]
-		return grew && int64(p.obs.Now-at) < period && (o == c || c.Config.Kind.HasChunks() && o.newest() == c.newest())
+func (wt *waits) hasCopiedWithin(c *chainView, period int64) bool {
+	return slices.ContainsFunc(wt.cluster.unsteady, func(o *chainView) bool {
+		at, grew := wt.obs.JoinerGrewAt[o.Config.Chain]
+		return grew && int64(wt.obs.Now-at) < period && (o == c || c.Config.Kind.HasChunks() && o.newest() == c.newest())
 	})
 }
 
 // bypassAbsentTail gives a standby a source: only the tail fills a joiner.
-func (p *planner) bypassAbsentTail(c *Chain) *ChangeChain {
-	cfg, a := &c.Config, p.absenceOf(c)
-	if a == nil || len(cfg.Syncing) == 0 || !slices.Contains(a.members, cfg.Tail()) || p.graceLeft(p.view(c), a, cfg.Syncing[0]) > 0 {
+func (rp *repairer) bypassAbsentTail(c *Chain) *ChangeChain {
+	cfg, a := &c.Config, rp.waits.absenceOf(c)
+	if a == nil || len(cfg.Syncing) == 0 || !slices.Contains(a.members, cfg.Tail()) || rp.waits.graceLeft(rp.cluster.view(c), a, cfg.Syncing[0]) > 0 {
 		return nil
 	}
 	tail, reason := []chain.ReplicaID{cfg.Tail()}, "it is absent, and cannot fill "+cfg.Syncing[0].String()
 	switch {
 	case !cfg.IsSettled(cfg.Tail()): // it cannot be the head, but may return with its rows
 		return &ChangeChain{Kind: ChangeRemove, Replicas: tail, Reason: reason}
-	case p.st.Feature < chain.FeatureSplit || len(cfg.Settled) < len(cfg.Serving):
+	case rp.st.Feature < chain.FeatureSplit || len(cfg.Settled) < len(cfg.Serving):
 		return nil
 	}
 	return &ChangeChain{Kind: ChangeRotate, Replicas: tail, Choice: true, Reason: reason}
 }
 
 // dropStandby ends the copy to a standby once the chain commits again, and would not begin that copy now. The standby keeps what it has.
-func (p *planner) dropStandby(c *Chain) *ChangeChain {
-	cfg, v := &c.Config, p.view(c)
-	began, isStandby := p.obs.Standbys[cfg.Chain]
+func (rp *repairer) dropStandby(c *Chain) *ChangeChain {
+	cfg, v := &c.Config, rp.cluster.view(c)
+	began, isStandby := rp.obs.Standbys[cfg.Chain]
 	if !isStandby || len(cfg.Syncing) == 0 || c.wasFilled(cfg.Syncing[0]) || !cfg.Writable() || v.working() < len(cfg.Serving) {
 		return nil
 	}
 	// Members that cannot reach each other need a few seconds to say so in a new epoch.
-	if len(p.complaints[cfg.Chain]) > 0 || int64(p.obs.Now-began) < 2*p.obs.Limits.DisputeAfter {
+	if rp.disputes.hasComplaints(cfg.Chain) || int64(rp.obs.Now-began) < 2*rp.obs.Limits.DisputeAfter {
 		return nil
 	}
-	if missing := p.wanted(c) - len(cfg.Serving); missing > p.countAwaited(c, nil, missing) {
+	if missing := rp.members.wanted(c) - len(cfg.Serving); missing > rp.waits.countAwaited(c, nil, missing) {
 		return nil
 	}
 	return &ChangeChain{Kind: ChangeDrop, Replicas: slices.Clone(cfg.Syncing), Reason: "the chain commits again without it"}
@@ -163,13 +163,13 @@ func (p *planner) dropStandby(c *Chain) *ChangeChain {
 // mayReturn reports whether a member that is down may return without an operator. It cannot after an
 // I/O error, or if its host runs another member: that host has started without the store. Nor does a chain wait
 // for a store that an operator removes.
-func (p *planner) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID) bool {
-	s := p.st.Store(r.Store)
-	if s == nil || s.State == chain.StoreReplaced || s.Intent == chain.IntentRemove || s.Broken || p.obs.Stores[r.Store].Broken {
+func (wt *waits) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID) bool {
+	s := wt.st.Store(r.Store)
+	if s == nil || s.State == chain.StoreReplaced || s.Intent == chain.IntentRemove || s.Broken || wt.members.health(r.Store).Broken {
 		return false
 	}
 	return !slices.ContainsFunc(c.Config.Serving, func(m chain.ReplicaID) bool {
-		return !slices.Contains(down, m) && p.st.hostOf(m.Store) == p.st.hostOf(r.Store)
+		return !slices.Contains(down, m) && wt.st.hostOf(m.Store) == wt.st.hostOf(r.Store)
 	})
 }
 
@@ -180,19 +180,4 @@ func (l *Limits) copiedIn(d int64) int64 { return d / chain.Second * l.CopyRate 
 func (l *Limits) patience(size, most int64) int64 {
 	seconds := min(size/max(l.CopyRate, 1), most/chain.Second)
 	return min(l.Patience+seconds*chain.Second, most)
-}
-
-// waitsForMaintenance explains a chain whose missing member is in maintenance.
-const waitsForMaintenance = "it waits for a host in maintenance"
-
-// isInMaintenance reports whether a replica is absent, and an operator holds off its replacement.
-func (p *planner) isInMaintenance(c *Chain, r chain.ReplicaID) bool {
-	return p.obs.Stores[r.Store].MaintenanceLeft > 0 && p.obs.down(p.st, r.Store) && p.isAwaited(c, r)
-}
-
-// awaitsMaintenance reports whether a chain can commit, and waits for all its missing members, one of which is in maintenance.
-func (p *planner) awaitsMaintenance(c *Chain) bool {
-	missing := p.wanted(c) - len(c.Config.Serving)
-	return c.Config.Writable() && missing > 0 && p.countAwaited(c, nil, missing) == missing &&
-		slices.ContainsFunc(c.Former, func(f Former) bool { return p.isInMaintenance(c, f.Replica) })
 }

@@ -33,7 +33,7 @@ func TestAbsentMembersStayWhileTheSizeIsUnknown(t *testing.T) {
 	s.round(nil, 100)
 	require.Len(t, s.cfg(1).Syncing, 1)
 	obs := s.observed(nil)
-	require.NotNil(t, newPlanner(s.st, obs).removeFailed(s.st.Chain(1)))
+	require.NotNil(t, newPlanner(s.st, obs).repairer.removeFailed(s.st.Chain(1)))
 	obs.Estimates = nil
-	require.Nil(t, newPlanner(s.st, obs).removeFailed(s.st.Chain(1)))
+	require.Nil(t, newPlanner(s.st, obs).repairer.removeFailed(s.st.Chain(1)))
 }

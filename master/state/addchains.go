@@ -85,45 +85,57 @@ func (st *State) addChains(c *AddChains) error {
 	return nil
 }
 
+// chainAdder plans the data chains and the coding groups that a cluster lacks for its number of stores.
+//
+// Invariant: it adds nothing that would be spread over fewer hosts than the cluster allows.
+type chainAdder struct {
+	st      *State
+	limits  *Limits
+	cluster *clusterView
+	out     *batch
+	// blockedCode is a code that gets no new groups because the usable stores cannot meet its spread limit. It is zero if there is none.
+	blockedCode chain.Code
+}
+
 // addChains plans the data chains that the cluster lacks for its number of stores.
-func (p *planner) addChains() {
-	if p.st.Feature < chain.FeatureGrowth || len(p.st.Chains) == 0 || p.st.Paused {
+func (ca *chainAdder) addChains() {
+	if ca.st.Feature < chain.FeatureGrowth || len(ca.st.Chains) == 0 || ca.st.Paused {
 		return
 	}
-	usable, most := p.storesForChunks(), maxAddedChains
-	if p.st.Feature < chain.FeatureRepair {
+	usable, most := ca.cluster.storesForChunks(), maxAddedChains
+	if ca.st.Feature < chain.FeatureRepair {
 		most = oldMaxAddedChains
 	}
-	lacking := min(min(p.obs.Limits.DataChains*len(usable)/4, most)-p.st.CountChains(chain.KindData), p.st.roomForChains(int(p.st.Factor)))
+	lacking := min(min(ca.limits.DataChains*len(usable)/4, most)-ca.st.CountChains(chain.KindData), ca.st.roomForChains(int(ca.st.Factor)))
 	usable = slices.DeleteFunc(usable, func(s *storeView) bool { return !s.room.hasSpare() })
 	stores := recordsOf(usable)
-	if lacking <= 0 || len(stores) < int(p.st.Factor) {
+	if lacking <= 0 || len(stores) < int(ca.st.Factor) {
 		return
 	}
 	hosts := map[hostPath]bool{}
 	for _, s := range stores {
-		hosts[p.st.hostOf(s.ID)] = true
+		hosts[ca.st.hostOf(s.ID)] = true
 	}
-	if len(hosts) < min(int(p.st.Factor), p.st.StorageHosts()) {
+	if len(hosts) < min(int(ca.st.Factor), ca.st.StorageHosts()) {
 		return // the copies would share a host, and no move could separate them
 	}
-	l := newLoad(p.st.Stores)
+	l := newLoad(ca.st.Stores)
 	l.maxShared = maxSharedChains
 	setShares(usable)
 	for i, s := range l.viewsOf(stores) {
 		s.roles.share = usable[i].roles.share
 	}
-	for i := range p.chains {
-		if c := &p.chains[i]; c.Config.Kind == chain.KindData {
+	for i := range ca.cluster.chains {
+		if c := &ca.cluster.chains[i]; c.Config.Kind == chain.KindData {
 			members := l.viewsOf(recordsOf(c.serving()))
 			countChain(members)
 			members[0].roles.heads++
 			members[len(members)-1].roles.tails++
 		}
 	}
-	add := AddChains{After: p.st.lastChain()}
+	add := AddChains{After: ca.st.lastChain()}
 	for range lacking {
-		add.Members = append(add.Members, l.place(stores, int(p.st.Factor)))
+		add.Members = append(add.Members, l.place(stores, int(ca.st.Factor)))
 	}
-	p.emit(Command{AddChains: &add})
+	ca.out.emit(Command{AddChains: &add})
 }

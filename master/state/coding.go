@@ -174,7 +174,7 @@ func (st *State) addGroups(c *AddGroups) error {
 
 // Groups returns the first position of each group of a code.
 func (st *State) Groups(code chain.Code) []*Chain {
-	return st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.Config.Shard.Code == code && c.Config.Shard.Number == 0 })
+	return st.chainsWhere(func(c *Chain) bool { return c.beginsGroupOf(code) })
 }
 
 // CountChains returns the number of chains of a kind.
@@ -186,6 +186,11 @@ func (st *State) CountChains(kind chain.Kind) (n int) {
 }
 
 func (c *Chain) isCoded() bool { return c.Config.Kind == chain.KindCoded }
+
+// beginsGroupOf reports whether a chain is the first position of a group with a code.
+func (c *Chain) beginsGroupOf(code chain.Code) bool {
+	return c.isCoded() && c.Config.Shard.Code == code && c.Config.Shard.Number == 0
+}
 
 // Siblings returns the other positions of a chain's group. It is empty for a chain of another kind.
 func (st *State) Siblings(c *Chain) (out []*Chain) {
@@ -216,21 +221,22 @@ func (st *State) checkGroup(c *Chain) error {
 }
 
 // addGroups plans the groups that one code lacks for the number of stores.
-func (p *planner) addGroups() {
-	if !p.st.Coding.IsEnabled() || len(p.st.Chains) == 0 || p.st.Paused {
+func (ca *chainAdder) addGroups() {
+	if !ca.st.Coding.IsEnabled() || len(ca.st.Chains) == 0 || ca.st.Paused {
 		return
 	}
-	usable := p.storesForChunks()
-	for _, code := range p.st.Coding.InUse() {
-		lacking := min(p.st.groupsFor(code, len(usable))-len(p.st.Groups(code)), p.st.roomForChains(1)/code.Width())
+	usable := ca.cluster.storesForChunks()
+	for _, code := range ca.st.Coding.InUse() {
+		lacking := min(ca.st.groupsFor(code, len(usable))-len(ca.st.Groups(code)), ca.st.roomForChains(1)/code.Width())
 		if lacking <= 0 {
 			continue
 		}
-		if spreadLimitOn(recordsOf(usable), code) != p.limitOf(code) {
-			p.blockedCode = code
+		limit := ca.st.spreadLimitOf(code)
+		if spreadLimitOn(recordsOf(usable), code) != limit {
+			ca.blockedCode = code
 			continue
 		}
-		p.emit(Command{AddGroups: &AddGroups{After: p.st.lastChain(), Code: code, Members: p.placeGroups(usable, code, lacking)}})
+		ca.out.emit(Command{AddGroups: &AddGroups{After: ca.st.lastChain(), Code: code, Members: ca.cluster.placeGroups(usable, code, limit, lacking)}})
 		return
 	}
 }
@@ -244,20 +250,21 @@ func (st *State) groupsFor(code chain.Code, stores int) int {
 }
 
 // placeGroups chooses the stores of n new groups. Only data shards serve reads, so it rotates their order.
-func (p *planner) placeGroups(stores []*storeView, code chain.Code, n int) (out [][]chain.StoreID) {
+func (cv *clusterView) placeGroups(stores []*storeView, code chain.Code, limit spreadLimit, n int) (out [][]chain.StoreID) {
 	setShares(stores)
-	groupsOn := make([][][]*storeView, len(p.stores))
+	groupsOn := make([][][]*storeView, len(cv.stores))
 	count := func(members []*storeView) {
 		for _, s := range members {
 			groupsOn[s.index] = append(groupsOn[s.index], members)
 		}
 	}
-	for _, first := range p.st.Groups(code) {
-		c := p.view(first)
-		count(c.appendOthers([]*storeView{c.newest()}, nil))
+	for i := range cv.chains {
+		if c := &cv.chains[i]; c.beginsGroupOf(code) {
+			count(c.appendOthers([]*storeView{c.newest()}, nil))
+		}
 	}
 	for turn := range n {
-		members, ids := p.placeGroup(stores, code, groupsOn), make([]chain.StoreID, code.Width())
+		members, ids := cv.placeGroup(stores, code, limit, groupsOn), make([]chain.StoreID, code.Width())
 		count(members)
 		for i := range ids {
 			ids[i] = members[(i+turn)%len(ids)].ID
@@ -270,9 +277,9 @@ func (p *planner) placeGroups(stores []*storeView, code chain.Code, n int) (out 
 // placeGroup chooses the stores of a new group, given the groups on each. It prefers the best spread over failure domains, the fewest
 // positions for its capacity, the fewest shared groups, and the emptiest host.
 // A store that shares many groups with a lost one would have to be read for all their rebuilds.
-func (p *planner) placeGroup(stores []*storeView, code chain.Code, groupsOn [][][]*storeView) (members []*storeView) {
-	limit, shared := p.limitOf(code), make([]int, len(p.stores))
-	onHost, disks := make([]int, len(p.load.domains)+1), make([]int, len(p.load.domains)+1)
+func (cv *clusterView) placeGroup(stores []*storeView, code chain.Code, limit spreadLimit, groupsOn [][][]*storeView) (members []*storeView) {
+	shared := make([]int, len(cv.stores))
+	onHost, disks := make([]int, len(cv.load.domains)+1), make([]int, len(cv.load.domains)+1)
 	for _, s := range stores {
 		onHost[s.path[hostLevel]] += len(groupsOn[s.index])
 		disks[s.path[hostLevel]]++

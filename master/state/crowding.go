@@ -50,18 +50,13 @@ func (st *State) stayingStores() []*Store {
 	return slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return !s.Stays() })
 }
 
-// limitOf returns the limit for the groups of a code. It is zero for the code of a replicated chain.
-func (p *planner) limitOf(code chain.Code) spreadLimit {
-	limit, known := p.spreadLimits[code]
-	if !known && !code.IsZero() {
-		stores := p.st.stayingForChunks()
-		if p.st.Coding.IsLeaving(code) { // its positions wait on a drained store, rather than crowd a domain
-			stores = slices.DeleteFunc(slices.Clone(p.st.Stores), func(s *Store) bool { return s.State == chain.StoreReplaced })
-		}
-		limit = spreadLimitOn(stores, code)
-		put(&p.spreadLimits, code, limit)
+// spreadLimitOf returns the limit for the groups of a code.
+func (st *State) spreadLimitOf(code chain.Code) spreadLimit {
+	stores := st.stayingForChunks()
+	if st.Coding.IsLeaving(code) { // its positions wait on a drained store, rather than crowd a domain
+		stores = slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return s.State == chain.StoreReplaced })
 	}
-	return limit
+	return spreadLimitOn(stores, code)
 }
 
 // crowdedLevel returns the highest level at which a position on a store would break the limit. A position may stay in a domain
@@ -91,10 +86,10 @@ func (c *chainView) siblingsInDomain(s *storeView, level int) (n int) {
 
 // countPlaces returns how many more positions of c's group fit on c's targets within the limit. Two disks are only one place
 // if their host has room for one more position.
-func (p *planner) countPlaces(c *chainView, targets []*storeView) int {
+func (cv *clusterView) countPlaces(c *chainView, targets []*storeView) int {
 	least := len(targets)
 	for level := c.limit.top(); level < diskLevel; level++ {
-		places, counts := 0, make([]int, len(p.load.domains)+1)
+		places, counts := 0, make([]int, len(cv.load.domains)+1)
 		for _, s := range targets {
 			counts[s.path[level]]++
 			places += oneIf(counts[s.path[level]] <= max(c.limit.maxPositions-c.siblingsInDomain(s, level), 1))

@@ -54,7 +54,7 @@ func TestADrainWaitsRatherThanCrowdAHost(t *testing.T) {
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 4)))
 	s.settleDown()
 	s.requireSpread(1, 1, 1)
-	require.Contains(t, newPlanner(s.st, s.observed(nil)).whyNotMoved(s.positions()[2]), `in host "h2"`)
+	require.Contains(t, newPlanner(s.st, s.observed(nil)).explainer.whyNotMoved(s.positions()[2]), `in host "h2"`)
 }
 
 // An even spread over the two zones would put three positions on the only host of one.
@@ -179,6 +179,6 @@ func TestTheDrainOfAnUnreadableGroupDoesNotWaitForReservations(t *testing.T) {
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
 	p := newPlanner(s.st, s.observed(nil))
 	c := s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) })[0]
-	require.True(t, slices.Contains(p.reservedForSiblings(p.view(c)), p.store(sid(7))))
-	require.NotContains(t, p.whyNotMoved(c), "reserved")
+	require.True(t, slices.Contains(p.chooser.reservedForSiblings(p.cluster.view(c)), p.cluster.store(sid(7))))
+	require.NotContains(t, p.explainer.whyNotMoved(c), "reserved")
 }

@@ -50,9 +50,9 @@ func (n *Chain) markDamage(st *State, r chain.ReplicaID, damaged bool) error {
 }
 
 // markIntact records that the rows of a member were repaired.
-func (p *planner) markIntact(c *Chain) *ChangeChain {
+func (rp *repairer) markIntact(c *Chain) *ChangeChain {
 	for _, r := range c.Damaged {
-		if _, ok := p.repaired[reportKey{c.Config.Chain, r}]; ok && p.raiseFeature(chain.FeatureDamage) {
+		if rp.reports.IsRepaired(&c.Config, r) && rp.out.raiseFeature(chain.FeatureDamage) {
 			return &ChangeChain{Kind: ChangeDamage, Replicas: []chain.ReplicaID{r}, Reason: "it can read all its rows"}
 		}
 	}
@@ -62,32 +62,20 @@ func (p *planner) markIntact(c *Chain) *ChangeChain {
 // markDamaged records the damage of a member that cannot be replaced now. After a restart, nobody may read the
 // damaged rows again. Until they are repaired, the chain is incomplete and keeps its former members, which may
 // have them intact.
-func (p *planner) markDamaged(c *Chain) *ChangeChain {
-	for _, r := range p.damagedMembers(c) {
-		if !slices.Contains(c.Damaged, r) && p.raiseFeature(chain.FeatureDamage) {
-			return &ChangeChain{Kind: ChangeDamage, Replicas: []chain.ReplicaID{r}, Damaged: true, Reason: p.whyDamaged(c, r)}
+func (rp *repairer) markDamaged(c *Chain) *ChangeChain {
+	for _, r := range rp.members.damagedMembers(c) {
+		if !slices.Contains(c.Damaged, r) && rp.out.raiseFeature(chain.FeatureDamage) {
+			return &ChangeChain{Kind: ChangeDamage, Replicas: []chain.ReplicaID{r}, Damaged: true, Reason: rp.members.whyDamaged(c, r)}
 		}
 	}
 	return nil
 }
 
-// raiseFeature reports whether the feature level is high enough. If not, it plans to raise it.
-func (p *planner) raiseFeature(level uint32) bool {
-	if p.st.Feature >= level {
-		return true
-	}
-	if !p.raising {
-		p.raising = true
-		p.emit(Command{Feature: &SetFeature{Level: level}})
-	}
-	return false
-}
-
 // replaceDamaged handles a member that is still damaged, if another one is intact.
-func (p *planner) replaceDamaged(c *Chain) *ChangeChain {
+func (rp *repairer) replaceDamaged(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	i := slices.IndexFunc(cfg.Serving, func(r chain.ReplicaID) bool { return p.isStillDamaged(c, r) })
-	if i < 0 || !p.hasIntact(c) {
+	i := slices.IndexFunc(cfg.Serving, func(r chain.ReplicaID) bool { return rp.reports.IsStillDamaged(cfg, r) })
+	if i < 0 || !rp.members.hasIntact(c) {
 		return nil
 	}
 	r, tail, others := cfg.Serving[i], len(cfg.Serving)-1, len(cfg.Settled)
@@ -96,63 +84,12 @@ func (p *planner) replaceDamaged(c *Chain) *ChangeChain {
 	}
 	switch {
 	case others >= int(cfg.MinAck):
-		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Void: true, Reason: p.whyDamaged(c, r)}
-	case i == tail && len(cfg.Settled) == len(cfg.Serving) && p.isIntact(c, cfg.Serving[tail-1]):
-		if !p.raiseFeature(chain.FeatureRotate) {
+		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{r}, Void: true, Reason: rp.members.whyDamaged(c, r)}
+	case i == tail && len(cfg.Settled) == len(cfg.Serving) && rp.members.isIntact(c, cfg.Serving[tail-1]):
+		if !rp.out.raiseFeature(chain.FeatureRotate) {
 			return nil
 		}
-		return &ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{r}, Reason: p.whyDamaged(c, r)}
+		return &ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{r}, Reason: rp.members.whyDamaged(c, r)}
 	}
 	return nil
-}
-
-// isDamaged reports whether a replica has reported damaged rows.
-func (p *planner) isDamaged(c *Chain, r chain.ReplicaID) bool {
-	_, ok := p.damaged[reportKey{c.Config.Chain, r}]
-	return ok || slices.Contains(c.Damaged, r)
-}
-
-// isStillDamaged reports whether a member has reported damage since the masters started and since another member
-// was repaired. What repaired one, such as the delete of a damaged object, may have repaired all, but they check
-// their rows at different times.
-func (p *planner) isStillDamaged(c *Chain, r chain.ReplicaID) bool {
-	damage, ok := p.damaged[reportKey{c.Config.Chain, r}]
-	return ok && !slices.ContainsFunc(c.Config.Serving, func(other chain.ReplicaID) bool {
-		repair, ok := p.repaired[reportKey{c.Config.Chain, other}]
-		return ok && !repair.Epoch.Less(damage.Epoch)
-	})
-}
-
-func (p *planner) whyDamaged(c *Chain, r chain.ReplicaID) string {
-	why := "it has damaged rows"
-	if rep, ok := p.damaged[reportKey{c.Config.Chain, r}]; ok {
-		why += ": " + rep.Detail
-	}
-	return why
-}
-
-// damagedMembers returns the serving members with damaged rows.
-func (p *planner) damagedMembers(c *Chain) []chain.ReplicaID {
-	return slices.DeleteFunc(slices.Clone(c.Config.Serving), func(r chain.ReplicaID) bool { return !p.isDamaged(c, r) })
-}
-
-// wanted returns how many members a chain should have. To replace a damaged one without which it could not
-// commit, it needs another member first.
-func (p *planner) wanted(c *Chain) int {
-	cfg := &c.Config
-	damaged := slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool { return p.isStillDamaged(c, r) })
-	if len(cfg.Serving) <= int(cfg.MinAck) && damaged && p.isIntact(c, cfg.Tail()) {
-		return max(int(cfg.Factor), len(cfg.Serving)+1)
-	}
-	return int(cfg.Factor)
-}
-
-// hasIntact reports whether a settled member is intact. Otherwise, replacing the damaged ones gains nothing.
-func (p *planner) hasIntact(c *Chain) bool {
-	return slices.ContainsFunc(c.Config.Settled, func(r chain.ReplicaID) bool { return p.isIntact(c, r) })
-}
-
-// isIntact reports whether a member is up and has reported no damage.
-func (p *planner) isIntact(c *Chain, r chain.ReplicaID) bool {
-	return p.works(c, r) && !p.isDamaged(c, r) && !c.isSuspect(r)
 }

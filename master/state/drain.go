@@ -205,20 +205,20 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 		return nil
 	}
 	st = st.indexed()
-	p := planner{st: st}
+	out := newBatch(st)
 	for _, s := range st.Stores {
 		mayNeed := func(c *Chain) bool {
 			_, was := c.former(s.ID)
 			return c.needs(s.ID) || was && !st.hasAllCopies(c, by)
 		}
 		if s.Intent == chain.IntentRemove && !s.Removed && !hasVoter(s.ID) && !st.Losses.KeepsStore(s.ID) && !slices.ContainsFunc(st.Chains, mayNeed) {
-			p.emit(Command{RemoveStore: &s.ID})
+			out.emit(Command{RemoveStore: &s.ID})
 		}
 	}
 	for _, n := range st.Nodes {
 		if n.Intent == chain.IntentRemove && st.isEmpty(&n) {
-			p.emit(Command{RemoveNode: &n.ID})
+			out.emit(Command{RemoveNode: &n.ID})
 		}
 	}
-	return p.cmds
+	return out.cmds
 }

@@ -317,7 +317,7 @@ func TestTheForecastNamesADrainWithoutAnotherStore(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(f.Notes, "\n"), "delete objects")
 	c := s.st.chainsWhere(func(c *Chain) bool { return !c.HasMember(sid(4)) })[0]
-	require.Contains(t, newPlanner(s.st, obs).whyNotMoved(c), "every other working store already has a copy")
+	require.Contains(t, newPlanner(s.st, obs).explainer.whyNotMoved(c), "every other working store already has a copy")
 }
 
 // A store that was missing when its process got a network has never been offered with a node. The node would delete it with its other files.

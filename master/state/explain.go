@@ -30,157 +30,182 @@ type Explanation struct {
 // Explain runs the planner and explains why some chains get no command. It changes nothing.
 func Explain(st *State, obs Observed) Explanation {
 	p := plan(st, obs)
-	out := Explanation{Commands: p.cmds, Balanced: p.balanced, Tablets: p.notableTablets(), Waits: map[chain.ChainID]string{}}
-	for _, c := range p.unsteady {
-		if why := p.waitReason(c.Chain); why != "" && !p.changed[c.Config.Chain] {
+	out := Explanation{Commands: p.out.cmds, Balanced: p.balancer.balanced, Tablets: p.splitter.notableTablets(), Waits: map[chain.ChainID]string{}}
+	for _, c := range p.cluster.unsteady {
+		if why := p.explainer.waitReason(c.Chain); why != "" && !p.out.changes(c.Chain) {
 			out.Waits[c.Config.Chain] = why
 		}
-		if _, left := p.pause(c.Chain); left > 0 && !p.changed[c.Config.Chain] {
+		if _, left := p.explainer.pause(c.Chain); left > 0 && !p.out.changes(c.Chain) {
 			put(&out.Pauses, c.Config.Chain, left)
 		}
 	}
-	if c := p.movesWaitFor; c != nil {
+	if c := p.balancer.movesWaitFor; c != nil {
 		why := cmp.Or(out.Waits[c.Config.Chain], "its stores must report their space")
 		out.Notes = append(out.Notes, fmt.Sprintf("no other replicas move until the repairs have ended; waiting for chain %d: %s", c.Config.Chain, why))
 	}
-	if c := p.balanceWaitsFor; c != nil {
+	if c := p.balancer.balanceWaitsFor; c != nil {
 		out.Notes = append(out.Notes, fmt.Sprintf("no replicas move for balance or placement while chain %d is down, "+
 			"because the old files of its stores may be put back; repairs and drains continue", c.Config.Chain))
 	}
-	if code := p.blockedCode; !code.IsZero() {
+	if code := p.adder.blockedCode; !code.IsZero() {
 		out.Notes = append(out.Notes, fmt.Sprintf("no groups of %s are added while stores are absent or full, because one %s would hold more than %d positions of each",
-			code, domainLevels[p.limitOf(code).top()], code.M))
+			code, domainLevels[st.spreadLimitOf(code).top()], code.M))
 	}
 	if st.Feature < chain.FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
 	out.Notes = append(out.Notes, p.st.spreadNotes()...)
-	for _, s := range p.stores {
-		if s.lacksRoom && len(p.cmds) == 0 {
+	for _, s := range p.cluster.stores {
+		if p.balancer.lacksRoom[s.index] && p.out.isEmpty() {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))
 		}
 	}
 	return out
 }
 
-// isBeingFilled reports whether a joiner of the chain is being filled, or will be when other chains are
-// done. A store that returns with its rows lacks only what has changed, so it does not count.
-func (p *planner) isBeingFilled(c *Chain) bool {
-	cfg := &c.Config
-	switch {
-	case !p.sourceReady(c):
-		return false
-	case len(cfg.Syncing) > 0:
-		to := cfg.Syncing[0].Store
-		return p.obs.up(p.st, to) && !p.obs.Stores[to].Full && !p.sourceLacksRoom(c)
-	case len(cfg.Serving) >= p.wanted(c):
-		return false
-	}
-	s := p.candidate(c, nil)
-	return s != nil && !p.obs.Stores[s.ID].Full && !c.hasRows(s.ID)
-}
-
-// sourceLacksRoom reports whether the tail may have to copy chunks to a full store before it can fill a joiner.
-func (p *planner) sourceLacksRoom(c *Chain) bool {
-	return p.obs.LackChunks[c.Config.Chain] && p.obs.Stores[c.Config.Tail().Store].Full
+// explainer describes for operators what a chain waits for. pauses.go has the waits that end with a timer.
+//
+// Invariant: it asks the same parts as the planner's rules do, and plans nothing.
+type explainer struct {
+	st       *State
+	obs      *Observed
+	members  *memberStatus
+	bans     *bans
+	disputes *disputes
+	cluster  *clusterView
+	space    *space
+	waits    *waits
+	chooser  *chooser
+	losses   *lossChecker
 }
 
 // waitReason describes what a chain is waiting for; empty if it is complete.
-func (p *planner) waitReason(c *Chain) string {
+func (ex *explainer) waitReason(c *Chain) string {
 	cfg := &c.Config
-	down := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return p.works(c, r) })
-	stalled, coded := p.whyStalled(c), p.waitReasonCoded(c)
-	paused, _ := p.pause(c)
+	down := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return ex.members.works(c, r) })
+	stalled, coded := ex.disputes.whyStalled(c), ex.waitReasonCoded(c)
+	paused, _ := ex.pause(c)
 	switch {
 	case coded != "":
 		return coded
 	case len(down) == len(cfg.Serving):
-		return p.waitReasonDead(c)
+		return ex.losses.waitReasonDead(c)
 	case paused != "":
 		return paused
 	case len(down) > 0:
 		return fmt.Sprintf("%s cannot serve, and without it the chain could not commit. Waiting until its store is back or another store can replace it (%s)",
-			replicaList(down), p.noCandidate(c, down))
+			replicaList(down), ex.noCandidate(c, down))
 	case stalled != "":
 		return stalled
 	case len(cfg.Syncing) > 0 && len(cfg.Settled) < len(cfg.Serving):
 		return fmt.Sprintf("%s is being filled, and will serve after %s has held a lease", cfg.Syncing[0], cfg.Tail())
-	case len(cfg.Syncing) > 0 && p.obs.Stores[cfg.Syncing[0].Store].Full:
+	case len(cfg.Syncing) > 0 && ex.members.health(cfg.Syncing[0].Store).Full:
 		return fmt.Sprintf("%s is being filled from %s, but its store counts as full; see the advice about the store", cfg.Syncing[0], cfg.Tail())
-	case len(cfg.Syncing) > 0 && p.sourceLacksRoom(c):
+	case len(cfg.Syncing) > 0 && ex.members.sourceLacksRoom(c):
 		return fmt.Sprintf("%s waits for %s, which may lack chunks and has no room for them. If that lasts, make room on its disk, "+
 			"or copy its directory to a larger one; another directory does not help", cfg.Syncing[0], cfg.Tail())
 	case len(cfg.Syncing) > 0:
 		return fmt.Sprintf("%s is being filled from %s", cfg.Syncing[0], cfg.Tail())
 	case len(cfg.Settled) < len(cfg.Serving):
 		return fmt.Sprintf("waiting for %s to hold a lease", cfg.Tail())
-	case p.whyNoneIntact(c) != "":
-		return p.whyNoneIntact(c)
-	case len(p.damagedMembers(c)) > 0:
-		r := p.damagedMembers(c)[0]
-		return fmt.Sprintf("%s cannot be replaced (%s): %s", r, p.whyDamaged(c, r), p.noCandidate(c, nil))
+	case ex.whyNoneIntact(c) != "":
+		return ex.whyNoneIntact(c)
+	case len(ex.members.damagedMembers(c)) > 0:
+		r := ex.members.damagedMembers(c)[0]
+		return fmt.Sprintf("%s cannot be replaced (%s): %s", r, ex.members.whyDamaged(c, r), ex.noCandidate(c, nil))
 	case len(cfg.Serving) < int(cfg.Factor):
-		return p.noCandidate(c, nil)
-	case p.whyUnaudited(c) != "":
-		return p.whyUnaudited(c)
-	case p.obs.LackChunks[cfg.Chain]:
-		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + p.remedy(c, OldDiskRemedy)
+		return ex.noCandidate(c, nil)
+	case ex.obs.LackChunks[cfg.Chain] && ex.disputes.whyUnaudited(c) != "":
+		return ex.disputes.whyUnaudited(c)
+	case ex.obs.LackChunks[cfg.Chain]:
+		return "members may lack chunks; the server restores those that have an intact copy, once their tablets answer and the stores have room" + ex.remedy(c, OldDiskRemedy)
 	case slices.ContainsFunc(cfg.Serving, c.isSuspect):
 		return "a member's store has failed before, and there is no other copy to replace it with; a higher factor creates one"
 	}
 	return ""
 }
 
+// waitReasonCoded describes what a position is waiting for. It is empty if the reasons for other chains apply.
+func (ex *explainer) waitReasonCoded(c *Chain) string {
+	if !c.isCoded() {
+		return ""
+	}
+	v, r, k := ex.cluster.view(c), c.Config.Head(), int(c.Config.Shard.Code.K)
+	works, unsound, complete := ex.members.hasWorkingMember(c), ex.members.whyUnsound(c, r), ex.members.completeSiblings(c)
+	switch {
+	case works && !c.IsRebuilding() && unsound == "":
+		if ex.obs.LackChunks[c.Config.Chain] && len(c.Config.Syncing) == 0 {
+			return "it is comparing its shards with the other positions, and decodes any that it lacks"
+		}
+		return ""
+	case complete < k && works && !c.IsRebuilding():
+		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", k)
+	case complete < k && !ex.st.isGivenUp(c):
+		return fmt.Sprintf("only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store. "+
+			"If they are lost for good, so are these objects. %s", complete, k, acceptAdvice)
+	case works && unsound != "" && ex.chooser.rebuildTarget(v) == nil:
+		return unsound + "; " + cmp.Or(v.whyCrowded(ex.chooser.rebuildCandidates(v)), "no other store can take its shards: make room, or add a store")
+	case works && c.IsRebuilding():
+		return fmt.Sprintf("%s is decoding its shards from the other positions", r)
+	case ex.waits.isInMaintenance(c, r):
+		return waitsForMaintenance
+	case ex.chooser.rebuildTarget(v) == nil && ex.st.Coding.IsLeaving(c.Config.Shard.Code):
+		return "no other store can take its shards; it goes away with its code, once all objects are converted"
+	case ex.chooser.rebuildTarget(v) == nil:
+		return cmp.Or(v.whyCrowded(ex.chooser.rebuildCandidates(v)),
+			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")
+	}
+	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", ex.obs.Limits.ReplaceAfter/chain.Second)
+}
+
+// whyNotMoved returns why a chain keeps its replica on a drained store.
+func (ex *explainer) whyNotMoved(c *Chain) string {
+	if why := ex.waitReason(c); why != "" {
+		return why
+	}
+	var others int
+	var roomy []*storeView
+	v := ex.cluster.view(c)
+	for _, s := range ex.cluster.stores {
+		if s.Intent == "" && !c.HasMember(s.ID) && !v.hasSiblingOn(s) && s.isUp {
+			others++
+			if !s.health.Full && s.fits(v) {
+				roomy = append(roomy, s)
+			}
+		}
+	}
+	switch {
+	case others == 0:
+		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
+	case slices.ContainsFunc(roomy, func(s *storeView) bool { return ex.chooser.mustYieldToSibling(v, s) }):
+		return "the stores that could take it are reserved for a lost position of its group; bring back the lost store, or add one"
+	case len(roomy) == 0:
+		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"
+	}
+	return cmp.Or(v.whyCrowded(roomy), "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain")
+}
+
 // OldDiskRemedy ends the explanation of a chain that lacks chunks. The masters cannot tell whether any object still needs them.
 const OldDiskRemedy = ". If that lasts and a disk was removed, put it back; if it was replaced, start once with its directory and --replaced-store DIR. " +
 	"Only if no such disk is left, delete the objects that the log names, or upload them again"
 
-// whyStalled describes a dispute that stalls a chain; empty if there is none.
-func (p *planner) whyStalled(c *Chain) string {
-	for _, d := range p.disputes(c, chain.ReportClockSkew) {
-		if d.stalls {
-			return fmt.Sprintf("%s and %s disagree about the time, and the chain needs both to commit. Check the clocks of their hosts", d.pred, d.succ)
-		}
-	}
-	for _, d := range p.disputes(c, chain.ReportUnreachable) {
-		if d.stalls {
-			return fmt.Sprintf("%s and %s cannot reach each other, and the chain needs both to commit. Check the network between their hosts", d.pred, d.succ)
-		}
-	}
-	return ""
-}
-
-// whyUnaudited describes two members that cannot compare their chunks; empty if there are none. They are not neighbours, so
-// the chain works. An eviction would only cost it a copy.
-func (p *planner) whyUnaudited(c *Chain) string {
-	cfg := &c.Config
-	for _, k := range p.complaints[cfg.Chain] {
-		areNeighbours := cfg.Pred(k.From) == k.Replica || cfg.Pred(k.Replica) == k.From
-		if k.Kind == chain.ReportUnreachable && k.Epoch == cfg.Epoch && !areNeighbours && p.obs.LackChunks[cfg.Chain] {
-			return fmt.Sprintf("%s cannot reach %s to compare their chunks. The chain works, but does not count as complete. "+
-				"Check the network between their hosts", k.From, k.Replica)
-		}
-	}
-	return ""
-}
-
 // whyNoneIntact describes the damage of a chain that has no intact member; empty if it has one.
-func (p *planner) whyNoneIntact(c *Chain) string {
-	damaged := p.damagedMembers(c)
-	if len(damaged) == 0 || p.hasIntact(c) {
+func (ex *explainer) whyNoneIntact(c *Chain) string {
+	damaged := ex.members.damagedMembers(c)
+	if len(damaged) == 0 || ex.members.hasIntact(c) {
 		return ""
 	}
-	return fmt.Sprintf("no member is intact (%s: %s)", damaged[0], p.whyDamaged(c, damaged[0])) +
-		p.remedy(c, ". If a disk was replaced, start once with its old directory and --replaced-store DIR: it may have intact copies. "+
+	return fmt.Sprintf("no member is intact (%s: %s)", damaged[0], ex.members.whyDamaged(c, damaged[0])) +
+		ex.remedy(c, ". If a disk was replaced, start once with its old directory and --replaced-store DIR: it may have intact copies. "+
 			"Only if no such disk is left, delete the damaged objects, which the log names, or write them again")
 }
 
 // remedy returns what to do about data that no member can read. Nothing should be deleted while a store is away that
 // may have it; lastResort is the advice if there is none.
-func (p *planner) remedy(c *Chain, lastResort string) string {
+func (ex *explainer) remedy(c *Chain, lastResort string) string {
 	var away []string
 	for _, r := range c.knownReplicas() {
-		if s := p.st.Store(r.Store); s != nil && !p.obs.IsReplaced(s) && p.obs.down(p.st, s.ID) {
+		if s := ex.st.Store(r.Store); s != nil && !ex.obs.IsReplaced(s) && ex.members.isDown(s.ID) {
 			away = append(away, s.ID.String()[:8])
 		}
 	}
@@ -191,41 +216,28 @@ func (p *planner) remedy(c *Chain, lastResort string) string {
 	return fmt.Sprintf(", but store %s may have an intact copy: see the advice about it", strings.Join(slices.Compact(away), ", "))
 }
 
-// whyUnfit returns why a replica cannot restart its chain; empty if it can.
-func (p *planner) whyUnfit(c *Chain, r chain.ReplicaID) string {
-	switch {
-	case p.isDiverged(c, r):
-		return "its rows are void: " + p.whyDiverged(c, r)
-	case p.isVoid(c, r):
-		return "its store failed after it was placed there"
-	case !p.obs.up(p.st, r.Store):
-		return p.whyDown(r.Store)
-	}
-	return ""
-}
-
 // noCandidate returns why no store joins a chain that lacks a member, or takes the place of those that are down.
-func (p *planner) noCandidate(c *Chain, down []chain.ReplicaID) string {
-	if !p.sourceReady(c) && p.absenceOf(c) == nil {
+func (ex *explainer) noCandidate(c *Chain, down []chain.ReplicaID) string {
+	if !ex.members.sourceReady(c) && ex.waits.absenceOf(c) == nil {
 		return "its last member, from which a new one would be filled, cannot serve"
 	}
-	if s := p.candidate(c, down); s != nil {
+	if s := ex.chooser.candidate(c, down); s != nil {
 		return "waiting for other chains to be filled: a store fills, and is the source of, only a limited number at a time"
 	}
-	if p.awaitsMaintenance(c) {
+	if ex.waits.awaitsMaintenance(c) {
 		return waitsForMaintenance
 	}
 	var full, held, small, ready []*storeView
-	v := p.view(c)
-	for _, s := range p.stores {
+	v := ex.cluster.view(c)
+	for _, s := range ex.cluster.stores {
 		switch {
 		case slices.Contains(v.serving(), s) || !s.isUp:
-		case p.isBanned(c, s.ID):
+		case ex.bans.isBanned(c, s.ID):
 			return fmt.Sprintf("store %s must wait before it joins, for %d s more: its host cannot reach a member, or their clocks differ. Check the network and the clocks",
-				shortID(s.ID), wholeSeconds(p.banLeft(c, s.ID)))
+				shortID(s.ID), wholeSeconds(ex.bans.banLeft(c, s.ID)))
 		case s.health.Full:
 			full = append(full, s)
-		case !p.mayHold(v, s):
+		case !ex.space.mayHold(v, s):
 			small = append(small, s)
 		case s.isReadyFor(v):
 			ready = append(ready, s)
@@ -233,20 +245,20 @@ func (p *planner) noCandidate(c *Chain, down []chain.ReplicaID) string {
 			held = append(held, s)
 		}
 	}
-	isAway := func(f Former) bool { return !p.obs.up(p.st, f.Replica.Store) && p.isAwaited(c, f.Replica) }
+	isAway := func(f Former) bool { return !ex.members.isUp(f.Replica.Store) && ex.waits.isAwaited(c, f.Replica) }
 	switch {
 	case len(held) > 0 && !slices.ContainsFunc(c.Former, isAway):
-		return p.obs.holdNote(p.st, held[0].ID)
-	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && p.countAwaited(c, nil, p.wanted(c)-len(c.Config.Serving)) > 0:
+		return ex.obs.holdNote(ex.st, held[0].ID)
+	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && ex.waits.countAwaited(c, nil, ex.members.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after an absence of %d s, its copy is created elsewhere%s",
-			p.obs.Limits.ReplaceAfter/chain.Second, p.endOfWait(c))
+			ex.obs.Limits.ReplaceAfter/chain.Second, ex.endOfWait(c))
 	case len(held) > 0:
-		return p.obs.holdNote(p.st, held[0].ID)
+		return ex.obs.holdNote(ex.st, held[0].ID)
 	case len(ready) > 0:
 		return "the chain has no vacancy for another copy; store " + storeList(ready) + " can take one as soon as it has"
 	case len(small) > 0:
 		return fmt.Sprintf("its copy of %d MiB would nearly fill store %s, which keeps up to a sixteenth of its space free for writes; add a disk, or delete objects",
-			(p.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, storeList(small))
+			(ex.obs.Estimates[c.Config.Chain]+1<<20-1)>>20, storeList(small))
 	case len(full) > 0:
 		return "store " + storeList(full) + " is full and accepts no copies"
 	}

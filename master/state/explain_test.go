@@ -113,7 +113,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 			obs.Stores[c.Config.Tail().Store] = Health{Alive: true, Full: true}
 			look := Explain(s.st, obs)
 			require.Contains(t, look.Waits[c.Config.Chain], "make room on its disk")
-			require.False(t, plan(s.st, obs).isBeingFilled(c))
+			require.False(t, plan(s.st, obs).balancer.isBeingFilled(c))
 			return
 		}
 		t.Fatal("no chain has a joiner")
@@ -143,7 +143,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 func TestBlockedChainsAreNotBeingFilled(t *testing.T) {
 	toCopy := func(s *sim) map[chain.ChainID]int64 {
 		sizes := map[chain.ChainID]int64{}
-		for _, c := range s.st.chainsWhere(plan(s.st, s.observed(nil)).isBeingFilled) {
+		for _, c := range s.st.chainsWhere(plan(s.st, s.observed(nil)).balancer.isBeingFilled) {
 			sizes[c.Config.Chain] = s.sizes[c.Config.Chain]
 		}
 		return sizes

@@ -35,7 +35,7 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 	after.Factor = to
 	p := newPlanner(after, obs)
 	for _, c := range st.Chains {
-		switch n, want := len(c.Config.Serving), int(p.factorOf(c)); {
+		switch n, want := len(c.Config.Serving), int(p.cluster.view(c).factor); {
 		case n < min(want, f.Live):
 			f.Grow++
 		case n > want:
@@ -58,8 +58,8 @@ func PreviewFactor(st *State, obs Observed, to uint8) (FactorChange, error) {
 // growFactor sets the default factor in a cluster that began with too few stores for it. There is no step at two hosts:
 // a chain with two copies stops if either host does, and the masters do not survive the loss of the first host anyway.
 func (p *planner) growFactor() {
-	if p.st.FactorGrows && p.st.whyFactorWaits(&p.obs) == "" {
-		p.emit(Command{Factor: &SetFactor{Expect: p.st.Factor, Factor: defaultFactor, Automatic: true}})
+	if p.st.FactorGrows && p.st.whyFactorWaits(p.obs) == "" {
+		p.out.emit(Command{Factor: &SetFactor{Expect: p.st.Factor, Factor: defaultFactor, Automatic: true}})
 	}
 }
 

@@ -10,18 +10,18 @@ import (
 // Otherwise the store stays in use, because most of its copies are intact. There is at most one command, so that each
 // forecast includes the earlier drains.
 func DrainFailing(st *State, obs Observed) []Command {
-	p := planner{st: st}
+	out := newBatch(st)
 	for _, s := range st.Stores {
 		if h := obs.Stores[s.ID]; !h.Failing || !h.Alive || !s.Stays() || st.Paused {
 			continue
 		}
 		drain := &SetIntent{Stores: []chain.StoreID{s.ID}, Intent: chain.IntentDrain}
 		if isSafeDrain(st, obs, drain) {
-			p.emit(Command{Intent: drain})
+			out.emit(Command{Intent: drain})
 			break
 		}
 	}
-	return p.cmds
+	return out.cmds
 }
 
 // isSafeDrain reports whether a drain would finish, and leave each chain, the groups and the voters in as many failure domains as before.

@@ -122,88 +122,79 @@ func CheckForce(st *State, obs Observed, id chain.ChainID, r chain.ReplicaID, wi
 	}
 	p := newPlanner(st, obs)
 	for _, m := range c.Config.Recoverable {
-		if p.whyUnfit(c, m) == "" {
+		if p.members.whyUnfit(c, m) == "" {
 			return fmt.Errorf("%s of chain %d has every acknowledged write and can serve, so a forced start is not needed; if the chain accepts no writes, it needs another store or a lower factor", m, id)
 		}
 	}
-	err := p.checkForce(c, r, withoutNewer)
-	if _, ok := p.forceable(c); err != nil && !ok {
-		return fmt.Errorf("%w. %s", err, p.lastResort(c))
+	err := p.losses.checkForce(c, r, withoutNewer)
+	if _, ok := p.losses.forceable(c); err != nil && !ok {
+		return fmt.Errorf("%w. %s", err, p.losses.lastResort(c))
 	}
 	return err
 }
 
 // checkForce is CheckForce for a chain without a complete replica that can serve.
-func (p *planner) checkForce(c *Chain, r chain.ReplicaID, withoutNewer bool) error {
+func (lc *lossChecker) checkForce(c *Chain, r chain.ReplicaID, withoutNewer bool) error {
 	if !c.Knows(r) {
 		return fmt.Errorf("chain %d knows no replica %s; it knows %s", c.Config.Chain, r, replicaList(c.knownReplicas()))
 	}
-	if p.st.Losses.Predates(c.Config.Chain, r) {
+	if lc.st.Losses.Predates(c.Config.Chain, r) {
 		return fmt.Errorf("%s is from before the data of chain %d was given up; `catena export` can still read it", r, c.Config.Chain)
 	}
-	if !p.obs.up(p.st, r.Store) {
-		return fmt.Errorf("%s cannot serve: %s", r, p.whyDown(r.Store))
+	if !lc.members.isUp(r.Store) {
+		return fmt.Errorf("%s cannot serve: %s", r, lc.members.whyDown(r.Store))
 	}
-	if p.isDiverged(c, r) && !p.diverged[reportKey{c.Config.Chain, r}].Salvaged {
-		return fmt.Errorf("%s cannot serve: its rows are void: %s", r, p.whyDiverged(c, r))
+	if lc.reports.IsDiverged(&c.Config, r) && !lc.reports.IsSalvaged(&c.Config, r) {
+		return fmt.Errorf("%s cannot serve: its rows are void: %s", r, lc.reports.WhyDiverged(&c.Config, r))
 	}
-	if err := p.checkFilled(c, r); err != nil {
+	if err := lc.checkFilled(c, r); err != nil {
 		return err
 	}
-	return p.checkNewest(c, r, withoutNewer)
+	return lc.checkNewest(c, r, withoutNewer)
 }
 
 // mayStart reports whether a chain could start from a replica, now or when its store is back. Void rows do not rule
 // that out. They only keep a replica from joining again, after an I/O error of its store or a forced start, and may be
 // the best that is left. A replica that has really lost its rows reports that when its chain starts from it.
-func (p *planner) mayStart(c *Chain, r chain.ReplicaID) bool {
-	s := p.st.Store(r.Store)
-	return s != nil && !p.obs.IsReplaced(s) && !p.isDiverged(c, r) && !p.st.Losses.Predates(c.Config.Chain, r)
+func (lc *lossChecker) mayStart(c *Chain, r chain.ReplicaID) bool {
+	s := lc.st.Store(r.Store)
+	return s != nil && !lc.obs.IsReplaced(s) && !lc.reports.IsDiverged(&c.Config, r) && !lc.st.Losses.Predates(c.Config.Chain, r)
 }
 
 // checkFilled refuses a replica that was never filled completely while the chain may start from another one.
-func (p *planner) checkFilled(c *Chain, r chain.ReplicaID) error {
-	filled := slices.DeleteFunc(c.filledReplicas(), func(m chain.ReplicaID) bool { return !p.mayStart(c, m) })
+func (lc *lossChecker) checkFilled(c *Chain, r chain.ReplicaID) error {
+	filled := slices.DeleteFunc(c.filledReplicas(), func(m chain.ReplicaID) bool { return !lc.mayStart(c, m) })
 	if !slices.Contains(c.Unfilled, r) || len(filled) == 0 {
 		return nil
 	}
 	instead := fmt.Sprintf("bring back %s, or replace its store if that is lost for good", filled[0])
-	if i := slices.IndexFunc(filled, func(m chain.ReplicaID) bool { return p.obs.up(p.st, m.Store) }); i >= 0 {
+	if i := slices.IndexFunc(filled, func(m chain.ReplicaID) bool { return lc.members.isUp(m.Store) }); i >= 0 {
 		instead = fmt.Sprintf("use %s instead", filled[i])
 	}
 	return fmt.Errorf("%s was never filled completely, so most data of chain %d could be lost; %s", r, c.Config.Chain, instead)
 }
 
 // checkNewest refuses a replica while the chain may start from a newer one.
-func (p *planner) checkNewest(c *Chain, r chain.ReplicaID, withoutNewer bool) error {
-	s, ok := p.newer(c, r, withoutNewer)
+func (lc *lossChecker) checkNewest(c *Chain, r chain.ReplicaID, withoutNewer bool) error {
+	s, ok := lc.newer(c, r, withoutNewer)
 	switch {
 	case !ok:
 		return nil
-	case p.obs.up(p.st, s.Replica.Store):
+	case lc.members.isUp(s.Replica.Store):
 		return fmt.Errorf("%s served chain %d until epoch %s, longer than %s, and can serve now: use it instead", s.Replica, c.Config.Chain, s.Epoch, r)
 	}
 	return fmt.Errorf("%s served chain %d until epoch %s, longer than %s, but %s; bring it back, or confirm with --without-newer that it is lost for good",
-		s.Replica, c.Config.Chain, s.Epoch, r, p.whyDown(s.Replica.Store))
+		s.Replica, c.Config.Chain, s.Epoch, r, lc.members.whyDown(s.Replica.Store))
 }
 
 // newer returns the newest replica that served later than r and from which the chain may start. Replicas on absent
 // stores do not count if the operator has given them up. With every forced start, that applies to the complete ones.
-func (p *planner) newer(c *Chain, r chain.ReplicaID, withoutNewer bool) (s Served, ok bool) {
+func (lc *lossChecker) newer(c *Chain, r chain.ReplicaID, withoutNewer bool) (s Served, ok bool) {
 	for _, s := range c.LastServed() {
 		givenUp := withoutNewer || slices.Contains(c.Config.Recoverable, s.Replica)
-		if c.servedUntil(r).Less(s.Epoch) && p.mayStart(c, s.Replica) && (p.obs.up(p.st, s.Replica.Store) || !givenUp) {
+		if c.servedUntil(r).Less(s.Epoch) && lc.mayStart(c, s.Replica) && (lc.members.isUp(s.Replica.Store) || !givenUp) {
 			return s, true
 		}
 	}
 	return s, false
-}
-
-// isForcedAndSilent reports whether the only member of a chain was forced to start it, and has not reported on the
-// newest epoch. If it has lost its rows, another replica is needed, which a joiner on the same store would replace.
-func (p *planner) isForcedAndSilent(c *Chain) bool {
-	_, reported := p.obs.Sizes[c.Config.Chain]
-	return !reported && len(c.Config.Serving) == 1 && slices.ContainsFunc(p.st.Forced, func(f Forced) bool {
-		return f.Chain == c.Config.Chain && f.Replica == c.Config.Head()
-	})
 }

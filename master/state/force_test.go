@@ -215,7 +215,7 @@ func TestReplicasWithGivenUpWritesAreNotDiscardedEarly(t *testing.T) {
 	s.sizes, s.capacity = map[chain.ChainID]int64{}, map[chain.StoreID]int64{id: 4 << 30}
 	for hasSpare := true; hasSpare; s.capacity[id] -= mib {
 		obs := s.observed(nil)
-		hasSpare = newPlanner(s.st, obs).store(id).room.hasSpare()
+		hasSpare = newPlanner(s.st, obs).cluster.store(id).room.hasSpare()
 	}
 
 	s.applyAll(s.unneeded())

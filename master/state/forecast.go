@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -281,8 +280,9 @@ func (r *simulation) record(c *Chain, reason string) {
 
 // recordRebuild adds a Move for a position that is decoding its shards, and ends that if its store and the siblings allow it.
 func (r *simulation) recordRebuild(c *Chain, reason string) {
-	cfg, p := &c.Config, planner{st: r.st, obs: r.obs}
-	if !p.hasWorkingMember(c) || r.obs.Stores[cfg.Head().Store].Full || p.completeSiblings(c) < int(cfg.Shard.Code.K) {
+	cfg := &c.Config
+	members := newMemberStatus(r.st, &Observed{Stores: r.obs.Stores}) // only the health of the stores counts here
+	if !members.hasWorkingMember(c) || r.obs.Stores[cfg.Head().Store].Full || members.completeSiblings(c) < int(cfg.Shard.Code.K) {
 		return
 	}
 	m := Move{Chain: cfg.Chain, Kind: cfg.Kind, To: cfg.Head().Store, Reason: reason}
@@ -324,11 +324,11 @@ func (r *simulation) compareStores(before *State, obs *Observed) (out []StoreFor
 	}
 	final := r.obs
 	final.Weights = nil // both columns show the current sizes
-	for _, s := range newPlanner(r.st, final).stores {
+	for _, s := range newPlanner(r.st, final).cluster.stores {
 		if !obs.IsReplaced(s.Store) {
 			out = append(out, StoreForecast{
-				ID: s.ID, Capacity: s.usage.capacity, BytesNow: bytes[s.ID], BytesAfter: sumOfKinds(s.usage.bytes),
-				ReplicasNow: replicas[s.ID], ReplicasAfter: int(sumOfKinds(s.usage.replicas)),
+				ID: s.ID, Capacity: s.usage.Capacity, BytesNow: bytes[s.ID], BytesAfter: s.usage.Bytes(),
+				ReplicasNow: replicas[s.ID], ReplicasAfter: int(s.usage.Replicas()),
 			})
 		}
 	}
@@ -389,31 +389,4 @@ func (st *State) removalNotes(s *Store, givenUp int) (notes []string) {
 
 func (st *State) chainsWhere(match func(*Chain) bool) []*Chain {
 	return slices.DeleteFunc(slices.Clone(st.Chains), func(c *Chain) bool { return !match(c) })
-}
-
-// whyNotMoved returns why a chain keeps its replica on a drained store.
-func (p *planner) whyNotMoved(c *Chain) string {
-	if why := p.waitReason(c); why != "" {
-		return why
-	}
-	var others int
-	var roomy []*storeView
-	v := p.view(c)
-	for _, s := range p.stores {
-		if s.Intent == "" && !c.HasMember(s.ID) && !v.hasSiblingOn(s) && s.isUp {
-			others++
-			if !s.health.Full && s.fits(v) {
-				roomy = append(roomy, s)
-			}
-		}
-	}
-	switch {
-	case others == 0:
-		return "every other working store already has a copy, or is drained too; bring back a lost store, add one, or cancel the drain"
-	case slices.ContainsFunc(roomy, func(s *storeView) bool { return p.mustYieldToSibling(v, s) }):
-		return "the stores that could take it are reserved for a lost position of its group; bring back the lost store, or add one"
-	case len(roomy) == 0:
-		return "no other store has room for it, since an eighth of its space and at least 256 MiB must stay free; add a larger store, or delete objects"
-	}
-	return cmp.Or(v.whyCrowded(roomy), "another store has room, but cannot take it now; if that lasts, add a store, or cancel the drain")
 }

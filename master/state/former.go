@@ -104,8 +104,8 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 		return nil
 	}
 	p := newPlanner(st, obs)
-	if st = p.st; !p.raiseFeature(chain.FeatureServed) {
-		return p.cmds
+	if st = p.st; !p.out.raiseFeature(chain.FeatureServed) {
+		return p.out.cmds
 	}
 	for _, c := range st.Chains {
 		for _, f := range c.Former {
@@ -118,14 +118,14 @@ func Unneeded(st *State, obs Observed, by Confirm, nowMs, keepMs int64) []Comman
 			member := FormerMember{Chain: c.Config.Chain, Expect: c.Config.Epoch, Replica: f.Replica}
 			isMarked := f.UnneededMs != 0 && f.UnneededMs <= nowMs // later than now: the clock was wrong
 			if !isMarked {
-				p.emit(Command{Unneeded: &MarkUnneeded{FormerMember: member, SinceMs: max(nowMs, 1)}})
+				p.out.emit(Command{Unneeded: &MarkUnneeded{FormerMember: member, SinceMs: max(nowMs, 1)}})
 			}
 			if isMarked && nowMs-f.UnneededMs >= keepMs || p.discardsEarly(c, f) {
-				p.emit(Command{Discard: &member})
+				p.out.emit(Command{Discard: &member})
 			}
 		}
 	}
-	return p.cmds
+	return p.out.cmds
 }
 
 // discardsEarly reports whether a former member gets no grace period: it was moved, or its store is drained or has no room
@@ -135,7 +135,7 @@ func (p *planner) discardsEarly(c *Chain, f Former) bool {
 	if p.st.Losses.Predates(c.Config.Chain, f.Replica) {
 		return true
 	}
-	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.store(f.Replica.Store).room.hasSpare()) && !p.st.wasForced(c)
+	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.cluster.store(f.Replica.Store).room.hasSpare()) && !p.st.wasForced(c)
 }
 
 // discarded returns the replicas that the log has discarded.

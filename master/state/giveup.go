@@ -89,7 +89,7 @@ func (st *State) renewTablet(c *Chain, loss *chain.Loss) {
 	for _, earlier := range st.Losses {
 		loss.Rev = max(loss.Rev, earlier.Rev+revsPerLoss)
 	}
-	t := st.tabletOn(c.Config.Chain)
+	t := tabletList(st.Tablets).on(c.Config.Chain)
 	if t == nil {
 		return
 	}
@@ -98,14 +98,6 @@ func (st *State) renewTablet(c *Chain, loss *chain.Loss) {
 	if c.Child != nil {
 		c.Child, loss.Child = new(t.Child(c.Child.Chain, c.Child.Start)), c.Child.Chain
 	}
-}
-
-// tabletOn returns the tablet of a chain, or nil.
-func (st *State) tabletOn(id chain.ChainID) *chain.Tablet {
-	if i := slices.IndexFunc(st.Tablets, func(t chain.Tablet) bool { return t.Chain == id }); i >= 0 {
-		return &st.Tablets[i]
-	}
-	return nil
 }
 
 // restartGroup makes the lost positions pending, and fences the group as a rebuild does. The planner replaces their members.
@@ -205,75 +197,71 @@ func (l *LostChain) Effect() string {
 
 // LostChains returns the chains that not even a forced start can bring back now, and the groups with fewer than K complete
 // positions. A store counts only if it is known to be down.
-func LostChains(st *State, obs Observed) []LostChain { return newPlanner(st, obs).lostChains() }
+func LostChains(st *State, obs Observed) []LostChain { return newPlanner(st, obs).losses.lostChains() }
 
-func (p *planner) lostChains() (out []LostChain) {
-	for _, c := range p.st.Chains {
+func (lc *lossChecker) lostChains() (out []LostChain) {
+	for _, c := range lc.st.Chains {
 		switch {
 		case c.isCoded() && c.Config.Shard.Number == 0:
-			if group, isLost := p.lostGroup(c); isLost {
+			if group, isLost := lc.lostGroup(c); isLost {
 				out = append(out, group)
 			}
-		case !c.isCoded() && !p.hasUsableReplica(c):
-			out = append(out, p.asLost(c))
+		case !c.isCoded() && !lc.hasUsableReplica(c):
+			out = append(out, asLost(lc.st.Tablets, c))
 		}
 	}
 	return out
 }
 
-func (p *planner) asLost(c *Chain) LostChain {
+func asLost(tablets []chain.Tablet, c *Chain) LostChain {
 	lost := LostChain{Chain: c.Config.Chain, Kind: c.Config.Kind, Stores: storesWith(c.knownReplicas())}
-	if t := p.st.tabletOn(lost.Chain); t != nil {
+	if t := tabletList(tablets).on(lost.Chain); t != nil {
 		lost.Tablet = *t
 	}
 	return lost
 }
 
 // hasUsableReplica reports whether a replica serves, or may do so after a forced start. One that was never filled does not count.
-func (p *planner) hasUsableReplica(c *Chain) bool {
+func (lc *lossChecker) hasUsableReplica(c *Chain) bool {
 	return slices.ContainsFunc(c.filledReplicas(), func(r chain.ReplicaID) bool {
-		hasRows := !p.isDiverged(c, r) || p.diverged[reportKey{c.Config.Chain, r}].Salvaged
-		return hasRows && p.isPresent(r.Store) && !p.st.Losses.Predates(c.Config.Chain, r)
+		hasRows := !lc.reports.IsDiverged(&c.Config, r) || lc.reports.IsSalvaged(&c.Config, r)
+		return hasRows && lc.members.isPresent(r.Store) && !lc.st.Losses.Predates(c.Config.Chain, r)
 	})
 }
 
-// isPresent reports whether a store's data is at hand. A store whose log waits for space counts as down, but has lost nothing.
-func (p *planner) isPresent(id chain.StoreID) bool {
-	h := p.obs.Stores[id]
-	return !p.obs.down(p.st, id) || h.WaitsForSpace && !h.Broken
-}
-
 // lostGroup reports whether the group of a first position lacks more than M positions, of which some were not given up yet.
-func (p *planner) lostGroup(first *Chain) (lost LostChain, isLost bool) {
+func (lc *lossChecker) lostGroup(first *Chain) (lost LostChain, isLost bool) {
 	var replicas []chain.ReplicaID
 	isNew := false
-	for _, c := range append([]*Chain{first}, p.st.Siblings(first)...) {
-		hasShards := func(r chain.ReplicaID) bool { return p.isPresent(r.Store) && !p.isDiverged(c, r) }
+	for _, c := range append([]*Chain{first}, lc.st.Siblings(first)...) {
+		hasShards := func(r chain.ReplicaID) bool {
+			return lc.members.isPresent(r.Store) && !lc.reports.IsDiverged(&c.Config, r)
+		}
 		if c.Pending || !slices.ContainsFunc(c.Config.Settled, hasShards) {
 			lost.Positions = append(lost.Positions, c.Config.Chain)
 			replicas = append(replicas, c.knownReplicas()...)
-			isNew = isNew || !p.st.isGivenUp(c)
+			isNew = isNew || !lc.st.isGivenUp(c)
 		}
 	}
 	lost.Chain, lost.Kind, lost.Stores = first.Config.Chain, chain.KindCoded, storesWith(replicas)
-	return lost, isNew && len(lost.Positions) > int(first.Config.Shard.Code.M) && !p.st.isUnused(first)
+	return lost, isNew && len(lost.Positions) > int(first.Config.Shard.Code.M) && !lc.st.isUnused(first)
 }
 
 // GiveUpLost returns a command for each of LostChains. nowMs is the wall clock.
 func GiveUpLost(st *State, obs Observed, nowMs int64, reason string) ([]Command, error) {
 	p := newPlanner(st, obs)
-	for _, lost := range p.lostChains() {
-		c := p.view(p.st.Chain(lost.Chain))
+	for _, lost := range p.losses.lostChains() {
+		c := p.cluster.view(p.st.Chain(lost.Chain))
 		cmd := GiveUp{Chain: lost.Chain, Expect: c.Config.Epoch, Positions: lost.Positions, AtMs: nowMs, Reason: reason}
 		if !c.isCoded() {
-			s := p.choose(c, p.storesWhere(func(s *storeView) bool { return s.isUp }), nil)
+			s := p.chooser.choose(c, p.cluster.storesWhere(func(s *storeView) bool { return s.isUp }), nil)
 			if s == nil {
 				return nil, fmt.Errorf("no store works, so chain %d cannot start again; add an empty one first", lost.Chain)
 			}
-			s.usage.add(&c.weight, 1)
+			s.usage.Add(&c.weight, 1)
 			cmd.Store = s.ID
 		}
-		p.emit(Command{GiveUp: &cmd})
+		p.out.emit(Command{GiveUp: &cmd})
 	}
-	return p.cmds, nil
+	return p.out.cmds, nil
 }

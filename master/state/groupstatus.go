@@ -56,9 +56,9 @@ func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 		return out, nil
 	}
 	p, groups := newPlanner(after, obs), []placedGroup{}
-	stores := p.storesWhere((*storeView).Stays)
+	stores := p.cluster.storesWhere((*storeView).Stays)
 	out.NewGroups = st.groupsFor(c.Code, len(stores))
-	for _, members := range p.placeGroups(stores, c.Code, out.NewGroups) {
+	for _, members := range p.cluster.placeGroups(stores, c.Code, after.spreadLimitOf(c.Code), out.NewGroups) {
 		groups = append(groups, placedGroup{c.Code, members})
 	}
 	out.Crowded = st.crowdedBy(groups)

@@ -40,20 +40,14 @@ func removalOfTail(c *Chain) *ChangeChain {
 }
 
 // needsHandBack reports whether a change is the planned removal of a tail that has not yet been asked to hand back its lease.
-func (p *planner) needsHandBack(c *Chain, ch *ChangeChain) bool {
+func (rp *repairer) needsHandBack(c *Chain, ch *ChangeChain) bool {
 	removesTail := ch.Kind == ChangeRemove && ch.Choice && ch.Replicas[0] == c.Config.Tail()
-	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && p.st.Feature >= chain.FeatureGrowth
-}
-
-func (p *planner) askHandBack(c *Chain) {
-	p.changed[c.Config.Chain] = true
-	p.emit(Command{HandBack: &AskHandBack{Chain: c.Config.Chain, Expect: c.Config.Epoch}})
+	return removesTail && c.Config.Kind == chain.KindIndex && !c.HandBack && rp.st.Feature >= chain.FeatureGrowth
 }
 
 // removeHandedBack removes a tail that has handed back its lease.
-func (p *planner) removeHandedBack(c *Chain) *ChangeChain {
-	rep, ok := p.handedBack[reportKey{c.Config.Chain, c.Config.Tail()}]
-	if !c.HandBack || !ok || rep.Epoch != c.Config.Epoch || p.obs.hasMemberDown(p.st, c) {
+func (rp *repairer) removeHandedBack(c *Chain) *ChangeChain {
+	if !c.HandBack || !rp.reports.HasHandedBack(&c.Config) || rp.members.hasMemberDown(c) {
 		return nil
 	}
 	return removalOfTail(c)

@@ -24,14 +24,14 @@ func (h headCount) excess() float64 { return h.heads - h.due }
 
 // spreadHeads makes the tails of some data chains their heads. A new epoch fails the chain's open chunks and makes its members
 // compare their lists. So a host takes part in one rotation at a time, and small differences cause none.
-func (p *planner) spreadHeads(movable []*chainView) {
-	if p.st.Feature < chain.FeatureRepair || p.mayBeRestarting() {
+func (bl *balancer) spreadHeads(movable []*chainView) {
+	if bl.st.Feature < chain.FeatureRepair || bl.mayBeRestarting() {
 		return
 	}
 	hostOf := func(s *storeView) int32 { return s.path[hostLevel] }
-	hosts := make([]headCount, len(p.load.domains)+1)
-	for i := range p.chains {
-		if c := &p.chains[i]; c.Config.Kind == chain.KindData {
+	hosts := make([]headCount, len(bl.cluster.load.domains)+1)
+	for i := range bl.cluster.chains {
+		if c := &bl.cluster.chains[i]; c.Config.Kind == chain.KindData {
 			hosts[hostOf(c.stores[0])].heads++
 			for _, s := range c.serving() {
 				hosts[hostOf(s)].due += 1 / float64(len(c.serving()))
@@ -42,22 +42,22 @@ func (p *planner) spreadHeads(movable []*chainView) {
 	for _, c := range movable {
 		from, to := hostOf(c.stores[0]), hostOf(c.tail())
 		isUneven := hosts[from].excess()-hosts[to].excess() > max(1.5, hosts[from].due/4)
-		if c.Config.Kind == chain.KindData && isUneven && !isTaken[from] && !isTaken[to] && p.mayRotate(c) {
+		if c.Config.Kind == chain.KindData && isUneven && !isTaken[from] && !isTaken[to] && bl.mayRotate(c) {
 			isTaken[from], isTaken[to] = true, true
-			p.change(c.Chain, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: spreadsHeads})
+			bl.out.change(c.Chain, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: spreadsHeads})
 		}
 	}
 }
 
 // mayBeRestarting reports whether a store has returned within spreadHeadsAfter.
-func (p *planner) mayBeRestarting() bool {
-	return slices.ContainsFunc(p.stores, func(s *storeView) bool {
-		return s.isUp && s.health.Flaps > 0 && int64(p.obs.Now-s.health.Since) < spreadHeadsAfter
+func (bl *balancer) mayBeRestarting() bool {
+	return slices.ContainsFunc(bl.cluster.stores, func(s *storeView) bool {
+		return s.isUp && s.health.Flaps > 0 && int64(bl.obs.Now-s.health.Since) < spreadHeadsAfter
 	})
 }
 
 // mayRotate reports whether a chain is sound, and the link from its tail to its head is not known to be broken.
-func (p *planner) mayRotate(c *chainView) bool {
+func (bl *balancer) mayRotate(c *chainView) bool {
 	isAboutLink := func(k Complaint) bool { return k.Kind == chain.ReportUnreachable }
-	return c.isSteady && !c.Pending && len(p.obs.Evictions) == 0 && !slices.ContainsFunc(p.obs.Complaints, isAboutLink)
+	return c.isSteady && !c.Pending && len(bl.obs.Evictions) == 0 && !slices.ContainsFunc(bl.obs.Complaints, isAboutLink)
 }

@@ -17,32 +17,32 @@ const readPatience = 5 * chain.Second
 // keepLastCopy returns the next step for a chain with one working member. With a factor of 2, the chain goes on with min_ack 1, until
 // resize raises it again. With a higher one, the member becomes the sole copy, which serves reads. After either step, the other
 // replicas can no longer restart the chain. So the usual repair comes first, unless clients would have to wait long for it.
-func (p *planner) keepLastCopy(c *Chain) *ChangeChain {
+func (rp *repairer) keepLastCopy(c *Chain) *ChangeChain {
 	cfg := &c.Config
-	if !p.obs.HasWitness || p.st.Feature < chain.FeatureRecovery || cfg.MinAck < 2 {
+	if !rp.obs.HasWitness || rp.st.Feature < chain.FeatureRecovery || cfg.MinAck < 2 {
 		return nil
 	}
-	working := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return !p.works(c, r) })
-	if len(working) != 1 || !cfg.IsSettled(working[0]) || !p.obs.up(p.st, working[0].Store) {
+	working := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return !rp.members.works(c, r) })
+	if len(working) != 1 || !cfg.IsSettled(working[0]) || !rp.members.isUp(working[0].Store) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(cfg.Serving), func(r chain.ReplicaID) bool { return r == working[0] })
-	waitsForSpace := func(r chain.ReplicaID) bool { h := p.obs.Stores[r.Store]; return h.WaitsForSpace && !h.Broken }
-	isBack := func(r chain.ReplicaID) bool { return r != working[0] && p.obs.up(p.st, r.Store) }
-	joiner, hasJoiner := p.nextJoiner(c, others)
+	waitsForSpace := func(r chain.ReplicaID) bool { h := rp.members.health(r.Store); return h.WaitsForSpace && !h.Broken }
+	isBack := func(r chain.ReplicaID) bool { return r != working[0] && rp.members.isUp(r.Store) }
+	joiner, hasJoiner := rp.nextJoiner(c, others)
 	// A data chain serves reads below min_ack, and any other one can take its writes.
 	refillsData := hasJoiner && cfg.Kind == chain.KindData
-	writesCanWait := refillsData && slices.ContainsFunc(p.chains, takesChunks) || p.expectsCopy(c, joiner, p.obs.Limits.Patience)
-	readsCanWait := refillsData || p.expectsCopy(c, joiner, readPatience)
+	writesCanWait := refillsData && slices.ContainsFunc(rp.cluster.chains, takesChunks) || rp.waits.expectsCopy(c, joiner, rp.obs.Limits.Patience)
+	readsCanWait := refillsData || rp.waits.expectsCopy(c, joiner, readPatience)
 	switch {
 	case slices.ContainsFunc(others, waitsForSpace): // a full disk is no reason to do without its copy
 	case len(others) == 0 && slices.ContainsFunc(cfg.Recoverable, isBack):
 		return &ChangeChain{Kind: ChangeNarrow, Replicas: working, Reason: "a former member is back, and could otherwise not join with its rows"}
-	case p.st.Factor == 2 && !writesCanWait:
+	case rp.st.Factor == 2 && !writesCanWait:
 		return &ChangeChain{Kind: ChangeResize, Factor: cfg.Factor, MinAck: 1, Reason: "one copy is left, and the factor is 2"}
 	case readsCanWait:
 	case len(others) > 0:
-		return &ChangeChain{Kind: ChangeRemove, Replicas: others[:1], Void: p.isDiverged(c, others[0]), Reason: "it does not work, and the last copy serves reads without it"}
+		return &ChangeChain{Kind: ChangeRemove, Replicas: others[:1], Void: rp.reports.IsDiverged(cfg, others[0]), Reason: "it does not work, and the last copy serves reads without it"}
 	case !cfg.IsSoleCopy():
 		return &ChangeChain{Kind: ChangeNarrow, Replicas: working, Reason: "it is the last copy that works"}
 	}
@@ -51,33 +51,17 @@ func (p *planner) keepLastCopy(c *Chain) *ChangeChain {
 
 // nextJoiner returns the replica that joins a chain, or will after the members in gone have left. It returns zero and false if
 // there is none, or if its store is full.
-func (p *planner) nextJoiner(c *Chain, gone []chain.ReplicaID) (chain.ReplicaID, bool) {
+func (rp *repairer) nextJoiner(c *Chain, gone []chain.ReplicaID) (chain.ReplicaID, bool) {
 	var r chain.ReplicaID
 	if len(c.Config.Syncing) > 0 {
 		r = c.Config.Syncing[0]
-	} else if s := p.candidate(c, gone); s != nil {
+	} else if s := rp.chooser.candidate(c, gone); s != nil {
 		r = c.joiner(s.ID)
 	}
-	if r.Store.IsZero() || p.obs.Stores[r.Store].Full {
+	if r.Store.IsZero() || rp.members.health(r.Store).Full {
 		return chain.ReplicaID{}, false
 	}
 	return r, true
-}
-
-// expectsCopy reports whether a joiner may be complete within a time after the last loss or return of one of the chain's
-// stores. If joiner is zero, a store that is still being opened may become one.
-func (p *planner) expectsCopy(c *Chain, joiner chain.ReplicaID, within int64) bool {
-	isRecent := func(r chain.ReplicaID) bool {
-		h, known := p.obs.Stores[r.Store]
-		return known && int64(p.obs.Now-h.Since) < within
-	}
-	switch {
-	case !slices.ContainsFunc(c.knownReplicas(), isRecent):
-		return false
-	case joiner.Store.IsZero():
-		return slices.ContainsFunc(p.stores, func(s *storeView) bool { return !s.isUp && !s.isDown })
-	}
-	return p.leftToCopy(p.view(c), joiner) <= p.obs.Limits.copiedIn(within)
 }
 
 // takesChunks reports whether a data chain can store new chunks with at least two copies.

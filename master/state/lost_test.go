@@ -26,7 +26,7 @@ func TestAChainWithoutReplicasIsExplained(t *testing.T) {
 	}
 	p := newPlanner(s.st, s.observed(nil))
 	for id, loss := range kinds {
-		kinds[id] = p.lossOf(s.st.Chain(id))
+		kinds[id] = p.losses.lossOf(s.st.Chain(id))
 		require.Contains(t, kinds[id], loss)
 		require.Contains(t, kinds[id], "`catena lost`")
 	}
@@ -68,5 +68,5 @@ func TestForcingTheSystemTabletWarnsOfRevokedKeys(t *testing.T) {
 	s, older, _ := moved(t)
 	s.bringBack(older)
 	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[1], "revoked recently may work again")
-	require.Empty(t, newPlanner(s.st, s.observed(nil)).accessWarning(s.st.Chain(2)))
+	require.Empty(t, newPlanner(s.st, s.observed(nil)).losses.accessWarning(s.st.Chain(2)))
 }

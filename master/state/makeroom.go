@@ -44,19 +44,19 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 	now := newPlanner(st, obs)
 	later := newPlanner(st, obs.withoutLeaving())
 	for _, c := range st.Chains {
-		if len(c.Config.Serving) >= now.wanted(c) || !st.canMakeRoom(c) || !by.confirms(c) || now.candidate(c, nil) != nil {
+		if len(c.Config.Serving) >= now.members.wanted(c) || !st.canMakeRoom(c) || !by.confirms(c) || now.chooser.candidate(c, nil) != nil {
 			continue
 		}
-		next := later.candidate(c, nil)
+		next := later.chooser.candidate(c, nil)
 		for _, f := range c.Former {
 			fits := next != nil && next.ID == f.Replica.Store
 			useless := slices.Contains(c.Unfilled, f.Replica) && obs.up(st, f.Replica.Store) && obs.Stores[f.Replica.Store].Full
 			if f.Void && !f.Discarded && (fits || useless) && !st.Losses.KeepsReplica(&c.Config, f.Replica) {
-				now.emit(Command{Discard: &FormerMember{Chain: c.Config.Chain, Expect: c.Config.Epoch, Replica: f.Replica, MakeRoom: true}})
+				now.out.emit(Command{Discard: &FormerMember{Chain: c.Config.Chain, Expect: c.Config.Epoch, Replica: f.Replica, MakeRoom: true}})
 			}
 		}
 	}
-	return now.cmds
+	return now.out.cmds
 }
 
 // hasVoidFormer reports whether a former member has void rows that are not discarded yet.

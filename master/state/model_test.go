@@ -258,7 +258,7 @@ func TestAHostThatIsBackAfterTheRepairGetsItsOwnChains(t *testing.T) {
 		f.runWhile(func(c *Chain) bool { return len(c.Config.Syncing) > 0 })
 		var regained int64
 		for _, id := range firstHost() {
-			regained += sumOfKinds(newPlanner(f.st, f.obs).store(id).usage.bytes)
+			regained += newPlanner(f.st, f.obs).cluster.store(id).usage.Bytes()
 		}
 		require.Greater(t, float64(regained), disksPerHost*diskBytes/2)
 		require.Less(t, f.copied, regained/10)
@@ -338,8 +338,8 @@ func TestTheWeakestGroupIsRebuiltFirst(t *testing.T) {
 		f.breakDisk(f.st.storeIndex(c.Config.Head().Store))
 	}
 	p := plan(f.st, f.obs)
-	first := p.cmds[slices.IndexFunc(p.cmds, func(c Command) bool { return c.Change != nil && c.Change.Kind == ChangeRebuild })]
-	require.Equal(t, 4, p.completeSiblings(f.st.Chain(first.Change.Chain)))
+	first := p.out.cmds[slices.IndexFunc(p.out.cmds, func(c Command) bool { return c.Change != nil && c.Change.Kind == ChangeRebuild })]
+	require.Equal(t, 4, p.members.completeSiblings(f.st.Chain(first.Change.Chain)))
 }
 
 // One pass over a disk serves all its chains, and a second one would take as long again.

@@ -128,9 +128,9 @@ func (f *fileSystem) isOverfilled() bool { return f.free < min(f.freeAtFirst, 0)
 // obstacle explains why chains are stuck at the end of a run.
 func (t trial) obstacle(m *model, stuck []*Chain) *Obstacle {
 	p := newPlanner(m.st, m.obs)
-	usable := p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
-	away := p.storesWhere(func(s *storeView) bool { return s.Stays() && !s.isUp })
-	reason := p.whyNotMoved(stuck[0])
+	usable := p.cluster.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
+	away := p.cluster.storesWhere(func(s *storeView) bool { return s.Stays() && !s.isUp })
+	reason := p.explainer.whyNotMoved(stuck[0])
 	if small := t.tooSmall(p, stuck, len(away) == 0); small != nil {
 		small.Reason = reason
 		return small
@@ -159,7 +159,7 @@ func (t trial) obstacle(m *model, stuck []*Chain) *Obstacle {
 
 // obstacleOfEmpty explains why a chain is stuck that would be stuck without any object, too.
 func (t trial) obstacleOfEmpty(p *planner, c *Chain, reason string) *Obstacle {
-	if v := p.view(c); v.working() == 0 && p.completeSiblings(c) < max(int(c.Config.Shard.Code.K), 1) {
+	if v := p.cluster.view(c); v.working() == 0 && p.members.completeSiblings(c) < max(int(c.Config.Shard.Code.K), 1) {
 		return &Obstacle{Kind: DiskAway, Store: v.stores[0].ID, Reason: reason} // it was replaced or is being removed
 	}
 	return &Obstacle{Kind: NoPlace, Reason: reason}
@@ -168,7 +168,7 @@ func (t trial) obstacleOfEmpty(p *planner, c *Chain, reason string) *Obstacle {
 // tooSmall returns the obstacle if a larger disk in the place of one store would help, and otherwise nil. Unless mayBeAny
 // is set, it considers only a store that replaces a lost one.
 func (t trial) tooSmall(p *planner, stuck []*Chain, mayBeAny bool) *Obstacle {
-	s, isReplacement := p.smallestTarget(stuck)
+	s, isReplacement := p.cluster.smallestTarget(stuck)
 	if s == nil || !isReplacement && !mayBeAny || !t.obs.up(t.st, s.ID) { // the model has no space for a store that the log has yet to accept
 		return nil
 	}
@@ -177,32 +177,32 @@ func (t trial) tooSmall(p *planner, stuck []*Chain, mayBeAny bool) *Obstacle {
 		return len(left)
 	}
 	var largest, all int64
-	for _, o := range p.stores {
-		largest, all = max(largest, o.usage.capacity), all+o.usage.capacity
+	for _, o := range p.cluster.stores {
+		largest, all = max(largest, o.usage.Capacity), all+o.usage.Capacity
 	}
 	step := max(largest/64, minSpare/4)
 	fewest := stuckWith(2 * all)
-	isPlainlySmaller := s.usage.capacity < largest/10*9 && fewest == 0
+	isPlainlySmaller := s.usage.Capacity < largest/10*9 && fewest == 0
 	if fewest >= len(stuck) || !isReplacement && !isPlainlySmaller {
 		return nil
 	}
 	steps := 1 + sort.Search(int(2*all/step), func(i int) bool { return stuckWith(int64(i+1)*step) <= fewest })
-	needs := s.usage.capacity + int64(steps)*step
-	return &Obstacle{Kind: DiskTooSmall, Store: s.ID, Has: s.usage.capacity, Needs: needs + int64(float64(needs)*margin)}
+	needs := s.usage.Capacity + int64(steps)*step
+	return &Obstacle{Kind: DiskTooSmall, Store: s.ID, Has: s.usage.Capacity, Needs: needs + int64(float64(needs)*margin)}
 }
 
 // smallestTarget returns the smallest store that a stuck chain could use if it had room, or nil. It prefers the replacement of a lost store.
-func (p *planner) smallestTarget(stuck []*Chain) (s *storeView, isReplacement bool) {
-	stores := p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
-	slices.SortStableFunc(stores, func(a, b *storeView) int { return cmp.Compare(a.usage.capacity, b.usage.capacity) })
+func (cv *clusterView) smallestTarget(stuck []*Chain) (s *storeView, isReplacement bool) {
+	stores := cv.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp })
+	slices.SortStableFunc(stores, func(a, b *storeView) int { return cmp.Compare(a.usage.Capacity, b.usage.Capacity) })
 	var smallest *storeView
 	for _, s := range stores {
 		for _, c := range stuck {
-			v := p.view(c)
+			v := cv.view(c)
 			if c.HasMember(s.ID) && !s.health.Full || !v.fitsGroup(s) {
 				continue
 			}
-			if p.isReplacement(v, s) {
+			if cv.isReplacement(v, s) {
 				return s, true
 			}
 			smallest = cmp.Or(smallest, s)

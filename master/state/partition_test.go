@@ -112,7 +112,7 @@ func TestACutOffHeadStaysUntilTheJoinerCanReplaceIt(t *testing.T) {
 			obs.Stores[sid(3)] = Health{Alive: true, Free: tc.free, Full: tc.free == 0}
 			obs.Held = map[chain.StoreID]map[chain.ChainID]int64{sid(3): {id: 1000*gib - tc.left}}
 			obs.JoinerGrewAt = map[chain.ChainID]chain.Instant{id: obs.Now.Add(-tc.idle * chain.Second), other: obs.Now.Add(-tc.otherIdle * chain.Second)}
-			ch := newPlanner(st, obs).bypassPartition(chains[0])
+			ch := newPlanner(st, obs).repairer.bypassPartition(chains[0])
 			require.Equal(t, tc.leaves, ch != nil && ch.Kind == ChangeRemove)
 		})
 	}
@@ -133,7 +133,7 @@ func TestTheThirdStoreHasRoomAndPrefersAThirdHost(t *testing.T) {
 			p := newPlanner(st, obs)
 			var got []chain.StoreID
 			for _, c := range chains {
-				if ch := p.bypassPartition(c); ch != nil {
+				if ch := p.repairer.bypassPartition(c); ch != nil {
 					got = append(got, ch.Replicas[0].Store)
 				}
 			}

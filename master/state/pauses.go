@@ -11,60 +11,60 @@ import (
 
 // pause describes why a chain takes no writes although the planner will mend it, and returns the longest time until its next step.
 // The time is 0 if the chain waits for a copy that advances. The text is empty for any other chain.
-func (p *planner) pause(c *Chain) (why string, left int64) {
-	if a := p.absenceOf(c); a != nil {
-		return p.pauseForAbsent(p.view(c), a)
+func (ex *explainer) pause(c *Chain) (why string, left int64) {
+	if a := ex.waits.absenceOf(c); a != nil {
+		return ex.pauseForAbsent(ex.cluster.view(c), a)
 	}
-	down := slices.DeleteFunc(slices.Clone(c.Config.Serving), func(r chain.ReplicaID) bool { return !p.obs.down(p.st, r.Store) })
-	if len(down) > 0 && p.hasWorkingMember(c) && p.awaitsHeartbeat(c, down) {
+	down := slices.DeleteFunc(slices.Clone(c.Config.Serving), func(r chain.ReplicaID) bool { return !ex.members.isDown(r.Store) })
+	if len(down) > 0 && ex.members.hasWorkingMember(c) && ex.waits.awaitsHeartbeat(c, down) {
 		return replicaList(down) + " cannot serve, and leaves at the next heartbeat of another member, normally within a second", chain.Second
 	}
-	return p.pauseForDispute(p.view(c))
+	return ex.pauseForDispute(ex.cluster.view(c))
 }
 
-func (p *planner) pauseForAbsent(c *chainView, a *absence) (why string, left int64) {
+func (ex *explainer) pauseForAbsent(c *chainView, a *absence) (why string, left int64) {
 	cfg, cause := &c.Config, replicaList(a.members)+" cannot serve"
 	if len(cfg.Syncing) == 0 {
-		s := p.candidate(c.Chain, a.members)
+		s := ex.chooser.candidate(c.Chain, a.members)
 		if s == nil {
 			return "", 0
 		}
-		left = p.graceLeft(c, a, c.joiner(s.ID))
+		left = ex.waits.graceLeft(c, a, c.joiner(s.ID))
 		if left == 0 { // it waits for a slot
 			return "", 0
 		}
 		return fmt.Sprintf("%s. Waiting another %d s before starting a copy", cause, wholeSeconds(left)), left
 	}
-	left = p.graceLeft(c, a, cfg.Syncing[0])
+	left = ex.waits.graceLeft(c, a, cfg.Syncing[0])
 	if left > 0 {
 		return fmt.Sprintf("%s. Waiting another %d s before %s takes its place", cause, wholeSeconds(left), cfg.Syncing[0]), left
 	}
-	return p.pauseForJoiner(c, cause, a.lasted, a.patience)
+	return ex.pauseForJoiner(c, cause, a.lasted, a.patience)
 }
 
-func (p *planner) pauseForDispute(c *chainView) (why string, left int64) {
-	cfg, all := &c.Config, p.disputes(c.Chain, chain.ReportUnreachable)
+func (ex *explainer) pauseForDispute(c *chainView) (why string, left int64) {
+	cfg, all := &c.Config, ex.disputes.list(c.Chain, chain.ReportUnreachable)
 	if len(all) == 0 || cfg.IsSyncing(all[0].succ) {
 		return "", 0
 	}
 	d := all[0]
 	cause := fmt.Sprintf("%s and %s cannot reach each other", d.pred, d.succ)
 	if !d.stalls {
-		left = p.obs.Limits.DisputeAfter - d.lasted
+		left = ex.obs.Limits.DisputeAfter - d.lasted
 		return fmt.Sprintf("%s. If that lasts for another %d s, the masters change the chain", cause, wholeSeconds(left)), left
 	}
-	if len(all) > 1 || len(cfg.Serving) != 2 || len(cfg.Syncing) == 0 || !p.mayRemainAlone(c.Chain, d.succ, d.pred) {
+	if len(all) > 1 || len(cfg.Serving) != 2 || len(cfg.Syncing) == 0 || !ex.disputes.mayRemainAlone(c.Chain, d.succ, d.pred) {
 		return "", 0
 	}
-	return p.pauseForJoiner(c, cause, d.lasted, p.partitionPatience(c))
+	return ex.pauseForJoiner(c, cause, d.lasted, ex.waits.partitionPatience(c))
 }
 
 // pauseForJoiner describes a chain for which mayDependOnJoiner is false.
-func (p *planner) pauseForJoiner(c *chainView, cause string, lasted, patience int64) (why string, left int64) {
+func (ex *explainer) pauseForJoiner(c *chainView, cause string, lasted, patience int64) (why string, left int64) {
 	joiner := c.Config.Syncing[0]
 	switch {
-	case p.hasCopiedWithin(c, p.obs.Limits.Patience):
-		return fmt.Sprintf("%s. Writes continue when that ends, or when %s is filled: %d MiB are left", cause, joiner, p.leftToCopy(c, joiner)>>20), 0
+	case ex.waits.hasCopiedWithin(c, ex.obs.Limits.Patience):
+		return fmt.Sprintf("%s. Writes continue when that ends, or when %s is filled: %d MiB are left", cause, joiner, ex.space.leftToCopy(c, joiner)>>20), 0
 	case lasted >= patience:
 		return fmt.Sprintf("%s, and the copy to %s does not advance; see the advice about its store", cause, joiner), 0
 	}
@@ -73,11 +73,11 @@ func (p *planner) pauseForJoiner(c *chainView, cause string, lasted, patience in
 }
 
 // endOfWait returns the end of a sentence with the time for which a chain still awaits its former members; empty if none is absent.
-func (p *planner) endOfWait(c *Chain) string {
+func (ex *explainer) endOfWait(c *Chain) string {
 	var left int64
 	for _, f := range c.Former {
-		if p.obs.down(p.st, f.Replica.Store) && p.isAwaited(c, f.Replica) {
-			left = max(left, p.obs.WaitLeft(f.Replica.Store))
+		if ex.members.isDown(f.Replica.Store) && ex.waits.isAwaited(c, f.Replica) {
+			left = max(left, ex.obs.WaitLeft(f.Replica.Store))
 		}
 	}
 	if left == 0 {

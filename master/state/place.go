@@ -27,10 +27,10 @@ const shareSteps = 24
 func setShares(stores []*storeView) {
 	largest := int64(1)
 	for _, s := range stores {
-		largest = max(largest, s.usage.capacityForChunks())
+		largest = max(largest, s.usage.CapacityForChunks())
 	}
 	for _, s := range stores {
-		s.roles.share = int((s.usage.capacityForChunks()*shareSteps + largest/2) / largest)
+		s.roles.share = int((s.usage.CapacityForChunks()*shareSteps + largest/2) / largest)
 	}
 }
 
@@ -88,11 +88,11 @@ func (l *load) resetRoles() {
 }
 
 // countRoles counts the replicas and partners of all stores, unless it has done so. Most runs place nothing, and do not need them.
-func (p *planner) countRoles() {
-	if !p.hasRoles {
-		p.hasRoles = true
-		for i := range p.chains {
-			countChain(p.chains[i].stores)
+func (cv *clusterView) countRoles() {
+	if !cv.hasRoles {
+		cv.hasRoles = true
+		for i := range cv.chains {
+			countChain(cv.chains[i].stores)
 		}
 	}
 }
@@ -194,4 +194,13 @@ func SharedLevels(a, b *[4]string) (n int) {
 		n++
 	}
 	return n
+}
+
+// overlap is storeView.shared for a new member of a chain. The scatter width does not apply to positions.
+func (cv *clusterView) overlap(c *chainView, s *storeView, others []*storeView) (chains, beyond int) {
+	if c.isCoded() {
+		return 0, 0
+	}
+	cv.countRoles()
+	return s.shared(others)
 }

@@ -6,9 +6,38 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/state/internal/balance"
 )
 
 // A move adds a joiner and records the member that it replaces. shrink removes that member once the joiner is serving.
+
+// balancer plans what no repair needs: moves for drains, room, placement and balance, and the rotations of heads.go, ssd.go and traffic.go.
+//
+// Invariant: it plans nothing while a chain is being repaired, or while an operator has stopped the moves.
+type balancer struct {
+	st      *State
+	obs     *Observed
+	members *memberStatus
+	bans    *bans
+	cluster *clusterView
+	space   *space
+	slots   *slots
+	chooser *chooser
+	copies  *copyPlanner
+	out     *batch
+	traffic traffic
+
+	// The remaining fields are for Explain.
+
+	// balanced is Explanation.Balanced.
+	balanced bool
+	// movesWaitFor is a chain that is being repaired, or nil. No replicas move until the repair ends.
+	movesWaitFor *Chain
+	// balanceWaitsFor is a chain that awaits its old files, or nil. Only drains and full stores cause moves meanwhile.
+	balanceWaitsFor *Chain
+	// lacksRoom is set for each store that would get a replica if it had room for it. It is indexed by storeView.index.
+	lacksRoom []bool
+}
 
 // move is a replacement of one member of a chain.
 type move struct {
@@ -32,57 +61,47 @@ type moveRule struct {
 }
 
 // moveRules returns the rules in the order of their urgency. The optional ones wait for a chain that awaits its old files.
-func (p *planner) moveRules() (needed, optional []moveRule) {
-	return []moveRule{{(*targets).forDrain, p.whyDrain}, {(*targets).forRoom, p.whyMakeRoom}},
-		[]moveRule{{(*targets).forPlace, p.whyPlace}, {p.forRelief, p.whyRelieve}, {(*targets).forBalance, p.whyBalance}}
+func (bl *balancer) moveRules() (needed, optional []moveRule) {
+	return []moveRule{{(*targets).forDrain, bl.whyDrain}, {(*targets).forRoom, bl.whyMakeRoom}},
+		[]moveRule{{(*targets).forPlace, bl.whyPlace}, {bl.forRelief, bl.whyRelieve}, {(*targets).forBalance, bl.whyBalance}}
 }
 
 // rebalance plans moves. It runs when there is nothing else to do. A rule
 // applies only when no move from a more urgent rule is queued.
-func (p *planner) rebalance() {
-	if p.movesWaitFor = p.firstUnsteady(p.isBeingRepaired); p.movesWaitFor != nil || p.st.Paused {
+func (bl *balancer) rebalance() {
+	if bl.movesWaitFor = bl.cluster.firstUnsteady(bl.isBeingRepaired); bl.movesWaitFor != nil || bl.st.Paused {
 		return
 	}
-	chains := p.movableChains()
-	p.rotateToSSDs(chains)
-	needed, optional := p.moveRules()
-	if queued := p.planRules(chains, needed...); queued {
+	chains := bl.movableChains()
+	bl.rotateToSSDs(chains)
+	needed, optional := bl.moveRules()
+	if queued := bl.planRules(chains, needed...); queued {
 		return
 	}
-	if p.balanceWaitsFor = p.firstUnsteady(p.awaitsOldFiles); p.balanceWaitsFor != nil {
+	if bl.balanceWaitsFor = bl.cluster.firstUnsteady(bl.awaitsOldFiles); bl.balanceWaitsFor != nil {
 		return
 	}
-	if p.movesWaitFor = p.firstUnsteady(p.hasMuchToDecode); p.movesWaitFor != nil {
+	if bl.movesWaitFor = bl.cluster.firstUnsteady(bl.hasMuchToDecode); bl.movesWaitFor != nil {
 		return
 	}
-	if queued := p.planRules(chains, optional...); queued {
+	if queued := bl.planRules(chains, optional...); queued {
 		return
 	}
-	p.planRotation(chains)
-	if len(p.cmds) == 0 && !slices.ContainsFunc(p.chains, p.blocksBalance) {
-		p.spreadHeads(chains)
-		p.balanced = len(p.cmds) == 0
+	bl.planRotation(chains)
+	if bl.out.isEmpty() && !slices.ContainsFunc(bl.cluster.chains, bl.blocksBalance) {
+		bl.spreadHeads(chains)
+		bl.balanced = bl.out.isEmpty()
 	}
-}
-
-// firstUnsteady returns the first chain that is not steady and matches, or nil.
-func (p *planner) firstUnsteady(match func(*Chain) bool) *Chain {
-	for _, c := range p.unsteady {
-		if match(c.Chain) {
-			return c.Chain
-		}
-	}
-	return nil
 }
 
 // movableChains returns the chains that can move. Those with a former member that can resume come first, because a store that returns after
 // its repair has ended should get its own chains back. Then large chains come first, to keep the number of moves low.
-func (p *planner) movableChains() []*chainView {
+func (bl *balancer) movableChains() []*chainView {
 	var resumable, others []*chainView
-	for i := range p.chains {
-		switch c := &p.chains[i]; {
+	for i := range bl.cluster.chains {
+		switch c := &bl.cluster.chains[i]; {
 		case !c.canMove():
-		case slices.ContainsFunc(c.Former, func(f Former) bool { return !f.Moved && p.canResume(c, f.Replica) }):
+		case slices.ContainsFunc(c.Former, func(f Former) bool { return !f.Moved && bl.chooser.canResume(c, f.Replica) }):
 			resumable = append(resumable, c)
 		default:
 			others = append(others, c)
@@ -97,9 +116,9 @@ func (p *planner) movableChains() []*chainView {
 }
 
 // planRules plans the moves of one rule after the other. It stops at a rule with queued moves, and reports whether there was one.
-func (p *planner) planRules(chains []*chainView, rules ...moveRule) (queued bool) {
+func (bl *balancer) planRules(chains []*chainView, rules ...moveRule) (queued bool) {
 	for _, rule := range rules {
-		if p.planMoves(chains, rule) {
+		if bl.planMoves(chains, rule) {
 			return true
 		}
 	}
@@ -108,40 +127,57 @@ func (p *planner) planRules(chains []*chainView, rules ...moveRule) (queued bool
 
 // awaitsOldFiles reports whether a chain is down because stores that work have lost its replicas. The operator may put their
 // old files back. That discards what they have received since, so no chain should move onto them entirely.
-func (p *planner) awaitsOldFiles(c *Chain) bool {
-	isUp := func(r chain.ReplicaID) bool { return p.obs.up(p.st, r.Store) }
-	return !c.isCoded() && !p.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
+func (bl *balancer) awaitsOldFiles(c *Chain) bool {
+	isUp := func(r chain.ReplicaID) bool { return bl.members.isUp(r.Store) }
+	return !c.isCoded() && !bl.members.hasWorkingMember(c) && slices.ContainsFunc(c.Config.Settled, isUp)
 }
 
 // blocksBalance reports whether a chain may still need a move that cannot be planned yet. A rebuild does not count, because
 // one chunk with too few shards keeps it from ending.
-func (p *planner) blocksBalance(c chainView) bool {
-	return !c.canMove() && !p.keepsSurplus(c.Chain) && !c.IsRebuilding() || c.isMeasuring()
+func (bl *balancer) blocksBalance(c chainView) bool {
+	return !c.canMove() && !bl.keepsSurplus(c.Chain) && !c.IsRebuilding() || c.isMeasuring()
 }
 
 // isBeingRepaired reports whether a chain is gaining or losing a member for a reason other than a move. Moves wait for such a
 // chain. They do not wait for a chain that is blocked on an absent or full store, or on an operator.
-func (p *planner) isBeingRepaired(c *Chain) bool {
+func (bl *balancer) isBeingRepaired(c *Chain) bool {
 	cfg := &c.Config
 	switch {
-	case !c.Leaver.Store.IsZero() || p.obs.hasMemberDown(p.st, c):
+	case !c.Leaver.Store.IsZero() || bl.members.hasMemberDown(c):
 		return false
 	case len(cfg.Serving) > int(cfg.Factor):
-		return !p.keepsSurplus(c)
+		return !bl.keepsSurplus(c)
 	}
-	return p.isBeingFilled(c)
+	return bl.isBeingFilled(c)
+}
+
+// isBeingFilled reports whether a joiner of the chain is being filled, or will be when other chains are
+// done. A store that returns with its rows lacks only what has changed, so it does not count.
+func (bl *balancer) isBeingFilled(c *Chain) bool {
+	cfg := &c.Config
+	switch {
+	case !bl.members.sourceReady(c):
+		return false
+	case len(cfg.Syncing) > 0:
+		to := cfg.Syncing[0].Store
+		return bl.members.isUp(to) && !bl.members.health(to).Full && !bl.members.sourceLacksRoom(c)
+	case len(cfg.Serving) >= bl.members.wanted(c):
+		return false
+	}
+	s := bl.chooser.candidate(c, nil)
+	return s != nil && !bl.members.health(s.ID).Full && !c.hasRows(s.ID)
 }
 
 // hasMuchToDecode reports whether a rebuild can proceed, and will keep its disks busy for minutes. Optional moves wait for it. They do not
 // wait for its end, which one chunk with too few shards prevents.
-func (p *planner) hasMuchToDecode(c *Chain) bool {
-	v := p.view(c)
-	return c.IsRebuilding() && p.leftToDecode(v) > backlogUnit && v.stores[0].canJoin() && p.completeSiblings(c) >= int(c.Config.Shard.Code.K)
+func (bl *balancer) hasMuchToDecode(c *Chain) bool {
+	v := bl.cluster.view(c)
+	return c.IsRebuilding() && bl.space.leftToDecode(v) > backlogUnit && v.stores[0].canJoin() && bl.members.completeSiblings(c) >= int(c.Config.Shard.Code.K)
 }
 
 // keepsSurplus reports whether a chain keeps its surplus members because it lacks chunks. This state may be permanent.
-func (p *planner) keepsSurplus(c *Chain) bool {
-	return len(c.Config.Serving) > int(c.Config.Factor) && p.obs.LackChunks[c.Config.Chain]
+func (bl *balancer) keepsSurplus(c *Chain) bool {
+	return len(c.Config.Serving) > int(c.Config.Factor) && bl.obs.LackChunks[c.Config.Chain]
 }
 
 // canMove reports whether a chain has exactly Factor members, all settled, and neither a joiner nor a split. Their stores must be
@@ -156,60 +192,58 @@ func (c *chainView) canMove() bool {
 	return c.isMeasured && !unstable && c.Child == nil && len(c.stores) == factor && len(c.Config.Settled) == factor
 }
 
-func (p *planner) canMove(c *Chain) bool { return p.view(c).canMove() }
-
 // planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners, or for the end of a hold.
-func (p *planner) planMoves(chains []*chainView, rule moveRule) (queued bool) {
-	ready := p.newTargets(p.usableStores())
-	held := p.newTargets(p.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp && !s.isStable }))
+func (bl *balancer) planMoves(chains []*chainView, rule moveRule) (queued bool) {
+	ready := bl.newTargets(bl.cluster.usableStores())
+	held := bl.newTargets(bl.cluster.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp && !s.isStable }))
 	for _, c := range chains {
-		isBusy := p.isBusySource(c.tail(), moveRank)
+		isBusy := bl.slots.isBusySource(c.tail(), moveRank)
 		if queued && isBusy {
 			continue
 		}
-		switch m := p.bestMove(c, ready, rule, queued); {
+		switch m := bl.bestMove(c, ready, rule, queued); {
 		case m.reason == "":
-		case isBusy || p.isBusyTarget(m.to, moveRank) || p.awaitsBetterTarget(c, m, held, rule):
+		case isBusy || bl.slots.isBusyTarget(m.to, moveRank) || bl.awaitsBetterTarget(c, m, held, rule):
 			queued = true
 		default:
-			p.planMove(c, m)
+			bl.planMove(c, m)
 		}
 	}
 	return queued
 }
 
 // awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only held would not.
-func (p *planner) awaitsBetterTarget(c *chainView, m move, held *targets, rule moveRule) bool {
+func (bl *balancer) awaitsBetterTarget(c *chainView, m move, held *targets, rule moveRule) bool {
 	if m.spreadGain >= 0 {
 		return false
 	}
-	later := p.bestMove(c, held, rule, false)
+	later := bl.bestMove(c, held, rule, false)
 	return later.reason != "" && later.spreadGain > m.spreadGain
 }
 
 // bestMove returns the best move that a rule requests for a chain. Its reason is empty if there is
 // no such move. It prefers the best spread over failure domains, the right class, a target that still has the chain's rows, the emptiest
 // target, the fullest source, and the fewest new partners. With skipBusy, it ignores a member whose targets are all busy.
-func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy bool) move {
+func (bl *balancer) bestMove(c *chainView, t *targets, rule moveRule, skipBusy bool) move {
 	var best cheapest[move]
 	m := &t.scratch
-	hasSlot := func(s *storeView) bool { return !skipBusy || !p.isBusyTarget(s, moveRank) }
+	hasSlot := func(s *storeView) bool { return !skipBusy || !bl.slots.isBusyTarget(s, moveRank) }
 	for i, from := range slices.Backward(c.serving()) {
 		m.from, m.others = from, c.appendOthers(m.others[:0], from)
 		shortlist := rule.shortlist(t, c, m)
-		if !slices.ContainsFunc(shortlist, hasSlot) || p.hasChanged(c) || !p.mayLeave(c.Chain, from.ID) {
+		if !slices.ContainsFunc(shortlist, hasSlot) || bl.out.changesGroup(c) || !bl.members.mayLeave(c.Chain, from.ID) {
 			continue
 		}
-		fromCost, fromLevel := c.placementCost(from, m.others), from.usage.level(&c.weight, 0)
+		fromCost, fromLevel := c.placementCost(from, m.others), from.usage.Level(&c.weight, 0)
 		for _, m.to = range shortlist {
 			m.spreadGain = fromCost - c.placementCost(m.to, m.others)
 			f, was := c.former(m.to.ID)
-			cost := append(make([]int, 0, 8), -m.spreadGain, -m.classGain(c), oneIf(!was || f.Void || f.Moved), m.to.usage.level(&c.weight, 1), -fromLevel)
+			cost := append(make([]int, 0, 8), -m.spreadGain, -m.classGain(c), oneIf(!was || f.Void || f.Moved), m.to.usage.Level(&c.weight, 1), -fromLevel)
 			if best.beats(cost...) {
 				continue
 			}
-			if m.reason = rule.why(c, m); m.reason != "" && p.canTake(c, m.from, m.to) {
-				_, beyond := p.overlap(c, m.to, m.others)
+			if m.reason = rule.why(c, m); m.reason != "" && bl.canTake(c, m.from, m.to) {
+				_, beyond := bl.cluster.overlap(c, m.to, m.others)
 				best.offer(*m, append(cost, beyond, -i, m.to.index)...)
 			}
 		}
@@ -219,31 +253,33 @@ func (p *planner) bestMove(c *chainView, t *targets, rule moveRule, skipBusy boo
 
 // canTake reports whether a store can be the target of a move. It marks the stores that are rejected
 // only for lack of space.
-func (p *planner) canTake(c *chainView, from, s *storeView) bool {
+func (bl *balancer) canTake(c *chainView, from, s *storeView) bool {
 	if s.isForIndex && c.Config.Kind.HasChunks() {
 		return false
 	}
-	if slices.Contains(c.stores, s) || !c.fitsGroup(s) || p.mustYieldToSibling(c, s) || p.isBanned(c.Chain, s.ID) {
+	if slices.Contains(c.stores, s) || !c.fitsGroup(s) || bl.chooser.mustYieldToSibling(c, s) || bl.bans.isBanned(c.Chain, s.ID) {
 		return false
 	}
 	fits := s.fits(c) || from.isAboutToStop(c) && s.leftWith(c) > s.room.lastSpare()
-	s.lacksRoom = s.lacksRoom || !fits
+	if !fits {
+		bl.lacksRoom[s.index] = true
+	}
 	return fits
 }
 
-func (p *planner) planMove(c *chainView, m move) {
+func (bl *balancer) planMove(c *chainView, m move) {
 	var leaver Leaver
-	if p.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaver by the same measures
+	if bl.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaver by the same measures
 		leaver = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
 	}
-	p.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), m.reason))
-	m.from.usage.add(&c.weight, -1)
-	p.traffic.noteMove(m, p.obs.replicaRate(c.Chain))
-	m.from.room.leaving += c.size
+	bl.copies.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), m.reason))
+	m.from.usage.Add(&c.weight, -1)
+	bl.traffic.noteMove(c.Chain, m)
+	bl.space.release(c, m.from)
 }
 
 // whyDrain is the only rule that may put a chain into fewer failure domains.
-func (p *planner) whyDrain(_ *chainView, m *move) string {
+func (bl *balancer) whyDrain(_ *chainView, m *move) string {
 	if m.from.Stays() {
 		return ""
 	}
@@ -251,7 +287,7 @@ func (p *planner) whyDrain(_ *chainView, m *move) string {
 }
 
 // whyMakeRoom moves replicas off a store that is nearly full.
-func (p *planner) whyMakeRoom(c *chainView, m *move) string {
+func (bl *balancer) whyMakeRoom(c *chainView, m *move) string {
 	if !m.from.shouldShed(c) || m.from.health.Measuring || m.spreadGain < 0 {
 		return ""
 	}
@@ -259,11 +295,11 @@ func (p *planner) whyMakeRoom(c *chainView, m *move) string {
 }
 
 // whyPlace spreads a chain over more failure domains, or moves it to its preferred class.
-func (p *planner) whyPlace(c *chainView, m *move) string {
+func (bl *balancer) whyPlace(c *chainView, m *move) string {
 	switch gain := m.spreadGain; {
 	case gain > 0:
 		return "shares a failure domain with another member"
-	case gain < 0 || m.classGain(c) <= 0 || !p.allowsOptionalMove(c, m):
+	case gain < 0 || m.classGain(c) <= 0 || !bl.allowsOptionalMove(c, m):
 		return ""
 	case c.Config.Kind.HasChunks():
 		return "is kept for the index"
@@ -272,11 +308,11 @@ func (p *planner) whyPlace(c *chainView, m *move) string {
 }
 
 // whyBalance moves replicas from fuller stores to emptier ones.
-func (p *planner) whyBalance(c *chainView, m *move) string {
-	if p.st.Feature < chain.FeatureGrowth || m.classGain(c) < 0 || !improvesBalance(&c.weight, &m.from.usage, &m.to.usage) {
+func (bl *balancer) whyBalance(c *chainView, m *move) string {
+	if bl.st.Feature < chain.FeatureGrowth || m.classGain(c) < 0 || !balance.Improves(&c.weight, &m.from.usage, &m.to.usage) {
 		return ""
 	}
-	if m.spreadGain < 0 || !p.allowsOptionalMove(c, m) || p.worsensTraffic(c, m) {
+	if m.spreadGain < 0 || !bl.allowsOptionalMove(c, m) || bl.traffic.isWorsenedBy(c, m) {
 		return ""
 	}
 	return "is fuller than others"
@@ -285,19 +321,19 @@ func (p *planner) whyBalance(c *chainView, m *move) string {
 // allowsOptionalMove reports whether a move for class or balance is allowed. A store that has had damage receives no such move.
 // The positions of a leaving code are about to vanish.
 // A sole copy stays on its host. Otherwise the cluster would depend on every host that joins before the factor is raised.
-func (p *planner) allowsOptionalMove(c *chainView, m *move) bool {
+func (bl *balancer) allowsOptionalMove(c *chainView, m *move) bool {
 	switch {
-	case m.to.health.HadDamage || c.weight.kind == leavingPositions:
+	case m.to.health.HadDamage || c.weight.Kind == balance.LeavingPositions:
 		return false
 	case c.isCoded(): // a group that lacks a position may need the target for its rebuild
-		return p.hasCompleteSiblings(c)
+		return bl.hasCompleteSiblings(c)
 	}
 	return c.Config.Factor > 1 || m.from.path[hostLevel] == m.to.path[hostLevel]
 }
 
-func (p *planner) hasCompleteSiblings(c *chainView) bool {
+func (bl *balancer) hasCompleteSiblings(c *chainView) bool {
 	for o := range c.siblings {
-		if o.Pending || !o.isSteady && !p.hasWorkingMember(o.Chain) {
+		if o.Pending || !o.isSteady && !bl.members.hasWorkingMember(o.Chain) {
 			return false
 		}
 	}
@@ -309,22 +345,6 @@ func (p *planner) hasCompleteSiblings(c *chainView) bool {
 func (st *State) AdvancesMove(cmd Command) bool {
 	ch := cmd.Change
 	return ch != nil && (ch.Kind == ChangePromote || ch.Kind == ChangeSettle) && !st.Chain(ch.Chain).Leaver.Store.IsZero()
-}
-
-// whyEndMove returns why a move's joiner should leave before it is filled. It returns "" if the joiner should
-// continue or is not part of a move.
-func (p *planner) whyEndMove(c *Chain) string {
-	switch {
-	case c.Leaver.Store.IsZero():
-		return ""
-	case p.st.Paused:
-		return "an operator has stopped all moves"
-	case c.Leaver.Drains && !p.st.isDraining(c.Leaver.Store):
-		return "the drain was cancelled"
-	case p.st.isDraining(c.Config.Syncing[0].Store):
-		return "its store is drained"
-	}
-	return ""
 }
 
 func shortID(id chain.ID128) string { return id.String()[:8] }

@@ -120,7 +120,7 @@ func TestAPositionWithoutAFreeStoreWaitsForItsOwn(t *testing.T) {
 	store := s.storeOf(0)
 	s.set(store, Health{})
 	s.settleDown()
-	require.Contains(t, newPlanner(s.st, s.observed(nil)).waitReason(s.positions()[0]), "need a store with room and without another position")
+	require.Contains(t, newPlanner(s.st, s.observed(nil)).explainer.waitReason(s.positions()[0]), "need a store with room and without another position")
 	s.set(store, Health{Alive: true})
 	s.planAll()
 	s.requireSpread(3)
@@ -133,7 +133,7 @@ func TestAPositionThatIsBackAfterAnErrorIsNotShownAsAnOutage(t *testing.T) {
 	s.set(s.storeOf(1), Health{})
 	s.st.markSuspect(sid(s.storeOf(0)))
 	s.planAll()
-	require.Contains(t, newPlanner(s.st, s.observed(nil)).waitReason(s.positions()[0]), "but serves")
+	require.Contains(t, newPlanner(s.st, s.observed(nil)).explainer.waitReason(s.positions()[0]), "but serves")
 }
 
 // The others waited for the list of the absent position, and that waited for K complete siblings.
@@ -180,7 +180,7 @@ func TestARebuildLeavesAFullStore(t *testing.T) {
 		s.planAll()
 		require.Equal(t, moves, s.storeOf(0) != full)
 		if !moves {
-			require.Contains(t, newPlanner(s.st, s.observed(nil)).waitReason(s.positions()[0]), "its store is full; no other store")
+			require.Contains(t, newPlanner(s.st, s.observed(nil)).explainer.waitReason(s.positions()[0]), "its store is full; no other store")
 		}
 	}
 }
@@ -239,8 +239,8 @@ func TestARebuildReservesTheSizeOfItsSiblings(t *testing.T) {
 	s.rebuildInPlace(0)
 	s.sizes = map[chain.ChainID]int64{s.positions()[0].Config.Chain: gib, s.positions()[1].Config.Chain: 3 * gib}
 	p, store := newPlanner(s.st, s.observed(nil)), sid(s.storeOf(0))
-	require.EqualValues(t, 3*gib, sumOfKinds(p.store(store).usage.bytes))
-	require.EqualValues(t, 2*gib, p.store(store).room.free-p.store(store).room.left())
+	require.EqualValues(t, 3*gib, p.cluster.store(store).usage.Bytes())
+	require.EqualValues(t, 2*gib, p.cluster.store(store).room.free-p.cluster.store(store).room.left())
 }
 
 func TestADrainDoesNotWaitForARebuild(t *testing.T) {
@@ -369,5 +369,5 @@ func TestALostRebuildStartsAgainOnItsStore(t *testing.T) {
 	health.Free = 200 * gib
 	obs.Stores[id] = health
 	p := newPlanner(s.st, obs)
-	require.NotNil(t, p.rebuildTarget(p.view(s.positions()[0])))
+	require.NotNil(t, p.chooser.rebuildTarget(p.cluster.view(s.positions()[0])))
 }

@@ -193,7 +193,7 @@ func (r *recoverer) recoverChain(c *Chain) error {
 		r.effects.Salvaged = append(r.effects.Salvaged, id)
 		return nil
 	case !hasReplica:
-		r.effects.Lost = append(r.effects.Lost, (&planner{st: r.st}).asLost(c))
+		r.effects.Lost = append(r.effects.Lost, asLost(r.st.Tablets, c))
 		return nil
 	default:
 		r.effects.Older = append(r.effects.Older, id)

@@ -173,18 +173,18 @@ func TestRestoredMastersDoNotCompleteAReturn(t *testing.T) {
 // checkShortcuts verifies that the planner misses nothing by skipping steady chains, and the stores that are not on a shortlist.
 func (s *sim) checkShortcuts(reports []chain.Report) {
 	p := newPlanner(s.st, s.observed(reports))
-	for i := range p.chains {
-		if c := p.chains[i].Chain; p.chains[i].isSteady {
-			require.Nil(s.t, p.repair(c))
-			require.Empty(s.t, p.waitReason(c))
+	for i := range p.cluster.chains {
+		if c := p.cluster.chains[i].Chain; p.cluster.chains[i].isSteady {
+			require.Nil(s.t, p.repairer.repair(c))
+			require.Empty(s.t, p.explainer.waitReason(c))
 		}
 	}
-	needed, optional := p.moveRules()
-	t := p.newTargets(p.usableStores())
+	needed, optional := p.balancer.moveRules()
+	t := p.balancer.newTargets(p.cluster.usableStores())
 	for _, rule := range append(needed, optional...) {
 		all := moveRule{func(t *targets, _ *chainView, _ *move) []*storeView { return t.all }, rule.why}
-		for _, c := range p.movableChains() {
-			if want, got := p.bestMove(c, t, all, false), p.bestMove(c, t, rule, false); want.from != got.from || want.to != got.to {
+		for _, c := range p.balancer.movableChains() {
+			if want, got := p.balancer.bestMove(c, t, all, false), p.balancer.bestMove(c, t, rule, false); want.from != got.from || want.to != got.to {
 				require.Fail(s.t, "a shortlist lacks the best target", "chain %d: %s\n%s", c.Config.Chain, want.reason, dump(s.st))
 			}
 		}

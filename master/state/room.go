@@ -25,16 +25,32 @@ type room struct {
 	diskJoining, allJoining *int64
 }
 
-func (p *planner) measureRoom() {
-	disks, all := make([]int64, len(p.load.domains)+1), new(int64)
-	ssds := p.st.ssdUse()
-	for _, s := range p.stores {
+// space keeps the room of the stores up to date while replicas are planned, and estimates what each copy needs. No other part
+// of the planner changes a room.
+//
+// Invariant: the room of a store counts all its joiners, also those that this run has planned.
+type space struct {
+	cluster *clusterView
+	// held is Observed.Held.
+	held map[chain.StoreID]map[chain.ChainID]int64
+}
+
+// newSpace measures the room of all stores.
+func newSpace(cluster *clusterView, held map[chain.StoreID]map[chain.ChainID]int64, ssds chain.SSDUse) *space {
+	sp := &space{cluster: cluster, held: held}
+	sp.measureRoom(ssds)
+	return sp
+}
+
+func (sp *space) measureRoom(ssds chain.SSDUse) {
+	disks, all := make([]int64, len(sp.cluster.load.domains)+1), new(int64)
+	for _, s := range sp.cluster.stores {
 		h := &s.health
 		s.room = room{free: h.Free, leaving: h.Leaving, total: h.Free + h.Leaving, diskJoining: &disks[s.path[diskLevel]], allJoining: all}
 		s.room.kept = ssds.KeptForIndex(s.Class, h.Free+h.Used)
 	}
-	for i := range p.chains {
-		c := &p.chains[i]
+	for i := range sp.cluster.chains {
+		c := &sp.cluster.chains[i]
 		for _, s := range c.stores {
 			s.room.total += c.size
 			if s.ID == c.Leaver.Store {
@@ -42,13 +58,13 @@ func (p *planner) measureRoom() {
 			}
 		}
 		for _, r := range c.Config.Syncing {
-			p.reserve(c, r)
+			sp.reserve(c, r)
 		}
 		if c.IsRebuilding() {
-			c.stores[0].room.decoding += p.leftToDecode(c)
+			c.stores[0].room.decoding += sp.leftToDecode(c)
 		}
 		if !c.isMeasured && len(c.Promoted) > 0 {
-			p.reserve(c, c.Promoted[len(c.Promoted)-1].Replica) // free may be from before its copy
+			sp.reserve(c, c.Promoted[len(c.Promoted)-1].Replica) // free may be from before its copy
 		}
 	}
 }
@@ -63,22 +79,37 @@ func (s *storeView) roomFor(c *chainView) room {
 }
 
 // spaceFor returns the space that a replica needs beyond what its store has measured, or more.
-func (p *planner) spaceFor(c *chainView, r chain.ReplicaID) int64 {
-	if c.wasFilled(r) && (p.obs.Held[r.Store] != nil || c.Config.Position(r) < 0) {
-		return p.leftToCopy(c, r)
+func (sp *space) spaceFor(c *chainView, r chain.ReplicaID) int64 {
+	if c.wasFilled(r) && (sp.held[r.Store] != nil || c.Config.Position(r) < 0) {
+		return sp.leftToCopy(c, r)
 	}
 	return c.estimate // what the store holds may belong to an older incarnation
 }
 
-func (p *planner) reserve(c *chainView, joiner chain.ReplicaID) {
-	r, bytes := &p.store(joiner.Store).room, p.spaceFor(c, joiner)
+func (sp *space) reserve(c *chainView, joiner chain.ReplicaID) {
+	r, bytes := &sp.cluster.store(joiner.Store).room, sp.spaceFor(c, joiner)
 	r.joining += bytes
 	*r.diskJoining += bytes
 	*r.allJoining += bytes
 }
 
-func (p *planner) leftToDecode(c *chainView) int64 {
-	return min(max(0, c.estimate-c.size), p.spaceFor(c, c.Config.Head()))
+// leftToCopy estimates the bytes that a replica lacks. The result is too low by what was deleted while it was away.
+func (sp *space) leftToCopy(c *chainView, r chain.ReplicaID) int64 {
+	if r.Incarnation == c.Next {
+		return c.estimate
+	}
+	held, isMeasured := sp.held[r.Store]
+	if !isMeasured && c.wasFilled(r) {
+		return 0
+	}
+	return max(0, c.estimate-held[c.Config.Chain])
+}
+
+// release records that a move will take a replica from a store.
+func (sp *space) release(c *chainView, from *storeView) { from.room.leaving += c.size }
+
+func (sp *space) leftToDecode(c *chainView) int64 {
+	return min(max(0, c.estimate-c.size), sp.spaceFor(c, c.Config.Head()))
 }
 
 // minSpare is some segments of the log and of chunks, which stores take as a whole.
@@ -141,10 +172,10 @@ const smallCopyRatio = 16
 //
 // If the last copy on this store was given up, it took more than planned, or joiners have filled a shared disk. The next one gets no
 // allowance for its size, so that it is not filled and dropped without end.
-func (p *planner) mayHold(c *chainView, s *storeView) bool {
+func (sp *space) mayHold(c *chainView, s *storeView) bool {
 	keep, left, joiner := s.room.spare()/2, s.room.left(), c.joiner(s.ID)
-	size, ratio := p.spaceFor(c, joiner), int64(smallCopyRatio)
-	if p.isReplacement(c, s) {
+	size, ratio := sp.spaceFor(c, joiner), int64(smallCopyRatio)
+	if sp.cluster.isReplacement(c, s) {
 		keep, ratio = minFreeOnReplacement, 1
 	} else if c.wasFilled(joiner) {
 		keep, ratio = MinFreeAfterCopy, 1
@@ -158,27 +189,10 @@ func (p *planner) mayHold(c *chainView, s *storeView) bool {
 		keep = min(keep, ratio*size)
 	}
 	if c.IsRebuilding() && c.HasMember(s.ID) { // the new member takes over the reservation of the old one
-		left += p.leftToDecode(c)
+		left += sp.leftToDecode(c)
 	}
 	unknown := s.health.Free == 0 && !s.health.Full
 	return unknown || left-size > keep
-}
-
-// isReplacement reports whether a store has replaced another one, and the chain lacks a member that was on a replaced store. These need
-// not be the same, because disks that were replaced together may get each other's chains.
-func (p *planner) isReplacement(c *chainView, s *storeView) bool {
-	if s.Replaces.IsZero() {
-		return false
-	}
-	isReplaced := func(s *storeView) bool { return s != nil && s.State == chain.StoreReplaced }
-	missing := int(c.Config.Factor) - len(c.Config.Serving) + oneIf(c.IsRebuilding())
-	for _, f := range slices.Backward(c.Former) {
-		if missing > 0 && (f.Replica.Store == s.ID || isReplaced(p.store(f.Replica.Store))) {
-			return true
-		}
-		missing -= oneIf(c.wasFilled(f.Replica))
-	}
-	return slices.ContainsFunc(c.stores, isReplaced)
 }
 
 // hasSpare reports whether a store can get replicas.

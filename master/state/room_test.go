@@ -264,12 +264,12 @@ func TestTheSpaceOfLeavingReplicasIsNotFreeYet(t *testing.T) {
 	h.Free, h.Leaving = 300*mib, 3<<30
 	obs.Stores[sid(4)] = h
 	p := newPlanner(s.st, obs)
-	require.False(t, p.store(sid(4)).fits(p.view(s.st.Chain(2))))
-	require.Zero(t, p.store(sid(4)).room.shortage(), "no other replica has to leave")
+	require.False(t, p.cluster.store(sid(4)).fits(p.cluster.view(s.st.Chain(2))))
+	require.Zero(t, p.cluster.store(sid(4)).room.shortage(), "no other replica has to leave")
 	h.Free = 1 << 30
 	obs.Stores[sid(4)] = h
 	p = newPlanner(s.st, obs)
-	require.True(t, p.store(sid(4)).fits(p.view(s.st.Chain(2))))
+	require.True(t, p.cluster.store(sid(4)).fits(p.cluster.view(s.st.Chain(2))))
 }
 
 // When one of four disks failed, the others were filled with its replicas until all chains refused new
@@ -320,7 +320,7 @@ func TestUnneededCopiesMakeRoom(t *testing.T) {
 	require.Zero(t, discards(), "it has room")
 	for ; ; s.capacity[sid(1)] -= mib {
 		obs := s.observed(nil)
-		if r := newPlanner(s.st, obs).store(sid(1)).room; !r.hasSpare() {
+		if r := newPlanner(s.st, obs).cluster.store(sid(1)).room; !r.hasSpare() {
 			require.False(t, r.isLow())
 			break
 		}
@@ -359,7 +359,7 @@ func TestASmallCopyThatWasGivenUpWaitsForMoreRoom(t *testing.T) {
 		obs := s.observed(nil)
 		obs.Stores[sid(3)], obs.Estimates[1] = Health{Alive: true, Free: free}, 10*mib
 		p := newPlanner(s.st, obs)
-		return p.mayHold(p.view(c), p.store(sid(3)))
+		return p.chooser.space.mayHold(p.cluster.view(c), p.cluster.store(sid(3)))
 	}
 	require.False(t, joins(15*mib))
 	require.True(t, joins(60*mib))

@@ -8,37 +8,37 @@ import (
 )
 
 // shrink removes a surplus member.
-func (p *planner) shrink(c *Chain) *ChangeChain {
-	cfg, v := &c.Config, p.view(c)
+func (rp *repairer) shrink(c *Chain) *ChangeChain {
+	cfg, v := &c.Config, rp.cluster.view(c)
 	if len(cfg.Serving) <= int(cfg.Factor) || len(cfg.Settled) < len(cfg.Serving) || len(cfg.Serving)-1 < int(cfg.MinAck) || len(cfg.Syncing) > 0 {
 		return nil
 	}
 	if !v.isMeasured || c.HandBack || c.Leaver.Store.IsZero() && v.isMeasuring() {
 		return nil
 	}
-	if len(p.damagedMembers(c)) > 0 && p.hasIntact(c) {
+	if len(rp.members.damagedMembers(c)) > 0 && rp.members.hasIntact(c) {
 		return nil // replaceDamaged removes a damaged member once that has reported its damage again
 	}
-	if p.obs.hasMemberDown(p.st, c) {
+	if rp.members.hasMemberDown(c) {
 		return nil // the surplus member could be the last one that works
 	}
 	out := v.surplus()
-	if !p.mayLeave(c, out.Store) || p.awaitsOldLease(c, out) {
+	if !rp.members.mayLeave(c, out.Store) || rp.awaitsOldLease(c, out) {
 		return nil
 	}
 	why := "its move is complete"
 	if out.Store != c.Leaver.Store {
 		why = fmt.Sprintf("more than %d members", cfg.Factor)
-		p.store(out.Store).usage.add(&v.weight, -1)
+		rp.cluster.store(out.Store).usage.Add(&v.weight, -1)
 	}
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: why}
 }
 
 // awaitsOldLease reports whether a move's leaver was the tail so recently that its lease may not have expired. Without the leaver, the
 // chain would stop until it has (chain/DESIGN.md, rule 10). With it, the chain goes on.
-func (p *planner) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
+func (rp *repairer) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
 	wasTail := c.Config.Succ(r) == c.Config.Tail()
-	return p.obs.OldLeases[c.Config.Chain] && r.Store == c.Leaver.Store && wasTail
+	return rp.obs.OldLeases[c.Config.Chain] && r.Store == c.Leaver.Store && wasTail
 }
 
 // surplus returns the member that a chain needs least. It prefers, in this order: one on a drained store; the one whose removal
@@ -50,7 +50,7 @@ func (c *chainView) surplus() chain.ReplicaID {
 	for i, s := range c.serving() {
 		best.offer(c.Config.Serving[i],
 			oneIf(s.Stays()), -c.placementCost(s, c.appendOthers(nil, s)), oneIf(s.ID != c.Leaver.Store), -s.roomFor(c).shortage(),
-			oneIf(!s.health.HadDamage), -wrongClass(c, s), -s.usage.level(&c.weight, 0), oneIf(s == c.tail()), -i,
+			oneIf(!s.health.HadDamage), -wrongClass(c, s), -s.usage.Level(&c.weight, 0), oneIf(s == c.tail()), -i,
 		)
 	}
 	return best.value
@@ -63,14 +63,4 @@ func (o *Observed) hasMemberDown(st *State, c *Chain) bool {
 // isMeasuring reports whether the store of a member is about to report more free space.
 func (c *chainView) isMeasuring() bool {
 	return slices.ContainsFunc(c.serving(), func(s *storeView) bool { return s.health.Measuring })
-}
-
-// mayLeave reports whether the surplus member on a store may leave its chain. While members lack chunks, it could have the
-// only copy of one. The only member on a full store may still leave, because its disk blocks all writes and the others have
-// room for what they lack. Its store keeps each chunk until all remaining members have a copy.
-func (p *planner) mayLeave(c *Chain, id chain.StoreID) bool {
-	isOnlyFullMember := !slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool {
-		return p.obs.Stores[r.Store].Full != (r.Store == id)
-	})
-	return !p.obs.LackChunks[c.Config.Chain] || isOnlyFullMember
 }

@@ -601,7 +601,7 @@ func TestPlannerKeepsEveryInvariantAndConverges(t *testing.T) {
 			if c.isCoded() && s.gone[cfg.Head().Store] && s.hasKSiblings(c) {
 				p := newPlanner(s.st, s.observed(nil))
 				isFree := func(x *Store) bool {
-					return s.up(x.ID) && x.State == chain.StoreLive && p.view(c).fitsGroup(p.store(x.ID))
+					return s.up(x.ID) && x.State == chain.StoreLive && p.cluster.view(c).fitsGroup(p.cluster.store(x.ID))
 				}
 				require.False(t, slices.ContainsFunc(s.st.Stores, isFree), "position %d is not rebuilt\n%s", cfg.Chain, dump(s.st))
 			}

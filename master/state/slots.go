@@ -45,6 +45,32 @@ const (
 	maxCatchUp = 64 << 20
 )
 
+// slots counts the copies in which each store takes part, and applies the limits on them.
+//
+// Invariant: the counts include the copies that this run has planned.
+type slots struct {
+	cluster *clusterView
+	space   *space
+	limits  *Limits
+	feature uint32
+	// byStore is indexed by storeView.index.
+	byStore []copies
+}
+
+func newSlots(cluster *clusterView, space *space, limits *Limits, feature uint32) *slots {
+	return &slots{cluster: cluster, space: space, limits: limits, feature: feature, byStore: make([]copies, len(cluster.stores))}
+}
+
+func (sl *slots) of(s *storeView) *copies { return &sl.byStore[s.index] }
+
+// backlog returns the number of bytes that a store has yet to read and write.
+func (sl *slots) backlog(s *storeView) int64 { return sl.of(s).backlog }
+
+// countRebuild adds a planned rebuild to the backlog of its store. It takes no slot.
+func (sl *slots) countRebuild(c *chainView, r chain.ReplicaID) {
+	sl.of(sl.cluster.store(r.Store)).backlog += sl.space.leftToCopy(c, r)
+}
+
 // countUpTo returns how many whole slots the copies take that are at least as urgent as r.
 func countUpTo(all []slot, r rank) (n int) {
 	for _, o := range all {
@@ -53,69 +79,70 @@ func countUpTo(all []slot, r rank) (n int) {
 	return n / passJoiners
 }
 
-func (p *planner) isBusyTarget(s *storeView, r rank) bool {
-	return countUpTo(s.copies.in, r) >= p.obs.Limits.JoinsPerTarget
+func (sl *slots) isBusyTarget(s *storeView, r rank) bool {
+	return countUpTo(sl.of(s).in, r) >= sl.limits.JoinsPerTarget
 }
 
-func (p *planner) isBusySource(s *storeView, r rank) bool {
-	return countUpTo(s.copies.out, r) >= p.obs.Limits.JoinsPerSource
+func (sl *slots) isBusySource(s *storeView, r rank) bool {
+	return countUpTo(sl.of(s).out, r) >= sl.limits.JoinsPerSource
 }
 
 // wouldCrowd reports whether a joiner must wait, because it may not fit beside those that its store has. The joiners of a pass end
 // together, so none of them would end.
-func (p *planner) wouldCrowd(c *chainView, s *storeView, r rank) bool {
+func (sl *slots) wouldCrowd(c *chainView, s *storeView, r rank) bool {
 	joiners := 0
-	for _, o := range s.copies.in {
+	for _, o := range sl.of(s).in {
 		joiners += oneIf(o.rank <= r)
 	}
-	fits := s.health.Free == 0 || s.room.left()-p.spaceFor(c, c.joiner(s.ID)) > MinFreeAfterCopy
-	return !fits && joiners >= p.obs.Limits.JoinsPerTarget
+	fits := s.health.Free == 0 || s.room.left()-sl.space.spaceFor(c, c.joiner(s.ID)) > MinFreeAfterCopy
+	return !fits && joiners >= sl.limits.JoinsPerTarget
 }
 
 // needsSlot reports whether the limits apply to a joiner. All chains of a full store may have one at once, because removals
 // free its space only in those.
-func (p *planner) needsSlot(c *chainView, joiner chain.ReplicaID, r rank) bool {
-	catchesUp := r != moveRank && c.wasFilled(joiner) && p.leftToCopy(c, joiner) <= maxCatchUp
-	return !catchesUp && !p.store(joiner.Store).health.Full
+func (sl *slots) needsSlot(c *chainView, joiner chain.ReplicaID, r rank) bool {
+	catchesUp := r != moveRank && c.wasFilled(joiner) && sl.space.leftToCopy(c, joiner) <= maxCatchUp
+	return !catchesUp && !sl.cluster.store(joiner.Store).health.Full
 }
 
-// countCopies counts the copies in progress, and the reads of those that are due.
-func (p *planner) countCopies() {
-	for _, c := range p.unsteady {
+// countCopies counts the copies in progress, and the reads of those that are due. isMove reports whether a chain could do
+// without its joiner.
+func (sl *slots) countCopies(isMove func(*chainView) bool) {
+	for _, c := range sl.cluster.unsteady {
 		switch cfg := &c.Config; {
 		case c.needsDecoding():
 			left := c.estimate
 			if c.IsRebuilding() {
-				left = p.leftToDecode(c)
+				left = sl.space.leftToDecode(c)
 			}
 			for i := range c.group {
-				c.group[i].stores[0].copies.backlog += left
+				sl.of(c.group[i].stores[0]).backlog += left
 			}
 		case len(cfg.Syncing) > 0:
-			p.countJoiner(c, cfg.Syncing[0], c.working() >= p.wanted(c.Chain) && len(p.complaints[cfg.Chain]) == 0)
-			c.source().copies.backlog += p.leftToCopy(c, cfg.Syncing[0])
+			sl.countJoiner(c, cfg.Syncing[0], isMove(c))
+			sl.of(c.source()).backlog += sl.space.leftToCopy(c, cfg.Syncing[0])
 		case len(cfg.Serving) < int(cfg.Factor):
-			c.tail().copies.backlog += c.estimate
+			sl.of(c.tail()).backlog += c.estimate
 		}
 	}
 }
 
 // countJoiner takes a joiner's slots, and adds it to the backlog of its store.
-func (p *planner) countJoiner(c *chainView, joiner chain.ReplicaID, isMove bool) {
-	to, from, r := &p.store(joiner.Store).copies, &c.source().copies, c.repairRank()
+func (sl *slots) countJoiner(c *chainView, joiner chain.ReplicaID, isMove bool) {
+	to, from, r := sl.of(sl.cluster.store(joiner.Store)), sl.of(c.source()), c.repairRank()
 	if isMove {
 		r = moveRank
 	}
-	if p.needsSlot(c, joiner, r) {
+	if sl.needsSlot(c, joiner, r) {
 		taken := slot{r, passJoiners}
 		switch {
-		case p.st.Feature < chain.FeatureDiskOrder:
+		case sl.feature < chain.FeatureDiskOrder:
 		case c.Config.Kind.HasChunks():
 			taken.weight = 1
-		case c.estimate >= p.largeTabletBytes() && c.source().Class != chain.ClassSSD:
+		case c.estimate >= sl.limits.largeTabletBytes() && c.source().Class != chain.ClassSSD:
 			taken.weight = passJoiners / passTablets
 		}
 		to.in, from.out = append(to.in, taken), append(from.out, taken)
 	}
-	to.backlog += p.leftToCopy(c, joiner)
+	to.backlog += sl.space.leftToCopy(c, joiner)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/state/internal/reports"
 )
 
 // The masters ask a tablet to split, and publish its child once the members have created it. They never abort a split.
@@ -105,30 +106,41 @@ func (c *Chain) newChild(id chain.ChainID, without []chain.ReplicaID) *Chain {
 	return child
 }
 
+// splitter begins and finishes the splits of tablets. tabletnotes.go has its explanations.
+//
+// Invariant: it begins no split on a store that takes part in another one.
+type splitter struct {
+	st      *State
+	obs     *Observed
+	reports *reports.Index
+	members *memberStatus
+	cluster *clusterView
+	out     *batch
+}
+
 // finishSplits publishes the children that all serving members of their parents have reported. If a split is overdue, min_ack
 // members are enough: one full or hanging disk must not block the child's keys.
-func (p *planner) finishSplits() {
-	if len(p.split) == 0 {
+func (sr *splitter) finishSplits() {
+	if !sr.reports.HasSplits() {
 		return
 	}
-	for _, c := range p.st.Chains {
+	for _, c := range sr.st.Chains {
 		cfg := &c.Config
-		child, without := p.reportedChild(c)
-		isDue := len(without) == 0 || p.obs.OverdueSplits[cfg.Chain]
-		if child != nil && isDue && !p.changed[cfg.Chain] && len(cfg.Serving)-len(without) >= int(cfg.MinAck) {
-			p.changed[cfg.Chain] = true
-			p.emit(Command{FinishSplit: &FinishSplit{Chain: cfg.Chain, Expect: cfg.Epoch, Child: *child, Without: without}})
+		child, without := sr.reportedChild(c)
+		isDue := len(without) == 0 || sr.obs.OverdueSplits[cfg.Chain]
+		if child != nil && isDue && !sr.out.changes(c) && len(cfg.Serving)-len(without) >= int(cfg.MinAck) {
+			sr.out.emitFor(c, Command{FinishSplit: &FinishSplit{Chain: cfg.Chain, Expect: cfg.Epoch, Child: *child, Without: without}})
 		}
 	}
 }
 
 // reportedChild returns the unpublished child that working members have reported in this epoch, if any, and the other members.
 // They share one log, which has at most one such child.
-func (p *planner) reportedChild(c *Chain) (child *chain.Tablet, without []chain.ReplicaID) {
+func (sr *splitter) reportedChild(c *Chain) (child *chain.Tablet, without []chain.ReplicaID) {
 	cfg := &c.Config
 	for _, r := range cfg.Serving {
-		if k := p.split[reportKey{cfg.Chain, r}]; k.Child != nil && k.Epoch == cfg.Epoch && p.st.Chain(k.Child.Chain) == nil && p.works(c, r) {
-			child = k.Child
+		if t := sr.reports.Child(cfg, r); t != nil && sr.st.Chain(t.Chain) == nil && sr.members.works(c, r) {
+			child = t
 		} else {
 			without = append(without, r)
 		}
@@ -184,18 +196,18 @@ func (st *State) Splitting() []*Chain {
 	return st.chainsWhere(func(c *Chain) bool { return c.Child != nil })
 }
 
-func (p *planner) splitLimits() splitLimits {
+func (sr *splitter) splitLimits() splitLimits {
 	var bytes, requests int64
-	for _, t := range p.st.Tablets {
-		bytes, requests = bytes+p.obs.Estimates[t.Chain], requests+p.obs.Tablets[t.Chain].Requests()
+	for _, t := range sr.st.Tablets {
+		bytes, requests = bytes+sr.obs.Estimates[t.Chain], requests+sr.obs.Tablets[t.Chain].Requests()
 	}
-	stores, factor := int64(max(len(p.st.stayingStores()), 1)), int64(p.st.Factor)
-	out := splitLimits{tablets: p.st.MaxTablets(), sizeOnly: len(p.st.Tablets) >= p.st.TabletLimit()/2}
-	if least := p.obs.Limits.SplitBytes; least > 0 {
-		out.bytes = max(least, p.raisedSplitSize(least), bytes*factor/stores/largePerStore)
+	stores, factor := int64(max(len(sr.st.stayingStores()), 1)), int64(sr.st.Factor)
+	out := splitLimits{tablets: sr.st.MaxTablets(), sizeOnly: len(sr.st.Tablets) >= sr.st.TabletLimit()/2}
+	if least := sr.obs.Limits.SplitBytes; least > 0 {
+		out.bytes = max(least, sr.raisedSplitSize(least), bytes*factor/stores/largePerStore)
 	}
-	canSpread := stores > factor || len(p.st.Nodes) > 1
-	if least := p.obs.Limits.SplitRate; least > 0 && canSpread { // more hot tablets than stores would not spread the load further
+	canSpread := stores > factor || len(sr.st.Nodes) > 1
+	if least := sr.obs.Limits.SplitRate; least > 0 && canSpread { // more hot tablets than stores would not spread the load further
 		out.rate = max(least, 2*requests/stores)
 	}
 	return out
@@ -203,15 +215,15 @@ func (p *planner) splitLimits() splitLimits {
 
 // raisedSplitSize returns the split size of a cluster with many tablets. Tablets never merge, so keys in order of time leave them behind
 // when they expire, and so does a deleted bucket. That ends once the split size exceeds what such a bucket holds at one time.
-func (p *planner) raisedSplitSize(least int64) int64 {
-	limit := p.st.TabletLimit()
-	doublings := (len(p.st.Tablets) - limit/2) * doublingsPerLimit / max(limit, 1)
+func (sr *splitter) raisedSplitSize(least int64) int64 {
+	limit := sr.st.TabletLimit()
+	doublings := (len(sr.st.Tablets) - limit/2) * doublingsPerLimit / max(limit, 1)
 	if doublings <= 0 {
 		return least
 	}
 	sizes := []int64{0}
-	for _, s := range p.st.stayingStores() {
-		sizes = append(sizes, p.obs.Stores[s.ID].Used+p.obs.Stores[s.ID].Free)
+	for _, s := range sr.st.stayingStores() {
+		sizes = append(sizes, sr.obs.Stores[s.ID].Used+sr.obs.Stores[s.ID].Free)
 	}
 	slices.Sort(sizes)
 	largest := sizes[len(sizes)/2] / largestShare
@@ -241,32 +253,32 @@ func (l splitLimits) splitOf(t *chain.Tablet, load TabletLoad) *BeginSplit {
 }
 
 // beginSplit plans the split of at most one tablet. A store takes part in one split at a time.
-func (p *planner) beginSplit() {
-	limits := p.splitLimits()
-	if len(p.st.Tablets) == 0 || p.whyNoSplits(limits) != "" {
+func (sr *splitter) beginSplit() {
+	limits := sr.splitLimits()
+	if len(sr.st.Tablets) == 0 || sr.whyNoSplits(limits) != "" {
 		return
 	}
-	splitting := p.st.Splitting()
+	splitting := sr.st.Splitting()
 	isBusy := func(r chain.ReplicaID) bool {
-		return p.obs.Stores[r.Store].Full || slices.ContainsFunc(splitting, func(c *Chain) bool { return c.HasMember(r.Store) })
+		return sr.members.health(r.Store).Full || slices.ContainsFunc(splitting, func(c *Chain) bool { return c.HasMember(r.Store) })
 	}
-	for _, t := range p.st.Tablets[1:] {
-		c, split := p.st.Chain(t.Chain), limits.splitOf(&t, p.obs.Tablets[t.Chain])
-		if split != nil && p.canMove(c) && p.st.hasSoundMembers(c) && !slices.ContainsFunc(c.Config.Serving, isBusy) {
-			p.emit(Command{BeginSplit: split})
+	for _, t := range sr.st.Tablets[1:] {
+		c, split := sr.st.Chain(t.Chain), limits.splitOf(&t, sr.obs.Tablets[t.Chain])
+		if split != nil && sr.cluster.view(c).canMove() && sr.st.hasSoundMembers(c) && !slices.ContainsFunc(c.Config.Serving, isBusy) {
+			sr.out.emit(Command{BeginSplit: split})
 			return
 		}
 	}
 }
 
 // whyNoSplits returns why no tablet may split, or "".
-func (p *planner) whyNoSplits(limits splitLimits) string {
+func (sr *splitter) whyNoSplits(limits splitLimits) string {
 	switch {
-	case p.st.Feature < chain.FeatureSplit:
+	case sr.st.Feature < chain.FeatureSplit:
 		return "splits need `catena upgrade`"
-	case p.st.Paused:
+	case sr.st.Paused:
 		return "an operator has stopped moves and splits"
-	case len(p.st.Tablets) >= limits.tablets:
+	case len(sr.st.Tablets) >= limits.tablets:
 		return fmt.Sprintf("the cluster has reached its limit of %d tablets; more stores raise it, up to %d", limits.tablets, finalTablets)
 	}
 	return ""

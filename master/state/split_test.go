@@ -214,8 +214,8 @@ func TestSplitsByLoadLeaveTabletsForSplitsBySize(t *testing.T) {
 	splits := func(stats chain.TabletStats) bool {
 		stats.SizeKey = slices.Concat(s.st.Tablets[1].Start, []byte("!"))
 		stats.LoadKey = stats.SizeKey
-		p := planner{st: s.st, obs: s.withLoads(map[int]chain.TabletStats{1: stats})}
-		return p.splitLimits().splitOf(&s.st.Tablets[1], p.obs.Tablets[s.st.Tablets[1].Chain]) != nil
+		sr := splitter{st: s.st, obs: new(s.withLoads(map[int]chain.TabletStats{1: stats}))}
+		return sr.splitLimits().splitOf(&s.st.Tablets[1], sr.obs.Tablets[s.st.Tablets[1].Chain]) != nil
 	}
 	require.True(t, splits(chain.TabletStats{Reads: 1e6}))
 	splitUpTo(t, s.st, 4*maxTabletsPerStore/3/2, 4)

@@ -42,10 +42,10 @@ func TestExpiryDoesNotUseUpTheTablets(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			s := balanced(t, c.disks)
-			p := planner{st: s.st, obs: s.observed(nil)}
-			for id, health := range p.obs.Stores {
+			sr := splitter{st: s.st, obs: new(s.observed(nil))}
+			for id, health := range sr.obs.Stores {
 				health.Used, health.Free = 0, 20*tb
-				p.obs.Stores[id] = health
+				sr.obs.Stores[id] = health
 			}
 			buckets := make([]rollingLogs, c.buckets)
 			for i := range buckets {
@@ -60,8 +60,8 @@ func TestExpiryDoesNotUseUpTheTablets(t *testing.T) {
 					l.oldest = max(l.next-perBucket, 0)
 					total += l.bytesIn(0, l.next)
 				}
-				p.obs.Estimates = map[chain.ChainID]int64{s.st.Tablets[1].Chain: total}
-				limits := p.splitLimits()
+				sr.obs.Estimates = map[chain.ChainID]int64{s.st.Tablets[1].Chain: total}
+				limits := sr.splitLimits()
 				for i := range buckets {
 					l := &buckets[i]
 					for {
@@ -71,10 +71,10 @@ func TestExpiryDoesNotUseUpTheTablets(t *testing.T) {
 							largest = max(largest, size)
 							break
 						}
-						require.Empty(t, p.whyNoSplits(limits))
+						require.Empty(t, sr.whyNoSplits(limits))
 						l.starts = append(l.starts, max(l.next-size/2, l.oldest))
 						s.st.Tablets = append(slices.Clip(s.st.Tablets), chain.Tablet{})
-						limits = p.splitLimits()
+						limits = sr.splitLimits()
 					}
 				}
 			}

@@ -32,21 +32,21 @@ func (st *State) stayingForChunks() []*Store {
 }
 
 // rotateToSSDs rotates the tablets that have a member on an SSD, but not their tail. It precedes the moves, which may take days.
-func (p *planner) rotateToSSDs(movable []*chainView) {
-	if p.st.ssdUse() == chain.SSDsLikeOthers || p.mayBeRestarting() {
+func (bl *balancer) rotateToSSDs(movable []*chainView) {
+	if bl.st.ssdUse() == chain.SSDsLikeOthers || bl.mayBeRestarting() {
 		return
 	}
 	keeps := func(s *storeView) bool { return s.isSSD() && s.Stays() }
 	for _, c := range movable {
 		wantsRotation := c.Config.Kind == chain.KindIndex && !c.tail().isSSD() && slices.ContainsFunc(c.stores, keeps)
-		if wantsRotation && p.mayRotate(c) && len(p.cmds) < maxPlaced {
-			p.change(c.Chain, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "an SSD should serve its reads"})
+		if wantsRotation && bl.mayRotate(c) && len(bl.out.cmds) < maxPlaced {
+			bl.out.change(c.Chain, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "an SSD should serve its reads"})
 		}
 	}
 }
 
 // losesSSDTail reports whether a rotation would take the reads of a tablet from an SSD that should serve them.
-func (p *planner) losesSSDTail(c *chainView) bool {
+func (bl *balancer) losesSSDTail(c *chainView) bool {
 	last := len(c.stores) - 1
-	return last > 0 && c.stores[last].isSSD() && !c.stores[last-1].isSSD() && p.st.ssdUse() != chain.SSDsLikeOthers
+	return last > 0 && c.stores[last].isSSD() && !c.stores[last-1].isSSD() && bl.st.ssdUse() != chain.SSDsLikeOthers
 }

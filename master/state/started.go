@@ -35,9 +35,9 @@ func Started(st *State, by Confirm) []Command {
 	if st.Feature < chain.FeatureStarted || len(mark.Chains) == 0 {
 		return nil
 	}
-	p := planner{st: st}
-	p.emit(Command{Started: &mark})
-	return p.cmds
+	out := newBatch(st)
+	out.emit(Command{Started: &mark})
+	return out.cmds
 }
 
 func (st *State) markStarted(c *MarkStarted) error {

@@ -220,8 +220,10 @@ func (st *State) Chain(id chain.ChainID) *Chain {
 	return nil
 }
 
-func (st *State) chainIndex(id chain.ChainID) int {
-	i, ok := slices.BinarySearchFunc(st.Chains, id, func(c *Chain, id chain.ChainID) int {
+func (st *State) chainIndex(id chain.ChainID) int { return indexOfChain(st.Chains, id) }
+
+func indexOfChain(chains []*Chain, id chain.ChainID) int {
+	i, ok := slices.BinarySearchFunc(chains, id, func(c *Chain, id chain.ChainID) int {
 		return cmp.Compare(c.Config.Chain, id)
 	})
 	if !ok {

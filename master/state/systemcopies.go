@@ -20,31 +20,27 @@ func (st *State) mayHaveExtraCopies(c *Chain) bool {
 	return st.isSystem(c) && st.Feature >= chain.FeatureRecovery && (st.Factor > 1 || st.StorageHosts() <= 1)
 }
 
-// factorOf returns the number of members that a chain should have now.
-func (p *planner) factorOf(c *Chain) uint8 {
-	factor := p.st.FactorOf(c.Config.Kind)
-	if !p.st.mayHaveExtraCopies(c) {
-		return factor
-	}
+// countSystemDisks returns the number of disks that can have a member of the system tablet's chain now.
+func countSystemDisks(c *Chain, stores []*storeView, bans *bans) int {
 	disks := map[[4]string]bool{}
-	for _, s := range p.stores {
-		if p.mayHaveSystemCopy(c, s) {
+	for _, s := range stores {
+		if mayHaveSystemCopy(c, s, bans) {
 			disks[s.Domain] = true
 		}
 	}
-	return max(factor, uint8(min(len(disks), p.obs.Limits.SystemCopies)))
+	return len(disks)
 }
 
 // mayHaveSystemCopy reports whether a store can keep or get an extra member. It needs spare space to get one, so that a store
 // near its limit does not join and leave in turn.
-func (p *planner) mayHaveSystemCopy(c *Chain, s *storeView) bool {
+func mayHaveSystemCopy(c *Chain, s *storeView, bans *bans) bool {
 	switch {
 	case !s.Stays() || s.isDown || s.health.Full:
 		return false
 	case c.HasMember(s.ID):
 		return true
 	}
-	return s.canJoin() && s.health.Free >= minSpare && !p.isBanned(c, s.ID)
+	return s.canJoin() && s.health.Free >= minSpare && !bans.isBanned(c, s.ID)
 }
 
 // HasSurplus reports whether a chain has more members than it should.

@@ -36,19 +36,19 @@ func (st *State) StalledSplits() (out []NotableTablet) {
 	return out
 }
 
-func (p *planner) notableTablets() (out []NotableTablet) {
-	limits := p.splitLimits()
-	for _, t := range p.st.Tablets {
-		n, load := p.st.notable(&t), p.obs.Tablets[t.Chain]
+func (sr *splitter) notableTablets() (out []NotableTablet) {
+	limits := sr.splitLimits()
+	for _, t := range sr.st.Tablets {
+		n, load := sr.st.notable(&t), sr.obs.Tablets[t.Chain]
 		if load.Generation != t.Generation { // measured before a split, or never
 			load = TabletLoad{TabletStats: chain.TabletStats{Unscanned: true}}
 		}
 		if load.Unscanned {
-			load.Bytes = p.obs.Estimates[t.Chain]
+			load.Bytes = sr.obs.Estimates[t.Chain]
 		}
 		n.Bytes, n.Writes, n.Reads, n.Large, n.Hot = load.Bytes, load.Writes, load.Reads, limits.isLarge(load), limits.isHot(load)
 		if n.Large || n.Hot || n.Splitting {
-			n.Next, n.Pending = p.explainSplit(&t, load, limits)
+			n.Next, n.Pending = sr.explainSplit(&t, load, limits)
 			out = append(out, n)
 		}
 	}
@@ -56,10 +56,10 @@ func (p *planner) notableTablets() (out []NotableTablet) {
 }
 
 // explainSplit returns NotableTablet.Next and Pending.
-func (p *planner) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLimits) (next string, pending bool) {
-	switch c, blocked := p.st.Chain(t.Chain), p.whyNoSplits(limits); {
+func (sr *splitter) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLimits) (next string, pending bool) {
+	switch c, blocked := sr.st.Chain(t.Chain), sr.whyNoSplits(limits); {
 	case c.Child != nil:
-		return p.explainRunningSplit(c), true
+		return sr.explainRunningSplit(c), true
 	case len(t.Start) == 0:
 		return "it has the records of all buckets, and never splits", false
 	case blocked != "":
@@ -71,23 +71,23 @@ func (p *planner) explainSplit(t *chain.Tablet, load TabletLoad, limits splitLim
 	case limits.splitOf(t, load) == nil:
 		return "no split key found yet; likely causes: one hot key, sequential keys, or mostly listings and misses", false
 	}
-	return p.explainDueSplit(p.st.Chain(t.Chain))
+	return sr.explainDueSplit(sr.st.Chain(t.Chain))
 }
 
-func (p *planner) explainRunningSplit(c *Chain) string {
-	if _, without := p.reportedChild(c); len(without) > 0 {
+func (sr *splitter) explainRunningSplit(c *Chain) string {
+	if _, without := sr.reportedChild(c); len(without) > 0 {
 		return fmt.Sprintf("requests for the keys being split off wait; store %s has not created the new tablet yet", shortID(without[0].Store))
 	}
 	return "the masters are about to publish the new tablet"
 }
 
-func (p *planner) explainDueSplit(c *Chain) (next string, pending bool) {
+func (sr *splitter) explainDueSplit(c *Chain) (next string, pending bool) {
 	for _, r := range c.Config.Serving {
-		if p.obs.Stores[r.Store].Full {
+		if sr.members.health(r.Store).Full {
 			return fmt.Sprintf("it cannot split while store %s is full", shortID(r.Store)), false
 		}
 	}
-	if !p.canMove(c) || !p.st.hasSoundMembers(c) {
+	if !sr.cluster.view(c).canMove() || !sr.st.hasSoundMembers(c) {
 		return "it splits once its chain has finished its repair or move", true
 	}
 	return "it splits next, or after the other splits on its stores", true

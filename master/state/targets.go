@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"catena/chain"
+	"catena/master/state/internal/balance"
 )
 
 // targets indexes the stores that moves may go to. Most replicas have no reason to move, and the shortlists show that without a look at each store.
@@ -18,7 +19,7 @@ type targets struct {
 	// domains is filled on demand with the zones, racks, hosts and disks.
 	domains [4][]domain
 	// byUsage is filled on demand for each kind of weight.
-	byUsage [weightKinds]usageOrder
+	byUsage [balance.Kinds]usageOrder
 	// idlest is the store with the fewest requests.
 	idlest *storeView
 	// scratch is the move that bestMove considers. It saves an allocation for each chain.
@@ -39,7 +40,7 @@ type usageOrder struct {
 	maxCapacity float64
 }
 
-func (p *planner) newTargets(stores []*storeView) *targets {
+func (bl *balancer) newTargets(stores []*storeView) *targets {
 	t := &targets{all: stores}
 	var idlest cheapest[*storeView]
 	for _, s := range stores {
@@ -49,7 +50,7 @@ func (p *planner) newTargets(stores []*storeView) *targets {
 		if !s.isForIndex {
 			t.forChunks = append(t.forChunks, s)
 		}
-		idlest.offer(s, int(p.traffic.replicas[s.ID]))
+		idlest.offer(s, int(bl.traffic.replicas[s.ID]))
 	}
 	t.idlest = idlest.value
 	return t
@@ -110,8 +111,8 @@ func (t *targets) forPlace(c *chainView, m *move) (out []*storeView) {
 }
 
 // forRelief is the shortlist of whyRelieve.
-func (p *planner) forRelief(t *targets, c *chainView, m *move) []*storeView {
-	if t.idlest == nil || c.Config.Kind != chain.KindIndex || !p.relieves(c, m.from, t.idlest) {
+func (bl *balancer) forRelief(t *targets, c *chainView, m *move) []*storeView {
+	if t.idlest == nil || c.Config.Kind != chain.KindIndex || !bl.traffic.relieves(c, m.from, t.idlest) {
 		return nil
 	}
 	return t.all
@@ -119,14 +120,14 @@ func (p *planner) forRelief(t *targets, c *chainView, m *move) []*storeView {
 
 // forBalance is the shortlist of whyBalance.
 func (t *targets) forBalance(c *chainView, m *move) []*storeView {
-	w, o := &c.weight, &t.byUsage[c.weight.kind]
+	w, o := &c.weight, &t.byUsage[c.weight.Kind]
 	if o.stores == nil {
-		o.stores = slices.SortedFunc(slices.Values(t.all), func(a, b *storeView) int { return cmp.Compare(a.usage.fraction(w, 0), b.usage.fraction(w, 0)) })
+		o.stores = slices.SortedFunc(slices.Values(t.all), func(a, b *storeView) int { return cmp.Compare(a.usage.Fraction(w, 0), b.usage.Fraction(w, 0)) })
 		for _, s := range o.stores {
-			o.fractions, o.maxCapacity = append(o.fractions, s.usage.fraction(w, 0)), max(o.maxCapacity, s.usage.capacityFor(w))
+			o.fractions, o.maxCapacity = append(o.fractions, s.usage.Fraction(w, 0)), max(o.maxCapacity, s.usage.CapacityFor(w))
 		}
 	}
-	most := m.from.usage.fullestTarget(w, o.maxCapacity)
+	most := m.from.usage.FullestTarget(w, o.maxCapacity)
 	if len(o.stores) == 0 || o.fractions[0] > most {
 		return nil
 	}

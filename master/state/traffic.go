@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/state/internal/balance"
 )
 
 // This file spreads the requests to tablets over the stores. Moves even out the replicas of busy tablets, and rotations their
@@ -35,6 +36,8 @@ func (t TabletLoad) IsBusy() bool {
 
 // traffic has the requests per second that busy tablets cause on each store.
 type traffic struct {
+	// loads is Observed.Tablets.
+	loads map[chain.ChainID]TabletLoad
 	// replicas sums replicaRate. ends sums the writes of heads and the reads of tails.
 	replicas, ends map[chain.StoreID]int64
 	// isSteady is set if all busy tablets were measured since their last change. That allows one change for each measurement.
@@ -42,7 +45,7 @@ type traffic struct {
 }
 
 func newTraffic(st *State, obs *Observed) traffic {
-	t := traffic{replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
+	t := traffic{loads: obs.Tablets, replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
 	for id, load := range obs.Tablets {
 		c := st.Chain(id)
 		if !load.IsBusy() || c == nil || obs.hasMemberDown(st, c) { // its last load may never be replaced
@@ -54,7 +57,7 @@ func newTraffic(st *State, obs *Observed) traffic {
 		t.ends[cfg.Tail().Store] += load.Reads
 		for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
 			if r.Store != c.Leaver.Store {
-				t.replicas[r.Store] += obs.replicaRate(c)
+				t.replicas[r.Store] += t.replicaRate(c)
 			}
 		}
 	}
@@ -62,15 +65,16 @@ func newTraffic(st *State, obs *Observed) traffic {
 }
 
 // replicaRate returns the load of a replica of a busy tablet, averaged over its positions. It is 0 for other chains.
-func (o *Observed) replicaRate(c *Chain) int64 {
-	if load := o.Tablets[c.Config.Chain]; load.IsBusy() {
+func (t *traffic) replicaRate(c *Chain) int64 {
+	if load := t.loads[c.Config.Chain]; load.IsBusy() {
 		return load.Writes + load.Reads/int64(c.Config.Factor)
 	}
 	return 0
 }
 
-// noteMove records a planned move of a replica with this rate.
-func (t *traffic) noteMove(m move, rate int64) {
+// noteMove records a planned move of a replica of a chain.
+func (t *traffic) noteMove(c *Chain, m move) {
+	rate := t.replicaRate(c)
 	t.replicas[m.from.ID] -= rate
 	t.replicas[m.to.ID] += rate
 	t.isSteady = t.isSteady && rate == 0
@@ -80,31 +84,31 @@ func (t *traffic) noteMove(m move, rate int64) {
 func (t *traffic) gap(from, to *storeView) int64 { return t.replicas[from.ID] - t.replicas[to.ID] }
 
 // relieves reports whether two stores differ enough for a replica of a busy tablet to move.
-func (p *planner) relieves(c *chainView, from, to *storeView) bool {
-	rate := p.obs.replicaRate(c.Chain)
-	return rate > 0 && p.traffic.isSteady && p.traffic.gap(from, to) >= max(int64(hysteresis*float64(rate)), p.traffic.replicas[from.ID]/4)
+func (t *traffic) relieves(c *chainView, from, to *storeView) bool {
+	rate := t.replicaRate(c.Chain)
+	return rate > 0 && t.isSteady && t.gap(from, to) >= max(int64(balance.Hysteresis*float64(rate)), t.replicas[from.ID]/4)
 }
 
 // whyRelieve is the rule for moving a replica of a busy tablet to a store with fewer requests.
-func (p *planner) whyRelieve(c *chainView, m *move) string {
-	if !p.relieves(c, m.from, m.to) || m.classGain(c) < 0 || m.spreadGain < 0 || !p.allowsOptionalMove(c, m) {
+func (bl *balancer) whyRelieve(c *chainView, m *move) string {
+	if !bl.traffic.relieves(c, m.from, m.to) || m.classGain(c) < 0 || m.spreadGain < 0 || !bl.allowsOptionalMove(c, m) {
 		return ""
 	}
 	return "is busier than others"
 }
 
-// worsensTraffic reports whether a move would spread the requests less evenly.
-func (p *planner) worsensTraffic(c *chainView, m *move) bool {
-	rate := p.obs.replicaRate(c.Chain)
-	return rate > 0 && p.traffic.gap(m.from, m.to) < rate
+// isWorsenedBy reports whether a move would spread the requests less evenly.
+func (t *traffic) isWorsenedBy(c *chainView, m *move) bool {
+	rate := t.replicaRate(c.Chain)
+	return rate > 0 && t.gap(m.from, m.to) < rate
 }
 
 // planRotation makes the tail of at most one busy tablet its head.
-func (p *planner) planRotation(chains []*chainView) {
+func (bl *balancer) planRotation(chains []*chainView) {
 	for _, v := range chains {
 		c := v.Chain
-		if p.traffic.isSteady && p.obs.replicaRate(c) > 0 && !p.changed[c.Config.Chain] && p.st.hasSoundMembers(c) && p.gainsByRotation(c) && !p.losesSSDTail(v) {
-			p.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
+		if bl.traffic.isSteady && bl.traffic.replicaRate(c) > 0 && !bl.out.changes(c) && bl.st.hasSoundMembers(c) && bl.traffic.gainsByRotation(c) && !bl.losesSSDTail(v) {
+			bl.out.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return
 		}
 	}
@@ -112,11 +116,11 @@ func (p *planner) planRotation(chains []*chainView) {
 
 // gainsByRotation reports whether a rotation would put a chain's head and tail on stores that are clearly less busy. It does not
 // look further ahead, because other tablets would react to the positions in between, without end.
-func (p *planner) gainsByRotation(c *Chain) bool {
-	members, load := c.Config.Serving, p.obs.Tablets[c.Config.Chain]
+func (t *traffic) gainsByRotation(c *Chain) bool {
+	members, load := c.Config.Serving, t.loads[c.Config.Chain]
 	last := len(members) - 1
 	others := func(i int) int64 {
-		return p.traffic.ends[members[i].Store] - load.Writes*int64(oneIf(i == 0)) - load.Reads*int64(oneIf(i == last))
+		return t.ends[members[i].Store] - load.Writes*int64(oneIf(i == 0)) - load.Reads*int64(oneIf(i == last))
 	}
 	cost := func(head, tail int) int64 { return load.Writes*others(head) + load.Reads*others(tail) }
 	now := cost(0, last)

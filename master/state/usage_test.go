@@ -112,8 +112,8 @@ func TestStoresOnOneDiskShareItsCapacity(t *testing.T) {
 	s.round(nil, 100)
 	obs.Stores[sid(5)], obs.Stores[sid(6)] = Health{Alive: true, Free: 60, Used: 30}, Health{Alive: true, Free: 60, Used: 10}
 	got := map[chain.StoreID]int64{}
-	for _, x := range newPlanner(s.st, obs).stores {
-		got[x.ID] = x.usage.capacity
+	for _, x := range newPlanner(s.st, obs).cluster.stores {
+		got[x.ID] = x.usage.Capacity
 	}
 	require.Equal(t, []int64{100 * gib, 50, 50}, []int64{got[sid(4)], got[sid(5)], got[sid(6)]})
 }
@@ -253,7 +253,7 @@ func TestAddedChainsNeedRoomOnEnoughHosts(t *testing.T) {
 			s.set(id, Health{Alive: true, Full: true})
 		}
 		p := newPlanner(s.st, s.observed(nil))
-		p.addChains()
-		require.Equal(t, want, len(p.cmds) > 0, hosts)
+		p.adder.addChains()
+		require.Equal(t, want, len(p.out.cmds) > 0, hosts)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"catena/chain"
+	"catena/master/state/internal/balance"
 )
 
 // The planner compares many pairs of a chain and a store. Views join the log's records with what was observed and planned, so that
@@ -20,13 +21,10 @@ type storeView struct {
 	// isDown, isUp and isStable are the results of the methods of Observed.
 	isDown, isUp, isStable bool
 	room                   room
-	usage                  usage
+	usage                  balance.Usage
 	roles                  roles
-	copies                 copies
 	// isForIndex is set for an SSD that gets chunks only if a repair has no other place.
 	isForIndex bool
-	// lacksRoom is set if the store would get a replica if it had room for it.
-	lacksRoom bool
 }
 
 func (s *storeView) canJoin() bool { return s.isStable && !s.health.Full }
@@ -50,8 +48,12 @@ type chainView struct {
 	// size is from Observed.Sizes if isMeasured is set. estimate is from Observed.Estimates.
 	size, estimate int64
 	isMeasured     bool
-	isSteady       bool
-	weight         weight
+	// factor is the number of members that the chain should have now.
+	factor uint8
+	// isSteady is set if the chain is complete, and nothing was reported about it. Such a chain needs no repair and waits
+	// for nothing. Only a move or a split changes it.
+	isSteady bool
+	weight   balance.Weight
 }
 
 func (c *chainView) serving() []*storeView { return c.stores[:len(c.Config.Serving)] }
@@ -101,23 +103,95 @@ func (c *chainView) appendOthers(out []*storeView, except *storeView) []*storeVi
 	return out
 }
 
+// clusterView has the views of all stores and chains, and counts what the placement of a new replica compares.
+//
+// Invariant: what the log and the observations say does not change during a run. Only room, usage and roles do, as replicas are planned.
+type clusterView struct {
+	// stores and chains are in the order of the state. unsteady has the chains that are not steady.
+	stores   []*storeView
+	chains   []chainView
+	unsteady []*chainView
+	load     *load
+	// records has the log's records of the chains, in which a search by id is fastest.
+	records []*Chain
+	// hasRoles is set by countRoles.
+	hasRoles bool
+}
+
+// newClusterView returns the views, without their room and usage. isReported must be true for each chain with a report or a complaint.
+func newClusterView(st *State, obs *Observed, bans *bans, isReported func(chain.ChainID) bool) *clusterView {
+	cv := &clusterView{load: newLoad(st.Stores), records: st.Chains}
+	cv.viewStores(st, obs)
+	cv.viewChains(st, obs)
+	for i := range cv.chains {
+		c := &cv.chains[i]
+		if st.mayHaveExtraCopies(c.Chain) {
+			c.factor = max(c.factor, uint8(min(countSystemDisks(c.Chain, cv.stores, bans), obs.Limits.SystemCopies)))
+		}
+		c.isSteady = c.isComplete() && !isReported(c.Config.Chain) && !obs.LackChunks[c.Config.Chain]
+		if !c.isSteady {
+			cv.unsteady = append(cv.unsteady, c)
+		}
+	}
+	return cv
+}
+
+func (cv *clusterView) viewStores(st *State, obs *Observed) {
+	cv.stores = cv.load.viewsOf(st.Stores)
+	ssds := st.ssdUse()
+	for _, s := range cv.stores {
+		s.health = obs.Stores[s.ID]
+		s.isForIndex = ssds == chain.SSDsForIndex && s.Class == chain.ClassSSD
+		s.isDown, s.isUp, s.isStable = obs.down(st, s.ID), obs.up(st, s.ID), obs.isStable(st, s.ID)
+	}
+}
+
+func (cv *clusterView) viewChains(st *State, obs *Observed) {
+	cv.chains = make([]chainView, len(st.Chains))
+	stores := make([]*storeView, 0, int(st.Factor+1)*len(cv.chains))
+	limits := map[chain.Code]spreadLimit{}
+	for i, c := range st.Chains {
+		cfg, v, first := &c.Config, &cv.chains[i], len(stores)
+		for _, members := range [...][]chain.ReplicaID{cfg.Serving, cfg.Syncing} {
+			for _, r := range members {
+				stores = append(stores, cv.store(r.Store))
+			}
+		}
+		v.Chain, v.stores, v.factor = c, slices.Clip(stores[first:]), st.FactorOf(cfg.Kind)
+		v.size, v.isMeasured = obs.Sizes[cfg.Chain]
+		v.estimate = finalSize(obs.Estimates, v)
+		if !c.isCoded() {
+			continue
+		}
+		code := cfg.Shard.Code
+		limit, known := limits[code]
+		if !known {
+			limit = st.spreadLimitOf(code)
+			limits[code] = limit
+		}
+		v.group, v.limit = cv.chains[i-int(cfg.Shard.Number):][:code.Width()], limit
+	}
+}
+
 // store returns the view of a store, or nil if it is unknown.
-func (p *planner) store(id chain.StoreID) *storeView { return p.load.byID[id] }
+func (cv *clusterView) store(id chain.StoreID) *storeView { return cv.load.byID[id] }
 
-func (p *planner) view(c *Chain) *chainView { return &p.chains[p.st.chainIndex(c.Config.Chain)] }
+func (cv *clusterView) view(c *Chain) *chainView {
+	return &cv.chains[indexOfChain(cv.records, c.Config.Chain)]
+}
 
-func (p *planner) storesWhere(match func(*storeView) bool) []*storeView {
-	return slices.DeleteFunc(slices.Clone(p.stores), func(s *storeView) bool { return !match(s) })
+func (cv *clusterView) storesWhere(match func(*storeView) bool) []*storeView {
+	return slices.DeleteFunc(slices.Clone(cv.stores), func(s *storeView) bool { return !match(s) })
 }
 
 // usableStores returns the stores that may get new chains and moves.
-func (p *planner) usableStores() []*storeView {
-	return p.storesWhere(func(s *storeView) bool { return s.Stays() && s.canJoin() })
+func (cv *clusterView) usableStores() []*storeView {
+	return cv.storesWhere(func(s *storeView) bool { return s.Stays() && s.canJoin() })
 }
 
 // storesForChunks returns the stores that may get new data chains and groups.
-func (p *planner) storesForChunks() []*storeView {
-	return slices.DeleteFunc(p.usableStores(), func(s *storeView) bool { return s.isForIndex })
+func (cv *clusterView) storesForChunks() []*storeView {
+	return slices.DeleteFunc(cv.usableStores(), func(s *storeView) bool { return s.isForIndex })
 }
 
 // recordsOf returns the log's records of stores.
@@ -126,42 +200,6 @@ func recordsOf(stores []*storeView) (out []*Store) {
 		out = append(out, s.Store)
 	}
 	return out
-}
-
-func (p *planner) viewStores() {
-	p.load = newLoad(p.st.Stores)
-	p.stores = p.load.viewsOf(p.st.Stores)
-	ssds := p.st.ssdUse()
-	for _, s := range p.stores {
-		s.health = p.obs.Stores[s.ID]
-		s.isForIndex = ssds == chain.SSDsForIndex && s.Class == chain.ClassSSD
-		s.isDown, s.isUp, s.isStable = p.obs.down(p.st, s.ID), p.obs.up(p.st, s.ID), p.obs.isStable(p.st, s.ID)
-		if s.isUp {
-			p.lastArrival = max(p.lastArrival, s.health.Since)
-		}
-	}
-}
-
-func (p *planner) viewChains() {
-	p.chains = make([]chainView, len(p.st.Chains))
-	stores := make([]*storeView, 0, int(p.st.Factor+1)*len(p.chains))
-	for i, c := range p.st.Chains {
-		cfg, v, first := &c.Config, &p.chains[i], len(stores)
-		for _, members := range [...][]chain.ReplicaID{cfg.Serving, cfg.Syncing} {
-			for _, r := range members {
-				stores = append(stores, p.store(r.Store))
-			}
-		}
-		v.Chain, v.stores = c, slices.Clip(stores[first:])
-		v.size, v.isMeasured = p.obs.Sizes[cfg.Chain]
-		v.estimate = finalSize(p.obs.Estimates, v)
-		if c.isCoded() {
-			v.group, v.limit = p.chains[i-int(cfg.Shard.Number):][:cfg.Shard.Code.Width()], p.limitOf(cfg.Shard.Code)
-		}
-		if v.isSteady = p.isSteady(v); !v.isSteady {
-			p.unsteady = append(p.unsteady, v)
-		}
-	}
 }
 
 // finalSize returns a chain's size. For a position that is lost or rebuilding, that is the size of its largest sibling.
@@ -180,14 +218,38 @@ func (c *chainView) needsDecoding() bool {
 	return c.IsRebuilding() || c.isCoded() && c.stores[0].isDown
 }
 
-// isSteady reports whether a chain is complete, and nothing was reported about it.
-//
-// Invariant: such a chain needs no repair and waits for nothing. Only a move or a split changes it.
-func (p *planner) isSteady(c *chainView) bool {
-	cfg, factor := &c.Config, p.factorOf(c.Chain)
-	return cfg.Factor == factor && cfg.MinAck == minAck(factor) && len(c.stores) == int(factor) && len(cfg.Settled) == int(factor) &&
-		len(c.Suspect)+len(c.Damaged) == 0 && !c.IsRebuilding() && !p.reported[cfg.Chain] && !p.obs.LackChunks[cfg.Chain] &&
-		!slices.ContainsFunc(c.stores, func(s *storeView) bool { return s.isDown })
+// isComplete reports whether a chain has exactly the members that it should have, all settled, sound and on stores that are not down.
+func (c *chainView) isComplete() bool {
+	cfg := &c.Config
+	return cfg.Factor == c.factor && cfg.MinAck == minAck(c.factor) && len(c.stores) == int(c.factor) && len(cfg.Settled) == int(c.factor) &&
+		len(c.Suspect)+len(c.Damaged) == 0 && !c.IsRebuilding() && !slices.ContainsFunc(c.stores, func(s *storeView) bool { return s.isDown })
+}
+
+// isReplacement reports whether a store has replaced another one, and the chain lacks a member that was on a replaced store. These need
+// not be the same, because disks that were replaced together may get each other's chains.
+func (cv *clusterView) isReplacement(c *chainView, s *storeView) bool {
+	if s.Replaces.IsZero() {
+		return false
+	}
+	isReplaced := func(s *storeView) bool { return s != nil && s.State == chain.StoreReplaced }
+	missing := int(c.Config.Factor) - len(c.Config.Serving) + oneIf(c.IsRebuilding())
+	for _, f := range slices.Backward(c.Former) {
+		if missing > 0 && (f.Replica.Store == s.ID || isReplaced(cv.store(f.Replica.Store))) {
+			return true
+		}
+		missing -= oneIf(c.wasFilled(f.Replica))
+	}
+	return slices.ContainsFunc(c.stores, isReplaced)
+}
+
+// firstUnsteady returns the first chain that is not steady and matches, or nil.
+func (cv *clusterView) firstUnsteady(match func(*Chain) bool) *Chain {
+	for _, c := range cv.unsteady {
+		if match(c.Chain) {
+			return c.Chain
+		}
+	}
+	return nil
 }
 
 // cheapest keeps the first of the values with the lowest cost. Costs are compared element by element.
@@ -205,4 +267,12 @@ func (b *cheapest[T]) offer(v T, cost ...int) {
 // beats reports whether the value is cheaper than any whose cost begins with prefix.
 func (b *cheapest[T]) beats(prefix ...int) bool {
 	return b.cost != nil && slices.Compare(b.cost[:len(prefix)], prefix) < 0
+}
+
+// oneIf returns 1 if the condition is true, and 0 otherwise.
+func oneIf(cond bool) int {
+	if cond {
+		return 1
+	}
+	return 0
 }

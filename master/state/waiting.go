@@ -11,17 +11,17 @@ import (
 
 // removeDown is like removeFailed, but keeps a tablet readable through its members that wait for space. It removes the members that
 // are gone first. It keeps the waiting ones if the logs of the others run out too: their removal would allow only a few more writes.
-func (p *planner) removeDown(c *Chain) *ChangeChain {
+func (rp *repairer) removeDown(c *Chain) *ChangeChain {
 	cfg := &c.Config
 	var gone, waiting []chain.ReplicaID
 	withRoom := 0
 	for _, r := range cfg.Serving {
-		switch h := p.obs.Stores[r.Store]; {
-		case p.isDiverged(c, r):
-			return p.removeFailed(c)
+		switch h := rp.members.health(r.Store); {
+		case rp.reports.IsDiverged(cfg, r):
+			return rp.removeFailed(c)
 		case h.WaitsForSpace && !h.Broken:
 			waiting = append(waiting, r)
-		case p.obs.down(p.st, r.Store):
+		case rp.members.isDown(r.Store):
 			gone = append(gone, r)
 		case !h.LogRunsOut:
 			withRoom++
@@ -31,9 +31,9 @@ func (p *planner) removeDown(c *Chain) *ChangeChain {
 	switch {
 	case cfg.Kind != chain.KindIndex || len(waiting) == 0:
 	case len(gone) > 0 && len(cfg.Serving)-len(gone) >= int(cfg.MinAck) && slices.ContainsFunc(cfg.Settled, stays):
-		return &ChangeChain{Kind: ChangeRemove, Replicas: gone, Reason: p.whyDown(gone[0].Store)}
-	case len(gone) == 0 && withRoom < int(cfg.MinAck) && len(cfg.Syncing) == 0 && p.candidate(c, waiting) == nil:
+		return &ChangeChain{Kind: ChangeRemove, Replicas: gone, Reason: rp.members.whyDown(gone[0].Store)}
+	case len(gone) == 0 && withRoom < int(cfg.MinAck) && len(cfg.Syncing) == 0 && rp.chooser.candidate(c, waiting) == nil:
 		return nil
 	}
-	return p.removeFailed(c)
+	return rp.removeFailed(c)
 }

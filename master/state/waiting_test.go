@@ -38,7 +38,7 @@ func TestMembersThatWaitForSpaceKeepATabletReadable(t *testing.T) {
 			}
 			c.Config.Settled, c.Config.Recoverable = c.Config.Serving, c.Config.Serving
 			var removed []int
-			if ch := newPlanner(st, obs).removeDown(c); ch != nil {
+			if ch := newPlanner(st, obs).repairer.removeDown(c); ch != nil {
 				require.Equal(t, ChangeRemove, ch.Kind)
 				for _, r := range ch.Replicas {
 					removed = append(removed, c.Config.Position(r))

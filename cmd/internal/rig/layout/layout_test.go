@@ -19,7 +19,7 @@ const root = "../../../.."
 
 // pure lists the packages that run in simulators. What they do depends only on their input, so they
 // must not use the clock, the disk, the network or a log.
-var pure = []string{"chain", "chain/index", "chain/data", "chain/coded", "chain/codec", "chain/lifecycle", "chain/mapcodec", "chain/tablet", "chain/wire", "master/state", "s3api/cors", "s3api/edge/head", "s3api/policy", "s3api/route", "s3api/s3err", "s3api/website"}
+var pure = []string{"chain", "chain/index", "chain/data", "chain/coded", "chain/codec", "chain/lifecycle", "chain/mapcodec", "chain/tablet", "chain/wire", "master/state", "master/state/internal/balance", "master/state/internal/reports", "s3api/cors", "s3api/edge/head", "s3api/policy", "s3api/route", "s3api/s3err", "s3api/website"}
 
 // impure lists the standard packages that a pure package must not import.
 var impure = []string{"os", "net", "time", "log", "log/slog", "net/http", "crypto/rand", "math/rand", "math/rand/v2", "sync", "context", "syscall"}
