@@ -169,7 +169,7 @@ func (wt *waits) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID) 
 		return false
 	}
 	return !slices.ContainsFunc(c.Config.Serving, func(m chain.ReplicaID) bool {
-		return !slices.Contains(down, m) && wt.st.hostOf(m.Store) == wt.st.hostOf(r.Store)
+		return !slices.Contains(down, m) && wt.st.stores().hostOf(m.Store) == wt.st.stores().hostOf(r.Store)
 	})
 }
 

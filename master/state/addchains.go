@@ -25,8 +25,8 @@ const (
 )
 
 // roomForChains returns how many chains with this many members the next command may add.
-func (st *State) roomForChains(members int) int {
-	return min(maxNewReplicas/members, maxDataChains-len(st.Chains))
+func (cl chainList) roomForChains(members int) int {
+	return min(maxNewReplicas/members, maxDataChains-len(cl))
 }
 
 // AddChains adds data chains to a running cluster.
@@ -37,16 +37,9 @@ type AddChains struct {
 	Members [][]chain.StoreID `json:"members"`
 }
 
-func (st *State) lastChain() chain.ChainID {
-	if len(st.Chains) == 0 {
-		return 0
-	}
-	return st.Chains[len(st.Chains)-1].Config.Chain
-}
-
 // nextChain returns the id for a new chain. A split reserves the id of its child.
 func (st *State) nextChain() chain.ChainID {
-	id := max(st.lastChain()+1, st.Coding.Retired.Last()+1, chain.ChainID(st.firstID()))
+	id := max(st.chains().lastID()+1, st.Coding.Retired.Last()+1, chain.ChainID(st.firstID()))
 	for _, c := range st.Chains {
 		if c.Child != nil {
 			id = max(id, c.Child.Chain+1)
@@ -59,8 +52,8 @@ func (st *State) addChains(c *AddChains) error {
 	switch {
 	case len(st.Chains) == 0:
 		return errors.New("the cluster has no chains yet")
-	case c.After != st.lastChain():
-		return fmt.Errorf("the last chain is %d, not %d", st.lastChain(), c.After)
+	case c.After != st.chains().lastID():
+		return fmt.Errorf("the last chain is %d, not %d", st.chains().lastID(), c.After)
 	case len(c.Members) == 0 || len(st.Chains)-len(st.Tablets)+len(c.Members) > maxDataChains:
 		return fmt.Errorf("%d more data chains", len(c.Members))
 	}
@@ -71,7 +64,7 @@ func (st *State) addChains(c *AddChains) error {
 	var added []*Chain
 	first := st.nextChain()
 	for i, members := range c.Members {
-		next := st.newChain(first+chain.ChainID(i), chain.KindData, members)
+		next := newChain(first+chain.ChainID(i), chain.KindData, st.Factor, members)
 		if len(members) != int(st.Factor) {
 			return fmt.Errorf("chain %d has %d members, want %d", next.Config.Chain, len(members), st.Factor)
 		}
@@ -106,7 +99,7 @@ func (ca *chainAdder) addChains() {
 	if ca.st.Feature < chain.FeatureRepair {
 		most = oldMaxAddedChains
 	}
-	lacking := min(min(ca.limits.DataChains*len(usable)/4, most)-ca.st.CountChains(chain.KindData), ca.st.roomForChains(int(ca.st.Factor)))
+	lacking := min(min(ca.limits.DataChains*len(usable)/4, most)-ca.st.CountChains(chain.KindData), ca.st.chains().roomForChains(int(ca.st.Factor)))
 	usable = slices.DeleteFunc(usable, func(s *storeView) bool { return !s.room.hasSpare() })
 	stores := recordsOf(usable)
 	if lacking <= 0 || len(stores) < int(ca.st.Factor) {
@@ -114,7 +107,7 @@ func (ca *chainAdder) addChains() {
 	}
 	hosts := map[hostPath]bool{}
 	for _, s := range stores {
-		hosts[ca.st.hostOf(s.ID)] = true
+		hosts[ca.st.stores().hostOf(s.ID)] = true
 	}
 	if len(hosts) < min(int(ca.st.Factor), ca.st.StorageHosts()) {
 		return // the copies would share a host, and no move could separate them
@@ -133,7 +126,7 @@ func (ca *chainAdder) addChains() {
 			members[len(members)-1].roles.tails++
 		}
 	}
-	add := AddChains{After: ca.st.lastChain()}
+	add := AddChains{After: ca.st.chains().lastID()}
 	for range lacking {
 		add.Members = append(add.Members, l.place(stores, int(ca.st.Factor)))
 	}

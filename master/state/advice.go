@@ -53,7 +53,7 @@ type comparison struct {
 
 // best returns the best layout, and whether it is worth the change.
 func (c *comparison) best(a *Adviser) (best LayoutForecast, isBetter bool, err error) {
-	stores := slices.DeleteFunc(c.st.stayingStores(), func(s *Store) bool { return slices.Contains(c.query.Without, s.ID) })
+	stores := slices.DeleteFunc(c.st.stores().staying(), func(s *Store) bool { return slices.Contains(c.query.Without, s.ID) })
 	now := c.present.Layout
 	wish := layoutWish{losses: c.lossesToSurvive(len(stores)), survivesHost: c.present.Survives.Host, limits: c.obs.Limits}
 	isForced := len(c.query.Without) > 0 || c.query.Survive != nil && wish.losses != now.DisksSurvived()

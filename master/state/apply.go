@@ -64,7 +64,7 @@ func (st *State) execute(cmd Command) error {
 	case cmd.AddStore != nil:
 		return st.addStore(cmd.AddStore.Store, chain.StoreID{})
 	case cmd.SetStore != nil:
-		return st.setStore(cmd.SetStore)
+		return st.stores().setState(cmd.SetStore, st.chains())
 	case cmd.Replace != nil:
 		return st.replace(cmd.Replace)
 	case cmd.Change != nil:
@@ -76,9 +76,9 @@ func (st *State) execute(cmd Command) error {
 	case cmd.Started != nil:
 		return st.markStarted(cmd.Started)
 	case cmd.Unneeded != nil:
-		return st.markUnneeded(cmd.Unneeded)
+		return st.changeFormer(&cmd.Unneeded.FormerMember, cmd.Unneeded.applyTo)
 	case cmd.Discard != nil:
-		return st.discard(cmd.Discard)
+		return st.changeFormer(cmd.Discard, cmd.Discard.discard)
 	case cmd.Domain != nil:
 		return st.setDomain(cmd.Domain)
 	case cmd.Node != nil:
@@ -118,7 +118,7 @@ func (st *State) executeGrowth(cmd Command) error {
 	case st.Feature < chain.FeatureRepair:
 		return ErrNeedsUpgrade
 	case cmd.Maintain != nil:
-		st.maintain(*cmd.Maintain)
+		st.Maintenance = cmd.Maintain.replaceIn(st.Maintenance)
 		return nil
 	case cmd.Repair != nil:
 		cmd.Repair.applyTo(&st.Repair)
@@ -126,13 +126,13 @@ func (st *State) executeGrowth(cmd Command) error {
 	case st.Feature < chain.FeatureSecrets:
 		return ErrNeedsUpgrade
 	case cmd.Trust != nil:
-		return st.changeTrust(cmd.Trust)
+		return st.trust().change(cmd.Trust)
 	case st.Feature < chain.FeatureRecovery:
 		return ErrNeedsUpgrade
 	case cmd.GiveUp != nil:
 		return st.giveUpChain(cmd.GiveUp)
 	case cmd.Release != nil:
-		return st.releaseLosses(cmd.Release)
+		return st.losses().release(cmd.Release)
 	case st.Feature < chain.FeatureCapacity:
 		return ErrNeedsUpgrade
 	case cmd.Choice != nil:
@@ -167,57 +167,8 @@ func (st *State) addStore(n NewStore, replaces chain.StoreID) error {
 	return nil
 }
 
-func (st *State) setStore(c *SetStoreState) error {
-	i := st.storeIndex(c.ID)
-	if i < 0 {
-		return fmt.Errorf("store %s is not known", c.ID)
-	}
-	old := st.Stores[i]
-	if old.Removed {
-		return fmt.Errorf("store %s was removed", c.ID)
-	}
-	if old.State != c.Expect {
-		return fmt.Errorf("store %s is in state %d, not %d", c.ID, old.State, c.Expect)
-	}
-	next := *old
-	next.State = c.State
-	switch {
-	case c.State == chain.StoreFailed && old.State != chain.StoreReplaced:
-		if old.State == chain.StoreFailed && (old.Broken || !c.Broken) {
-			return fmt.Errorf("store %s has failed already", c.ID)
-		}
-		next.Broken, next.Reason = c.Broken, c.Reason
-		if c.Broken {
-			st.markSuspect(c.ID)
-		}
-	case c.State == chain.StoreLive && old.State != chain.StoreLive:
-		// After an I/O error the store gets a new incarnation, whatever it reports.
-		next.Incarnation = max(old.Incarnation, c.Incarnation)
-		if old.Broken {
-			next.Incarnation = max(old.Incarnation+1, c.Incarnation)
-		}
-		next.Broken, next.Reason = false, ""
-		st.keepBoth(c.ID)
-	default:
-		return fmt.Errorf("store %s cannot change from state %d to %d", c.ID, old.State, c.State)
-	}
-	st.Stores[i] = &next
-	return nil
-}
-
-// keepBoth makes the store that has replaced another one an additional store, if there is one.
-func (st *State) keepBoth(id chain.StoreID) {
-	for i, s := range st.Stores {
-		if s.Replaces == id {
-			next := *s
-			next.Replaces = chain.StoreID{}
-			st.Stores[i] = &next
-		}
-	}
-}
-
 func (st *State) setDomain(c *SetDomain) error {
-	i := st.storeIndex(c.ID)
+	i := st.stores().index(c.ID)
 	if i < 0 {
 		return fmt.Errorf("store %s is not known", c.ID)
 	}
@@ -230,32 +181,8 @@ func (st *State) setDomain(c *SetDomain) error {
 	return nil
 }
 
-// markSuspect marks all replicas on a store as suspect.
-func (st *State) markSuspect(id chain.StoreID) {
-	for i, c := range st.Chains {
-		var marks []chain.ReplicaID
-		for _, r := range slices.Concat(c.Config.Serving, c.Config.Syncing, c.Config.Recoverable) {
-			if r.Store == id && !c.isSuspect(r) && !slices.Contains(marks, r) {
-				marks = append(marks, r)
-			}
-		}
-		f, was := c.former(id)
-		if len(marks) == 0 && !(was && !f.Void) {
-			continue
-		}
-		next := c.clone()
-		next.Suspect = append(next.Suspect, marks...)
-		for j := range next.Former {
-			if next.Former[j].Replica.Store == id {
-				next.Former[j].Void = true
-			}
-		}
-		st.Chains[i] = next
-	}
-}
-
 func (st *State) replace(c *ReplaceStore) error {
-	i := st.storeIndex(c.Old)
+	i := st.stores().index(c.Old)
 	if i < 0 {
 		return fmt.Errorf("store %s is not known", c.Old)
 	}
@@ -300,7 +227,7 @@ func (st *State) setFeature(c *SetFeature) error {
 	if c.Level <= st.Feature {
 		return fmt.Errorf("the feature level is %d already", st.Feature)
 	}
-	if err := st.checkSupport(c.Level, c.Without); err != nil {
+	if err := nodeList(st.Nodes).checkSupport(c.Level, c.Without); err != nil {
 		return err
 	}
 	st.Feature = c.Level

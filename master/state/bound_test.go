@@ -10,10 +10,10 @@ import (
 
 func TestOnlyAFirstCodeLowersTheBoundByItself(t *testing.T) {
 	old := &State{Feature: chain.FeatureImport}
-	bound, err := old.boundAfter(&SetCoding{Code: chain.DefaultCode})
+	bound, err := (&SetCoding{Code: chain.DefaultCode}).boundAfter(&old.Coding, old.Feature)
 	require.NoError(t, err)
 	require.Zero(t, bound)
-	_, err = old.boundAfter(&SetCoding{MinCoded: chain.DefaultBound})
+	_, err = (&SetCoding{MinCoded: chain.DefaultBound}).boundAfter(&old.Coding, old.Feature)
 	require.ErrorIs(t, err, ErrNeedsUpgrade)
 
 	upgraded := &State{Feature: chain.FeatureCapacity, Coding: chain.Coding{Code: chain.DefaultCode, Codes: []chain.Code{chain.DefaultCode}}}
@@ -27,7 +27,7 @@ func TestOnlyAFirstCodeLowersTheBoundByItself(t *testing.T) {
 	require.NoError(t, upgraded.setCoding(&SetCoding{Code: chain.DefaultCode}))
 	require.EqualValues(t, chain.HighestBound, upgraded.Coding.MinCoded)
 
-	bound, err = (&State{Feature: chain.FeatureCapacity}).boundAfter(&SetCoding{Code: chain.DefaultCode})
+	bound, err = (&SetCoding{Code: chain.DefaultCode}).boundAfter(&chain.Coding{}, chain.FeatureCapacity)
 	require.NoError(t, err)
 	require.EqualValues(t, chain.DefaultBound, bound)
 }

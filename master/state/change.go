@@ -10,7 +10,7 @@ import (
 
 // change replaces a chain's configuration with the next one, or refuses the command.
 func (st *State) change(c *ChangeChain) error {
-	i := st.chainIndex(c.Chain)
+	i := st.chains().index(c.Chain)
 	if i < 0 {
 		return fmt.Errorf("chain %d is not known", c.Chain)
 	}
@@ -27,11 +27,11 @@ func (st *State) change(c *ChangeChain) error {
 	}
 	if c.Kind == ChangeForce {
 		st.Forced = append(st.Forced, Forced{Chain: c.Chain, Epoch: next.Config.Epoch, Replica: c.Replicas[0], Reason: c.Reason})
-		st.suspendRemovals(next)
+		st.stores().suspendRemovals(next)
 		st.renewFence() // older rows may name a code that is being left
 	}
 	if c.Kind == ChangeRebuild {
-		st.fenceSiblings(next)
+		st.chains().fenceSiblings(next)
 	}
 	st.Chains[i] = next
 	return nil
@@ -142,10 +142,10 @@ func (n *Chain) join(st *State, r chain.ReplicaID) error {
 	if slices.ContainsFunc(cfg.Serving, func(m chain.ReplicaID) bool { return m.Store == r.Store }) {
 		return fmt.Errorf("store %s serves already", r.Store)
 	}
-	if st.hasSiblingOn(n, r.Store) {
+	if st.chains().hasSiblingOn(n, r.Store) {
 		return fmt.Errorf("store %s has another position of the group", r.Store)
 	}
-	if want := n.joiner(r.Store); r != want && !st.rejoinedAfterForce(n, r) {
+	if want := n.joiner(r.Store); r != want && !st.losses().rejoinedAfterForce(n, r, st.Feature) {
 		return fmt.Errorf("%s would have to be incarnation %d", r, want.Incarnation)
 	}
 	if r.Incarnation == n.Next {

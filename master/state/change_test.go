@@ -28,14 +28,14 @@ func newLab(t *testing.T, factor uint8, kind chain.Kind) *lab {
 	if kind == chain.KindData {
 		l.id = 3
 	}
-	c := l.st.Chains[l.st.chainIndex(l.id)].clone()
+	c := l.st.Chains[l.st.chains().index(l.id)].clone()
 	c.Config.Serving = nil
 	for i := range int(factor) {
 		c.Config.Serving = append(c.Config.Serving, rep(i+1, 1))
 	}
 	c.Config.Settled = append([]chain.ReplicaID{}, c.Config.Serving...)
 	c.Config.Recoverable = append([]chain.ReplicaID{}, c.Config.Serving...)
-	l.st.Chains[l.st.chainIndex(l.id)] = c
+	l.st.Chains[l.st.chains().index(l.id)] = c
 	require.NoError(t, l.st.Check())
 	return l
 }

@@ -83,7 +83,7 @@ func widthLimit(stores []*Store, parity int, countsPairs bool) int {
 // SuggestedCode returns the code that a new cluster would choose for the stores that stay.
 func (st *State) SuggestedCode() chain.Code {
 	var domains [][4]string
-	for _, s := range st.stayingStores() {
+	for _, s := range st.stores().staying() {
 		domains = append(domains, s.Domain)
 	}
 	return ChooseCode(domains, st.Coding.Wish.Parity)
@@ -112,7 +112,7 @@ func (st *State) FirstChoice(obs Observed) *CodeChoice {
 	if !st.CanChooseCode() || !obs.knowsSpace(st) {
 		return nil
 	}
-	stores := st.stayingStores()
+	stores := st.stores().staying()
 	isAway := func(s *Store) bool { return !obs.up(st, s.ID) }
 	if st.Feature < chain.FeatureLayouts || slices.ContainsFunc(stores, isAway) {
 		return &CodeChoice{Code: st.SuggestedCode()}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -14,16 +13,16 @@ import (
 const positionsPerStore = 8
 
 // maxCodes returns the limit on the enabled codes. It allows a server to grow disk by disk from 2+2 to 16+2 without leaving any.
-func (st *State) maxCodes() int {
-	if st.Feature < chain.FeatureCapacity {
+func maxCodes(feature uint32) int {
+	if feature < chain.FeatureCapacity {
 		return 4
 	}
 	return 16
 }
 
 // maxGroups returns the limit on the groups of a code. Below chain.FeatureRepair, a snapshot of the state must fit in one message.
-func (st *State) maxGroups(code chain.Code) int {
-	if st.Feature < chain.FeatureRepair {
+func maxGroups(feature uint32, code chain.Code) int {
+	if feature < chain.FeatureRepair {
 		return 256
 	}
 	return maxAddedChains / code.Width()
@@ -101,7 +100,7 @@ func (st *State) setCoding(c *SetCoding) error {
 	next := st.Coding
 	next.Wish = chain.CodeWish{} // an operator's code replaces the choice
 	if !slices.Contains(next.InUse(), c.Code) {
-		if err := CheckCode(c.Code, st.countStaying(), st.Factor); err != nil {
+		if err := CheckCode(c.Code, st.stores().countStaying(), st.Factor); err != nil {
 			return err
 		}
 		if n := len(st.stayingForChunks()); n < c.Code.Width() {
@@ -111,7 +110,7 @@ func (st *State) setCoding(c *SetCoding) error {
 		next.Leaving = withoutCode(next.Leaving, c.Code)
 	}
 	if !next.Has(c.Code) {
-		if len(next.Codes) >= st.maxCodes() {
+		if len(next.Codes) >= maxCodes(st.Feature) {
 			return fmt.Errorf("the cluster has %d codes already: %v; `catena layout apply` leaves those that no bucket has chosen", len(next.Codes), next.Codes)
 		}
 		next.Codes = append(slices.Clone(next.Codes), c.Code)
@@ -119,7 +118,7 @@ func (st *State) setCoding(c *SetCoding) error {
 	if !c.ForBuckets || next.Code.IsZero() {
 		next.Code, next.IsDefault = c.Code, c.IsDefault
 	}
-	bound, err := st.boundAfter(c)
+	bound, err := c.boundAfter(&st.Coding, st.Feature)
 	if err != nil {
 		return err
 	}
@@ -131,26 +130,26 @@ func (st *State) setCoding(c *SetCoding) error {
 	return nil
 }
 
-// boundAfter returns the cluster's bound after a command. A cluster that has had a code keeps its bound until its operator names another.
-func (st *State) boundAfter(c *SetCoding) (chain.Bound, error) {
+// boundAfter returns the cluster's bound after the command. A cluster that has had a code keeps its bound until its operator names another.
+func (c *SetCoding) boundAfter(before *chain.Coding, feature uint32) (chain.Bound, error) {
 	switch {
-	case c.MinCoded != 0 && st.Feature < chain.FeatureCapacity:
+	case c.MinCoded != 0 && feature < chain.FeatureCapacity:
 		return 0, ErrNeedsUpgrade
 	case c.MinCoded != 0:
 		return c.MinCoded, c.MinCoded.Validate()
-	case !st.Coding.IsEnabled() && st.Coding.Fence == 0 && st.Feature >= chain.FeatureCapacity:
+	case !before.IsEnabled() && before.Fence == 0 && feature >= chain.FeatureCapacity:
 		return chain.DefaultBound, nil
 	}
-	return st.Coding.MinCoded, nil
+	return before.MinCoded, nil
 }
 
 func (st *State) addGroups(c *AddGroups) error {
 	switch {
 	case len(st.Chains) == 0 || !slices.Contains(st.Coding.InUse(), c.Code):
 		return fmt.Errorf("the code %s is not enabled", c.Code)
-	case c.After != st.lastChain():
-		return fmt.Errorf("the last chain is %d, not %d", st.lastChain(), c.After)
-	case len(c.Members) == 0 || len(st.Groups(c.Code))+len(c.Members) > st.maxGroups(c.Code):
+	case c.After != st.chains().lastID():
+		return fmt.Errorf("the last chain is %d, not %d", st.chains().lastID(), c.After)
+	case len(c.Members) == 0 || len(st.Groups(c.Code))+len(c.Members) > maxGroups(st.Feature, c.Code):
 		return fmt.Errorf("%d more groups", len(c.Members))
 	}
 	next := st.Clone()
@@ -160,7 +159,7 @@ func (st *State) addGroups(c *AddGroups) error {
 		}
 		first := next.nextChain()
 		for i, id := range members {
-			position := next.newChain(first+chain.ChainID(i), chain.KindCoded, []chain.StoreID{id})
+			position := newChain(first+chain.ChainID(i), chain.KindCoded, next.FactorOf(chain.KindCoded), []chain.StoreID{id})
 			position.Config.Shard, position.Pending = chain.Shard{Code: c.Code, Number: uint8(i)}, true
 			next.Chains = append(next.Chains, position)
 		}
@@ -173,9 +172,7 @@ func (st *State) addGroups(c *AddGroups) error {
 }
 
 // Groups returns the first position of each group of a code.
-func (st *State) Groups(code chain.Code) []*Chain {
-	return st.chainsWhere(func(c *Chain) bool { return c.beginsGroupOf(code) })
-}
+func (st *State) Groups(code chain.Code) []*Chain { return st.chains().groups(code) }
 
 // CountChains returns the number of chains of a kind.
 func (st *State) CountChains(kind chain.Kind) (n int) {
@@ -193,32 +190,7 @@ func (c *Chain) beginsGroupOf(code chain.Code) bool {
 }
 
 // Siblings returns the other positions of a chain's group. It is empty for a chain of another kind.
-func (st *State) Siblings(c *Chain) (out []*Chain) {
-	for _, id := range c.Config.Siblings() {
-		out = append(out, st.Chain(id))
-	}
-	return out
-}
-
-// hasSiblingOn reports whether a store has a member of another position of a chain's group.
-func (st *State) hasSiblingOn(c *Chain, id chain.StoreID) bool {
-	return slices.ContainsFunc(st.Siblings(c), func(s *Chain) bool { return s.HasMember(id) })
-}
-
-// checkGroup returns an error unless a position fits its siblings: one code, one generation, and no store with two of them.
-func (st *State) checkGroup(c *Chain) error {
-	var errs []error
-	for _, id := range c.Config.Siblings() {
-		s, want := st.Chain(id), c.Config.Shard
-		want.Number = uint8(id - c.Config.Group())
-		if s == nil || s.Config.Shard != want {
-			errs = append(errs, fmt.Errorf("chain %d is not a sibling of chain %d", id, c.Config.Chain))
-		} else if slices.ContainsFunc(s.Config.Serving, func(r chain.ReplicaID) bool { return c.HasMember(r.Store) }) {
-			errs = append(errs, fmt.Errorf("chains %d and %d are positions of one group, and share a store", id, c.Config.Chain))
-		}
-	}
-	return errors.Join(errs...)
-}
+func (st *State) Siblings(c *Chain) []*Chain { return st.chains().siblings(c) }
 
 // addGroups plans the groups that one code lacks for the number of stores.
 func (ca *chainAdder) addGroups() {
@@ -227,7 +199,7 @@ func (ca *chainAdder) addGroups() {
 	}
 	usable := ca.cluster.storesForChunks()
 	for _, code := range ca.st.Coding.InUse() {
-		lacking := min(ca.st.groupsFor(code, len(usable))-len(ca.st.Groups(code)), ca.st.roomForChains(1)/code.Width())
+		lacking := min(groupsFor(ca.st.Feature, code, len(usable))-len(ca.st.Groups(code)), ca.st.chains().roomForChains(1)/code.Width())
 		if lacking <= 0 {
 			continue
 		}
@@ -236,17 +208,17 @@ func (ca *chainAdder) addGroups() {
 			ca.blockedCode = code
 			continue
 		}
-		ca.out.emit(Command{AddGroups: &AddGroups{After: ca.st.lastChain(), Code: code, Members: ca.cluster.placeGroups(usable, code, limit, lacking)}})
+		ca.out.emit(Command{AddGroups: &AddGroups{After: ca.st.chains().lastID(), Code: code, Members: ca.cluster.placeGroups(usable, code, limit, lacking)}})
 		return
 	}
 }
 
 // groupsFor returns the number of groups that a code should have on this many stores.
-func (st *State) groupsFor(code chain.Code, stores int) int {
+func groupsFor(feature uint32, code chain.Code, stores int) int {
 	if stores < code.Width() {
 		return 0
 	}
-	return min(positionsPerStore*stores/code.Width(), st.maxGroups(code))
+	return min(positionsPerStore*stores/code.Width(), maxGroups(feature, code))
 }
 
 // placeGroups chooses the stores of n new groups. Only data shards serve reads, so it rotates their order.

@@ -72,7 +72,7 @@ func (s *sim) requireSpread(want ...int) {
 
 // positionsOn returns the number of a store's positions whose shard number is below a limit.
 func (s *sim) positionsOn(id chain.StoreID, below uint8) int {
-	return len(s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.Config.Shard.Number < below && c.HasMember(id) }))
+	return len(s.st.chains().where(func(c *Chain) bool { return c.isCoded() && c.Config.Shard.Number < below && c.HasMember(id) }))
 }
 
 func TestGroupsAreSpreadOverHosts(t *testing.T) {
@@ -177,7 +177,7 @@ func TestTheLogRefusesInvalidGroups(t *testing.T) {
 	add := func(after chain.ChainID, code chain.Code, stores ...chain.StoreID) error {
 		return s.try(Command{AddGroups: &AddGroups{After: after, Code: code, Members: [][]chain.StoreID{stores}}})
 	}
-	last := s.st.lastChain()
+	last := s.st.chains().lastID()
 	require.ErrorContains(t, add(last, chain.DefaultCode), "the code 4+2 is not enabled")
 	require.ErrorContains(t, add(last-1, code21, sid(1), sid(2), sid(3)), "the last chain is")
 	require.ErrorContains(t, add(last, code21, sid(1), sid(2)), "a group of 2 positions, want 3")

@@ -45,11 +45,6 @@ func placesAt(level int, stores []*Store, room int) (places int) {
 	return places
 }
 
-// stayingStores returns the stores that stay, including absent and broken ones.
-func (st *State) stayingStores() []*Store {
-	return slices.DeleteFunc(slices.Clone(st.Stores), func(s *Store) bool { return !s.Stays() })
-}
-
 // spreadLimitOf returns the limit for the groups of a code.
 func (st *State) spreadLimitOf(code chain.Code) spreadLimit {
 	stores := st.stayingForChunks()
@@ -105,7 +100,7 @@ func (c *chainView) fitsGroup(s *storeView) bool {
 	return !isCrowded && !c.hasSiblingOn(s)
 }
 
-// hasSiblingOn is State.hasSiblingOn for views.
+// hasSiblingOn is chainList.hasSiblingOn for views.
 func (c *chainView) hasSiblingOn(s *storeView) (found bool) {
 	for o := range c.siblings {
 		found = found || slices.Contains(o.stores, s)

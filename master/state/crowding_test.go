@@ -167,7 +167,7 @@ func TestAStoreOfUnreadableGroupsCanBeDrained(t *testing.T) {
 	s.settleDown()
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
 	s.settleDown()
-	require.Empty(t, s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) }))
+	require.Empty(t, s.st.chains().where(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) }))
 }
 
 // Regression: the explanation blamed a reservation that the planner ignores in this case.
@@ -178,7 +178,7 @@ func TestTheDrainOfAnUnreadableGroupDoesNotWaitForReservations(t *testing.T) {
 	s.settleDown()
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 1)))
 	p := newPlanner(s.st, s.observed(nil))
-	c := s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) })[0]
+	c := s.st.chains().where(func(c *Chain) bool { return c.isCoded() && c.HasMember(sid(1)) })[0]
 	require.True(t, slices.Contains(p.chooser.reservedForSiblings(p.cluster.view(c)), p.cluster.store(sid(7))))
 	require.NotContains(t, p.explainer.whyNotMoved(c), "reserved")
 }

@@ -28,7 +28,7 @@ type dispute struct {
 
 // disputes finds the broken links of chains in the complaints of their members, and chooses whom to evict.
 //
-// Invariant: a member is evicted only if the others can commit without it.
+// Invariant: it evicts a member only if the others can commit without it.
 type disputes struct {
 	members *memberStatus
 	chains  []*Chain
@@ -41,7 +41,7 @@ type disputes struct {
 }
 
 func newDisputes(st *State, obs *Observed, members *memberStatus) *disputes {
-	ds := &disputes{members: members, chains: st.Chains, hostOf: st.hostOf, stallsAfter: obs.Limits.DisputeAfter}
+	ds := &disputes{members: members, chains: st.Chains, hostOf: st.stores().hostOf, stallsAfter: obs.Limits.DisputeAfter}
 	for _, k := range obs.Complaints {
 		put(&ds.complaints, k.Chain, append(ds.complaints[k.Chain], k))
 	}

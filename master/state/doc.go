@@ -8,7 +8,7 @@
 //     chain names the epoch that it expects. A repeated or late command changes nothing.
 //   - Next is the planner. It returns the next commands for a State and the driver's
 //     observations. Apply checks every command again, so wrong observations can reduce
-//     availability but never lose data.
+//     availability but never lose data. ../PLANNER.md lists the parts of the planner and of State.
 //
 // Terms: a member of a chain either serves or joins (is being filled). A former member was
 // removed, and can only come back as a joiner. A member is suspect if its store had an I/O

@@ -49,27 +49,17 @@ func (c *SetIntent) names(st *State, s *Store) bool {
 // Stays reports whether the store is not replaced and has no intent.
 func (s *Store) Stays() bool { return s.State != chain.StoreReplaced && s.Intent == "" }
 
-func (st *State) isDraining(id chain.StoreID) bool {
-	s := st.Store(id)
-	return s != nil && s.Intent != ""
-}
-
 // OwnerOf returns the node that has a store, or zero without a network. A store that has been missing since before the
 // network was never offered with a node. It belongs to the founder, whose record comes first.
-func (st *State) OwnerOf(s *Store) chain.NodeID {
-	if s.Node.IsZero() && len(st.Nodes) > 0 {
-		return st.Nodes[0].ID
-	}
-	return s.Node
-}
+func (st *State) OwnerOf(s *Store) chain.NodeID { return nodeList(st.Nodes).ownerOf(s) }
 
 func (st *State) setIntent(c *SetIntent) error {
-	if err := st.checkIntent(c); err != nil {
+	if err := c.check(st.stores(), st.Nodes); err != nil {
 		return err
 	}
 	next := st.Clone()
 	if !c.Node.IsZero() {
-		next.Nodes[next.nodeIndex(c.Node)].Intent = c.Intent
+		next.Nodes[nodeList(next.Nodes).index(c.Node)].Intent = c.Intent
 	}
 	for i, s := range next.Stores {
 		if c.names(st, s) {
@@ -89,22 +79,22 @@ func (st *State) setIntent(c *SetIntent) error {
 	return nil
 }
 
-// checkIntent returns an error if the command is malformed, or names a store or node that is not in the cluster.
-func (st *State) checkIntent(c *SetIntent) error {
+// check returns an error if the command is malformed, or names a store or node that is not in the cluster.
+func (c *SetIntent) check(stores storeTable, nodes nodeList) error {
 	switch {
 	case c.Intent != "" && c.Intent != chain.IntentDrain && c.Intent != chain.IntentRemove:
 		return fmt.Errorf("unknown intent %q", c.Intent)
 	case c.Node.IsZero() == (len(c.Stores) == 0):
 		return errors.New("name either stores or a node")
-	case !c.Node.IsZero() && st.Node(c.Node) == nil:
+	case !c.Node.IsZero() && nodes.get(c.Node) == nil:
 		return fmt.Errorf("node %s is not in the cluster", shortID(c.Node))
 	}
 	for _, id := range c.Stores {
-		s := st.Store(id)
+		s := stores.get(id)
 		if s == nil || s.Removed {
 			return fmt.Errorf("disk %s is not in the cluster", shortID(id))
 		}
-		if n := st.Node(st.OwnerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
+		if n := nodes.get(nodes.ownerOf(s)); n != nil && n.Intent != "" && c.Intent != n.Intent && c.Intent != chain.IntentRemove {
 			return fmt.Errorf("disk %s follows its host %s, which is drained or being removed; `catena node drain --cancel %.8s` ends that", shortID(id), n.Host, n.ID)
 		}
 	}
@@ -114,29 +104,16 @@ func (st *State) checkIntent(c *SetIntent) error {
 // checkRemaining returns an error if too few stores and nodes would remain for the chains or for the masters.
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
-	if n := st.countStaying(); n < int(st.Factor) && st.hasNewLeaver(before) {
+	if n := st.stores().countStaying(); n < int(st.Factor) && st.stores().hasNewLeaver(before.stores()) {
 		return fmt.Errorf("%d disks would remain, but each file has %d copies; first add a disk or cancel a drain", n, st.Factor)
 	}
-	if n := st.countStaying(); n < st.storesNeeded() && st.hasNewLeaver(before) {
+	if n := st.stores().countStaying(); n < st.storesNeeded() && st.stores().hasNewLeaver(before.stores()) {
 		return fmt.Errorf("%d disks would remain, but the erasure code needs %d; add a disk first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {
 		return errors.New("no directory for a master would remain; first add a host with the role master")
 	}
 	return nil
-}
-
-// countStaying returns the number of stores that stay and have had no I/O error.
-func (st *State) countStaying() (n int) {
-	for _, s := range st.Stores {
-		n += oneIf(s.Stays() && !s.Broken)
-	}
-	return n
-}
-
-// hasNewLeaver reports whether a store that stayed in before no longer stays.
-func (st *State) hasNewLeaver(before *State) bool {
-	return slices.ContainsFunc(st.Stores, func(s *Store) bool { return !s.Stays() && before.Store(s.ID).Stays() })
 }
 
 // needs reports whether a store has a member of the chain, or a replica of its recoverable set.
@@ -161,7 +138,7 @@ func (st *State) removeStore(id chain.StoreID) error {
 	}
 	next := &Store{Store: s.Store, Incarnation: s.Incarnation}
 	next.State, next.Removed = chain.StoreReplaced, true
-	st.Stores[st.storeIndex(id)] = next
+	st.Stores[st.stores().index(id)] = next
 	for i, c := range st.Chains {
 		if _, was := c.former(id); was {
 			st.Chains[i] = c.without(id)
@@ -184,17 +161,12 @@ func (st *State) removeNode(id chain.NodeID) error {
 	switch {
 	case n == nil || n.Intent != chain.IntentRemove:
 		return fmt.Errorf("node %s is not being removed", id)
-	case !st.isEmpty(n):
+	case !nodeList(st.Nodes).isEmpty(n, st.Stores):
 		return fmt.Errorf("node %s still has a store or a voter", id)
 	}
 	st.Nodes = slices.DeleteFunc(st.Nodes, func(n chain.Node) bool { return n.ID == id })
 	st.RemovedNodes = append(st.RemovedNodes, id)
 	return nil
-}
-
-// isEmpty reports whether a node has no voter, and all its stores were removed.
-func (st *State) isEmpty(n *chain.Node) bool {
-	return !n.Voter && !slices.ContainsFunc(st.Stores, func(s *Store) bool { return st.OwnerOf(s) == n.ID && !s.Removed })
 }
 
 // Removals returns the commands that remove the stores and nodes that are no longer needed. A store is kept until each chain that
@@ -209,14 +181,14 @@ func Removals(st *State, by Confirm, hasVoter func(chain.StoreID) bool) []Comman
 	for _, s := range st.Stores {
 		mayNeed := func(c *Chain) bool {
 			_, was := c.former(s.ID)
-			return c.needs(s.ID) || was && !st.hasAllCopies(c, by)
+			return c.needs(s.ID) || was && !st.redundancy().hasAllCopies(c, by)
 		}
 		if s.Intent == chain.IntentRemove && !s.Removed && !hasVoter(s.ID) && !st.Losses.KeepsStore(s.ID) && !slices.ContainsFunc(st.Chains, mayNeed) {
 			out.emit(Command{RemoveStore: &s.ID})
 		}
 	}
 	for _, n := range st.Nodes {
-		if n.Intent == chain.IntentRemove && st.isEmpty(&n) {
+		if n.Intent == chain.IntentRemove && nodeList(st.Nodes).isEmpty(&n, st.Stores) {
 			out.emit(Command{RemoveNode: &n.ID})
 		}
 	}

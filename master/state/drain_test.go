@@ -40,7 +40,7 @@ func (s *sim) withNodes() {
 }
 
 func (s *sim) joiners() int {
-	return len(s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Syncing) > 0 }))
+	return len(s.st.chains().where(func(c *Chain) bool { return len(c.Config.Syncing) > 0 }))
 }
 
 func TestADrainEmptiesAStoreWithoutLosingRedundancy(t *testing.T) {
@@ -48,7 +48,7 @@ func TestADrainEmptiesAStoreWithoutLosingRedundancy(t *testing.T) {
 	had := s.on(2)
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 2)))
 	for s.round(s.oneInSync(), 1000) > 0 {
-		require.Empty(t, s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Settled) < 3 }))
+		require.Empty(t, s.st.chains().where(func(c *Chain) bool { return len(c.Config.Settled) < 3 }))
 	}
 	require.Zero(t, s.on(2))
 	require.Positive(t, had)
@@ -66,7 +66,7 @@ func TestAMoveIsNotBelowTheFactor(t *testing.T) {
 	s := balanced(t, 5)
 	require.NoError(t, s.propose(intent(chain.IntentDrain, 2)))
 	s.round(nil, 1000)
-	moving := s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Syncing) > 0 })
+	moving := s.st.chains().where(func(c *Chain) bool { return len(c.Config.Syncing) > 0 })
 	require.NotEmpty(t, moving)
 	require.Empty(t, s.st.BelowFactor(s.confirm()))
 
@@ -316,7 +316,7 @@ func TestTheForecastNamesADrainWithoutAnotherStore(t *testing.T) {
 	f, err := Preview(s.st, obs, intent(chain.IntentDrain, 1))
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(f.Notes, "\n"), "delete objects")
-	c := s.st.chainsWhere(func(c *Chain) bool { return !c.HasMember(sid(4)) })[0]
+	c := s.st.chains().where(func(c *Chain) bool { return !c.HasMember(sid(4)) })[0]
 	require.Contains(t, newPlanner(s.st, obs).explainer.whyNotMoved(c), "every other working store already has a copy")
 }
 
@@ -356,7 +356,7 @@ func TestADrainDoesNotWaitForAnAbsentStore(t *testing.T) {
 	for s.round(s.oneInSync(), 1000) > 0 {
 	}
 	require.Zero(t, s.on(3))
-	require.NotEmpty(t, s.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Serving) < 3 }), "the other chains still wait")
+	require.NotEmpty(t, s.st.chains().where(func(c *Chain) bool { return len(c.Config.Serving) < 3 }), "the other chains still wait")
 }
 
 // Regression: neither the plan nor the status mentioned that a zone had two copies of every chain.
@@ -402,7 +402,7 @@ func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
 	s.now = s.now.Add(40 * chain.Second)
 	s.run()
 	require.Zero(t, s.on(3))
-	require.Empty(t, s.st.chainsWhere(s.st.sharesHost))
+	require.Empty(t, s.st.chains().where(s.st.spread().sharesHost))
 }
 
 // Regression: status estimated a second for repairs that only a running drain would have begun before the end of their wait.

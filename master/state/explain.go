@@ -54,7 +54,7 @@ func Explain(st *State, obs Observed) Explanation {
 	if st.Feature < chain.FeatureGrowth && len(st.LiveStores()) > int(st.Factor) {
 		out.Notes = append(out.Notes, "no replicas move for balance until `catena upgrade` has raised the feature level")
 	}
-	out.Notes = append(out.Notes, p.st.spreadNotes()...)
+	out.Notes = append(out.Notes, p.st.spread().notes()...)
 	for _, s := range p.cluster.stores {
 		if p.balancer.lacksRoom[s.index] && p.out.isEmpty() {
 			out.Notes = append(out.Notes, fmt.Sprintf("store %s gets no more replicas, so that some of its space stays free for writes", s.ID.String()[:8]))
@@ -140,7 +140,7 @@ func (ex *explainer) waitReasonCoded(c *Chain) string {
 		return ""
 	case complete < k && works && !c.IsRebuilding():
 		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", k)
-	case complete < k && !ex.st.isGivenUp(c):
+	case complete < k && !ex.st.losses().isGivenUp(c):
 		return fmt.Sprintf("only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store. "+
 			"If they are lost for good, so are these objects. %s", complete, k, acceptAdvice)
 	case works && unsound != "" && ex.chooser.rebuildTarget(v) == nil:

@@ -143,7 +143,7 @@ func TestWhatTheChainsWaitFor(t *testing.T) {
 func TestBlockedChainsAreNotBeingFilled(t *testing.T) {
 	toCopy := func(s *sim) map[chain.ChainID]int64 {
 		sizes := map[chain.ChainID]int64{}
-		for _, c := range s.st.chainsWhere(plan(s.st, s.observed(nil)).balancer.isBeingFilled) {
+		for _, c := range s.st.chains().where(plan(s.st, s.observed(nil)).balancer.isBeingFilled) {
 			sizes[c.Config.Chain] = s.sizes[c.Config.Chain]
 		}
 		return sizes

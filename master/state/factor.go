@@ -76,7 +76,7 @@ func (st *State) whyFactorWaits(obs *Observed) string {
 	isUsable := func(s *Store) bool {
 		return s.Stays() && obs.isStable(st, s.ID) && obs.Stores[s.ID].MaintenanceLeft == 0
 	}
-	if n := st.countHosts(isUsable); n < defaultFactor {
+	if n := st.stores().countHosts(isUsable); n < defaultFactor {
 		return fmt.Sprintf("once %d hosts have disks that work, and are neither drained nor in maintenance (now %d)", defaultFactor, n)
 	}
 	if st.Paused {
@@ -99,7 +99,7 @@ func (st *State) whyFactorWaits(obs *Observed) string {
 		}
 	}
 	lacking := defaultFactor * size
-	for _, space := range st.spaceByHost(obs, held, isUsable) {
+	for _, space := range st.stores().spaceByHost(obs, held, isUsable) {
 		lacking -= min(space, size) // a host gets at most one copy
 	}
 	if lacking > 0 {
@@ -110,13 +110,13 @@ func (st *State) whyFactorWaits(obs *Observed) string {
 }
 
 // spaceByHost returns how many bytes of replicas the usable stores of each host can hold, including those in held.
-func (st *State) spaceByHost(obs *Observed, held map[chain.StoreID]int64, isUsable func(*Store) bool) map[hostPath]int64 {
+func (tb storeTable) spaceByHost(obs *Observed, held map[chain.StoreID]int64, isUsable func(*Store) bool) map[hostPath]int64 {
 	space, counted := map[hostPath]int64{}, map[[4]string]bool{}
-	for _, s := range st.Stores {
+	for _, s := range tb.list {
 		if !isUsable(s) {
 			continue
 		}
-		host, h := st.hostOf(s.ID), obs.Stores[s.ID]
+		host, h := tb.hostOf(s.ID), obs.Stores[s.ID]
 		space[host] += held[s.ID]
 		if !counted[s.Domain] && !h.Full { // the stores of a disk share its free space
 			counted[s.Domain] = true

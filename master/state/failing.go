@@ -28,7 +28,7 @@ func DrainFailing(st *State, obs Observed) []Command {
 func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	r := newSimulation(st, obs)
 	isUsable := func(s *Store) bool { return s.Stays() && obs.up(st, s.ID) }
-	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seatDomains(isUsable, hasMasterRole), r.st.seatDomains(isUsable, hasMasterRole), voterSpread) {
+	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seats().domains(isUsable, hasMasterRole), r.st.seats().domains(isUsable, hasMasterRole), voterSpread) {
 		return false
 	}
 	if st.whyLimitLifted(r.st) != "" {
@@ -37,15 +37,8 @@ func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	r.run()
 	return !slices.ContainsFunc(st.Chains, func(before *Chain) bool {
 		after := r.st.Chain(before.Config.Chain)
-		return slices.ContainsFunc(drain.Stores, after.HasMember) || losesSpread(st.servingDomains(before), r.st.servingDomains(after), int(st.Factor))
+		return slices.ContainsFunc(drain.Stores, after.HasMember) || losesSpread(st.spread().servingDomains(before), r.st.spread().servingDomains(after), int(st.Factor))
 	})
-}
-
-func (st *State) servingDomains(c *Chain) (domains [][4]string) {
-	for _, r := range c.Config.Serving {
-		domains = append(domains, st.Store(r.Store).Domain)
-	}
-	return domains
 }
 
 // losesSpread reports whether the number of distinct domains falls at any level, and ends below enough.

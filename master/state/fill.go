@@ -143,7 +143,7 @@ func takenBy(c *Chain, r chain.ReplicaID, obs *Observed) int64 {
 func (m *model) rest() {
 	for range maxSimulationRounds {
 		m.startChains()
-		m.st.discardUnneeded()
+		m.st.chains().discardUnneeded(m.st.redundancy())
 		m.measure()
 		m.out.Moves = nil
 		if !m.step() {
@@ -168,17 +168,17 @@ func (m *model) startChains() {
 }
 
 // discardUnneeded discards the former members of complete chains, as the masters do after a while.
-func (st *State) discardUnneeded() {
+func (cl chainList) discardUnneeded(rd redundancy) {
 	isKept := func(f Former) bool { return !f.Discarded }
-	for i, c := range st.Chains {
-		if !slices.ContainsFunc(c.Former, isKept) || !st.complete(c) {
+	for i, c := range cl {
+		if !slices.ContainsFunc(c.Former, isKept) || !rd.isComplete(c) {
 			continue
 		}
 		next := c.clone()
 		for j := range next.Former {
 			next.Former[j].Void, next.Former[j].Discarded = true, true
 		}
-		st.Chains[i] = next
+		cl[i] = next
 	}
 }
 
@@ -334,7 +334,7 @@ func (m *model) writableSpace() (sum int64) {
 func (m *model) indexIsFull() bool {
 	isFull := func(r chain.ReplicaID) bool { return m.spaces[r.Store] != nil && m.spaces[r.Store].writable() <= 0 }
 	return slices.ContainsFunc(m.st.Chains, func(c *Chain) bool {
-		return c.Config.Kind == chain.KindIndex && !m.st.isSystem(c) && slices.ContainsFunc(c.Config.Serving, isFull)
+		return c.Config.Kind == chain.KindIndex && !tabletList(m.st.Tablets).isSystem(c) && slices.ContainsFunc(c.Config.Serving, isFull)
 	})
 }
 
@@ -350,7 +350,7 @@ func (m *model) storedBytes(match func(*Chain) bool) (sum int64) {
 
 // scaleChains multiplies the sizes of the chains that match by a factor.
 func (m *model) scaleChains(match func(*Chain) bool, factor float64) {
-	for _, c := range m.st.chainsWhere(match) {
+	for _, c := range m.st.chains().where(match) {
 		m.obs.Estimates[c.Config.Chain] = int64(math.Ceil(float64(m.obs.Estimates[c.Config.Chain]) * factor))
 	}
 	m.measure()

@@ -29,7 +29,7 @@ func (n *Chain) recordServed(old *chain.Config) {
 // or a recovery has given up.
 func (st *State) GivenUpOn(id chain.StoreID) (chains int) {
 	for _, c := range st.Chains {
-		if _, ok := st.givenUpReplica(c, id); ok {
+		if _, ok := st.losses().givenUpReplica(c, id); ok {
 			chains++
 		}
 	}
@@ -39,7 +39,7 @@ func (st *State) GivenUpOn(id chain.StoreID) (chains int) {
 // KeptOn returns the part of GivenUpOn whose replicas the store keeps until ReleaseLosses.
 func (st *State) KeptOn(id chain.StoreID) (chains int) {
 	for _, c := range st.Chains {
-		if r, ok := st.givenUpReplica(c, id); ok && st.Losses.KeepsReplica(&c.Config, r) {
+		if r, ok := st.losses().givenUpReplica(c, id); ok && st.Losses.KeepsReplica(&c.Config, r) {
 			chains++
 		}
 	}
@@ -48,39 +48,6 @@ func (st *State) KeptOn(id chain.StoreID) (chains int) {
 
 // unkeptOn returns the rest of GivenUpOn, which a removal of the store deletes without waiting for ReleaseLosses.
 func (st *State) unkeptOn(id chain.StoreID) (chains int) { return st.GivenUpOn(id) - st.KeptOn(id) }
-
-// givenUpReplica returns the replica on a store for which GivenUpOn counts a chain.
-func (st *State) givenUpReplica(c *Chain, id chain.StoreID) (chain.ReplicaID, bool) {
-	f, ok := c.former(id)
-	if !ok || !f.Void || f.Discarded {
-		return f.Replica, false
-	}
-	return f.Replica, st.Losses.KeepsReplica(&c.Config, f.Replica) || st.wasForced(c) && !st.Losses.Releases(&c.Config, f.Replica)
-}
-
-// suspendRemovals turns the pending removals of a forced chain's former members into drains. Their stores may have the only copies
-// of the writes that were given up, and nobody has agreed to delete these.
-func (st *State) suspendRemovals(forced *Chain) {
-	for i, s := range st.Stores {
-		if f, was := forced.former(s.ID); was && !f.Discarded && s.Intent == chain.IntentRemove {
-			kept := *s
-			kept.Intent = chain.IntentDrain
-			st.Stores[i] = &kept
-		}
-	}
-}
-
-func (st *State) wasForced(c *Chain) bool {
-	return slices.ContainsFunc(st.Forced, func(f Forced) bool { return f.Chain == c.Config.Chain })
-}
-
-// rejoinedAfterForce reports whether a join of r comes from the log of the first release. That release ran at level 0 and let the
-// replicas that a forced start had given up join with their rows. No later planner proposes that, but the replay must accept it:
-// the replicas have the epochs that followed.
-func (st *State) rejoinedAfterForce(c *Chain, r chain.ReplicaID) bool {
-	f, was := c.former(r.Store)
-	return st.Feature == 0 && st.wasForced(c) && was && f.Replica == r
-}
 
 // IsOverruled reports whether an operator has forced a chain to start from a salvaged replica since its report.
 func (st *State) IsOverruled(r chain.Report) bool {

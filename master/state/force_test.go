@@ -209,7 +209,7 @@ func TestReplicasWithGivenUpWritesAreNotDiscardedEarly(t *testing.T) {
 	s.st.Forced = []Forced{{Chain: c.Config.Chain}}
 	require.Equal(t, 1, s.st.GivenUpOn(id))
 	removal := s.st.Clone()
-	removal.Stores[removal.storeIndex(id)] = new(*s.st.Store(id))
+	removal.Stores[removal.stores().index(id)] = new(*s.st.Store(id))
 	removal.Store(id).Intent = chain.IntentRemove
 	require.Contains(t, strings.Join(Predict(removal, s.observed(nil)).Notes, "\n"), "the removal deletes them")
 	s.sizes, s.capacity = map[chain.ChainID]int64{}, map[chain.StoreID]int64{id: 4 << 30}

@@ -87,7 +87,7 @@ func predict(st *State, obs Observed, after *LayoutForecast) Forecast {
 	if !finished {
 		f.Notes = append(f.Notes, "the plan is too long to show completely")
 	}
-	if cmd, ok := st.undo(); ok && !st.lowersFactor(cmd) {
+	if cmd, ok := st.undo(); ok && !cmd.lowersFactor(st.Factor) {
 		f.Reverts = strings.Replace(cmd.String(), "store ", "disk ", 1)
 		if c := cmd.Intent; c != nil && st.Node(c.Node) != nil {
 			f.Reverts = strings.Replace(f.Reverts, "node "+shortID(c.Node), "host "+st.Node(c.Node).Host, 1)
@@ -211,7 +211,7 @@ func (r *simulation) deleteReplica(id chain.ChainID, gone chain.ReplicaID) {
 	if i := slices.IndexFunc(c.Former, func(f Former) bool { return f.Replica == gone }); i >= 0 {
 		c.Former[i].Void = true
 	}
-	r.st.Chains[r.st.chainIndex(id)] = c
+	r.st.Chains[r.st.chains().index(id)] = c
 	if held := r.obs.Held[gone.Store]; held[id] > 0 {
 		r.obs.Held[gone.Store] = maps.Clone(held)
 		delete(r.obs.Held[gone.Store], id)
@@ -356,16 +356,16 @@ func (r *simulation) notes(before *State) (notes []string) {
 	for _, s := range r.st.Stores {
 		notes = append(notes, r.st.removalNotes(s, before.unkeptOn(s.ID))...)
 	}
-	if len(r.st.chainsWhere(r.st.sharesHost)) > len(before.chainsWhere(before.sharesHost)) && len(r.st.Nodes) > 1 {
+	if r.st.spread().countSharingHost() > before.spread().countSharingHost() && len(r.st.Nodes) > 1 {
 		notes = append(notes, "some files will have two copies on one host, and may be unavailable without it; another host prevents that")
 	}
-	notes = append(notes, r.st.spreadLossNotes(before)...)
+	notes = append(notes, r.st.spread().lossNotes(before.spread())...)
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.VotingSeats(); drains && n < voterSpread {
 		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can make all files unavailable; "+
 			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
-	} else if drains && r.st.seatHosts() < voterSpread && before.voterHosts() >= voterSpread {
+	} else if drains && r.st.seats().hosts() < voterSpread && before.seats().voterHosts() >= voterSpread {
 		notes = append(notes, "after the drain, one host will have most voters, and its loss can make all files unavailable; a master on a third host prevents that")
 	}
 	return notes
@@ -385,8 +385,4 @@ func (st *State) removalNotes(s *Store, givenUp int) (notes []string) {
 			"to go on, run `catena node remove` again", n.Host, shortID(s.ID)))
 	}
 	return notes
-}
-
-func (st *State) chainsWhere(match func(*Chain) bool) []*Chain {
-	return slices.DeleteFunc(slices.Clone(st.Chains), func(c *Chain) bool { return !match(c) })
 }

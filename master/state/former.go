@@ -15,32 +15,30 @@ import (
 // on the store joins with a new incarnation, so a partly removed replica never becomes a
 // member again.
 
-func (st *State) markUnneeded(c *MarkUnneeded) error {
-	return st.changeFormer(&c.FormerMember, func(f *Former) error {
-		if c.SinceMs <= 0 {
-			return errors.New("no time given")
-		}
-		f.UnneededMs = c.SinceMs
-		return nil
-	})
+// applyTo starts the grace period of a former member.
+func (c *MarkUnneeded) applyTo(f *Former) error {
+	if c.SinceMs <= 0 {
+		return errors.New("no time given")
+	}
+	f.UnneededMs = c.SinceMs
+	return nil
 }
 
-func (st *State) discard(c *FormerMember) error {
-	return st.changeFormer(c, func(f *Former) error {
-		if f.UnneededMs == 0 && !c.MakeRoom {
-			return errors.New("its grace period has not started")
-		}
-		if !f.Void && c.MakeRoom {
-			return errors.New("it can join again with its rows")
-		}
-		f.Void, f.Discarded = true, true
-		return nil
-	})
+// discard lets the store of a former member remove its rows.
+func (c *FormerMember) discard(f *Former) error {
+	if f.UnneededMs == 0 && !c.MakeRoom {
+		return errors.New("its grace period has not started")
+	}
+	if !f.Void && c.MakeRoom {
+		return errors.New("it can join again with its rows")
+	}
+	f.Void, f.Discarded = true, true
+	return nil
 }
 
 // changeFormer changes a former member if its chain is still complete without it, or can make room.
 func (st *State) changeFormer(c *FormerMember, change func(*Former) error) error {
-	i := st.chainIndex(c.Chain)
+	i := st.chains().index(c.Chain)
 	switch {
 	case st.Feature < chain.FeatureDiscard:
 		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureDiscard)
@@ -50,7 +48,7 @@ func (st *State) changeFormer(c *FormerMember, change func(*Former) error) error
 		return fmt.Errorf("chain %d is at epoch %s, not %s", c.Chain, st.Chains[i].Config.Epoch, c.Expect)
 	case c.MakeRoom && st.Feature < chain.FeatureServed:
 		return fmt.Errorf("the feature level is %d, not %d", st.Feature, chain.FeatureServed)
-	case !st.complete(st.Chains[i]) && !(c.MakeRoom && st.canMakeRoom(st.Chains[i])):
+	case !st.redundancy().isComplete(st.Chains[i]) && !(c.MakeRoom && st.redundancy().canMakeRoom(st.Chains[i])):
 		return fmt.Errorf("chain %d lacks a member", c.Chain)
 	}
 	next := st.Chains[i].clone()
@@ -65,28 +63,10 @@ func (st *State) changeFormer(c *FormerMember, change func(*Former) error) error
 	return nil
 }
 
-// complete reports whether, according to the log, the chain has as many intact members as its
-// factor, and no joiner.
-func (st *State) complete(c *Chain) bool { return st.hasAllMembers(c) && len(c.Config.Syncing) == 0 }
-
-// hasAllMembers is like complete, but allows a joiner.
-func (st *State) hasAllMembers(c *Chain) bool {
-	return len(c.Config.Serving) >= int(max(c.Config.Factor, st.FactorOf(c.Config.Kind))) && st.hasSoundMembers(c)
-}
-
-// hasSoundMembers reports whether, according to the log, all members are settled and sound and on live stores.
-func (st *State) hasSoundMembers(c *Chain) bool {
-	cfg := &c.Config
-	return len(cfg.Settled) == len(cfg.Serving) && !slices.ContainsFunc(cfg.Serving, func(r chain.ReplicaID) bool {
-		s := st.Store(r.Store)
-		return s == nil || s.State != chain.StoreLive || !c.isSound(r)
-	})
-}
-
 // FullyReplicated reports whether a chain is complete, the stores of its members answer,
 // and each member has installed the newest epoch.
 func (st *State) FullyReplicated(c *Chain, by Confirm) bool {
-	return st.complete(c) && by.confirms(c)
+	return st.redundancy().isComplete(c) && by.confirms(c)
 }
 
 // HasFormer reports whether any chain has a former member.
@@ -135,7 +115,7 @@ func (p *planner) discardsEarly(c *Chain, f Former) bool {
 	if p.st.Losses.Predates(c.Config.Chain, f.Replica) {
 		return true
 	}
-	return (f.Moved || p.st.isDraining(f.Replica.Store) || !p.cluster.store(f.Replica.Store).room.hasSpare()) && !p.st.wasForced(c)
+	return (f.Moved || p.st.stores().isDraining(f.Replica.Store) || !p.cluster.store(f.Replica.Store).room.hasSpare()) && !p.st.losses().wasForced(c)
 }
 
 // discarded returns the replicas that the log has discarded.

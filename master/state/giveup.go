@@ -78,7 +78,7 @@ func (st *State) restartEmpty(c *GiveUp, loss *chain.Loss) error {
 	if n.Config.Kind == chain.KindIndex {
 		st.renewTablet(n, loss)
 	}
-	st.Chains[st.chainIndex(c.Chain)] = n
+	st.Chains[st.chains().index(c.Chain)] = n
 	return st.change(&ChangeChain{Chain: c.Chain, Expect: c.Expect, Kind: ChangeForce, Replicas: []chain.ReplicaID{empty}, Reason: c.Reason})
 }
 
@@ -110,8 +110,8 @@ func (st *State) restartGroup(c *GiveUp, loss *chain.Loss) error {
 	first = first.clone()
 	first.Config.Prev, first.Config.Epoch = c.Expect, c.Expect.Next()
 	first.Config.Shard.Generation++
-	st.Chains[st.chainIndex(c.Chain)] = first
-	st.fenceSiblings(first)
+	st.Chains[st.chains().index(c.Chain)] = first
+	st.chains().fenceSiblings(first)
 	var replicas []chain.ReplicaID
 	for _, id := range c.Positions {
 		position := st.Chain(id) // not shared since the fence
@@ -131,33 +131,6 @@ func storesWith(replicas []chain.ReplicaID) []chain.StoreID {
 		stores[r.Store] = true
 	}
 	return sortedIDs(stores)
-}
-
-// isGivenUp reports whether a position's shards were given up, and it has not been complete since.
-func (st *State) isGivenUp(c *Chain) bool {
-	l := st.Losses.Of(c.Config.Group())
-	return l != nil && slices.Contains(l.Positions, c.Config.Chain)
-}
-
-// endGiveUp records that a position is complete.
-func (st *State) endGiveUp(c *Chain) {
-	if !st.isGivenUp(c) {
-		return
-	}
-	st.Losses = slices.Clone(st.Losses)
-	l := st.Losses.Of(c.Config.Group())
-	l.Positions = slices.DeleteFunc(slices.Clone(l.Positions), func(id chain.ChainID) bool { return id == c.Config.Chain })
-}
-
-func (st *State) releaseLosses(c *ReleaseLosses) error {
-	if c.Expect != len(st.Losses) {
-		return fmt.Errorf("%d chains were given up, not %d", len(st.Losses), c.Expect)
-	}
-	st.Losses = slices.Clone(st.Losses)
-	for i := range st.Losses {
-		st.Losses[i].Released = true
-	}
-	return nil
 }
 
 // LostChain is a chain or a coding group that an operator may give up.
@@ -240,11 +213,11 @@ func (lc *lossChecker) lostGroup(first *Chain) (lost LostChain, isLost bool) {
 		if c.Pending || !slices.ContainsFunc(c.Config.Settled, hasShards) {
 			lost.Positions = append(lost.Positions, c.Config.Chain)
 			replicas = append(replicas, c.knownReplicas()...)
-			isNew = isNew || !lc.st.isGivenUp(c)
+			isNew = isNew || !lc.st.losses().isGivenUp(c)
 		}
 	}
 	lost.Chain, lost.Kind, lost.Stores = first.Config.Chain, chain.KindCoded, storesWith(replicas)
-	return lost, isNew && len(lost.Positions) > int(first.Config.Shard.Code.M) && !lc.st.isUnused(first)
+	return lost, isNew && len(lost.Positions) > int(first.Config.Shard.Code.M) && !lc.st.chains().isUnused(first)
 }
 
 // GiveUpLost returns a command for each of LostChains. nowMs is the wall clock.

@@ -220,6 +220,6 @@ func TestTheReplicasOfALostChainCountAsKept(t *testing.T) {
 	s.giveUp()
 	require.Positive(t, s.st.KeptOn(id))
 	require.Equal(t, s.st.GivenUpOn(id), s.st.KeptOn(id))
-	require.NoError(t, s.st.releaseLosses(&ReleaseLosses{Expect: len(s.st.Losses)}))
+	require.NoError(t, s.st.losses().release(&ReleaseLosses{Expect: len(s.st.Losses)}))
 	require.Zero(t, s.st.KeptOn(id))
 }

@@ -2,8 +2,6 @@ package state
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"catena/chain"
 )
@@ -57,11 +55,11 @@ func PreviewCoding(st *State, obs Observed, c SetCoding) (CodingChange, error) {
 	}
 	p, groups := newPlanner(after, obs), []placedGroup{}
 	stores := p.cluster.storesWhere((*storeView).Stays)
-	out.NewGroups = st.groupsFor(c.Code, len(stores))
+	out.NewGroups = groupsFor(st.Feature, c.Code, len(stores))
 	for _, members := range p.cluster.placeGroups(stores, c.Code, after.spreadLimitOf(c.Code), out.NewGroups) {
 		groups = append(groups, placedGroup{c.Code, members})
 	}
-	out.Crowded = st.crowdedBy(groups)
+	out.Crowded = st.spread().crowdedBy(groups)
 	return out, nil
 }
 
@@ -96,65 +94,14 @@ type placedGroup struct {
 // CrowdedDomains returns the worst CrowdedDomain of each level that has one.
 func (st *State) CrowdedDomains() []CrowdedDomain {
 	var groups []placedGroup
-	for _, positions := range st.allGroups() {
+	for _, positions := range st.chains().allGroups(st.Coding.Codes) {
 		g := placedGroup{code: positions[0].Config.Shard.Code}
 		for _, c := range positions {
 			g.stores = append(g.stores, c.Config.Head().Store)
 		}
 		groups = append(groups, g)
 	}
-	return st.indexed().crowdedBy(groups)
-}
-
-// crowdedBy is CrowdedDomains for some groups. It ignores a level above the disks with only one name, because a cluster cannot
-// survive the loss of its only host anyway.
-func (st *State) crowdedBy(groups []placedGroup) (out []CrowdedDomain) {
-	for level, name := range domainLevels {
-		isNamed := slices.ContainsFunc(st.Stores, func(s *Store) bool { return s.Domain[level] != "" })
-		if !isNamed || level != diskLevel && !st.spansDomains(level) {
-			continue
-		}
-		worst := CrowdedDomain{Level: name}
-		for _, g := range groups {
-			domain, n := st.fullestDomain(g.stores, level)
-			if n <= int(g.code.M) {
-				continue
-			}
-			if worst.Groups++; n > worst.Positions {
-				worst.Name, worst.Code, worst.Positions = domain[level], g.code, n
-			}
-		}
-		if worst.Groups > 0 {
-			out = append(out, worst)
-		}
-	}
-	return out
-}
-
-// fullestDomain returns the domain of a level that contains the largest share of the given stores, and their number. Replaced stores do not count.
-func (st *State) fullestDomain(stores []chain.StoreID, level int) (fullest [4]string, n int) {
-	counts := map[[4]string]int{}
-	for _, id := range stores {
-		if s := st.Store(id); s.State != chain.StoreReplaced {
-			counts[domainOf(s, level)]++
-		}
-	}
-	for _, d := range slices.SortedFunc(maps.Keys(counts), func(a, b [4]string) int { return slices.Compare(a[:], b[:]) }) {
-		if counts[d] > n {
-			fullest, n = d, counts[d]
-		}
-	}
-	return fullest, n
-}
-
-// allGroups returns the positions of each group of all codes.
-func (st *State) allGroups() (groups [][]*Chain) {
-	for _, code := range st.Coding.Codes {
-		for _, first := range st.Groups(code) {
-			groups = append(groups, append([]*Chain{first}, st.Siblings(first)...))
-		}
-	}
-	return groups
+	return st.indexed().spread().crowdedBy(groups)
 }
 
 // GroupStatus describes the health of a coding group. A position is complete unless it is Down or Rebuilding.
@@ -173,7 +120,7 @@ func (g GroupStatus) Margin() int { return int(g.Code.M) - len(g.Down) - len(g.R
 
 // GroupStatus returns the health of all groups.
 func (st *State) GroupStatus(by Confirm) (out []GroupStatus) {
-	for _, positions := range st.allGroups() {
+	for _, positions := range st.chains().allGroups(st.Coding.Codes) {
 		g := GroupStatus{ID: positions[0].Config.Chain, Code: positions[0].Config.Shard.Code}
 		for _, c := range positions {
 			if c.Down(by) {

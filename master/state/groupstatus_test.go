@@ -51,7 +51,7 @@ func TestStoresOnOneDiskAreCrowded(t *testing.T) {
 	for _, s := range st.Stores {
 		members = append(members, s.ID)
 	}
-	require.NoError(t, st.addGroups(&AddGroups{After: st.lastChain(), Code: chain.DefaultCode, Members: [][]chain.StoreID{members}}))
+	require.NoError(t, st.addGroups(&AddGroups{After: st.chains().lastID(), Code: chain.DefaultCode, Members: [][]chain.StoreID{members}}))
 	st.Stores[1].Domain = st.Stores[0].Domain
 	require.Empty(t, st.CrowdedDomains())
 	st.Stores[2].Domain = st.Stores[0].Domain

@@ -31,7 +31,7 @@ func (st *State) askHandBack(c *AskHandBack) error {
 	}
 	next := old.clone()
 	next.HandBack = true
-	st.Chains[st.chainIndex(c.Chain)] = next
+	st.Chains[st.chains().index(c.Chain)] = next
 	return nil
 }
 

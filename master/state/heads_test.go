@@ -14,7 +14,7 @@ func isDataChain(c *Chain) bool { return c.Config.Kind == chain.KindData }
 // headedByOneHost returns three hosts, of which the first heads all data chains.
 func headedByOneHost(t *testing.T) *fleet {
 	f := newFleet(t, 3*disksPerHost, chain.Code{})
-	for _, c := range f.st.chainsWhere(isDataChain) {
+	for _, c := range f.st.chains().where(isDataChain) {
 		for cfg := c.Config; !slices.Contains(firstHost(), cfg.Head().Store); cfg = f.st.Chain(cfg.Chain).Config {
 			f.execute(Command{Change: &ChangeChain{Kind: ChangeRotate, Choice: true, Chain: cfg.Chain, Expect: cfg.Epoch, Replicas: []chain.ReplicaID{cfg.Tail()}}})
 		}
@@ -32,7 +32,7 @@ func TestHeadsSpreadOverTheHosts(t *testing.T) {
 		f.execute(cmds...)
 	}
 	heads := map[string]int{}
-	for _, c := range f.st.chainsWhere(isDataChain) {
+	for _, c := range f.st.chains().where(isDataChain) {
 		heads[f.st.Store(c.Config.Head().Store).Domain[hostLevel]]++
 	}
 	for host, n := range heads {

@@ -26,7 +26,7 @@ func TestRecoveryKeepsTheReplicasOfAStoreWhoseNodeAnswers(t *testing.T) {
 	require.Nil(t, st.Losses.Of(1), "the chain has not started empty")
 	require.Equal(t, 1, st.KeptOn(sid(2)))
 
-	require.NoError(t, st.releaseLosses(&ReleaseLosses{Expect: 1}))
+	require.NoError(t, st.losses().release(&ReleaseLosses{Expect: 1}))
 	require.False(t, st.Losses.KeepsReplica(cfg, rep(2, 1)))
 	require.False(t, st.Losses.KeepsChunksOf([]byte("any key")))
 	require.Zero(t, st.GivenUpOn(sid(2)))

@@ -53,7 +53,8 @@ func (st *State) init(c *Init) error {
 		}
 	}
 	if len(c.Stores) > 0 {
-		next.createChains(c.Tablets, c.DataChains)
+		first := CreateChains{Tablets: c.Tablets, DataChains: c.DataChains}
+		next.Chains, next.Tablets = first.place(next.Stores, next.FactorOf(chain.KindIndex), next.Factor)
 	}
 	if err := next.Check(); err != nil {
 		return err
@@ -72,30 +73,31 @@ func checkChainCounts(tablets, dataChains int) error {
 	return nil
 }
 
-// createChains creates the chains: first those of the tablets, with the system tablet on chain 1,
+// place returns the chains of a new cluster: first those of the tablets, with the system tablet on chain 1,
 // and then the data chains. It counts roles separately for each kind, so that the heads of both
 // kinds are spread evenly.
-func (st *State) createChains(tablets, dataChains int) {
+func (c *CreateChains) place(stores []*Store, tabletFactor, factor uint8) (chains []*Chain, tablets []chain.Tablet) {
 	id := chain.ChainID(1)
 	l := newLoad(nil)
-	for i := 0; i <= tablets; i++ {
-		st.Chains = append(st.Chains, st.newChain(id, chain.KindIndex, l.place(st.Stores, int(st.FactorOf(chain.KindIndex)))))
-		st.Tablets = append(st.Tablets, chain.Tablet{
+	for i := 0; i <= c.Tablets; i++ {
+		chains = append(chains, newChain(id, chain.KindIndex, tabletFactor, l.place(stores, int(tabletFactor))))
+		tablets = append(tablets, chain.Tablet{
 			ID: chain.TabletID(i + 1), Chain: id, Generation: 1,
-			Start: tabletStart(i, tablets), End: tabletStart(i+1, tablets),
+			Start: tabletStart(i, c.Tablets), End: tabletStart(i+1, c.Tablets),
 		})
 		id++
 	}
 	l.resetRoles()
-	for range dataChains {
-		st.Chains = append(st.Chains, st.newChain(id, chain.KindData, l.place(st.Stores, int(st.Factor))))
+	for range c.DataChains {
+		chains = append(chains, newChain(id, chain.KindData, factor, l.place(stores, int(factor))))
 		id++
 	}
+	return chains, tablets
 }
 
 // newChain returns a new chain. All its members are settled.
-func (st *State) newChain(id chain.ChainID, kind chain.Kind, members []chain.StoreID) *Chain {
-	c := chain.Config{Chain: id, Kind: kind, Epoch: chain.Epoch{N: 1}, Factor: st.FactorOf(kind), MinAck: minAck(st.FactorOf(kind))}
+func newChain(id chain.ChainID, kind chain.Kind, factor uint8, members []chain.StoreID) *Chain {
+	c := chain.Config{Chain: id, Kind: kind, Epoch: chain.Epoch{N: 1}, Factor: factor, MinAck: minAck(factor)}
 	for _, s := range members {
 		c.Serving = append(c.Serving, chain.ReplicaID{Store: s, Incarnation: 1})
 	}

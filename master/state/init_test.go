@@ -119,7 +119,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	removing := st.Clone()
 	absent := *removing.Store(sid(3))
 	absent.Intent = chain.IntentRemove
-	removing.Stores[removing.storeIndex(sid(3))] = &absent
+	removing.Stores[removing.stores().index(sid(3))] = &absent
 	s.applyAll(Next(removing, s.observed(nil)))
 	for range 2 {
 		s.round(s.reports(), 100)

@@ -56,7 +56,7 @@ func (st *State) setLayout(c *SetLayout) error {
 		return fmt.Errorf("unknown use of SSDs %q", l.SSDs)
 	}
 	// A copy on each of too few stores is no choice of protection, so the factor may still grow.
-	next.FactorGrows = st.FactorGrows && l.Factor < defaultFactor && int(l.Factor) == st.countStaying() && len(c.Remove) == 0
+	next.FactorGrows = st.FactorGrows && l.Factor < defaultFactor && int(l.Factor) == st.stores().countStaying() && len(c.Remove) == 0
 	next.Factor, next.SSDs = l.Factor, l.SSDs
 	next.Coding.Wish = chain.CodeWish{}
 	for _, code := range st.Coding.InUse() {

@@ -42,7 +42,7 @@ func (st *State) CheckFence(code chain.Code, obs Observed) (RetireCode, error) {
 		return RetireCode{}, errNotLeaving(code)
 	}
 	for _, first := range st.Groups(code) {
-		if !st.isFenced(first, &obs) {
+		if !isFenced(first, st.chains(), st.losses(), obs.Sizes) {
 			return RetireCode{}, fmt.Errorf("no position of coding group %d has confirmed that it refuses new chunks", first.Config.Chain)
 		}
 	}
@@ -51,10 +51,10 @@ func (st *State) CheckFence(code chain.Code, obs Observed) (RetireCode, error) {
 
 // isFenced reports whether no write can succeed in a group of a leaving code. A write needs all positions, so one that refuses suffices.
 // A pending one does not, because a gateway may still use the member before it. One that cannot compare its shards does.
-func (st *State) isFenced(first *Chain, obs *Observed) bool {
-	return st.isUnused(first) || slices.ContainsFunc(append(st.Siblings(first), first), func(c *Chain) bool {
-		_, hasNewestEpoch := obs.Sizes[c.Config.Chain]
-		return st.isGivenUp(c) || !c.Pending && hasNewestEpoch
+func isFenced(first *Chain, chains chainList, losses lossRecords, sizes map[chain.ChainID]int64) bool {
+	return chains.isUnused(first) || slices.ContainsFunc(append(chains.siblings(first), first), func(c *Chain) bool {
+		_, hasNewestEpoch := sizes[c.Config.Chain]
+		return losses.isGivenUp(c) || !c.Pending && hasNewestEpoch
 	})
 }
 
@@ -98,7 +98,7 @@ func withoutCode(codes []chain.Code, code chain.Code) []chain.Code {
 // dropRetired deletes the retired chains. Their losses stay on record, but no longer wait for positions.
 func (st *State) dropRetired() {
 	retired := st.Coding.Retired
-	st.Chains = st.chainsWhere(func(c *Chain) bool { return !retired.Has(c.Config.Chain) })
+	st.Chains = st.chains().where(func(c *Chain) bool { return !retired.Has(c.Config.Chain) })
 	st.Losses = slices.Clone(st.Losses)
 	for i, l := range st.Losses {
 		if retired.Has(l.Chain) {

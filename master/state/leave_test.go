@@ -42,7 +42,7 @@ func (s *sim) retireCode(code chain.Code) {
 }
 
 func (s *sim) headsOfPositions() (heads []chain.ReplicaID) {
-	for _, c := range s.st.chainsWhere((*Chain).isCoded) {
+	for _, c := range s.st.chains().where((*Chain).isCoded) {
 		heads = append(heads, c.Config.Head())
 	}
 	return heads
@@ -174,11 +174,11 @@ func TestLeavingPositionsAreRebuiltAndDrainedButNeverCrowdAHost(t *testing.T) {
 
 func TestRetiredIdsAreNeverUsedAgain(t *testing.T) {
 	s := withLeavableCode(t, fourDiskCode, 4)
-	last, bound := s.st.lastChain(), chain.Bound(1<<20)
+	last, bound := s.st.chains().lastID(), chain.Bound(1<<20)
 	require.NoError(t, s.try(Command{Coding: &SetCoding{Code: fourDiskCode, MinCoded: bound}}))
 	require.NoError(t, s.setLayout(chain.Code{}, 3))
 	s.retireCode(fourDiskCode)
-	require.Less(t, s.st.lastChain(), last)
+	require.Less(t, s.st.chains().lastID(), last)
 	require.NoError(t, s.setLayout(fourDiskCode, 3))
 	s.settleDown()
 	require.Greater(t, s.positions()[0].Config.Chain, last)

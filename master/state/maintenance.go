@@ -41,11 +41,13 @@ func (st *State) CheckMaintenance(m Maintenance) error {
 	return nil
 }
 
-func (st *State) maintain(m Maintenance) {
-	st.Maintenance = slices.DeleteFunc(slices.Clone(st.Maintenance), func(o Maintenance) bool { return o.Host == m.Host || o.leftMs(m.FromMs) == 0 })
+// replaceIn returns a copy of the periods, with m in the place of its host's period. It drops those that have expired.
+func (m Maintenance) replaceIn(periods []Maintenance) []Maintenance {
+	periods = slices.DeleteFunc(slices.Clone(periods), func(o Maintenance) bool { return o.Host == m.Host || o.leftMs(m.FromMs) == 0 })
 	if m.ForMs > 0 {
-		st.Maintenance = append(st.Maintenance, m)
+		periods = append(periods, m)
 	}
+	return periods
 }
 
 // MaintenanceLeft returns the nodes on hosts in maintenance, each with the remaining time in nanoseconds.

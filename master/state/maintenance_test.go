@@ -12,8 +12,8 @@ import (
 func TestMaintenanceCoversTheNodesOfAHostForItsTime(t *testing.T) {
 	const from = 1_800_000_000_000
 	st := &State{Nodes: []chain.Node{{ID: sid(1), Host: "a"}, {ID: sid(2), Host: "a"}, {ID: sid(3), Host: "b"}}}
-	st.maintain(Maintenance{Host: "a", FromMs: from, ForMs: 9000})
-	st.maintain(Maintenance{Host: "a", FromMs: from, ForMs: 2000})
+	st.Maintenance = Maintenance{Host: "a", FromMs: from, ForMs: 9000}.replaceIn(st.Maintenance)
+	st.Maintenance = Maintenance{Host: "a", FromMs: from, ForMs: 2000}.replaceIn(st.Maintenance)
 	require.Equal(t, map[chain.NodeID]int64{sid(1): chain.Second, sid(2): chain.Second}, st.MaintenanceLeft(from+1000))
 	require.Empty(t, st.MaintenanceLeft(from+2000))
 	require.NotEmpty(t, st.MaintenanceLeft(from-60_000), "the next leader's clock is a minute behind")

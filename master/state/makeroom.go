@@ -19,17 +19,6 @@ import (
 // Invariant: a chain discards a replica only while at least two other members, and enough to commit,
 // have every acknowledged write.
 
-// canMakeRoom reports whether, according to the log, an incomplete chain can do without the void
-// rows of former members.
-func (st *State) canMakeRoom(c *Chain) bool {
-	return len(c.Config.Syncing) == 0 && st.canSpareOthers(c)
-}
-
-// canSpareOthers reports whether, according to the log, the members are enough to commit and to lose one of them.
-func (st *State) canSpareOthers(c *Chain) bool {
-	return len(c.Config.Serving) >= max(int(c.Config.MinAck), 2) && st.hasSoundMembers(c)
-}
-
 // MakeRoom returns the commands that discard void replicas on stores without room for the new
 // ones. It keeps a replica if its chain can get a member elsewhere, or if the new one would not fit
 // without any old ones either. Not all new ones may fit, because some space stays free for writes.
@@ -44,7 +33,7 @@ func MakeRoom(st *State, obs Observed, by Confirm) []Command {
 	now := newPlanner(st, obs)
 	later := newPlanner(st, obs.withoutLeaving())
 	for _, c := range st.Chains {
-		if len(c.Config.Serving) >= now.members.wanted(c) || !st.canMakeRoom(c) || !by.confirms(c) || now.chooser.candidate(c, nil) != nil {
+		if len(c.Config.Serving) >= now.members.wanted(c) || !st.redundancy().canMakeRoom(c) || !by.confirms(c) || now.chooser.candidate(c, nil) != nil {
 			continue
 		}
 		next := later.chooser.candidate(c, nil)

@@ -33,7 +33,7 @@ func (f *fleet) left(c chain.ChainID, on chain.StoreID) int64 {
 }
 
 func (f *fleet) transfers() (out []transfer) {
-	for _, c := range f.st.chainsWhere(func(c *Chain) bool { return len(c.Config.Syncing) > 0 || c.IsRebuilding() }) {
+	for _, c := range f.st.chains().where(func(c *Chain) bool { return len(c.Config.Syncing) > 0 || c.IsRebuilding() }) {
 		x := transfer{chain: c, to: c.Config.Head().Store, work: map[chain.StoreID]float64{}}
 		if c.IsRebuilding() {
 			sources := slices.DeleteFunc(f.st.Siblings(c), func(o *Chain) bool { return o.Pending || f.obs.hasMemberDown(f.st, o) })
@@ -61,7 +61,7 @@ func (f *fleet) settle() {
 		r := simulation{st: f.st, obs: f.obs}
 		r.report()
 		f.obs.Reports = slices.DeleteFunc(r.obs.Reports, func(k chain.Report) bool { return k.Kind == chain.ReportInSync && f.left(k.Chain, k.Replica.Store) > 0 })
-		for _, c := range f.st.chainsWhere((*Chain).IsRebuilding) {
+		for _, c := range f.st.chains().where((*Chain).IsRebuilding) {
 			f.obs.Sizes[c.Config.Chain] = f.obs.Held[c.Config.Head().Store][c.Config.Chain]
 		}
 		cmds := Next(f.st, f.obs)
@@ -239,7 +239,7 @@ func TestAHostThatIsBackLateKeepsItsReplicas(t *testing.T) {
 		f.copied = 0
 		f.repair()
 		require.Less(t, float64(f.copied), 200*tabletBytes, "only tablets that are half done go on")
-		for _, c := range before.chainsWhere(func(c *Chain) bool { return c.Config.Kind == f.kind() }) {
+		for _, c := range before.chains().where(func(c *Chain) bool { return c.Config.Kind == f.kind() }) {
 			require.ElementsMatch(t, c.Config.Serving, f.st.Chain(c.Config.Chain).Config.Serving)
 		}
 	})
@@ -285,20 +285,20 @@ func TestAHostThatRebootsRejoinsAllItsChainsAtOnce(t *testing.T) {
 	f.setAlive(false, firstHost()...)
 	f.settle()
 	isShort := func(c *Chain) bool { return len(c.Config.Serving)+len(c.Config.Syncing) < 3 }
-	for _, c := range f.st.chainsWhere(isShort) {
+	for _, c := range f.st.chains().where(isShort) {
 		f.obs.Estimates[c.Config.Chain] += mib
 	}
 	f.copyFor(8 * time.Second)
 	f.setAlive(true, firstHost()...)
 	f.settle()
-	require.Zero(t, len(f.st.chainsWhere(isShort)))
+	require.Zero(t, len(f.st.chains().where(isShort)))
 	f.repair()
 
 	f.setAlive(false, firstHost()...)
 	f.settle()
 	f.setAlive(true, firstHost()...)
 	f.settle()
-	require.NotZero(t, len(f.st.chainsWhere(isShort)), "a second loss is a flap")
+	require.NotZero(t, len(f.st.chains().where(isShort)), "a second loss is a flap")
 	require.Empty(t, f.targets())
 }
 
@@ -321,7 +321,7 @@ func TestMaintenanceExtendsThePatienceOfLargeChains(t *testing.T) {
 	f := newFleet(t, 48, chain.Code{})
 	for kind, waits := range map[chain.Kind]bool{chain.KindData: true, chain.KindIndex: false} {
 		f := f.clone()
-		c := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == kind })[0]
+		c := f.st.chains().where(func(c *Chain) bool { return c.Config.Kind == kind })[0]
 		for _, r := range c.Config.Serving[1:] {
 			f.obs.Stores[r.Store] = Health{Since: f.obs.Now, MaintenanceLeft: chain.Second}
 		}
@@ -333,9 +333,9 @@ func TestMaintenanceExtendsThePatienceOfLargeChains(t *testing.T) {
 
 func TestTheWeakestGroupIsRebuiltFirst(t *testing.T) {
 	f := newFleet(t, 120, chain.DefaultCode)
-	groups := f.st.allGroups()
+	groups := f.st.chains().allGroups(f.st.Coding.Codes)
 	for _, c := range groups[len(groups)-1][:2] {
-		f.breakDisk(f.st.storeIndex(c.Config.Head().Store))
+		f.breakDisk(f.st.stores().index(c.Config.Head().Store))
 	}
 	p := plan(f.st, f.obs)
 	first := p.out.cmds[slices.IndexFunc(p.out.cmds, func(c Command) bool { return c.Change != nil && c.Change.Kind == ChangeRebuild })]
@@ -348,8 +348,8 @@ func TestTheChainsOfADrainedDiskMoveTogether(t *testing.T) {
 		f := newFleet(t, 120, code)
 		f.execute(Command{Intent: &SetIntent{Stores: []chain.StoreID{diskID(0)}, Intent: chain.IntentDrain}})
 		f.settle()
-		moving := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.Leaver.Store == diskID(0) })
-		waiting := f.st.chainsWhere(func(c *Chain) bool {
+		moving := f.st.chains().where(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.Leaver.Store == diskID(0) })
+		waiting := f.st.chains().where(func(c *Chain) bool {
 			return c.Config.Kind.HasChunks() && c.HasMember(diskID(0)) && len(c.Config.Syncing) == 0
 		})
 		require.NotEmpty(t, moving)
@@ -367,7 +367,7 @@ func TestUrgentCopiesDoNotWaitForSlots(t *testing.T) {
 			f.settle()
 		}
 		source := f.transfers()[0].chain.Config.Tail().Store
-		c := f.st.chainsWhere(func(c *Chain) bool {
+		c := f.st.chains().where(func(c *Chain) bool {
 			return c.Config.Kind == chain.KindData && c.HasMember(source) && len(c.Config.Syncing) == 0
 		})[0]
 		lost := slices.DeleteFunc(slices.Clone(c.Config.Serving), func(r chain.ReplicaID) bool { return r.Store == source })

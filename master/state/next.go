@@ -36,7 +36,7 @@ func plan(st *State, obs Observed) *planner {
 
 // planner connects the parts of one run of Next. ../PLANNER.md has a table of them.
 //
-// Invariant: a part knows only parts that are listed before it, and never the planner. No part changes st or obs.
+// Invariant: a part knows only those above it in that table, and never the planner. No part changes st or obs.
 type planner struct {
 	st  *State
 	obs *Observed
@@ -66,7 +66,7 @@ func newPlanner(st *State, observed Observed) *planner {
 	obs, out := &observed, newBatch(st)
 	members := newMemberStatus(st, obs)
 	reported := members.reports
-	bans := &bans{evictions: obs.Evictions, now: obs.Now, limits: &obs.Limits, hostOf: st.hostOf}
+	bans := &bans{evictions: obs.Evictions, now: obs.Now, limits: &obs.Limits, hostOf: st.stores().hostOf}
 	disputes := newDisputes(st, obs, members)
 
 	cluster := newClusterView(st, obs, bans, func(id chain.ChainID) bool { return reported.HasAny(id) || disputes.hasComplaints(id) })

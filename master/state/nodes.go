@@ -21,17 +21,7 @@ type CreateChains struct {
 }
 
 // Node returns the record of a node, or nil if it is unknown.
-func (st *State) Node(id chain.NodeID) *chain.Node {
-	if i := st.nodeIndex(id); i >= 0 {
-		n := st.Nodes[i]
-		return &n
-	}
-	return nil
-}
-
-func (st *State) nodeIndex(id chain.NodeID) int {
-	return slices.IndexFunc(st.Nodes, func(n chain.Node) bool { return n.ID == id })
-}
+func (st *State) Node(id chain.NodeID) *chain.Node { return nodeList(st.Nodes).get(id) }
 
 // setNode adds the record of a node, or replaces it.
 func (st *State) setNode(n *chain.Node) error {
@@ -41,7 +31,7 @@ func (st *State) setNode(n *chain.Node) error {
 	if err := st.checkNode(n.ID); err != nil {
 		return err
 	}
-	switch i := st.nodeIndex(n.ID); {
+	switch i := nodeList(st.Nodes).index(n.ID); {
 	case n.Feature < st.Feature:
 		return fmt.Errorf("node %s supports feature level %d, but the cluster uses %d", n.ID, n.Feature, st.Feature)
 	case i >= 0:
@@ -67,16 +57,6 @@ func (st *State) checkNode(id chain.NodeID) error {
 	return nil
 }
 
-// checkSupport returns an error if the release of a node does not support a feature level. It ignores the nodes in without.
-func (st *State) checkSupport(level uint32, without []chain.NodeID) error {
-	for _, n := range st.Nodes {
-		if n.Feature < level && !slices.Contains(without, n.ID) {
-			return fmt.Errorf("node %s on %s runs a release that supports only feature level %d; upgrade it first", n.ID, n.Host, n.Feature)
-		}
-	}
-	return nil
-}
-
 // IsAt reports whether the record has the failure domain, the class and the node with which the store was offered.
 func (s *Store) IsAt(offered NewStore) bool {
 	return s.Domain == offered.Domain && s.Class == offered.Class && (offered.Node.IsZero() || s.Node == offered.Node)
@@ -93,31 +73,11 @@ func (st *State) SharingHost() int {
 	if st.StorageHosts() < int(st.Factor) {
 		return 0
 	}
-	return len(st.chainsWhere(st.sharesHost))
+	return st.spread().countSharingHost()
 }
 
 // StorageHosts returns the number of hosts with a store that stays.
-func (st *State) StorageHosts() int { return st.countHosts((*Store).Stays) }
-
-// countHosts returns the number of hosts with a store for which counts returns true.
-func (st *State) countHosts(counts func(*Store) bool) int {
-	hosts := map[hostPath]bool{}
-	for _, s := range st.Stores {
-		if counts(s) {
-			hosts[st.hostOf(s.ID)] = true
-		}
-	}
-	return len(hosts)
-}
-
-// sharesHost reports whether a chain is on fewer hosts than it has members, apart from surplus ones.
-func (st *State) sharesHost(c *Chain) bool {
-	used := map[hostPath]bool{}
-	for _, r := range c.Config.Serving {
-		used[st.hostOf(r.Store)] = true
-	}
-	return len(used) < min(len(c.Config.Serving), int(st.Factor))
-}
+func (st *State) StorageHosts() int { return st.stores().countHosts((*Store).Stays) }
 
 // createFirstChains places the chains on the stores that have joined.
 func (st *State) createFirstChains(c *CreateChains) error {
@@ -127,11 +87,49 @@ func (st *State) createFirstChains(c *CreateChains) error {
 	if err := checkChainCounts(c.Tablets, c.DataChains); err != nil {
 		return err
 	}
-	live := &State{Factor: st.Factor, Coding: st.Coding, PlainTablets: st.PlainTablets, Stores: st.LiveStores()}
-	if len(live.Stores) < int(st.FactorOf(chain.KindIndex)) {
-		return fmt.Errorf("factor %d with %d live stores", st.Factor, len(live.Stores))
+	live, tabletFactor := st.LiveStores(), st.FactorOf(chain.KindIndex)
+	if len(live) < int(tabletFactor) {
+		return fmt.Errorf("factor %d with %d live stores", st.Factor, len(live))
 	}
-	live.createChains(c.Tablets, c.DataChains)
-	st.Chains, st.Tablets = live.Chains, live.Tablets
+	st.Chains, st.Tablets = c.place(live, tabletFactor, st.Factor)
 	return nil
+}
+
+// nodeList is State.Nodes. The founder comes first.
+type nodeList []chain.Node
+
+// get is State.Node.
+func (nl nodeList) get(id chain.NodeID) *chain.Node {
+	if i := nl.index(id); i >= 0 {
+		n := nl[i]
+		return &n
+	}
+	return nil
+}
+
+// ownerOf is State.OwnerOf.
+func (nl nodeList) ownerOf(s *Store) chain.NodeID {
+	if s.Node.IsZero() && len(nl) > 0 {
+		return nl[0].ID
+	}
+	return s.Node
+}
+
+func (nl nodeList) index(id chain.NodeID) int {
+	return slices.IndexFunc(nl, func(n chain.Node) bool { return n.ID == id })
+}
+
+// checkSupport returns an error if the release of a node does not support a feature level. It ignores the nodes in without.
+func (nl nodeList) checkSupport(level uint32, without []chain.NodeID) error {
+	for _, n := range nl {
+		if n.Feature < level && !slices.Contains(without, n.ID) {
+			return fmt.Errorf("node %s on %s runs a release that supports only feature level %d; upgrade it first", n.ID, n.Host, n.Feature)
+		}
+	}
+	return nil
+}
+
+// isEmpty reports whether a node has no voter, and all its stores were removed.
+func (nl nodeList) isEmpty(n *chain.Node, stores []*Store) bool {
+	return !n.Voter && !slices.ContainsFunc(stores, func(s *Store) bool { return nl.ownerOf(s) == n.ID && !s.Removed })
 }

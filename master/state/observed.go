@@ -216,11 +216,13 @@ func (st *State) Unwritable(by Confirm, led bool, partitioned map[chain.ChainID]
 // IsUnwritable reports whether a chain takes no writes. A position counts only if its group cannot be read, because data
 // chains take its writes.
 func (st *State) IsUnwritable(c *Chain, by Confirm, led, isPartitioned bool) bool {
-	return (!c.Writable(by, led) || isPartitioned) && !st.canDecode(c, by)
+	return (!c.Writable(by, led) || isPartitioned) && !st.chains().canDecode(c, by)
 }
 
 // IsUnreadable reports whether a chain is Down, and no siblings can stand in for it.
-func (st *State) IsUnreadable(c *Chain, by Confirm) bool { return c.Down(by) && !st.canDecode(c, by) }
+func (st *State) IsUnreadable(c *Chain, by Confirm) bool {
+	return c.Down(by) && !st.chains().canDecode(c, by)
+}
 
 // Writable reports whether enough members can serve for the chain to take writes. With a leader,
 // min_ack members are enough, because it removes those that are down. Without one, every member
@@ -246,28 +248,11 @@ func (c *Chain) Down(by Confirm) bool {
 func (st *State) BelowFactor(by Confirm) (below []*Chain) {
 	st = st.indexed()
 	for _, c := range st.Chains {
-		if !st.hasAllCopies(c, by) && !st.hasItsOnlyCopy(c, by) {
+		if !st.redundancy().hasAllCopies(c, by) && !st.redundancy().hasItsOnlyCopy(c, by) {
 			below = append(below, c)
 		}
 	}
 	return below
-}
-
-// hasAllCopies is like FullyReplicated, but ignores the joiner of a move.
-func (st *State) hasAllCopies(c *Chain, by Confirm) bool {
-	isMoving := !c.Leaver.Store.IsZero()
-	return (isMoving || len(c.Config.Syncing) == 0) && st.hasAllMembers(c) && !c.IsRebuilding() && by.confirms(c)
-}
-
-// hasItsOnlyCopy reports whether a chain of factor 1 has a working member without known damage. That member may be suspect:
-// no better copy exists, so nothing would ever end an alert about it.
-func (st *State) hasItsOnlyCopy(c *Chain, by Confirm) bool {
-	cfg := &c.Config
-	if max(cfg.Factor, st.Factor) > 1 || len(cfg.Serving) != 1 || len(cfg.Settled) != 1 || len(cfg.Syncing) > 0 {
-		return false
-	}
-	s := st.Store(cfg.Head().Store)
-	return s != nil && s.State == chain.StoreLive && len(c.Damaged) == 0 && by.confirms(c)
 }
 
 // IsConfirming reports whether a chain of BelowFactor only waits for its members to confirm its newest epoch.
@@ -293,7 +278,7 @@ func (st *State) Refusing(full func(chain.StoreID) bool) (out []*Chain) {
 // not even on a store that is down, may be better.
 func (st *State) OnlyOn(id chain.StoreID, by Confirm) (out []*Chain) {
 	for _, c := range st.Chains {
-		if st.canDecodeWithout(c, id, by) {
+		if st.chains().canDecodeWithout(c, id, by) {
 			continue
 		}
 		filled := c.filledReplicas()

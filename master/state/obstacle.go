@@ -62,7 +62,7 @@ func (t trial) forecast() *LayoutForecast {
 // unusable returns LayoutForecast.Unusable after a fill.
 func (m *model) unusable() map[chain.StoreID]int64 {
 	out := map[chain.StoreID]int64{}
-	for _, s := range m.st.stayingStores() {
+	for _, s := range m.st.stores().staying() {
 		isForIndex := s.Class == chain.ClassSSD && m.st.SSDs == chain.SSDsForIndex
 		if f := m.spaces[s.ID]; f != nil && !isForIndex && f.roomFor(chain.Code{}) > f.capacity/2 {
 			out[s.ID] = f.free
@@ -99,15 +99,15 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 	}
 	m.rest()
 	if t.converts && !m.canBeginConversion(t.isSource) {
-		return m, m.st.chainsWhere(t.isSource)
+		return m, m.st.chains().where(t.isSource)
 	}
 	if t.converts && !t.drains {
 		m.scaleChains(t.isSource, 1+margin)
 	}
 	if !m.convert(t.isSource) {
-		return m, m.st.chainsWhere(t.isSource)
+		return m, m.st.chains().where(t.isSource)
 	}
-	return m, m.st.chainsWhere(m.isStuck)
+	return m, m.st.chains().where(m.isStuck)
 }
 
 // isStuck reports whether a chain lacks a member, or has one that must leave or does not fit.

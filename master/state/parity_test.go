@@ -76,10 +76,10 @@ func TestAStrongCodeOnThreeHostsSurvivesTheLossOfOne(t *testing.T) {
 			require.NoError(t, s.try(Command{Coding: &SetCoding{Code: code}}))
 			s.settleDown()
 			s.requireSpread(slices.Repeat([]int{code.Width() / 3}, 3)...)
-			for _, c := range s.st.chainsWhere(func(c *Chain) bool { return !c.isCoded() }) {
+			for _, c := range s.st.chains().where(func(c *Chain) bool { return !c.isCoded() }) {
 				hosts := map[hostPath]bool{}
 				for _, r := range c.Config.Serving {
-					hosts[s.st.hostOf(r.Store)] = true
+					hosts[s.st.stores().hostOf(r.Store)] = true
 				}
 				require.Len(t, hosts, 3, "chain %d", c.Config.Chain)
 				require.Greater(t, len(c.Config.Serving), int(code.M))

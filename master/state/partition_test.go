@@ -82,7 +82,7 @@ func sceneOnHosts(t *testing.T, hosts string, factor uint8) *sim {
 func cutPairs(t *testing.T, hosts string, joiners ...chain.ReplicaID) (*State, Observed, []*Chain) {
 	s := sceneOnHosts(t, hosts, 2)
 	s.now = s.now.Add(3600 * chain.Second)
-	obs, chains := s.observed(nil), s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })[:2]
+	obs, chains := s.observed(nil), s.st.chains().where(func(c *Chain) bool { return c.Config.Kind == chain.KindData })[:2]
 	for _, c := range chains {
 		cfg := &c.Config
 		cfg.Serving, cfg.Syncing = []chain.ReplicaID{rep(1, 1), rep(2, 1)}, joiners

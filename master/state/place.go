@@ -169,14 +169,6 @@ func (l *load) best(stores, others []*storeView) *storeView {
 // hostPath is a failure domain without its disk. It identifies a host.
 type hostPath [3]string
 
-// hostOf returns the host of a store; zero if the store is unknown.
-func (st *State) hostOf(id chain.StoreID) hostPath {
-	if s := st.Store(id); s != nil {
-		return hostPath(s.Domain[:3])
-	}
-	return hostPath{}
-}
-
 // conflict returns the highest level of failure domain in which a store differs from all others:
 // 0 zone, 1 rack, 2 host, 3 disk, 4 none. A domain is identified by its whole path: racks "1" in
 // two zones are different racks.

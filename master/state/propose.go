@@ -139,8 +139,8 @@ func (p *Proposal) Commands(st *State, obs Observed) ([]Command, error) {
 }
 
 // lowersFactor reports whether a command lowers the factor. A revert never does, because that deletes copies, and needs the checks of `catena factor`.
-func (st *State) lowersFactor(cmd Command) bool {
-	return cmd.Factor != nil && cmd.Factor.Factor < st.Factor
+func (c Command) lowersFactor(from uint8) bool {
+	return c.Factor != nil && c.Factor.Factor < from
 }
 
 func revert(st *State, obs Observed) ([]Command, error) {
@@ -149,7 +149,7 @@ func revert(st *State, obs Observed) ([]Command, error) {
 		return nil, errors.New("there is no change to revert")
 	}
 	if f := cmd.Factor; f != nil {
-		if st.lowersFactor(cmd) {
+		if cmd.lowersFactor(st.Factor) {
 			return nil, fmt.Errorf("a revert would lower the factor; run `catena factor %d` instead", f.Factor)
 		}
 		if _, err := PreviewFactor(st, obs, f.Factor); err != nil {

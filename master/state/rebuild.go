@@ -23,7 +23,7 @@ func (n *Chain) rebuild(st *State, c *ChangeChain) error {
 		return errors.New("is not a position of a coding group")
 	case s == nil || s.State != chain.StoreLive:
 		return fmt.Errorf("store %s is not live", r.Store)
-	case st.hasSiblingOn(n, r.Store):
+	case st.chains().hasSiblingOn(n, r.Store):
 		return fmt.Errorf("store %s has another position of the group", r.Store)
 	case r.Incarnation != n.Next && (!mayReturn || r != n.joiner(r.Store)):
 		return fmt.Errorf("%s would have to be incarnation %d", r, n.Next)
@@ -42,16 +42,6 @@ func (n *Chain) rebuild(st *State, c *ChangeChain) error {
 	n.Config.Shard.Generation++
 	n.Started, n.Pending = false, true
 	return nil
-}
-
-// fenceSiblings starts the generation of a rebuilt position at the other positions of its group.
-func (st *State) fenceSiblings(c *Chain) {
-	for _, s := range st.Siblings(c) {
-		next := s.clone()
-		next.Config.Prev, next.Config.Epoch = s.Config.Epoch, s.Config.Epoch.Next()
-		next.Config.Shard.Generation = c.Config.Shard.Generation
-		st.Chains[st.chainIndex(s.Config.Chain)] = next
-	}
 }
 
 // IsRebuilding reports whether a position is decoding its shards.
@@ -117,9 +107,9 @@ func (cp *copyPlanner) whyRebuild(c *Chain) string {
 		return ""
 	case cp.reports.IsDiverged(&c.Config, r):
 		return "its shards are lost: " + cp.reports.WhyDiverged(&c.Config, r)
-	case cp.obs.IsReplaced(cp.st.Store(r.Store)), cp.st.isGivenUp(c) && !cp.members.works(c, r):
+	case cp.obs.IsReplaced(cp.st.Store(r.Store)), cp.st.losses().isGivenUp(c) && !cp.members.works(c, r):
 		return cp.members.whyDown(r.Store)
-	case cp.members.completeSiblings(c) < int(c.Config.Shard.Code.K) && !cp.st.isUnused(c):
+	case cp.members.completeSiblings(c) < int(c.Config.Shard.Code.K) && !cp.st.chains().isUnused(c):
 		return ""
 	case cp.members.works(c, r):
 		return cp.members.whyUnsound(c, r)
@@ -129,32 +119,10 @@ func (cp *copyPlanner) whyRebuild(c *Chain) string {
 	return cp.members.whyDown(r.Store)
 }
 
-// isUnused reports whether a position's group has never taken a write, because one of its first members has not started. Its
-// positions wait for each other's lists, so one absent member would keep them pending indefinitely.
-func (st *State) isUnused(c *Chain) bool {
-	return slices.ContainsFunc(append(st.Siblings(c), c), func(s *Chain) bool { return s.Pending && !s.IsRebuilding() })
-}
-
-// canDecode reports whether a chain is a position whose group has K complete positions that serve.
-func (st *State) canDecode(c *Chain, by Confirm) bool {
-	complete := 0
-	for _, s := range append(st.Siblings(c), c) {
-		complete += oneIf(!s.IsRebuilding() && !s.Down(by))
-	}
-	return c.isCoded() && complete >= int(c.Config.Shard.Code.K)
-}
-
-// canDecodeWithout is like canDecode, but also treats the given store as lost.
-func (st *State) canDecodeWithout(c *Chain, id chain.StoreID, by Confirm) bool {
-	without := by
-	without.Down = func(s chain.StoreID) bool { return s == id || by.Down(s) }
-	return st.canDecode(c, without)
-}
-
 // coverLostPositions completes the groups of restored masters. A position that no node knows gets a member that does not
 // exist, so that it is rebuilt. All groups begin a generation that no earlier master has used.
 func (st *State) coverLostPositions() {
-	for _, c := range st.chainsWhere((*Chain).isCoded) {
+	for _, c := range st.chains().where((*Chain).isCoded) {
 		c.Config.Shard.Generation = st.firstID() // not shared yet
 		for _, id := range c.Config.Siblings() {
 			if st.Chain(id) != nil {
@@ -164,7 +132,7 @@ func (st *State) coverLostPositions() {
 			if st.Store(nowhere.ID) == nil {
 				st.Stores = append(st.Stores, nowhere)
 			}
-			lost := st.newChain(id, chain.KindCoded, []chain.StoreID{nowhere.ID})
+			lost := newChain(id, chain.KindCoded, st.FactorOf(chain.KindCoded), []chain.StoreID{nowhere.ID})
 			lost.Config.Epoch, lost.Config.Shard, lost.Next, lost.Started = c.Config.Epoch, c.Config.Shard, st.firstID(), true
 			lost.Config.Shard.Number = uint8(id - c.Config.Group())
 			at := slices.IndexFunc(append(st.Chains, lost), func(o *Chain) bool { return o.Config.Chain >= id })

@@ -59,7 +59,7 @@ func TestWhenAPositionIsRebuilt(t *testing.T) {
 			return nil
 		}, true, false},
 		"I/O error":               {func(s *sim, store int) []chain.Report { s.set(store, Health{Broken: true}); return nil }, true, false},
-		"back after an I/O error": {func(s *sim, store int) []chain.Report { s.st.markSuspect(sid(store)); return nil }, true, false},
+		"back after an I/O error": {func(s *sim, store int) []chain.Report { s.st.chains().markSuspect(sid(store)); return nil }, true, false},
 		"replaced":                {func(s *sim, store int) []chain.Report { s.replace(store); return nil }, true, true},
 		"replica lost": {func(s *sim, _ int) []chain.Report {
 			cfg := s.positions()[0].Config
@@ -131,7 +131,7 @@ func TestAPositionWithoutAFreeStoreWaitsForItsOwn(t *testing.T) {
 func TestAPositionThatIsBackAfterAnErrorIsNotShownAsAnOutage(t *testing.T) {
 	s := withGroups(t, code21, 3)
 	s.set(s.storeOf(1), Health{})
-	s.st.markSuspect(sid(s.storeOf(0)))
+	s.st.chains().markSuspect(sid(s.storeOf(0)))
 	s.planAll()
 	require.Contains(t, newPlanner(s.st, s.observed(nil)).explainer.waitReason(s.positions()[0]), "but serves")
 }
@@ -230,7 +230,7 @@ func TestBalanceDoesNotWaitForARebuild(t *testing.T) {
 	s.addDisk("h0")
 	s.planAll()
 	hasMoved := func(c *Chain) bool { return c.HasMember(sid(5)) && c.Next > 2 }
-	require.NotEmpty(t, s.st.chainsWhere(hasMoved))
+	require.NotEmpty(t, s.st.chains().where(hasMoved))
 	require.True(t, s.positions()[0].IsRebuilding())
 }
 
@@ -253,7 +253,7 @@ func TestADrainDoesNotWaitForARebuild(t *testing.T) {
 func TestTheForecastHasRebuilds(t *testing.T) {
 	s := withGroups(t, code21, 3)
 	s.sizes = map[chain.ChainID]int64{}
-	for _, c := range s.st.chainsWhere((*Chain).isCoded) {
+	for _, c := range s.st.chains().where((*Chain).isCoded) {
 		s.sizes[c.Config.Chain] = gib
 	}
 	s.replace(1)
@@ -357,7 +357,7 @@ func TestRestoredMastersDoNotCompleteARebuild(t *testing.T) {
 func TestALostRebuildStartsAgainOnItsStore(t *testing.T) {
 	s := withGroups(t, chain.DefaultCode, 6)
 	s.sizes = map[chain.ChainID]int64{}
-	for _, c := range s.st.chainsWhere((*Chain).isCoded) {
+	for _, c := range s.st.chains().where((*Chain).isCoded) {
 		s.sizes[c.Config.Chain] = 100 * gib
 	}
 	id := sid(s.storeOf(0))

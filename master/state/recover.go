@@ -126,7 +126,7 @@ func (r *recoverer) recordStores() {
 		case s.Removed:
 		case r.answered[s.ID] != nil:
 			s.State = chain.StoreLive
-			r.st.keepBoth(s.ID)
+			r.st.stores().keepBoth(s.ID)
 		case s.State != chain.StoreReplaced && r.orders.GivesUp(Awaited{Store: s.ID, Node: r.st.OwnerOf(s)}):
 			r.st.giveUp(s.ID)
 		}
@@ -140,7 +140,7 @@ func (r *recoverer) shutOutNodes() {
 		return
 	}
 	if r.orders.NewCA {
-		st.revokeCA()
+		st.trust().revokeCA()
 	}
 	fork := chain.Fork{ID: r.orders.ID}
 	for i := range st.Nodes {
@@ -157,7 +157,7 @@ func (r *recoverer) shutOutNodes() {
 	}
 	// Their removal deletes nothing, because they never get a map.
 	for _, id := range fork.Gone {
-		st.Nodes[st.nodeIndex(id)].Intent = chain.IntentRemove
+		st.Nodes[nodeList(st.Nodes).index(id)].Intent = chain.IntentRemove
 	}
 	for _, s := range st.Stores {
 		if !s.Removed && slices.Contains(fork.Gone, st.OwnerOf(s)) {
@@ -263,7 +263,7 @@ func (r *recoverer) change(id chain.ChainID, ch ChangeChain) error {
 // checkGroup records the effect on the group whose first position is c. The planner rebuilds the positions that are gone.
 func (r *recoverer) checkGroup(c *Chain) {
 	id := c.Config.Chain
-	if id != c.Config.Group() || r.st.isUnused(c) {
+	if id != c.Config.Group() || r.st.chains().isUnused(c) {
 		return
 	}
 	code, partial := c.Config.Shard.Code, 0
@@ -274,7 +274,7 @@ func (r *recoverer) checkGroup(c *Chain) {
 			partial += oneIf(len(r.held[p.Config.Chain]) > 0)
 		}
 	}
-	isNew := slices.ContainsFunc(lost.Positions, func(id chain.ChainID) bool { return !r.st.isGivenUp(r.st.Chain(id)) })
+	isNew := slices.ContainsFunc(lost.Positions, func(id chain.ChainID) bool { return !r.st.losses().isGivenUp(r.st.Chain(id)) })
 	switch {
 	case len(lost.Positions) <= int(code.M) || !isNew:
 	case len(lost.Positions)-partial <= int(code.M):

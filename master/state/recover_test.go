@@ -100,7 +100,7 @@ func TestRecoveryRecordsOnlyWhatTheFeatureLevelAllows(t *testing.T) {
 		require.Equal(t, level >= chain.FeatureSecrets, st.Trust.CANumber == 1)
 		require.False(t, st.Map().ShutsOut(sid(4)), "it has answered")
 		if isNew {
-			require.ErrorContains(t, st.changeTrust(&ChangeTrust{Kind: UnlockNode, Node: sid(1)}), "cannot return")
+			require.ErrorContains(t, st.trust().change(&ChangeTrust{Kind: UnlockNode, Node: sid(1)}), "cannot return")
 		}
 	}
 }

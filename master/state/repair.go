@@ -147,9 +147,9 @@ func (rp *repairer) whyEndMove(c *Chain) string {
 		return ""
 	case rp.st.Paused:
 		return "an operator has stopped all moves"
-	case c.Leaver.Drains && !rp.st.isDraining(c.Leaver.Store):
+	case c.Leaver.Drains && !rp.st.stores().isDraining(c.Leaver.Store):
 		return "the drain was cancelled"
-	case rp.st.isDraining(c.Config.Syncing[0].Store):
+	case rp.st.stores().isDraining(c.Config.Syncing[0].Store):
 		return "its store is drained"
 	}
 	return ""
@@ -163,7 +163,7 @@ func (rp *repairer) whyNotWaitForRoom(c *Chain, r chain.ReplicaID) string {
 		return "its store is full, and the chain has all members"
 	case rp.shouldMoveJoiner(c, r):
 		return "its store is full, and another one has room"
-	case slices.Contains(c.Unfilled, r) && !rp.reports.IsInSync(&c.Config, r) && rp.st.canSpareOthers(c):
+	case slices.Contains(c.Unfilled, r) && !rp.reports.IsInSync(&c.Config, r) && rp.st.redundancy().canSpareOthers(c):
 		return "its store is full, and has no room for a complete copy"
 	}
 	return ""

@@ -81,7 +81,7 @@ func (st *State) coverLostTablets() {
 		case len(next) > 0 && t.Contains(next):
 			t.End, t.Generation = next, t.Generation+st.firstID() // above any that its replicas may have
 		default:
-			c := st.newChain(st.nextChain(), chain.KindIndex, []chain.StoreID{st.Stores[0].ID})
+			c := newChain(st.nextChain(), chain.KindIndex, st.FactorOf(chain.KindIndex), []chain.StoreID{st.Stores[0].ID})
 			lost := t.Child(c.Config.Chain, t.End)
 			lost.End, c.Started = next, true
 			st.Chains, st.Tablets = append(st.Chains, c), slices.Insert(st.Tablets, i+1, lost)
@@ -96,7 +96,7 @@ func (st *State) coverUnknownChain(id chain.ChainID, kind chain.Kind) {
 		return
 	}
 	absent := max(0, slices.IndexFunc(st.Stores, func(s *Store) bool { return s.State != chain.StoreLive }))
-	c := st.newChain(id, kind, []chain.StoreID{st.Stores[absent].ID})
+	c := newChain(id, kind, st.FactorOf(kind), []chain.StoreID{st.Stores[absent].ID})
 	c.Config.Epoch.Recovery, c.Next, c.Started = chain.RecoveryOf(st.Version), st.firstID(), true
 	st.Chains = slices.Insert(st.Chains, at, c)
 }
@@ -202,7 +202,7 @@ const ReasonGivenUp = "given up when the masters were restored"
 func (st *State) giveUp(id chain.StoreID) {
 	s := st.Store(id) // not shared yet
 	s.State, s.Broken, s.Reason = chain.StoreFailed, true, ReasonGivenUp
-	st.markSuspect(id)
+	st.chains().markSuspect(id)
 }
 
 // adoptChain returns a chain with its newest configuration in the first epoch of the new recovery number.

@@ -183,7 +183,7 @@ func TestRestoreAdoptsGrowthAndReusesNoChainID(t *testing.T) {
 	require.Equal(t, chain.IntentDrain, l.st.Store(sid(1)).Intent)
 	require.Equal(t, []chain.NodeID{sid(8)}, l.st.RemovedNodes)
 	l.must(Command{AddChains: &AddChains{After: 3, Members: [][]chain.StoreID{members}}})
-	require.EqualValues(t, 1_000_000, l.st.lastChain())
+	require.EqualValues(t, 1_000_000, l.st.chains().lastID())
 }
 
 // Regression: a chain of a single process had moved since the backup, and its new store was not mounted. The restore adopted the

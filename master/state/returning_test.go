@@ -13,7 +13,7 @@ import (
 func replacedChain(t *testing.T, kind chain.Kind, level uint32) (f *fleet, id chain.ChainID, old, other chain.ReplicaID) {
 	f = newFleet(t, 48, layouts[oneIf(kind == chain.KindCoded)])
 	f.st.Feature, f.obs.Limits.Rebalance = level, false
-	c := f.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == kind })[0]
+	c := f.st.chains().where(func(c *Chain) bool { return c.Config.Kind == kind })[0]
 	id, old = c.Config.Chain, c.Config.Head()
 	f.setAlive(false, old.Store)
 	f.obs.Now = f.obs.Now.Add(f.obs.Limits.ReplaceAfter)
@@ -143,7 +143,7 @@ func TestOlderLevelsKeepTheirRulesForGroups(t *testing.T) {
 	require.Equal(t, other, c.Config.Head())
 	require.Empty(t, c.Unfilled)
 	require.Error(t, f.st.change(&ChangeChain{Chain: id, Expect: c.Config.Epoch, Kind: ChangeRebuild, Replicas: []chain.ReplicaID{old}}))
-	require.Equal(t, 256, f.st.groupsFor(chain.DefaultCode, 600))
+	require.Equal(t, 256, groupsFor(f.st.Feature, chain.DefaultCode, 600))
 }
 
 // The member is the one in the backup, but has yet to decode what it missed.
@@ -152,7 +152,7 @@ func TestRestoredMastersDoNotCompleteAReturn(t *testing.T) {
 		s := withGroups(t, code21, 4)
 		s.st.Feature = chain.FeatureRepair
 		backup, old := s.st.Clone(), s.positions()[0]
-		spare := s.st.Stores[slices.IndexFunc(s.st.Stores, func(x *Store) bool { return !old.HasMember(x.ID) && !s.st.hasSiblingOn(old, x.ID) })]
+		spare := s.st.Stores[slices.IndexFunc(s.st.Stores, func(x *Store) bool { return !old.HasMember(x.ID) && !s.st.chains().hasSiblingOn(old, x.ID) })]
 		for _, r := range []chain.ReplicaID{{Store: spare.ID, Incarnation: old.Next}, old.Config.Head()} {
 			s.decode()
 			s.work()
@@ -160,7 +160,7 @@ func TestRestoredMastersDoNotCompleteAReturn(t *testing.T) {
 			require.NoError(t, s.try(Command{Change: &ch}))
 		}
 		survey := s.survey()
-		survey.Stores[s.st.storeIndex(spare.ID)].Replicas[old.Config.Chain] = old.Next // a former member
+		survey.Stores[s.st.stores().index(spare.ID)].Replicas[old.Config.Chain] = old.Next // a former member
 		if hasMap {
 			survey = s.survey(int(spare.ID[0]))
 			survey.Map = s.st.Map()

@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"slices"
 
 	"catena/chain"
 )
@@ -68,10 +67,10 @@ func (p *Proposal) whyTooFewHosts(st, after *State, obs Observed) string {
 		return ""
 	}
 	stays := func(s *Store) bool { return s.Stays() && !c.names(st, s) }
-	left := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) })
+	left := st.stores().countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) })
 	// A new leader may not have heard from the store yet.
-	isBeingRemoved := func(s *Store) bool { return c.names(st, s) && !obs.down(st, s.ID) && st.isInUse(s) }
-	before := st.countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) || isBeingRemoved(s) })
+	isBeingRemoved := func(s *Store) bool { return c.names(st, s) && !obs.down(st, s.ID) && st.chains().isInUse(s) }
+	before := st.stores().countHosts(func(s *Store) bool { return obs.up(st, s.ID) && stays(s) || isBeingRemoved(s) })
 	if left >= HostsFor(after.Factor, after.Coding.Parity()) || left == before {
 		return ""
 	}
@@ -80,11 +79,4 @@ func (p *Proposal) whyTooFewHosts(st, after *State, obs Observed) string {
 		hosts = "host"
 	}
 	return fmt.Sprintf("only %d working %s would remain for %d copies, so files could be unavailable if one fails", left, hosts, after.Factor)
-}
-
-// isInUse reports whether a store stays, or has an unfinished drain. A store that is being removed does not count, so that
-// an operator can repeat the order.
-func (st *State) isInUse(s *Store) bool {
-	hasMember := func(c *Chain) bool { return c.HasMember(s.ID) }
-	return s.Stays() || s.Intent == chain.IntentDrain && slices.ContainsFunc(st.Chains, hasMember)
 }

@@ -373,7 +373,7 @@ func TestAddedDisksMakeRoomForAConversion(t *testing.T) {
 	for _, capacity := range []int64{840 * mib, 4 << 30, 4e12} {
 		s := withGroups(t, chain.Code{K: 2, M: 2}, 4)
 		s.sizes, s.capacity = map[chain.ChainID]int64{}, map[chain.StoreID]int64{}
-		positions := s.st.chainsWhere((*Chain).isCoded)
+		positions := s.st.chains().where((*Chain).isCoded)
 		for _, c := range positions {
 			s.sizes[c.Config.Chain] = (capacity - 8*mib) * 4 / int64(len(positions))
 		}

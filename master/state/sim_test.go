@@ -224,7 +224,7 @@ func (s *sim) canDecode(c *Chain) bool {
 // decode completes the pending positions that can be decoded, and returns their number.
 func (s *sim) decode() (n int) {
 	s.compared = map[holding]bool{}
-	for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.isCoded() && c.Pending && s.canDecode(c) }) {
+	for _, c := range s.st.chains().where(func(c *Chain) bool { return c.isCoded() && c.Pending && s.canDecode(c) }) {
 		for _, r := range c.Config.Serving {
 			k := holding{c.Config.Chain, r}
 			s.has[k], s.compared[k] = s.acked[k.chain], true

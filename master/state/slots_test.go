@@ -14,7 +14,7 @@ func TestTheTabletsOfADrainedDiskMoveTogether(t *testing.T) {
 	f.execute(Command{Intent: &SetIntent{Stores: []chain.StoreID{diskID(0)}, Intent: chain.IntentDrain}})
 	f.settle()
 	tablets := func(isMoving bool) []*Chain {
-		return f.st.chainsWhere(func(c *Chain) bool {
+		return f.st.chains().where(func(c *Chain) bool {
 			return c.Config.Kind == chain.KindIndex && c.HasMember(diskID(0)) && len(c.Config.Syncing) > 0 == isMoving
 		})
 	}

@@ -33,22 +33,8 @@ type FinishSplit struct {
 	Without []chain.ReplicaID `json:"without,omitempty"`
 }
 
-// tabletToSplit returns the index of a chain's tablet, or an error if that cannot split at a key.
-func (st *State) tabletToSplit(id chain.ChainID, generation uint64, key []byte) (int, error) {
-	i := slices.IndexFunc(st.Tablets, func(t chain.Tablet) bool { return t.Chain == id })
-	switch {
-	case i <= 0: // the system tablet never splits
-		return 0, fmt.Errorf("chain %d has no tablet that can split", id)
-	case st.Tablets[i].Generation != generation:
-		return 0, fmt.Errorf("tablet %d is at generation %d, not %d", st.Tablets[i].ID, st.Tablets[i].Generation, generation)
-	case !st.Tablets[i].CanSplitAt(key):
-		return 0, fmt.Errorf("the key is not inside tablet %d", st.Tablets[i].ID)
-	}
-	return i, nil
-}
-
 func (st *State) beginSplit(c *BeginSplit) error {
-	i, err := st.tabletToSplit(c.Chain, c.Generation, c.Key)
+	i, err := tabletList(st.Tablets).toSplit(c.Chain, c.Generation, c.Key)
 	switch {
 	case st.Feature < chain.FeatureSplit:
 		return ErrNeedsUpgrade
@@ -58,18 +44,12 @@ func (st *State) beginSplit(c *BeginSplit) error {
 		return fmt.Errorf("tablet %d is splitting already", st.Tablets[i].ID)
 	}
 	child := st.Tablets[i].Child(st.nextChain(), c.Key)
-	st.setChild(c.Chain, &child)
+	st.chains().setChild(c.Chain, &child)
 	return nil
 }
 
-func (st *State) setChild(id chain.ChainID, child *chain.Tablet) {
-	next := st.Chain(id).clone()
-	next.Child = child
-	st.Chains[st.chainIndex(id)] = next
-}
-
 func (st *State) finishSplit(c *FinishSplit) error {
-	i, err := st.tabletToSplit(c.Chain, c.Child.Generation-1, c.Child.Start)
+	i, err := tabletList(st.Tablets).toSplit(c.Chain, c.Child.Generation-1, c.Child.Start)
 	if err != nil {
 		return err
 	}
@@ -84,7 +64,7 @@ func (st *State) finishSplit(c *FinishSplit) error {
 		return fmt.Errorf("tablet %d cannot be the child of tablet %d", c.Child.ID, st.Tablets[i].ID)
 	}
 	st.Tablets = slices.Replace(st.Tablets, i, i+1, st.Tablets[i].AfterSplit(&c.Child), c.Child)
-	st.setChild(c.Chain, nil)
+	st.chains().setChild(c.Chain, nil)
 	st.Chains = append(st.Chains, child)
 	slices.SortFunc(st.Chains, func(a, b *Chain) int { return cmp.Compare(a.Config.Chain, b.Config.Chain) })
 	st.Feature = max(st.Feature, chain.FeatureSplit) // a backup may be older than the upgrade
@@ -175,7 +155,7 @@ type splitLimits struct {
 
 // TabletLimit returns the number of tablets that a cluster should have at most. From half of it on, they split less and less readily.
 func (st *State) TabletLimit() int {
-	return min(max(len(st.stayingStores()), 1)*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
+	return min(max(len(st.stores().staying()), 1)*maxTabletsPerStore/max(int(st.Factor), 1), maxSplitTablets)
 }
 
 // MaxTablets returns the number of tablets at which splits stop.
@@ -193,7 +173,7 @@ func (st *State) TabletLimitWith(map[chain.ChainID]TabletLoad) int { return st.M
 
 // Splitting returns the chains whose children are not published yet.
 func (st *State) Splitting() []*Chain {
-	return st.chainsWhere(func(c *Chain) bool { return c.Child != nil })
+	return st.chains().where(func(c *Chain) bool { return c.Child != nil })
 }
 
 func (sr *splitter) splitLimits() splitLimits {
@@ -201,7 +181,7 @@ func (sr *splitter) splitLimits() splitLimits {
 	for _, t := range sr.st.Tablets {
 		bytes, requests = bytes+sr.obs.Estimates[t.Chain], requests+sr.obs.Tablets[t.Chain].Requests()
 	}
-	stores, factor := int64(max(len(sr.st.stayingStores()), 1)), int64(sr.st.Factor)
+	stores, factor := int64(max(len(sr.st.stores().staying()), 1)), int64(sr.st.Factor)
 	out := splitLimits{tablets: sr.st.MaxTablets(), sizeOnly: len(sr.st.Tablets) >= sr.st.TabletLimit()/2}
 	if least := sr.obs.Limits.SplitBytes; least > 0 {
 		out.bytes = max(least, sr.raisedSplitSize(least), bytes*factor/stores/largePerStore)
@@ -222,7 +202,7 @@ func (sr *splitter) raisedSplitSize(least int64) int64 {
 		return least
 	}
 	sizes := []int64{0}
-	for _, s := range sr.st.stayingStores() {
+	for _, s := range sr.st.stores().staying() {
 		sizes = append(sizes, sr.obs.Stores[s.ID].Used+sr.obs.Stores[s.ID].Free)
 	}
 	slices.Sort(sizes)
@@ -264,7 +244,7 @@ func (sr *splitter) beginSplit() {
 	}
 	for _, t := range sr.st.Tablets[1:] {
 		c, split := sr.st.Chain(t.Chain), limits.splitOf(&t, sr.obs.Tablets[t.Chain])
-		if split != nil && sr.cluster.view(c).canMove() && sr.st.hasSoundMembers(c) && !slices.ContainsFunc(c.Config.Serving, isBusy) {
+		if split != nil && sr.cluster.view(c).canMove() && sr.st.redundancy().hasSoundMembers(c) && !slices.ContainsFunc(c.Config.Serving, isBusy) {
 			sr.out.emit(Command{BeginSplit: split})
 			return
 		}

@@ -26,9 +26,9 @@ func (s *Store) isSSD() bool { return s.Class == chain.ClassSSD }
 // stayingForChunks returns the stores that stay and are meant for chunks, including absent and broken ones.
 func (st *State) stayingForChunks() []*Store {
 	if st.ssdUse() == chain.SSDsForIndex {
-		return slices.DeleteFunc(st.stayingStores(), (*Store).isSSD)
+		return slices.DeleteFunc(st.stores().staying(), (*Store).isSSD)
 	}
-	return st.stayingStores()
+	return st.stores().staying()
 }
 
 // rotateToSSDs rotates the tablets that have a member on an SSD, but not their tail. It precedes the moves, which may take days.

@@ -56,8 +56,8 @@ func (st *State) markStarted(c *MarkStarted) error {
 			next.Unfilled = slices.DeleteFunc(next.Unfilled, func(r chain.ReplicaID) bool { return r == next.Config.Head() })
 		}
 		next.Started, next.Pending = true, false
-		st.endGiveUp(next)
-		st.Chains[st.chainIndex(id)] = next
+		st.losses().endGiveUp(next)
+		st.Chains[st.chains().index(id)] = next
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -188,19 +187,7 @@ func (st *State) Clone() *State {
 }
 
 // Store returns a store, or nil if it is unknown.
-func (st *State) Store(id chain.StoreID) *Store {
-	if i := st.storeIndex(id); i >= 0 {
-		return st.Stores[i]
-	}
-	return nil
-}
-
-func (st *State) storeIndex(id chain.StoreID) int {
-	if i, ok := st.storeIndexes[id]; ok {
-		return i
-	}
-	return slices.IndexFunc(st.Stores, func(s *Store) bool { return s.ID == id })
-}
+func (st *State) Store(id chain.StoreID) *Store { return st.stores().get(id) }
 
 // indexed returns a shallow copy that finds stores in constant time, for a pass over all chains.
 func (st *State) indexed() *State {
@@ -213,24 +200,7 @@ func (st *State) indexed() *State {
 }
 
 // Chain returns a chain, or nil if it is unknown.
-func (st *State) Chain(id chain.ChainID) *Chain {
-	if i := st.chainIndex(id); i >= 0 {
-		return st.Chains[i]
-	}
-	return nil
-}
-
-func (st *State) chainIndex(id chain.ChainID) int { return indexOfChain(st.Chains, id) }
-
-func indexOfChain(chains []*Chain, id chain.ChainID) int {
-	i, ok := slices.BinarySearchFunc(chains, id, func(c *Chain, id chain.ChainID) int {
-		return cmp.Compare(c.Config.Chain, id)
-	})
-	if !ok {
-		return -1
-	}
-	return i
-}
+func (st *State) Chain(id chain.ChainID) *Chain { return st.chains().get(id) }
 
 // Map returns the cluster map of the state. It shares only immutable memory with the state.
 func (st *State) Map() *chain.Map {
@@ -376,33 +346,9 @@ func (st *State) Check() error {
 			bad("chain %d was retired", c.Config.Chain)
 		}
 		last = c.Config.Chain
-		errs = append(errs, c.check(seen), st.checkGroup(c))
+		errs = append(errs, c.check(seen), st.chains().checkGroup(c))
 	}
-	errs = append(errs, st.checkTablets())
-	return errors.Join(errs...)
-}
-
-// checkTablets reports gaps, overlaps and tablets without an index chain.
-func (st *State) checkTablets() error {
-	var errs []error
-	bad := func(t *chain.Tablet, what string) { errs = append(errs, fmt.Errorf("tablet %d: %s", t.ID, what)) }
-	var end []byte
-	for i := range st.Tablets {
-		t := &st.Tablets[i]
-		if !bytes.Equal(t.Start, end) || i > 0 && len(end) == 0 {
-			bad(t, "does not start where the one before ends")
-		}
-		end = t.End
-		if c := st.Chain(t.Chain); c == nil || c.Config.Kind != chain.KindIndex {
-			bad(t, "has no index chain")
-		}
-		if t.ID == 0 || t.Generation == 0 {
-			bad(t, "has no id or generation")
-		}
-	}
-	if len(st.Tablets) > 0 && len(end) != 0 {
-		errs = append(errs, errors.New("the last tablet does not reach the end of all keys"))
-	}
+	errs = append(errs, tabletList(st.Tablets).check(st.chains()))
 	return errors.Join(errs...)
 }
 

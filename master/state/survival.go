@@ -67,7 +67,7 @@ func survivedLosses(members [][4]string, level, needed int) (losses int) {
 // voterDomains returns the failure domains of the voters, once the leader has spread them.
 func (m *model) voterDomains() (voters [][4]string) {
 	works := func(s *Store) bool { return s.Stays() && m.spaces[s.ID] != nil }
-	seats, wanted := m.st.seatDomains(works, m.st.MayVote), voterSpread
+	seats, wanted := m.st.seats().domains(works, m.st.MayVote), voterSpread
 	if needed := m.st.VotersForCoding(); m.st.VotingSeats() >= needed {
 		wanted = max(wanted, needed)
 	}

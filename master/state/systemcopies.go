@@ -9,15 +9,10 @@ import "catena/chain"
 // DefaultSystemCopies is a server's Limits.SystemCopies. Each member delays the tablet's writes, and its failure pauses them.
 const DefaultSystemCopies = 5
 
-// isSystem reports whether a chain has the system tablet.
-func (st *State) isSystem(c *Chain) bool {
-	return len(st.Tablets) > 0 && st.Tablets[0].Chain == c.Config.Chain
-}
-
 // mayHaveExtraCopies reports whether a chain may have more members than the factor of its kind. With a factor of 1, the operator
 // expects no host to depend on another one.
 func (st *State) mayHaveExtraCopies(c *Chain) bool {
-	return st.isSystem(c) && st.Feature >= chain.FeatureRecovery && (st.Factor > 1 || st.StorageHosts() <= 1)
+	return tabletList(st.Tablets).isSystem(c) && st.Feature >= chain.FeatureRecovery && (st.Factor > 1 || st.StorageHosts() <= 1)
 }
 
 // countSystemDisks returns the number of disks that can have a member of the system tablet's chain now.

@@ -20,15 +20,14 @@ type NotableTablet struct {
 	Next string
 }
 
-func (st *State) notable(t *chain.Tablet) NotableTablet {
-	c := st.Chain(t.Chain)
+func notableOf(t *chain.Tablet, c *Chain) NotableTablet {
 	return NotableTablet{Tablet: *t, Members: c.Config.Serving, Splitting: c.Child != nil}
 }
 
 // StalledSplits returns the tablets that are splitting, as a status without a leader describes them.
 func (st *State) StalledSplits() (out []NotableTablet) {
 	for _, t := range st.Tablets {
-		if n := st.notable(&t); n.Splitting {
+		if n := notableOf(&t, st.Chain(t.Chain)); n.Splitting {
 			n.Next = "requests and listings that reach the keys being split off FAIL until the masters have a leader; nothing is lost"
 			out = append(out, n)
 		}
@@ -39,7 +38,7 @@ func (st *State) StalledSplits() (out []NotableTablet) {
 func (sr *splitter) notableTablets() (out []NotableTablet) {
 	limits := sr.splitLimits()
 	for _, t := range sr.st.Tablets {
-		n, load := sr.st.notable(&t), sr.obs.Tablets[t.Chain]
+		n, load := notableOf(&t, sr.st.Chain(t.Chain)), sr.obs.Tablets[t.Chain]
 		if load.Generation != t.Generation { // measured before a split, or never
 			load = TabletLoad{TabletStats: chain.TabletStats{Unscanned: true}}
 		}
@@ -87,7 +86,7 @@ func (sr *splitter) explainDueSplit(c *Chain) (next string, pending bool) {
 			return fmt.Sprintf("it cannot split while store %s is full", shortID(r.Store)), false
 		}
 	}
-	if !sr.cluster.view(c).canMove() || !sr.st.hasSoundMembers(c) {
+	if !sr.cluster.view(c).canMove() || !sr.st.redundancy().hasSoundMembers(c) {
 		return "it splits once its chain has finished its repair or move", true
 	}
 	return "it splits next, or after the other splits on its stores", true

@@ -107,7 +107,8 @@ func (t *traffic) isWorsenedBy(c *chainView, m *move) bool {
 func (bl *balancer) planRotation(chains []*chainView) {
 	for _, v := range chains {
 		c := v.Chain
-		if bl.traffic.isSteady && bl.traffic.replicaRate(c) > 0 && !bl.out.changes(c) && bl.st.hasSoundMembers(c) && bl.traffic.gainsByRotation(c) && !bl.losesSSDTail(v) {
+		isBusy := bl.traffic.isSteady && bl.traffic.replicaRate(c) > 0
+		if isBusy && !bl.out.changes(c) && bl.st.redundancy().hasSoundMembers(c) && bl.traffic.gainsByRotation(c) && !bl.losesSSDTail(v) {
 			bl.out.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return
 		}

@@ -72,20 +72,34 @@ func (k TrustKind) known() bool {
 	return false
 }
 
-func (st *State) changeTrust(c *ChangeTrust) error {
-	switch t := &st.Trust; c.Kind {
+// trustRecords is the part of a State that records which secrets count. Its methods change that State.
+//
+// Invariant: the counters of chain.Trust only grow, and a revoked join secret stays revoked.
+type trustRecords struct {
+	trust *chain.Trust
+	keys  *string
+	// nodes has the records of single nodes, in chain.Node.Trust.
+	nodes nodeList
+}
+
+func (st *State) trust() trustRecords {
+	return trustRecords{trust: &st.Trust, keys: &st.Keys, nodes: st.Nodes}
+}
+
+func (tr trustRecords) change(c *ChangeTrust) error {
+	switch t := tr.trust; c.Kind {
 	case RevokeTokens:
 		t.Tokens++
 		t.Serial++
 	case RevokeCA:
-		st.revokeCA()
+		tr.revokeCA()
 	case RevokeGossipKey:
 		t.GossipOrders++
 	case RevokeJoinSecrets:
 		if slices.Contains(t.RevokedSecrets, c.Digest) {
 			return errors.New("the join secret of this node is revoked: write a new one to its file")
 		}
-		if !st.revokeJoinSecrets(c.Digest) {
+		if !tr.revokeJoinSecrets(c.Digest) {
 			return errors.New("no node uses another valid join secret than this node's file has: write a new one to the file of each host first")
 		}
 		t.Serial++
@@ -103,23 +117,23 @@ func (st *State) changeTrust(c *ChangeTrust) error {
 		if len(c.To) > maxKeysText {
 			return fmt.Errorf("the record of the keys has %d bytes, maximum is %d", len(c.To), maxKeysText)
 		}
-		if st.Keys != c.From && st.Keys != c.To {
+		if *tr.keys != c.From && *tr.keys != c.To {
 			return errors.New("the keys have changed meanwhile")
 		}
-		st.Keys = c.To
+		*tr.keys = c.To
 	default:
-		return st.changeNodeTrust(c)
+		return tr.changeNode(c)
 	}
 	return nil
 }
 
-func (st *State) changeNodeTrust(c *ChangeTrust) error {
-	i := st.nodeIndex(c.Node)
+func (tr trustRecords) changeNode(c *ChangeTrust) error {
+	i := tr.nodes.index(c.Node)
 	if i < 0 {
 		return fmt.Errorf("node %s is not in the cluster", shortID(c.Node))
 	}
-	switch n := &st.Nodes[i].Trust; {
-	case c.Kind == UnlockNode && st.Trust.IsGone(c.Node):
+	switch n := &tr.nodes[i].Trust; {
+	case c.Kind == UnlockNode && tr.trust.IsGone(c.Node):
 		return fmt.Errorf("a recovery went on without node %s, so it cannot return; its host can join as a new node, with empty directories", shortID(c.Node))
 	case c.Kind == UnlockNode:
 		n.Locked = false
@@ -128,9 +142,9 @@ func (st *State) changeNodeTrust(c *ChangeTrust) error {
 		return fmt.Errorf("node %s is locked out", shortID(c.Node))
 	case c.Kind == LockNode:
 		n.Locked = true
-		st.Trust.GossipOrders++
-		st.revokeJoinSecrets(chain.ID128{})
-		st.revokeCA()
+		tr.trust.GossipOrders++
+		tr.revokeJoinSecrets(chain.ID128{})
+		tr.revokeCA()
 	case c.Kind == ReplaceNodeKey:
 		n.ReplaceKey = true
 	default:
@@ -140,17 +154,17 @@ func (st *State) changeNodeTrust(c *ChangeTrust) error {
 }
 
 // revokeCA also ends all tokens, because they depend on the CA key.
-func (st *State) revokeCA() {
-	st.Trust.CANumber++
-	st.Trust.CA = chain.ID128{}
-	st.Trust.Serial++
+func (tr trustRecords) revokeCA() {
+	tr.trust.CANumber++
+	tr.trust.CA = chain.ID128{}
+	tr.trust.Serial++
 }
 
 // revokeJoinSecrets reports whether any node had a valid secret other than keep.
-func (st *State) revokeJoinSecrets(keep chain.ID128) (found bool) {
-	for _, n := range st.Nodes {
-		if s, revoked := n.Trust.JoinSecret, st.Trust.RevokedSecrets; !s.IsZero() && s != keep && !slices.Contains(revoked, s) {
-			st.Trust.RevokedSecrets, found = append(slices.Clip(revoked), s), true
+func (tr trustRecords) revokeJoinSecrets(keep chain.ID128) (found bool) {
+	for _, n := range tr.nodes {
+		if s, revoked := n.Trust.JoinSecret, tr.trust.RevokedSecrets; !s.IsZero() && s != keep && !slices.Contains(revoked, s) {
+			tr.trust.RevokedSecrets, found = append(slices.Clip(revoked), s), true
 		}
 	}
 	return found

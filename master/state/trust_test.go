@@ -61,9 +61,9 @@ func TestLateCommandsBringNoSecretBack(t *testing.T) {
 		{Kind: RevokeJoinSecrets, Digest: chain.ID128{5}},
 		{Kind: SetKeys, From: "one", To: "three"},
 	} {
-		require.Error(t, st.changeTrust(&c), c)
+		require.Error(t, st.trust().change(&c), c)
 	}
-	require.NoError(t, st.changeTrust(&ChangeTrust{Kind: LockNode, Node: b}))
+	require.NoError(t, st.trust().change(&ChangeTrust{Kind: LockNode, Node: b}))
 	require.Equal(t, goldenTrust(t), st)
 	require.NoError(t, st.setNode(&chain.Node{ID: b, Feature: st.Feature}))
 	require.True(t, st.Map().ShutsOut(b))

@@ -73,7 +73,7 @@ func (s *shelf) rest() {
 	for rounds := 0; ; rounds++ {
 		require.Less(s.t, rounds, 300, "the moves do not end")
 		var pending []chain.ChainID
-		for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.Pending && !c.IsRebuilding() }) {
+		for _, c := range s.st.chains().where(func(c *Chain) bool { return c.Pending && !c.IsRebuilding() }) {
 			pending = append(pending, c.Config.Chain)
 		}
 		require.NoError(s.t, s.st.markStarted(&MarkStarted{Chains: pending}))
@@ -220,7 +220,7 @@ func (s *shelf) requireSSDServes(store int) {
 }
 
 func (s *shelf) chunkChainsOn(store int) int {
-	return len(s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(store)) }))
+	return len(s.st.chains().where(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(store)) }))
 }
 
 func TestChunksFollowTheUseOfSSDs(t *testing.T) {
@@ -235,7 +235,7 @@ func TestChunksFollowTheUseOfSSDs(t *testing.T) {
 
 	s.obs.Stores[sid(5)] = Health{Broken: true}
 	s.rest()
-	onSSD := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(1)) })
+	onSSD := s.st.chains().where(func(c *Chain) bool { return c.Config.Kind.HasChunks() && c.HasMember(sid(1)) })
 	require.Len(t, onSSD, len(s.st.Groups(code22)), "only the positions have no other place")
 	require.False(t, slices.ContainsFunc(onSSD, func(c *Chain) bool { return !c.isCoded() }))
 

@@ -45,7 +45,7 @@ func growing(t *testing.T, disks ...disk) *sim {
 
 // bytesOn returns the size of the serving replicas on a store.
 func (s *sim) bytesOn(id int) (n int64) {
-	for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.HasMember(sid(id)) }) {
+	for _, c := range s.st.chains().where(func(c *Chain) bool { return c.HasMember(sid(id)) }) {
 		n += s.sizes[c.Config.Chain]
 	}
 	return n
@@ -82,7 +82,7 @@ func TestBalanceCountsBytesNotReplicas(t *testing.T) {
 func TestSmallDifferencesCauseNoMoves(t *testing.T) {
 	s := growing(t, disksOn("h", 4)...)
 	s.run()
-	for _, c := range s.st.chainsWhere(func(c *Chain) bool { return c.HasMember(sid(1)) && !c.HasMember(sid(2)) }) {
+	for _, c := range s.st.chains().where(func(c *Chain) bool { return c.HasMember(sid(1)) && !c.HasMember(sid(2)) }) {
 		s.sizes[c.Config.Chain] += s.sizes[c.Config.Chain] / 10
 	}
 	s.sizes[45] = 0 // it would fit into any gap
@@ -95,7 +95,7 @@ func TestRandomWritesCauseNoMoves(t *testing.T) {
 	s := growing(t, disksOn("h", 8)...)
 	s.run()
 	clear(s.sizes)
-	chains := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
+	chains := s.st.chains().where(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 4 {
 		for range gib / chain.MaxChunk {
@@ -222,7 +222,7 @@ func TestTheFirstChunksCauseNoMoves(t *testing.T) {
 	s := growing(t, disksOn("h", 8)...)
 	clear(s.sizes)
 	s.run()
-	chains := s.st.chainsWhere(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
+	chains := s.st.chains().where(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
 	for seed := range uint64(5) {
 		clear(s.sizes)
 		rng := rand.New(rand.NewPCG(seed, 2))

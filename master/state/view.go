@@ -113,7 +113,7 @@ type clusterView struct {
 	unsteady []*chainView
 	load     *load
 	// records has the log's records of the chains, in which a search by id is fastest.
-	records []*Chain
+	records chainList
 	// hasRoles is set by countRoles.
 	hasRoles bool
 }
@@ -122,17 +122,7 @@ type clusterView struct {
 func newClusterView(st *State, obs *Observed, bans *bans, isReported func(chain.ChainID) bool) *clusterView {
 	cv := &clusterView{load: newLoad(st.Stores), records: st.Chains}
 	cv.viewStores(st, obs)
-	cv.viewChains(st, obs)
-	for i := range cv.chains {
-		c := &cv.chains[i]
-		if st.mayHaveExtraCopies(c.Chain) {
-			c.factor = max(c.factor, uint8(min(countSystemDisks(c.Chain, cv.stores, bans), obs.Limits.SystemCopies)))
-		}
-		c.isSteady = c.isComplete() && !isReported(c.Config.Chain) && !obs.LackChunks[c.Config.Chain]
-		if !c.isSteady {
-			cv.unsteady = append(cv.unsteady, c)
-		}
-	}
+	cv.viewChains(st, obs, bans, isReported)
 	return cv
 }
 
@@ -146,7 +136,7 @@ func (cv *clusterView) viewStores(st *State, obs *Observed) {
 	}
 }
 
-func (cv *clusterView) viewChains(st *State, obs *Observed) {
+func (cv *clusterView) viewChains(st *State, obs *Observed, bans *bans, isReported func(chain.ChainID) bool) {
 	cv.chains = make([]chainView, len(st.Chains))
 	stores := make([]*storeView, 0, int(st.Factor+1)*len(cv.chains))
 	limits := map[chain.Code]spreadLimit{}
@@ -160,16 +150,21 @@ func (cv *clusterView) viewChains(st *State, obs *Observed) {
 		v.Chain, v.stores, v.factor = c, slices.Clip(stores[first:]), st.FactorOf(cfg.Kind)
 		v.size, v.isMeasured = obs.Sizes[cfg.Chain]
 		v.estimate = finalSize(obs.Estimates, v)
-		if !c.isCoded() {
-			continue
+		if code := cfg.Shard.Code; c.isCoded() {
+			limit, known := limits[code]
+			if !known {
+				limit = st.spreadLimitOf(code)
+				limits[code] = limit
+			}
+			v.group, v.limit = cv.chains[i-int(cfg.Shard.Number):][:code.Width()], limit
 		}
-		code := cfg.Shard.Code
-		limit, known := limits[code]
-		if !known {
-			limit = st.spreadLimitOf(code)
-			limits[code] = limit
+		if st.mayHaveExtraCopies(c) {
+			v.factor = max(v.factor, uint8(min(countSystemDisks(c, cv.stores, bans), obs.Limits.SystemCopies)))
 		}
-		v.group, v.limit = cv.chains[i-int(cfg.Shard.Number):][:code.Width()], limit
+		v.isSteady = v.isComplete() && !isReported(cfg.Chain) && !obs.LackChunks[cfg.Chain]
+		if !v.isSteady {
+			cv.unsteady = append(cv.unsteady, v)
+		}
 	}
 }
 
@@ -177,7 +172,7 @@ func (cv *clusterView) viewChains(st *State, obs *Observed) {
 func (cv *clusterView) store(id chain.StoreID) *storeView { return cv.load.byID[id] }
 
 func (cv *clusterView) view(c *Chain) *chainView {
-	return &cv.chains[indexOfChain(cv.records, c.Config.Chain)]
+	return &cv.chains[cv.records.index(c.Config.Chain)]
 }
 
 func (cv *clusterView) storesWhere(match func(*storeView) bool) []*storeView {

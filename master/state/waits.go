@@ -6,8 +6,8 @@ import (
 	"catena/chain"
 )
 
-// waits decides how long a chain waits for an absent store, or for a joiner, before it goes on without. It has all timers
-// of a repair. absent.go has those of a chain that cannot commit meanwhile.
+// waits decides how long a chain waits for an absent store, or for a joiner, before it goes on without.
+// absent.go has the waits of a chain that cannot commit meanwhile.
 //
 // Invariant: no chain waits for a store that has had an I/O error.
 type waits struct {
@@ -54,7 +54,7 @@ func (wt *waits) isAwaited(c *Chain, r chain.ReplicaID) bool {
 // ones that left: others have taken the places of earlier ones. A chain with a member on a drained store waits for none, because
 // only a complete chain can move.
 func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n int) {
-	if !wt.st.Paused && slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return wt.st.isDraining(r.Store) }) {
+	if !wt.st.Paused && slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return wt.st.stores().isDraining(r.Store) }) {
 		return 0
 	}
 	var left []chain.ReplicaID // in the order in which they left
@@ -84,7 +84,7 @@ func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n 
 // one. The chain would then look complete, and would not survive the loss of that host even after the other one is back.
 func (wt *waits) takesPlaceOfHost(c *Chain, s *storeView, members []*storeView) bool {
 	hasMember := func(id chain.StoreID) bool {
-		return slices.ContainsFunc(members, func(m *storeView) bool { return wt.st.hostOf(m.ID) == wt.st.hostOf(id) })
+		return slices.ContainsFunc(members, func(m *storeView) bool { return wt.st.stores().hostOf(m.ID) == wt.st.stores().hostOf(id) })
 	}
 	return hasMember(s.ID) && slices.ContainsFunc(c.Former, func(f Former) bool { return !hasMember(f.Replica.Store) && wt.isAwaited(c, f.Replica) })
 }

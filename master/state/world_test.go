@@ -100,7 +100,7 @@ func (w *world) rest() {
 				_ = w.st.markStarted(&MarkStarted{Chains: []chain.ChainID{c.Config.Chain}})
 			}
 		}
-		w.st.discardUnneeded()
+		w.st.chains().discardUnneeded(w.st.redundancy())
 		w.measure()
 		if !w.step() {
 			return
