@@ -9,8 +9,8 @@ import (
 
 func StoreCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "store", Short: "List, add, drain, replace, remove or repair disks",
-		Long: "A store is a data directory, usually a whole disk. These commands change the stores of a running cluster.\nOnly check and rebuild need a stopped server." + cli.StoreNameHelp,
+		Use: "store", Short: "List, add, drain, replace, remove or check disks",
+		Long: "A store is a data directory, usually a whole disk. These commands change the stores of a running cluster.\nThe command check needs a stopped server." + cli.StoreNameHelp,
 		Args: cli.NoSubcommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
