@@ -117,7 +117,7 @@ func (w *world) dialMock(cfg *replicate.Config) {
 }
 
 // addCloud adds the target by the address that its provider shows.
-func (w *world) addCloud(c cloud, r rule.Rule) replicate.Outcome {
+func (w *world) addCloud(c cloud, r rule.Rule) replicate.PutResult {
 	w.t.Helper()
 	wanted := w.replication(r)
 	wanted.Target.Endpoint = "http://" + bucket + "." + c.host
@@ -146,7 +146,7 @@ func (m *cloudMock) serve(out http.ResponseWriter, r *http.Request, next http.Ha
 		refuse(out, http.StatusForbidden, "SecondLevelDomainForbidden")
 		return
 	}
-	body, _ := io.ReadAll(r.Body) // the store refuses a part of one
+	body, _ := io.ReadAll(r.Body) // the target refuses a part of one
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	key := strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/"+bucket), "/")
 	m.mu.Lock()
@@ -177,7 +177,7 @@ func endsWrite(r *http.Request, key string) bool {
 	return key != "" && (r.Method == http.MethodPut && r.URL.RawQuery == "" || r.Method == http.MethodPost && r.URL.Query().Has("uploadId"))
 }
 
-// forward signs a changed request again, and sends it to the store.
+// forward signs a changed request again, and sends it to the target.
 func forward(r *http.Request, key string, next http.Handler) *httptest.ResponseRecorder {
 	r.Host, r.URL.Path = "store", "/"+bucket+"/"+key
 	r.URL.RawPath = s3utils.EncodePath(r.URL.Path)
@@ -220,7 +220,7 @@ func isASCII(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r > '~' })
 }
 
-// translate makes the store behind the mock keep what the cloud would.
+// translate makes the target behind the mock keep what the cloud would.
 func (m *cloudMock) translate(r *http.Request, key string) {
 	query := r.URL.Query()
 	if n, err := strconv.Atoi(query.Get("partNumber")); err == nil {
@@ -229,7 +229,7 @@ func (m *cloudMock) translate(r *http.Request, key string) {
 		}
 		m.parts[query.Get("uploadId")][n] = r.ContentLength
 	}
-	if key == "" && r.Method == http.MethodPut && len(query) == 0 { // the store has one region
+	if key == "" && r.Method == http.MethodPut && len(query) == 0 { // the target has one region
 		r.Body, r.ContentLength = http.NoBody, 0
 		r.Header.Del("Content-MD5")
 		r.Header.Del("Content-Length")
@@ -257,7 +257,7 @@ func (m *cloudMock) translate(r *http.Request, key string) {
 	}
 }
 
-// present sends the response of the store as the cloud would.
+// present sends the response of the target as the cloud would.
 func (m *cloudMock) present(out http.ResponseWriter, r *http.Request, key string, res *httptest.ResponseRecorder) {
 	h, body := out.Header(), res.Body.Bytes()
 	maps.Copy(h, res.Header())

@@ -18,31 +18,42 @@ import (
 	"catena/cmd/internal/replicate/remote"
 )
 
+// This file compares the listing of a bucket with that of its target, to find the differences that no change row covers.
+//
+// A comparison copies nothing itself. It queues each key that differs by adding a change row for it, and the copiers of all
+// gateways then send those keys. It runs in steps, and saves its place in the shared progress after each, so another gateway can
+// continue it.
+//
+// A routine comparison expects no difference. If it finds one, it becomes a resync: until it ends, the copy does not count as
+// complete, and lifecycle rules expire nothing.
+
 const (
-	// A window ends after windowKeys keys, or after windowMarks that need work. Its position is then saved.
-	windowKeys, windowMarks = 10_000, 2_000
-	// maxMarked is the backlog above which a comparison waits. New writes then never wait behind a whole first copy.
-	maxMarked = 4_000
-	// parallelChecks is the number of keys that are asked for at once.
+	// A step ends after maxStepKeys keys, or after maxStepDifferences keys that need work.
+	maxStepKeys, maxStepDifferences = 10_000, 2_000
+	// maxBacklog is the number of pending rows above which a comparison waits, so that new writes never wait behind a whole first
+	// copy.
+	maxBacklog = 4_000
+	// parallelChecks is the number of keys that are inspected at the target at once.
 	parallelChecks = 16
-	// idleRatio is how much longer than it has worked a routine comparison rests.
+	// idleRatio makes a routine comparison pause after each step, for this multiple of the time that the step took.
 	idleRatio = 4
 	// clockSlack is the largest difference between the clocks of a gateway and a tablet that the report allows for.
 	clockSlack = 2 * time.Second
 )
 
-// errComparisonChanged means that another gateway or a new gap has changed the comparison.
+// errComparisonChanged means that another gateway has advanced the comparison, or that a new resync has replaced it.
 var errComparisonChanged = errors.New("the comparison has been taken over")
 
-// pairs merges the listings of both sides after a key. plan.Pair.Here has the versions at the target.
-func (c *copier) pairs(ctx context.Context, after string, s remote.Depth) iter.Seq2[plan.Pair, error] {
+// mergeListings lists both sides after a key, and returns the versions of each key. Package plan names the sides as a migration
+// sees them, so Pair.Source has the versions of this site, and Pair.Here those at the target.
+func (c *copier) mergeListings(ctx context.Context, after string, s remote.Depth) iter.Seq2[plan.Pair, error] {
 	prefix := c.Rules.Prefix()
 	return plan.Merge(c.source.List(ctx, prefix, after), c.listCopies(ctx, after, s))
 }
 
-// listCopies lists the target without the records of writers.
+// listCopies lists the target without its writer records, which are no copies. See writerrecord.go.
 func (c *copier) listCopies(ctx context.Context, after string, s remote.Depth) plan.Listing {
-	all := c.store.List(ctx, c.Rules.Prefix(), after, s)
+	all := c.remote.List(ctx, c.Rules.Prefix(), after, s)
 	if c.Target.IsCatena {
 		return all
 	}
@@ -56,21 +67,22 @@ func isEmpty(l plan.Listing) (bool, error) {
 	return true, nil
 }
 
-// finding is the result of examining a key.
-type finding struct {
-	// difference is empty if both sides agree.
+// keyDiff is the result of comparing one key.
+type keyDiff struct {
+	// difference describes how the sides differ, or is empty if they agree.
 	difference string
 	state      keyState
 }
 
-// isLoss reports whether the key differs, and no change row accounts for that.
-func (f finding) isLoss() bool { return f.difference != "" && f.state == keySettled }
+// isUnexplained reports whether the key differs although it has no change row. The target has then lost or changed it.
+func (f keyDiff) isUnexplained() bool { return f.difference != "" && f.state == keyIdle }
 
-// inspector is like remote.Store.Inspect.
+// inspector asks the target how a key differs from the given versions, like remote.Bucket.Inspect.
 type inspector func(ctx context.Context, key string, versions []plan.Version) (difference string, err error)
 
-// examine compares a key as it is now. A write makes the sides differ for a moment, so a difference must be seen twice without a row.
-func (c *copier) examine(ctx context.Context, feed tablet.FeedID, key string, inspect inspector) (f finding, err error) {
+// compareKey compares a key as it is now. A write makes the sides differ until it is copied, and its row may be gone by the time
+// that this function looks for it. So a difference counts as unexplained only if it is seen twice while the key has no row.
+func (c *copier) compareKey(ctx context.Context, feed tablet.FeedID, key string, inspect inspector) (f keyDiff, err error) {
 	for range 2 {
 		versions, err := c.versions(ctx, key)
 		if err != nil {
@@ -80,49 +92,49 @@ func (c *copier) examine(ctx context.Context, feed tablet.FeedID, key string, in
 		if err == nil && f.difference == "" {
 			return f, nil
 		}
-		state, reason, stateErr := c.service.stateOf(ctx, feed, key)
+		state, reason, stateErr := c.service.keyStateOf(ctx, feed, key)
 		switch {
 		case stateErr != nil:
 			return f, local.Error{Cause: stateErr}
 		case state == keyFailed:
-			return finding{difference: reason, state: state}, nil
+			return keyDiff{difference: reason, state: state}, nil
 		case err != nil:
 			return f, err
 		case state == keyPending:
-			return finding{difference: f.difference, state: state}, nil
+			return keyDiff{difference: f.difference, state: state}, nil
 		}
 	}
 	return f, nil
 }
 
-// concernsKey reports whether a failure to examine a key leaves hope for the others.
-func (c *copier) concernsKey(ctx context.Context, err error) bool {
+// affectsOnlyKey reports whether work on other keys can go on after an error, because both this cluster and the target still work.
+func (c *copier) affectsOnlyKey(ctx context.Context, err error) bool {
 	_, isLocal := errors.AsType[local.Error](err)
-	return !isLocal && ctx.Err() == nil && c.prepare(ctx, checkTargetAfter) == nil
+	return !isLocal && ctx.Err() == nil && c.ensureTarget(ctx, checkTargetAfter) == nil
 }
 
-// compare starts or resumes a comparison, and marks the keys that differ.
+// compare starts or resumes a comparison, and runs it to its end. It stops early if this gateway may no longer run it.
 func (c *copier) compare(ctx context.Context, feed tablet.FeedID) error {
 	s := c.service
-	if c.Revision > 1 { // a gateway with older rules may still drop rows, which would count as pending
+	if c.Revision > 1 { // wait until all gateways have the new rules: one with the old rules removes rows without copying their keys
 		if err := retry.Sleep(ctx, time.Until(c.started.Add(staleAfter))); err != nil {
 			return err
 		}
 	}
-	p, err := c.beginPass(ctx, feed)
-	hadGap := p.Gap != ""
-	for err == nil && p.Pass != nil && c.isActive() && s.isInCharge(c.BucketID) {
-		c.observe(&p)
-		w := &window{copier: c, feed: feed, from: p, pass: *p.Pass}
+	p, err := c.beginComparison(ctx, feed)
+	wasResync := p.ResyncReason != ""
+	for err == nil && p.Running != nil && c.isActive() && s.isCoordinator(c.BucketID) {
+		c.trackEmptyTarget(&p)
+		w := &comparisonStep{copier: c, feed: feed, from: p, result: *p.Running}
 		began := time.Now()
 		p, err = w.run(ctx)
-		hadGap = hadGap || w.hasLoss
-		if err != nil || p.Pass == nil {
+		wasResync = wasResync || w.hasFoundLoss
+		if err != nil || p.Running == nil {
 			break
 		}
-		if len(w.marks) > 0 {
-			err = c.awaitRoom(ctx, p.MarkedAt)
-		} else if !p.Pass.IsUrgent && p.Gap == "" {
+		if len(w.toQueue) > 0 {
+			err = c.awaitShortBacklog(ctx, p.QueuedAt)
+		} else if !p.Running.IsUrgent && p.ResyncReason == "" {
 			err = retry.Sleep(ctx, idleRatio*time.Since(began))
 		}
 	}
@@ -132,15 +144,16 @@ func (c *copier) compare(ctx context.Context, feed tablet.FeedID) error {
 	if err != nil {
 		return fmt.Errorf("compare both sides: %w", err)
 	}
-	c.observe(&p)
-	if hadGap && p.Gap == "" { // all that is missing has a row now, so expiry can go on
+	c.trackEmptyTarget(&p)
+	if wasResync && p.ResyncReason == "" { // all that the target lacks has a row now, so lifecycle rules may expire objects again
 		return s.subscribe(ctx, c.source, c.ID)
 	}
 	return nil
 }
 
-// beginPass returns the progress with a comparison. All later writes are recorded by then.
-func (c *copier) beginPass(ctx context.Context, feed tablet.FeedID) (progress, error) {
+// beginComparison records a new comparison unless one is running, and returns the progress. It first makes sure that all tablets
+// write change rows for the feed, so that each write is either in the listing or has a row.
+func (c *copier) beginComparison(ctx context.Context, feed tablet.FeedID) (progress, error) {
 	if current, err := c.feed(ctx); err != nil || current != feed {
 		return progress{}, errors.Join(err, errComparisonChanged)
 	}
@@ -152,20 +165,20 @@ func (c *copier) beginPass(ctx context.Context, feed tablet.FeedID) (progress, e
 		if p.Subscriber != feed.Subscriber || p.Revision != c.Revision {
 			return errComparisonChanged
 		}
-		if p.Pass == nil {
+		if p.Running == nil {
 			started := adminapi.Comparison{Started: time.Now().UTC()}
-			p.Pass = &pass{Comparison: started, Request: p.Requests, IsDeep: p.WantsDeep, IsUrgent: p.isRequested(), WasEmpty: wasEmpty}
+			p.Running = &comparison{Comparison: started, Request: p.Requests, IsDeep: p.WantsDeep, IsUrgent: p.isRequested(), WasEmpty: wasEmpty}
 			p.WantsDeep = false
 		}
 		return nil
 	})
 }
 
-// awaitRoom returns once the backlog is short, or has only rows that came after the last marks.
-func (c *copier) awaitRoom(ctx context.Context, markedAt time.Time) error {
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, c.service.cfg.CheckEvery/10) {
+// awaitShortBacklog returns once few rows are pending, or all keys that were queued by queuedAt have been copied.
+func (c *copier) awaitShortBacklog(ctx context.Context, queuedAt time.Time) error {
+	for pause := 50 * time.Millisecond; ; pause = retry.Backoff(pause, 0, c.service.cfg.CheckEvery/10) {
 		b, err := c.backlog(ctx)
-		if err != nil || b == nil || b.Rows < maxMarked || time.UnixMilli(b.Oldest).After(markedAt) {
+		if err != nil || b == nil || b.Rows < maxBacklog || time.UnixMilli(b.Oldest).After(queuedAt) {
 			return err
 		}
 		if err := retry.Sleep(ctx, pause); err != nil {
@@ -174,42 +187,44 @@ func (c *copier) awaitRoom(ctx context.Context, markedAt time.Time) error {
 	}
 }
 
-// window is one step of a comparison. It can be repeated.
-type window struct {
+// comparisonStep compares one range of keys. Repeating it does no harm.
+type comparisonStep struct {
 	*copier
 	feed tablet.FeedID
-	// from is the progress before it, and pass the comparison after it.
-	from progress
-	pass pass
-	// suspects need a closer look, and surplus has versions to prune.
-	suspects []string
-	surplus  []remote.Task
+	// from is the progress before the step, and result the state of the comparison after it.
+	from   progress
+	result comparison
+	// toInspect has the keys whose listings differ or prove nothing. toPrune has the versions that only a standby has.
+	toInspect []string
+	toPrune   []remote.Task
 
-	marking sync.Mutex
-	marks   []string
-	hasLoss bool
+	// mu guards toQueue, hasFoundLoss and result while keys are inspected.
+	mu           sync.Mutex
+	toQueue      []string
+	hasFoundLoss bool
 }
 
-func (w *window) run(ctx context.Context) (progress, error) {
+// run compares the next keys, queues those that differ, and saves its place. It returns the new progress.
+func (w *comparisonStep) run(ctx context.Context) (progress, error) {
 	isLast, err := w.scan(ctx)
 	if err != nil {
 		return progress{}, err
 	}
-	if err := w.examineAll(ctx); err != nil {
+	if err := w.inspectAndPrune(ctx); err != nil {
 		return progress{}, err
 	}
-	if w.hasLoss && w.from.Gap == "" {
-		if err := w.openGap(ctx); err != nil {
+	if w.hasFoundLoss && w.from.ResyncReason == "" {
+		if err := w.requireResync(ctx); err != nil {
 			return progress{}, err
 		}
 	}
-	if err := w.service.cfg.Backend.MarkChanged(ctx, w.feed, w.marks); err != nil {
+	if err := w.service.cfg.Backend.MarkChanged(ctx, w.feed, w.toQueue); err != nil {
 		return progress{}, err
 	}
 	return w.change(ctx, func(p *progress) {
-		p.Pass = new(w.pass)
-		if len(w.marks) > 0 {
-			p.MarkedAt = time.Now().UTC()
+		p.Running = new(w.result)
+		if len(w.toQueue) > 0 {
+			p.QueuedAt = time.Now().UTC()
 		}
 		if isLast {
 			p.finish(time.Now().UTC())
@@ -217,11 +232,11 @@ func (w *window) run(ctx context.Context) (progress, error) {
 	})
 }
 
-// change changes the progress if the comparison is still where the window began.
-func (w *window) change(ctx context.Context, change func(*progress)) (progress, error) {
-	from := w.from.Pass
+// change changes the progress if the comparison is still where the step began.
+func (w *comparisonStep) change(ctx context.Context, change func(*progress)) (progress, error) {
+	from := w.from.Running
 	return w.service.changeProgress(ctx, w.ID, func(p *progress) error {
-		if p.Pass == nil || !p.Pass.Started.Equal(from.Started) || p.Pass.After != from.After {
+		if p.Running == nil || !p.Running.Started.Equal(from.Started) || p.Running.After != from.After {
 			return errComparisonChanged
 		}
 		change(p)
@@ -229,39 +244,40 @@ func (w *window) change(ctx context.Context, change func(*progress)) (progress, 
 	})
 }
 
-// openGap records that the copy is not complete. The rest of this comparison closes the gap.
-func (w *window) openGap(ctx context.Context) error {
+// requireResync turns the running comparison into a resync, because it has found a loss. The keys before this step were equal, so
+// it need not start again.
+func (w *comparisonStep) requireResync(ctx context.Context) error {
 	_, err := w.change(ctx, func(p *progress) {
-		p.Gap, p.GapRequest = gapLost, max(p.GapRequest, p.Pass.Request)
+		p.ResyncReason, p.ResyncRequest = resyncLost, max(p.ResyncRequest, p.Running.Request)
 	})
 	if err != nil {
 		return err
 	}
-	return w.reportLoss(ctx)
+	return w.announceResync(ctx)
 }
 
-// scan reads the listings, and reports whether they have ended.
-func (w *window) scan(ctx context.Context) (isLast bool, err error) {
+// scan reads the listings up to the end of the step, and reports whether they have ended.
+func (w *comparisonStep) scan(ctx context.Context) (isLast bool, err error) {
 	select {
-	case w.link.comparing <- struct{}{}:
-		defer func() { <-w.link.comparing }()
+	case w.server.comparing <- struct{}{}:
+		defer func() { <-w.server.comparing }()
 	case <-ctx.Done():
 		return false, context.Cause(ctx)
 	}
-	depth := remote.Depth{IsDeep: w.pass.IsDeep}
+	depth := remote.Depth{IsDeep: w.result.IsDeep}
 	if last := w.from.Last; last != nil {
 		depth.CheckedUpTo = last.Started
 	}
 	keys := 0
-	for pair, err := range w.pairs(ctx, w.pass.After, depth) {
+	for pair, err := range w.mergeListings(ctx, w.result.After, depth) {
 		if err != nil {
 			return false, err
 		}
-		if keys == windowKeys || len(w.marks)+len(w.suspects)+len(w.surplus) >= windowMarks {
+		if keys == maxStepKeys || len(w.toQueue)+len(w.toInspect)+len(w.toPrune) >= maxStepDifferences {
 			return false, nil
 		}
 		keys++
-		w.pass.After = pair.Key
+		w.result.After = pair.Key
 		if w.Rules.Covers(pair.Key) {
 			w.add(pair, depth)
 		}
@@ -269,37 +285,39 @@ func (w *window) scan(ctx context.Context) (isLast bool, err error) {
 	return true, nil
 }
 
-func (w *window) add(pair plan.Pair, depth remote.Depth) {
-	w.pass.Keys++
+// add counts a key, and decides what it needs. It also tracks the oldest object, whose key becomes comparison.Sample.
+func (w *comparisonStep) add(pair plan.Pair, depth remote.Depth) {
+	w.result.Keys++
 	if w.prunes() {
-		if ids := w.surplusOf(pair); len(ids) > 0 {
-			w.surplus = append(w.surplus, remote.Task{Key: pair.Key, Removed: ids})
+		if ids := w.extraVersionIDs(pair); len(ids) > 0 {
+			w.toPrune = append(w.toPrune, remote.Task{Key: pair.Key, Removed: ids})
 		}
 	}
 	if len(pair.Source) == 0 {
-		w.pass.OnlyThere++
+		w.result.OnlyThere++
 		return
 	}
-	if copies := w.store.Copies(pair.Source); len(copies) > 0 && (w.pass.Sample == "" || copies[0].Modified.Before(w.pass.SampleDate)) {
-		w.pass.Sample, w.pass.SampleDate = pair.Key, copies[0].Modified
+	if copies := w.remote.CopiedVersions(pair.Source); len(copies) > 0 && (w.result.Sample == "" || copies[0].Modified.Before(w.result.SampleDate)) {
+		w.result.Sample, w.result.SampleDate = pair.Key, copies[0].Modified
 	}
 	switch {
-	case !w.store.Screen(pair, depth):
-	case len(pair.Here) == 0 && w.from.Gap != "": // the copy counts as incomplete anyway, so a needless mark does no harm
-		w.marks = append(w.marks, pair.Key)
-		w.pass.Differences++
+	case !w.remote.MayDiffer(pair, depth):
+	case len(pair.Here) == 0 && w.from.ResyncReason != "": // a resync expects missing keys, so it queues them unchecked
+		w.toQueue = append(w.toQueue, pair.Key)
+		w.result.Differences++
 	default:
-		w.suspects = append(w.suspects, pair.Key)
+		w.toInspect = append(w.toInspect, pair.Key)
 	}
 }
 
-// prunes reports whether the versions that only the target has count as deleted.
-func (w *window) prunes() bool {
-	return w.Prune && w.from.Gap != ""
+// prunes reports whether the step removes the versions that only the target has. Only a resync does, since deletions may have gone
+// unrecorded before it.
+func (w *comparisonStep) prunes() bool {
+	return w.Prune && w.from.ResyncReason != ""
 }
 
-// surplusOf returns the ids that only the target has. Those of another store mean nothing.
-func (c *copier) surplusOf(pair plan.Pair) (ids []string) {
+// extraVersionIDs returns the ids of the versions that only a Catena has. A foreign target has ids of its own, so it yields none.
+func (c *copier) extraVersionIDs(pair plan.Pair) (ids []string) {
 	if !c.Target.IsCatena {
 		return nil
 	}
@@ -309,35 +327,37 @@ func (c *copier) surplusOf(pair plan.Pair) (ids []string) {
 	return ids
 }
 
-func (w *window) examineAll(ctx context.Context) error {
+// inspectAndPrune asks the target about the keys in toInspect, adds those that differ to toQueue, and removes the versions in
+// toPrune.
+func (w *comparisonStep) inspectAndPrune(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelChecks)
-	for _, key := range w.suspects {
+	for _, key := range w.toInspect {
 		g.Go(func() error {
-			f, err := w.examine(ctx, w.feed, key, w.store.Inspect)
-			if err != nil && !w.concernsKey(ctx, err) {
+			f, err := w.compareKey(ctx, w.feed, key, w.remote.Inspect)
+			if err != nil && !w.affectsOnlyKey(ctx, err) {
 				return err
 			}
-			// A pending row may have been handled before the target lost the key, and merely await its removal. It also prevents a mark.
-			if f.difference != "" && f.state == keyPending && w.from.Gap != "" && w.hasRoomForPrecaution() {
+			// A key with a pending row is not queued. But that row may have been copied before the target lost the key, so check again.
+			if f.difference != "" && f.state == keyPending && w.from.ResyncReason != "" && w.hasRoomForPrecaution() {
 				w.addRecheck(remote.Task{Key: key}, w.service.cfg.CheckEvery/5)
 			}
-			w.marking.Lock()
-			defer w.marking.Unlock()
-			if err != nil || f.isLoss() { // the copier reports a key that cannot be checked
-				w.marks = append(w.marks, key)
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if err != nil || f.isUnexplained() { // a key that cannot be checked is queued too, so that the copier reports it
+				w.toQueue = append(w.toQueue, key)
 			}
-			if err == nil && f.isLoss() {
-				w.hasLoss = true
-				w.pass.Differences++
+			if err == nil && f.isUnexplained() {
+				w.hasFoundLoss = true
+				w.result.Differences++
 			}
 			return nil
 		})
 	}
-	for _, t := range w.surplus {
+	for _, t := range w.toPrune {
 		g.Go(func() error {
-			err := w.sync(ctx, t, cause{})
-			if isLasting(err) || errors.Is(err, local.ErrGone) { // what the target has locked stays, and a deletion has its own row
+			err := w.sync(ctx, t, trigger{})
+			if isPermanent(err) || errors.Is(err, local.ErrGone) { // a locked version stays, and a new deletion has its own row
 				return nil
 			}
 			return err

@@ -235,7 +235,7 @@ func TestAMarkerIsCopiedDuringAResync(t *testing.T) {
 	})
 }
 
-// Another store confirms the deletion of an id that it has never used, and keeps the object.
+// Another S3 service confirms the deletion of an id that it has never used, and keeps the object.
 func TestAPurgeReachesAStoreWithIDsOfItsOwn(t *testing.T) {
 	w := newWorld(t, plain)
 	w.from.enableVersions()
@@ -252,7 +252,7 @@ func TestAPurgeReachesAStoreWithIDsOfItsOwn(t *testing.T) {
 	require.Empty(t, w.to().keys())
 }
 
-func TestEachGapPrunesEvenAfterARecovery(t *testing.T) {
+func TestEachResyncPrunesEvenAfterARecovery(t *testing.T) {
 	w := newWorld(t, catena)
 	r := w.replication(rule.Rule{Deletes: true})
 	r.Prune = true
@@ -266,9 +266,9 @@ func TestEachGapPrunesEvenAfterARecovery(t *testing.T) {
 	}
 	w.from.do("PUT lost", "v")
 	w.requireEqual()
-	require.NoError(t, w.Hold(t.Context()))
+	require.NoError(t, w.HoldReplications(t.Context()))
 	deleteUnrecorded("lost")
-	require.NoError(t, w.Release(t.Context(), bucket, ""))
+	require.NoError(t, w.ResumeAndOverwrite(t.Context(), bucket, ""))
 	w.awaitComplete()
 
 	w.from.do("PUT deleted", "v")
@@ -357,7 +357,7 @@ func TestARecoveryPausesAndOffersToCopyBack(t *testing.T) {
 		if w.kind == catena {
 			w.history.Add(1)
 		} else {
-			w.restart(func(c *replicate.Config) { c.HasGoneBack = true })
+			w.restart(func(c *replicate.Config) { c.HasRolledBack = true })
 			w.verify(false) // it reads the records
 			w.restart(nil)
 		}
@@ -372,7 +372,7 @@ func TestARecoveryPausesAndOffersToCopyBack(t *testing.T) {
 		require.EqualValues(t, 1, w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack}).Found)
 		require.Equal(t, want, w.from.describe(plain))
 		require.EqualValues(t, 1, w.status().Pending)
-		require.NoError(t, w.Release(t.Context(), bucket, ""))
+		require.NoError(t, w.ResumeAndOverwrite(t.Context(), bucket, ""))
 		w.requireEqual()
 	})
 }

@@ -13,14 +13,19 @@ import (
 	"catena/cmd/internal/replicate/rule"
 )
 
+// This file implements `catena replicate copy-back`, which fetches objects from the target after this site has lost them.
+//
+// It must never replace a newer write with an older copy. A foreign target dates a copy by its arrival, so its dates do not prove
+// which side is newer. Where that stays unclear, the key is listed as failed, and the operator decides.
+
 // copyBack fetches the current version of each key that is missing, older or unreadable here. It becomes a new version, and nothing
 // is removed on either side.
 func (j *job) copyBack(ctx context.Context) error {
-	if j.Hold.Cause == rule.HoldReturned {
+	if j.HoldReason.Cause == rule.HoldRestored {
 		return errors.New("this would undo the return to an earlier time. To correct that time, run `catena replicate promote --at TIME --again`. " +
 			"Fetch single objects with a client")
 	}
-	if err := j.prepare(ctx, 0); err != nil {
+	if err := j.ensureTarget(ctx, 0); err != nil {
 		return err
 	}
 	p, err := j.service.readProgress(ctx, j.ID)
@@ -28,11 +33,11 @@ func (j *job) copyBack(ctx context.Context) error {
 		return err
 	}
 	j.wasCompared = p.Last != nil
-	omission, err := j.store.CheckListing(ctx, j.Rules.Prefix())
+	omission, err := j.remote.CheckListing(ctx, j.Rules.Prefix())
 	if err != nil {
 		return err
 	}
-	j.note(func(s *adminapi.ReplicationJob) { s.Unlisted = omission })
+	j.update(func(s *adminapi.ReplicationJob) { s.Unlisted = omission })
 	return j.eachKey(ctx, func(ctx context.Context, pair plan.Pair) error {
 		if len(pair.Here) == 0 {
 			return nil
@@ -42,17 +47,17 @@ func (j *job) copyBack(ctx context.Context) error {
 		if err != nil || reason == "" {
 			return err
 		}
-		if !j.request.DryRun || s3client.MayBeArchived(there.Class) { // a dry run too names what needs a restore
+		if !j.request.DryRun || s3client.MayBeArchived(there.Class) { // a dry run opens archived copies too, to list those that need a restore
 			if err := j.fetch(ctx, pair.Source, there); err != nil {
 				return fmt.Errorf("%s, and cannot be copied back: %w", reason, err)
 			}
 		}
-		j.list(&j.state.Found, pair.Key, reason)
+		j.addFinding(&j.state.Found, pair.Key, reason)
 		return nil
 	})
 }
 
-// reasonToFetch returns why the target's current version is better than what is here, or "".
+// reasonToFetch returns why the target's current version should replace what is here, or "". versions are those here, oldest first.
 func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there plan.Version) (string, error) {
 	if there.Marker {
 		return "", nil
@@ -79,7 +84,7 @@ func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there 
 	switch {
 	case isSame:
 		return j.checkReadable(ctx, here)
-	case j.Hold.Cause == rule.HoldOtherBucket:
+	case j.HoldReason.Cause == rule.HoldOtherBucket:
 		return "", errors.New("both buckets have written it, so neither replaces the other; compare them with a client")
 	case !isNewer:
 		return "", j.requireReadable(ctx, here)
@@ -92,18 +97,19 @@ func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there 
 	return "it is older here", nil
 }
 
-// requireCopied keeps an object that has not reached the target from being overwritten by what may be its predecessor.
+// requireCopied returns an error if a version may never have reached the target. The target's copy may then be its predecessor, and
+// without versioning, fetching that would destroy the version.
 func (j *job) requireCopied(ctx context.Context, here plan.Version) error {
 	feed, err := j.feed(ctx)
 	if err != nil {
 		return err
 	}
-	state, _, err := j.service.stateOf(ctx, feed, here.Key)
+	state, _, err := j.service.keyStateOf(ctx, feed, here.Key)
 	if err != nil {
 		return local.Error{Cause: err}
 	}
-	// A write from before the replication began here, as at another site, has no row until the first comparison has marked it.
-	if state != keySettled || !j.wasCompared && here.Modified.Before(j.Created) {
+	// A write from before the replication was added has no row until the first comparison has queued it.
+	if state != keyIdle || !j.wasCompared && here.Modified.Before(j.Created) {
 		return errors.New("it differs, and its last change here may not have been copied, so either side may be newer. " +
 			"Compare them with a client. To take the target's, delete it here and repeat this command")
 	}
@@ -122,7 +128,8 @@ func (j *job) requireReadable(ctx context.Context, here plan.Version) error {
 	return err
 }
 
-// checkReadable finds a version whose row has survived, but whose data was given up. Opening a range checks all its chunks for that.
+// checkReadable returns a reason to fetch a version if it is listed here but its data is lost, or "". Opening a range is enough to
+// find that out.
 func (j *job) checkReadable(ctx context.Context, v plan.Version) (string, error) {
 	o, err := j.source.Open(ctx, v)
 	if errors.Is(err, local.ErrGone) {
@@ -142,12 +149,13 @@ func (j *job) checkReadable(ctx context.Context, v plan.Version) (string, error)
 	return "", body.Close()
 }
 
+// fetch writes the target's version as a new version here, unless a client has written the key meanwhile.
 func (j *job) fetch(ctx context.Context, versions []plan.Version, there plan.Version) error {
 	var current *plan.Version
 	if n := len(versions); n > 0 && !versions[n-1].Marker {
 		current = &versions[n-1]
 	}
-	there, body, err := j.store.Open(ctx, there)
+	there, body, err := j.remote.Open(ctx, there)
 	if err != nil {
 		return err
 	}
@@ -167,12 +175,12 @@ func (j *job) fetch(ctx context.Context, versions []plan.Version, there plan.Ver
 	if err := j.source.Write(ctx, there, parts, body, current); err != nil {
 		return err
 	}
-	j.note(func(s *adminapi.ReplicationJob) { s.Bytes += there.Size })
+	j.update(func(s *adminapi.ReplicationJob) { s.Bytes += there.Size })
 	return nil
 }
 
-// announceWrites makes all gateways ask the target before they send a new object, for the next hour. They would otherwise send back
-// what is fetched, which a store with versioning keeps and bills twice.
+// announceWrites makes all gateways ask the target before they send a new object, for the next hour. They would otherwise send each
+// fetched object back, and a target with versioning would keep and bill it twice.
 func (j *job) announceWrites(ctx context.Context) error {
 	if time.Until(time.UnixMilli(j.copiesBackUntil.Load())) > time.Hour/2 {
 		return nil

@@ -13,27 +13,32 @@ import (
 	"catena/s3api/cluster"
 )
 
-// This file keeps track of the versions that this site cannot read. Stores and failed reads name only keys, so each of them is probed.
-// See "Repairs" in DESIGN.md.
+// This file tracks the versions that this site cannot read, so that they can be repaired from another site.
+//
+// Scrubs and failed reads report only keys. So each reported key is checked: its versions are read to find the damaged ones. A
+// source then fetches their bytes from a target (repair.go). A site that receives copies instead names the keys to its source,
+// which sends the bytes.
 
 const (
 	// maxDamagedKeys bounds the memory. Further keys get their turn once others are repaired.
 	maxDamagedKeys = 10_000
 	// maxNamedKeys bounds the keys that a replica names to its source at once.
 	maxNamedKeys = 100
-	// probeRatio is how much longer than it took a probe of a key stays valid.
-	probeRatio      = 50
+	// recheckRatio limits the share of time that goes into checking a key again: it waits this multiple of the time that the last
+	// check took.
+	recheckRatio    = 50
 	parallelRepairs = 4
 )
 
-// damagedKey is the result of the last probe of a key.
+// damagedKey is the result of the last check of a key.
 type damagedKey struct {
-	// ids has its damaged versions, and may be empty.
-	ids     []string
-	probeAt time.Time
-	// wasDamaged is set once a probe has found damage.
+	// ids has the damaged versions, and may be empty. recheckAt is when the key is due again.
+	ids       []string
+	recheckAt time.Time
+	// wasDamaged is set once a check has found damage.
 	wasDamaged bool
-	// failure is that of the last attempt to fetch them, or nil. The next one is due at fetchAt, after a backoff of pause.
+	// failure is the error of the last attempt to fetch the versions, or nil. The next attempt is due at fetchAt, after a backoff of
+	// pause.
 	failure error
 	fetchAt time.Time
 	pause   time.Duration
@@ -43,28 +48,28 @@ type damagedKey struct {
 type damageTable struct {
 	mu   sync.Mutex
 	keys map[cluster.ObjectName]damagedKey
-	// askedAt is when the source of a replica has last asked for its damage.
+	// askedAt is when another site has last called DamagedKeys.
 	askedAt time.Time
 }
 
-func (t *damageTable) with(change func()) {
+func (t *damageTable) locked(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change()
 }
 
 func (t *damageTable) put(name cluster.ObjectName, k damagedKey) {
-	t.with(func() {
+	t.locked(func() {
 		if _, exists := t.keys[name]; exists || len(t.keys) < maxDamagedKeys {
 			t.keys[name] = k
 		}
 	})
 }
 
-// DamagedKeys returns a random choice of a replica's keys that have damaged versions. A site without replications looks for damage only
-// while this is called.
+// DamagedKeys returns some keys of a bucket that have damaged versions, for the site that copies to this bucket. A site without
+// replications of its own looks for damage only while such calls arrive.
 func (s *Service) DamagedKeys(bucket string) (keys []string) {
-	s.damage.with(func() {
+	s.damage.locked(func() {
 		s.damage.askedAt = time.Now()
 		for name, k := range s.damage.keys {
 			if name.Bucket == bucket && len(k.ids) > 0 && len(keys) < maxNamedKeys {
@@ -75,35 +80,35 @@ func (s *Service) DamagedKeys(bucket string) (keys []string) {
 	return keys
 }
 
-// IsDamaged reports whether the last probe has found a version damaged.
+// IsDamaged reports whether the last check has found a version damaged.
 func (s *Service) IsDamaged(name cluster.ObjectName, id string) (is bool) {
-	s.damage.with(func() { is = slices.Contains(s.damage.keys[name].ids, id) })
+	s.damage.locked(func() { is = slices.Contains(s.damage.keys[name].ids, id) })
 	return is
 }
 
-// ForgetDamage records that a blob of a version has been repaired. Its key is probed again.
+// ForgetDamage records that a part of a version has been repaired. Its key is checked again, since other parts may be damaged too.
 func (s *Service) ForgetDamage(name cluster.ObjectName, id string) {
-	s.damage.with(func() {
+	s.damage.locked(func() {
 		if k, exists := s.damage.keys[name]; exists {
 			s.damage.keys[name] = damagedKey{ids: slices.DeleteFunc(slices.Clone(k.ids), func(other string) bool { return other == id }), wasDamaged: true}
 		}
 	})
 }
 
-// checkDamage probes the keys that are suspected or due, and fetches what it can.
+// checkDamage checks the keys that were reported or are due again, and repairs what it can.
 func (s *Service) checkDamage(ctx context.Context) {
 	isAsked := false
-	s.damage.with(func() { isAsked = time.Since(s.damage.askedAt) < 6*s.timeout() })
-	if s.cfg.Suspects == nil || !isAsked && len(s.view.Load().byBucket) == 0 {
+	s.damage.locked(func() { isAsked = time.Since(s.damage.askedAt) < 6*s.timeout() })
+	if s.cfg.SuspectedDamage == nil || !isAsked && len(s.view.Load().byBucket) == 0 {
 		return
 	}
-	suspects, due := s.cfg.Suspects(ctx), map[cluster.ObjectName]damagedKey{}
+	suspects, due := s.cfg.SuspectedDamage(ctx), map[cluster.ObjectName]damagedKey{}
 	for _, name := range suspects {
 		due[name] = damagedKey{}
 	}
-	s.damage.with(func() {
+	s.damage.locked(func() {
 		maps.DeleteFunc(s.damage.keys, func(name cluster.ObjectName, k damagedKey) bool {
-			isOver := len(k.ids) == 0 && !k.probeAt.IsZero() && time.Now().After(k.probeAt)
+			isOver := len(k.ids) == 0 && !k.recheckAt.IsZero() && time.Now().After(k.recheckAt)
 			if isOver && k.wasDamaged { // reads may have failed during the repair, or at another gateway than the one that repaired it
 				s.cfg.Backend.ForgetFailedReads(name)
 			}
@@ -114,16 +119,16 @@ func (s *Service) checkDamage(ctx context.Context) {
 	var g errgroup.Group
 	g.SetLimit(parallelRepairs)
 	for name, k := range due {
-		if time.Now().After(k.probeAt) {
+		if time.Now().After(k.recheckAt) {
 			g.Go(func() error { return s.checkKey(ctx, name, k) })
 		}
 	}
 	_ = g.Wait() // each key is tried again
-	s.shareRepairFailures(ctx)
+	s.publishRepairFailures(ctx)
 }
 
-// checkKey probes the versions of a key, fetches the damaged ones if that is due, and records the result. k is the last one.
-// It returns only failures that pass by themselves.
+// checkKey finds the damaged versions of a key, fetches them if that is due, and records the result. k is the previous result. It
+// returns only transient errors.
 func (s *Service) checkKey(ctx context.Context, name cluster.ObjectName, k damagedKey) error {
 	began := time.Now()
 	versions, damaged, err := local.FindDamage(ctx, s.cfg.Backend, name)
@@ -143,9 +148,9 @@ func (s *Service) checkKey(ctx context.Context, name cluster.ObjectName, k damag
 			k.ids = append(k.ids, v.ID)
 		}
 	}
-	k.probeAt = time.Now().Add(max(2*s.cfg.CheckEvery, probeRatio*took))
+	k.recheckAt = time.Now().Add(max(2*s.cfg.CheckEvery, recheckRatio*took))
 	s.damage.put(name, k)
-	if err == nil && isPassing(k.failure) {
+	if err == nil && isTransient(k.failure) {
 		return k.failure
 	}
 	return err

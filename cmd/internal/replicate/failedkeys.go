@@ -6,32 +6,33 @@ import (
 	"catena/chain/tablet"
 )
 
-// Failed changes are repeated with a backoff of up to 15 minutes. A client that deletes or replaces the version removes the cause, so
-// the failed changes of a key are also repeated as soon as a later one has been copied.
+// The change rows of a key that keeps failing are set aside, and retried with a backoff of 15 minutes or more. A client that
+// deletes or replaces the failing version removes the cause. So this file retries the key's failed rows as soon as a later change
+// of it has been copied.
 
 // maxFailedKeys bounds the memory. Further keys wait for the backoff.
 const maxFailedKeys = 4096
 
 // rememberFailedKey records that this gateway sets the rows of a key aside.
-func (l *ledger) rememberFailedKey(key string) {
-	l.with(func() {
+func (l *keyTracker) rememberFailedKey(key string) {
+	l.locked(func() {
 		if len(l.failedKeys) < maxFailedKeys {
 			l.failedKeys[key] = true
 		}
 	})
 }
 
-// resendFailed makes the failed changes of a key pending again.
+// resendFailed makes the failed rows of a key pending again, if this gateway has set any aside.
 func (c *copier) resendFailed(ctx context.Context, feed tablet.FeedID, key string) error {
 	hasFailed := false
-	c.with(func() {
+	c.locked(func() {
 		hasFailed = c.failedKeys[key]
 		delete(c.failedKeys, key)
 	})
 	if !hasFailed {
 		return nil
 	}
-	rows, err := c.service.rowsOf(ctx, feed, key, keyFailed, tablet.MaxPage)
+	rows, err := c.service.changeRowsOf(ctx, feed, key, keyFailed, tablet.MaxPage)
 	if err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func acceptReplicas(t *testing.T, s *site, c *edge.Config) {
 	require.NoError(t, err)
 	receiver := standby.New(standby.Config{
 		Backend: s.backend, Directory: directory, Authorizer: authorizer, Keyring: s.memory.Keys, Secrets: secrets, Allowed: allowed,
-		Site: "target", Engine: engine, Feature: s.feature.Load, Logger: slog.New(slog.DiscardHandler),
+		Site: "target", Replications: engine, Feature: s.feature.Load, Logger: slog.New(slog.DiscardHandler),
 	})
 	*c = receiver.Attach(importer.Attach(importer.Config{Backend: s.backend, Directory: directory, Authorizer: authorizer}, *c))
 }
@@ -311,8 +311,8 @@ func (w *world) startGateway(change func(*replicate.Config)) (_ *replicate.Servi
 	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
 	cfg := replicate.Config{
 		Backend: w.from.backend, Registry: records, Allowed: allowed, Tablets: w.from.memory.Tablets, DialPeer: replica.Dial, CheckEvery: checkEvery,
-		Idle:    replicate.Schedule{Check: checkEvery, Compare: 6 * checkEvery},
-		History: func() string { return fmt.Sprint(w.history.Load()) },
+		Idle:       replicate.Schedule{Check: checkEvery, Compare: 6 * checkEvery},
+		RecoveryID: func() string { return fmt.Sprint(w.history.Load()) },
 	}
 	if change != nil {
 		change(&cfg)
@@ -343,11 +343,11 @@ func (w *world) replication(rules ...rule.Rule) rule.Replication {
 	return rule.Replication{Bucket: bucket, Target: rule.Target{Endpoint: w.proxy.URL, AccessKey: s3test.AccessKey}, Rules: rules}
 }
 
-func (w *world) put(r rule.Replication) (replicate.Outcome, error) {
+func (w *world) put(r rule.Replication) (replicate.PutResult, error) {
 	return w.Put(w.t.Context(), r, s3test.SecretKey, replicate.PutOptions{})
 }
 
-func (w *world) add(rules ...rule.Rule) replicate.Outcome {
+func (w *world) add(rules ...rule.Rule) replicate.PutResult {
 	w.t.Helper()
 	out, err := w.put(w.replication(rules...))
 	require.NoError(w.t, err)

@@ -11,40 +11,43 @@ import (
 	"catena/cmd/internal/replicate/remote"
 )
 
-// A change of a version that has since been deleted cannot be copied. It counts as copied only together with that deletion,
-// because the target would otherwise keep the version as it was before the change.
+// This file handles a version that was changed, and then deleted before the change was copied. For example, a client sets a tag and
+// then deletes the version. The copier cannot send the tag any more. If it just dropped that change row, the status would call the
+// copy complete up to a time at which the version had the tag, while the target has it without. So the row counts as copied only
+// together with the later deletion.
 
-// cause has the change rows for which a key is synced. It is zero for other work.
-type cause struct {
+// trigger has the change rows that cause a key to be synced. It is zero if something else does, such as a recheck.
+type trigger struct {
 	feed    tablet.FeedID
 	changes []tablet.Change
 }
 
 // mayNameDeletedVersion reports whether a row may concern a version that the task lacks.
-func (why cause) mayNameDeletedVersion(t *remote.Task) bool {
+func (why trigger) mayNameDeletedVersion(t *remote.Task) bool {
 	return slices.ContainsFunc(why.changes, func(change tablet.Change) bool {
 		switch {
 		case change.Kind&tablet.Removals != 0:
 			return false
-		case change.VersionID == "": // a mark stands for all versions, and an empty target has none to remove
+		case change.VersionID == "": // a comparison has queued the whole key, and a target that lacks it has nothing to delete
 			return !t.IsNew || len(t.Versions) == 0
 		}
 		return !slices.ContainsFunc(t.Versions, func(v plan.Version) bool { return v.ID == change.VersionID })
 	})
 }
 
-// addLaterRemovals adds the deletions that were recorded after the rows of a task. Its versions must have been read, so that each one that is
-// missing has its row by now. That row may have failed, and be repeated only later than the task's rows.
-func (c *copier) addLaterRemovals(ctx context.Context, t *remote.Task, why cause) error {
+// addLaterRemovals adds to a task the deletions that were recorded after its rows. The caller must have read t.Versions first, so
+// that each deletion that they reflect has a row by now. Failed rows count too, because they may be retried only after the task's
+// rows.
+func (c *copier) addLaterRemovals(ctx context.Context, t *remote.Task, why trigger) error {
 	if !why.mayNameDeletedVersion(t) {
 		return nil
 	}
 	// The failed rows are read first, so that one that is repeated meanwhile is found among the pending ones.
-	failed, err := c.service.rowsOf(ctx, why.feed, t.Key, keyFailed, tablet.MaxPage)
+	failed, err := c.service.changeRowsOf(ctx, why.feed, t.Key, keyFailed, tablet.MaxPage)
 	if err != nil {
 		return local.Error{Cause: err}
 	}
-	pending, err := c.service.rowsOf(ctx, why.feed, t.Key, keyPending, tablet.MaxPage)
+	pending, err := c.service.changeRowsOf(ctx, why.feed, t.Key, keyPending, tablet.MaxPage)
 	if err != nil {
 		return local.Error{Cause: err}
 	}
@@ -53,12 +56,14 @@ func (c *copier) addLaterRemovals(ctx context.Context, t *remote.Task, why cause
 	return nil
 }
 
-func (why cause) namesVersion(id string) bool {
+func (why trigger) namesVersion(id string) bool {
 	return slices.ContainsFunc(why.changes, func(change tablet.Change) bool { return change.VersionID == id })
 }
 
-// unsent returns the change rows of a key, also those that have failed. It finds none once the bucket is gone.
-func (c *copier) unsent(ctx context.Context, key string) (all []tablet.Change, _ error) {
+// unconfirmedChanges returns the pending and the failed change rows of a key, at most tablet.MaxPage of each. It finds none once
+// the bucket is gone. Omitting further rows is safe: a standby keeps a version, or its lock, unless it finds the client's change
+// among them.
+func (c *copier) unconfirmedChanges(ctx context.Context, key string) (all []tablet.Change, _ error) {
 	feed, err := c.feed(ctx)
 	if errors.Is(err, local.ErrGone) {
 		return nil, nil
@@ -67,7 +72,7 @@ func (c *copier) unsent(ctx context.Context, key string) (all []tablet.Change, _
 		return nil, err
 	}
 	for _, state := range []keyState{keyPending, keyFailed} {
-		rows, err := c.service.rowsOf(ctx, feed, key, state, tablet.MaxPage)
+		rows, err := c.service.changeRowsOf(ctx, feed, key, state, tablet.MaxPage)
 		if err != nil {
 			return nil, local.Error{Cause: err}
 		}

@@ -15,8 +15,8 @@ import (
 	"catena/cmd/internal/replicate/rule"
 )
 
-// requireUnclaimedUntilHealed requires that a change does not count as copied while the target refuses the later deletion of its version.
-func (w *world) requireUnclaimedUntilHealed(written time.Time) {
+// requireIncompleteUntilHealed requires that a change does not count as copied while the target refuses the later deletion of its version.
+func (w *world) requireIncompleteUntilHealed(written time.Time) {
 	w.t.Helper()
 	s := w.await(func(s status) bool { return s.Failed > 0 && s.Pending == 0 })
 	require.False(w.t, s.CompleteUpTo.After(written), "the target has the version as it was before the change")
@@ -39,7 +39,7 @@ func (w *world) resendFirstFailure() {
 	}
 }
 
-func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
+func TestAWriteThatADeletionOvertakesDoesNotCountAsCopied(t *testing.T) {
 	eachKind(t, func(t *testing.T, w *world) {
 		w.restart(rarely)
 		w.from.do("PUT a sample", "s")
@@ -47,7 +47,7 @@ func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
 		w.awaitComplete()
 		w.from.do("PUT k", "old")
 		w.requireEqual()
-		time.Sleep(2 * time.Second) // the report takes younger rows for marks, and then claims nothing
+		time.Sleep(2 * time.Second) // the report takes younger rows for those of a comparison, and then names no time
 
 		asked, deleted := make(chan struct{}), make(chan struct{})
 		noteQuestion := sync.OnceFunc(func() { close(asked) })
@@ -70,12 +70,12 @@ func TestAWriteThatADeletionOvertakesIsNotClaimed(t *testing.T) {
 		time.Sleep(20 * time.Millisecond) // the deletion gets a later time
 		w.from.do("DELETE k", "")
 		close(deleted)
-		w.requireUnclaimedUntilHealed(written)
+		w.requireIncompleteUntilHealed(written)
 	})
 }
 
 // The key keeps another version, so only the change's row shows that something is missing here.
-func TestAChangeOfAVersionThatIsThenDeletedIsNotClaimed(t *testing.T) {
+func TestAChangeOfAVersionThatIsThenDeletedDoesNotCountAsCopied(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*site){
 		"tags": func(s *site) { s.do("DELETE k?tagging&versionId=null", "") },
@@ -109,7 +109,7 @@ func TestAChangeOfAVersionThatIsThenDeletedIsNotClaimed(t *testing.T) {
 			time.Sleep(200 * time.Millisecond) // the copier gets the row of the change alone
 			w.from.do("DELETE k?versionId=null", "")
 			close(deleted)
-			w.requireUnclaimedUntilHealed(written)
+			w.requireIncompleteUntilHealed(written)
 		})
 	}
 }

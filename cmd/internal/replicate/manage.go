@@ -20,8 +20,13 @@ import (
 	"catena/s3api/objects"
 )
 
-// The methods in this file return an *adminapi.Refusal for a request that repeating does not help.
-// Their argument name is an id, ARN, URL or endpoint of a target. It may be empty if the bucket has only one.
+// This file has the operator's commands: add, change, pause, resume, resync and remove a replication.
+//
+// They return an *adminapi.Refusal for a request that retrying does not help. Their argument name is the id, ARN, URL or endpoint
+// of a target. It may be empty if the bucket has only one.
+//
+// A paused replication and a held one both send nothing. An operator pauses it. The service holds it when the target may have newer
+// data than this site, and the operator must then agree to overwrite that.
 
 // PutOptions are the options of Put.
 type PutOptions struct {
@@ -29,27 +34,28 @@ type PutOptions struct {
 	DryRun bool
 	// Keep names the settings that an existing replication keeps. See rule.SettingNames.
 	Keep []string
-	// Hold is a cause of rule.Hold with which a new replication begins, or empty.
-	Hold string
-	// IsHandedOver is set if another site has written the target until it handed all its writes over to this one.
+	// HoldCause makes a new replication begin as held. It is a value for rule.HoldReason.Cause, or empty.
+	HoldCause string
+	// IsHandedOver is set after a planned switch of sites. The old site has written the target until then, and this one has all its
+	// writes.
 	IsHandedOver bool
 }
 
-// Outcome is the result of Put and Resync.
-type Outcome struct {
+// PutResult is the result of Put and Resync.
+type PutResult struct {
 	Replication      rule.Replication
 	IsNew, IsChanged bool
 	// Changes has a line for each setting of an existing replication that Put has changed.
 	Changes []string
 	// Notes has a sentence for each thing that the operator should know.
 	Notes []string
-	// Held is why Put has left the replication held, and the way out.
-	Held string
+	// HeldReason is set if Put has left the replication held. It tells the operator why, and what to do.
+	HeldReason string
 }
 
-// List returns the replications of a bucket, or of all if bucket is empty. One that is held after a recovery counts as paused.
+// List returns the replications of a bucket, or of all if bucket is empty. It sets IsPaused for a held one too.
 func (s *Service) List(ctx context.Context, bucket string) ([]rule.Replication, error) {
-	records, err := s.readRecords(ctx, bucket)
+	records, err := s.readReplications(ctx, bucket)
 	var all []rule.Replication
 	for _, r := range records {
 		r.IsPaused = r.IsPaused || s.isHeld(&r.Replication)
@@ -64,65 +70,66 @@ func (s *Service) Find(ctx context.Context, bucket, name string) (rule.Replicati
 	return r.Replication, err
 }
 
-// isHeld reports whether the cluster may have gone back in time since the operator started a replication.
+// isHeld reports whether a replication must not send, because the target may have newer data. That is so if the cluster has been
+// recovered since the operator started the replication. Each other cause stores heldRecoveryID, which matches no cluster.
 func (s *Service) isHeld(r *rule.Replication) bool {
-	return r.History != s.cfg.History() || s.mustHold.Load()
+	return r.RecoveryID != s.cfg.RecoveryID() || s.mustHold.Load()
 }
 
-// Put adds a replication, or changes that with the same bucket and target. An empty secret keeps the stored one. It probes the
-// target, unless nothing changes or the replication belongs to a site. It neither pauses nor resumes one that exists, but takes its target
-// from another writer if that destroys nothing newer.
-func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o PutOptions) (Outcome, error) {
+// Put adds a replication, or changes the one with the same bucket and target. An empty secret keeps the stored one. It probes the
+// target, unless nothing changes or the target is the standby. It neither pauses nor resumes an existing replication. If another
+// site writes to the target, this one takes it over, unless that would overwrite newer objects.
+func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o PutOptions) (PutResult, error) {
 	if !s.cfg.Allowed() {
-		return Outcome{}, refusal(registry.ErrNeedsUpgrade)
+		return PutResult{}, refusal(registry.ErrNeedsUpgrade)
 	}
 	if err := r.Normalize(); err != nil {
-		return Outcome{}, refusal(err)
+		return PutResult{}, refusal(err)
 	}
 	bucket, err := s.cfg.Backend.Bucket(ctx, r.Bucket)
 	if err != nil {
-		return Outcome{}, err
+		return PutResult{}, err
 	}
 	r.BucketID, r.BucketCreated, r.ID = bucket.ID, bucket.Created.UTC(), idOf(bucket.ID, &r.Target)
-	old, err := s.readRecord(ctx, r.ID)
+	old, err := s.readReplication(ctx, r.ID)
 	if err != nil {
-		return Outcome{}, err
+		return PutResult{}, err
 	}
-	s.inherit(&r, old)
-	if old == nil && o.Hold != "" {
-		r.History, r.Hold = olderState, rule.Hold{Cause: o.Hold}
+	s.setServiceFields(&r, old)
+	if old == nil && o.HoldCause != "" {
+		r.RecoveryID, r.HoldReason = heldRecoveryID, rule.HoldReason{Cause: o.HoldCause}
 	}
 	if old != nil {
-		if err := r.Keep(&old.Replication, o.Keep); err != nil {
-			return Outcome{}, refusal(err)
+		if err := r.KeepSettings(&old.Replication, o.Keep); err != nil {
+			return PutResult{}, refusal(err)
 		}
 	}
 	if old != nil && old.Target.AccessKey == r.Target.AccessKey {
 		secret = cmp.Or(secret, old.secret())
 	}
-	out := Outcome{Replication: r, IsNew: old == nil, IsChanged: old == nil || old.err != nil || secret != old.secret() || !isSameJSON(r, old.Replication)}
+	out := PutResult{Replication: r, IsNew: old == nil, IsChanged: old == nil || old.err != nil || secret != old.secret() || !isSameJSON(r, old.Replication)}
 	switch {
 	case secret == "":
 		return out, refusal(errors.New("the target's secret key is missing"))
 	case !out.IsChanged && s.isHeld(&r):
-		out.Held = heldReason(&r)
+		out.HeldReason = heldReason(&r)
 		return out, nil
 	case !out.IsChanged && o.DryRun:
 		return out, nil
 	case !out.IsChanged:
 		return out, s.requestTakeOver(ctx, &r, false)
-	case old != nil && old.Site != r.Site && old.Site != "":
-		return out, errOfSite(&old.Replication)
+	case old != nil && old.Pairing != r.Pairing && old.IsToStandby():
+		return out, errGoesToStandby(&old.Replication)
 	}
 	out.Changes = changesOf(old, &r, secret)
-	replaced, err := s.checkPlace(ctx, &r, bucket)
+	replaced, err := s.checkConflicts(ctx, &r, bucket)
 	if err != nil || o.DryRun {
 		return out, err
 	}
 	if out.Notes, err = s.probe(ctx, &r, secret, bucket); err != nil {
 		return out, err
 	}
-	if out.IsNew && o.Hold == "" && !o.IsHandedOver { // a hold has its own advice, and after a handover nothing is missing here
+	if out.IsNew && o.HoldCause == "" && !o.IsHandedOver { // neither needs the advice to copy back
 		if err := s.protectExisting(ctx, &r, secret, len(replaced) > 0, &out); err != nil {
 			return out, err
 		}
@@ -135,15 +142,15 @@ func (s *Service) Put(ctx context.Context, r rule.Replication, secret string, o 
 	if err := s.requestTakeOver(ctx, &r, out.IsNew); err != nil {
 		return out, err
 	}
-	if out.Replication, err = s.store(ctx, r, secret); err != nil || r.Site != "" {
+	if out.Replication, err = s.save(ctx, r, secret); err != nil || r.IsToStandby() {
 		return out, err
 	}
 	err = s.awaitTakeOver(ctx, &out)
 	return out, err
 }
 
-// changesOf returns nil if old is nil.
-func changesOf(old *record, r *rule.Replication, secret string) []string {
+// changesOf describes each changed setting for the operator. It returns nil if old is nil.
+func changesOf(old *storedReplication, r *rule.Replication, secret string) []string {
 	if old == nil {
 		return nil
 	}
@@ -154,26 +161,26 @@ func changesOf(old *record, r *rule.Replication, secret string) []string {
 	return lines
 }
 
-// inherit sets the fields that an operator does not enter. old may be nil.
-func (s *Service) inherit(r *rule.Replication, old *record) {
+// setServiceFields sets the fields that an operator does not enter. old may be nil.
+func (s *Service) setServiceFields(r *rule.Replication, old *storedReplication) {
 	if old == nil {
-		r.Created, r.Revision, r.History = time.Now().UTC(), 1, s.cfg.History()
-		r.Target.IsCatena, r.Target.Features = r.Site != "", rule.Features{}
+		r.Created, r.Revision, r.RecoveryID = time.Now().UTC(), 1, s.cfg.RecoveryID()
+		r.Target.IsCatena, r.Target.Features = r.IsToStandby(), rule.Features{}
 		return
 	}
 	s.keepState(r, old)
-	r.Target.IsCatena, r.Target.Features = old.Target.IsCatena || r.Site != "", old.Target.Features
-	if old.err != nil { // nobody knows what has happened since
-		r.Created, r.History = time.Now().UTC(), olderState
+	r.Target.IsCatena, r.Target.Features = old.Target.IsCatena || r.IsToStandby(), old.Target.Features
+	if old.err != nil { // its recovery id cannot be read, so assume a recovery
+		r.Created, r.RecoveryID = time.Now().UTC(), heldRecoveryID
 	}
 }
 
-// keepState copies the fields that the service has set, except a hold that adding the target ends.
-func (s *Service) keepState(r *rule.Replication, old *record) {
-	r.Created, r.Revision, r.Released, r.IsPaused = old.Created, old.Revision, old.Released, old.IsPaused
-	r.History, r.Hold = old.History, old.Hold
-	if r.Hold.EndsWithAdd() {
-		r.History, r.Hold = s.cfg.History(), rule.Hold{}
+// keepState copies the fields that the service has set. It ends a hold if adding the target again is the way out of that.
+func (s *Service) keepState(r *rule.Replication, old *storedReplication) {
+	r.Created, r.Revision, r.ResumedAt, r.IsPaused = old.Created, old.Revision, old.ResumedAt, old.IsPaused
+	r.RecoveryID, r.HoldReason = old.RecoveryID, old.HoldReason
+	if r.HoldReason.EndsWithAdd() {
+		r.RecoveryID, r.HoldReason = s.cfg.RecoveryID(), rule.HoldReason{}
 	}
 }
 
@@ -183,7 +190,7 @@ func isSameJSON(a, b any) bool {
 	return errA == nil && errB == nil && bytes.Equal(textA, textB)
 }
 
-func errOfSite(r *rule.Replication) error {
+func errGoesToStandby(r *rule.Replication) error {
 	return refusal(fmt.Errorf("the bucket %s goes to %s because that is the standby of this site; `catena replicate unpair` ends that", r.Bucket, r.Target.Endpoint))
 }
 
@@ -192,15 +199,16 @@ func errCopyOfCopy(bucket string) error {
 		"copies could form a loop; add the target at its source, or finish the migration first", bucket))
 }
 
-// checkPlace refuses a replication that conflicts with others. It returns those of earlier buckets of the same name that it replaces.
-func (s *Service) checkPlace(ctx context.Context, r *rule.Replication, bucket objects.Bucket) (replaced []record, err error) {
-	if bucket.IsMigrating && r.Site == "" {
+// checkConflicts refuses a replication that would form a loop, or share its target with another bucket. It returns the replications
+// that r replaces: those of a deleted bucket of the same name, with the same target.
+func (s *Service) checkConflicts(ctx context.Context, r *rule.Replication, bucket objects.Bucket) (replaced []storedReplication, err error) {
+	if bucket.IsMigrating && !r.IsToStandby() {
 		return nil, errCopyOfCopy(r.Bucket)
 	}
-	records, err := s.readRecords(ctx, "")
+	records, err := s.readReplications(ctx, "")
 	for _, other := range records {
-		if r.Site != "" && other.Site == r.Site && other.err == nil && s.isHeld(&other.Replication) {
-			r.History = other.History // a site is held as a whole
+		if r.IsToStandby() && other.Pairing == r.Pairing && other.err == nil && s.isHeld(&other.Replication) {
+			r.RecoveryID = other.RecoveryID // all replications to a standby are held together
 		}
 		switch {
 		case other.ID == r.ID || other.Target.URL() != r.Target.URL():
@@ -213,13 +221,13 @@ func (s *Service) checkPlace(ctx context.Context, r *rule.Replication, bucket ob
 	return replaced, err
 }
 
-// probe finds out what the target is and what it can keep, and notes that in r.
+// probe finds out what the target is and what it can keep, and records that in r. It returns notes for the operator.
 func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string, bucket objects.Bucket) (notes []string, err error) {
-	a, err := s.access(*r, secret)
+	a, err := s.accessTo(*r, secret)
 	if err != nil {
 		return nil, refusal(err)
 	}
-	if r.Site != "" {
+	if r.IsToStandby() {
 		return nil, nil
 	}
 	if isReadOnly, err := s.checkReadOnly(ctx); err != nil || isReadOnly {
@@ -227,7 +235,7 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 	}
 	notes, err = s.probeTarget(ctx, a, &r.Target, bucket)
 	if err != nil {
-		return nil, &adminapi.Refusal{Reason: r.Target.URL() + ": " + scrub(err, secret), Cause: adminapi.CauseProbeFailed}
+		return nil, &adminapi.Refusal{Reason: r.Target.URL() + ": " + redact(err, secret), Cause: adminapi.CauseProbeFailed}
 	}
 	if r.Target.IsCatena && slices.ContainsFunc(r.Rules, func(r rule.Rule) bool { return r.StorageClass != "" }) {
 		notes = append(notes, "A Catena stores the copies in the default class of its bucket.")
@@ -238,38 +246,38 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 	if len(r.Rules) > 0 && !r.Rules.HasDeletes() {
 		notes = append(notes, "What is deleted here for good stays at the target.")
 	}
-	if r.Target.IsInTheClear() {
+	if r.Target.IsPlaintext() {
 		notes = append(notes, "The address has no TLS, so all objects cross the network as plaintext, even encrypted ones.")
 	}
 	return append(notes, "Objects with a customer's key (SSE-C) cannot be copied, and are listed as failed."), nil
 }
 
 func (s *Service) probeTarget(ctx context.Context, a access, t *rule.Target, bucket objects.Bucket) ([]string, error) {
-	if s.cfg.DialPeer != nil && !t.Features.IsProbed { // a Catena that got plain copies before its upgrade goes on with those
+	if s.cfg.DialPeer != nil && !t.Features.IsProbed { // a Catena that was first probed as a foreign target stays one
 		notes, err := s.cfg.DialPeer(a.Access).Prepare(ctx, bucket, false)
 		if t.IsCatena || !errors.Is(err, remote.ErrNotCatena) {
 			t.IsCatena = true
 			return notes, err
 		}
 	}
-	store, err := foreign.New(a.Access, s.bucketOf(&a.Replication), a.streams)
+	dest, err := foreign.New(a.Access, s.bucketOf(&a.Replication), a.streams)
 	if err != nil {
 		return nil, err
 	}
-	findings, err := store.Probe(ctx, bucket)
+	findings, err := dest.Probe(ctx, bucket)
 	t.Features = findings.Features
 	return findings.Notes, err
 }
 
-// store writes a replication, and returns once its changes are recorded.
-func (s *Service) store(ctx context.Context, wanted rule.Replication, secret string) (r rule.Replication, err error) {
+// save stores a replication, and returns once the bucket's tablets write change rows for it.
+func (s *Service) save(ctx context.Context, wanted rule.Replication, secret string) (r rule.Replication, err error) {
 	isNew := false
-	err = s.cfg.Registry.Update(ctx, recordSpace, wanted.ID, func(e *registry.Entry) (*registry.Entry, error) {
+	err = s.cfg.Registry.Update(ctx, replicationSpace, wanted.ID, func(e *registry.Entry) (*registry.Entry, error) {
 		r, isNew = wanted, e == nil
 		if !isNew {
-			if old := decodeRecord(*e); old.err == nil { // the probe has taken a while
+			if old := decodeReplication(*e); old.err == nil { // it may have changed during the probe
 				s.keepState(&r, &old)
-				if !isSameJSON(r.Rules, old.Rules) || !isSameJSON(r.Target.Features, old.Target.Features) || r.Prune != old.Prune || r.Site != old.Site {
+				if changesWhatIsCopied(&old.Replication, &r) {
 					r.Revision++
 				}
 			}
@@ -282,28 +290,34 @@ func (s *Service) store(ctx context.Context, wanted rule.Replication, secret str
 	}
 	err = s.apply(ctx, &r)
 	if errors.Is(err, cluster.ErrSubscribers) && isNew {
-		return r, refusal(errors.Join(err, s.remove(ctx, &record{Replication: r})))
+		return r, refusal(errors.Join(err, s.remove(ctx, &storedReplication{Replication: r})))
 	}
 	return r, err
 }
 
-// apply puts a changed record into effect. The other gateways follow within staleAfter.
+// changesWhatIsCopied reports whether the target should have other contents after a change of settings. No change row covers that
+// difference, so everything must be compared again.
+func changesWhatIsCopied(old, r *rule.Replication) bool {
+	return !isSameJSON(r.Rules, old.Rules) || !isSameJSON(r.Target.Features, old.Target.Features) || r.Prune != old.Prune || r.Pairing != old.Pairing
+}
+
+// apply puts a stored change into effect. The other gateways follow within staleAfter.
 func (s *Service) apply(ctx context.Context, r *rule.Replication) error {
 	err := s.subscribe(ctx, s.bucketOf(r), r.ID)
 	s.refresh(ctx)
 	return err
 }
 
-func (s *Service) change(ctx context.Context, r *record, change func(*rule.Replication) error) error {
-	if err := s.changeRecord(ctx, r, change); err != nil {
+func (s *Service) change(ctx context.Context, r *storedReplication, change func(*rule.Replication) error) error {
+	if err := s.changeReplication(ctx, r, change); err != nil {
 		return err
 	}
 	return s.apply(ctx, &r.Replication)
 }
 
 func replaceRules(r *rule.Replication, rules rule.Rules) error {
-	if r.Site != "" {
-		return errOfSite(r)
+	if r.IsToStandby() {
+		return errGoesToStandby(r)
 	}
 	if len(rules)+len(r.Rules) > 0 && !isSameJSON(rules, r.Rules) {
 		r.Rules = rules
@@ -312,7 +326,7 @@ func replaceRules(r *rule.Replication, rules rule.Rules) error {
 	return nil
 }
 
-// SetPaused pauses or resumes a replication. Changes are still recorded. It refuses to end the pause after a recovery.
+// SetPaused pauses or resumes a replication. Changes are still recorded. It refuses to resume a held one.
 func (s *Service) SetPaused(ctx context.Context, bucket, name string, isPaused bool) error {
 	r, err := s.find(ctx, bucket, name)
 	if err != nil {
@@ -327,34 +341,35 @@ func (s *Service) SetPaused(ctx context.Context, bucket, name string, isPaused b
 	})
 }
 
+// heldReason tells the operator why a replication is held, and which commands end that.
 func heldReason(r *rule.Replication) string {
 	names := r.Bucket + " --to " + r.Target.URL()
-	if r.Hold.Cause == rule.HoldReturned { // copy-back would fetch what the operator has just undone
-		return r.Hold.String() + ". Once you are sure of that time, replace those writes with `catena replicate resume " + names + " --overwrite`"
+	if r.HoldReason.Cause == rule.HoldRestored { // copy-back would fetch what the operator has just undone
+		return r.HoldReason.String() + ". Once you are sure of that time, replace those writes with `catena replicate resume " + names + " --overwrite`"
 	}
-	text := r.Hold.String() + ". Fetch what only the target has with `catena replicate copy-back " + names +
+	text := r.HoldReason.String() + ". Fetch what only the target has with `catena replicate copy-back " + names +
 		"`, and then go on with `catena replicate resume " + names + " --overwrite`"
-	if r.Hold.Cause == rule.HoldReplaced {
+	if r.HoldReason.Cause == rule.HoldReplaced {
 		text += ". If the other site is to keep the target, run `catena replicate remove " + names + "` instead"
 	}
 	return text
 }
 
-// Hold pauses all replications as after a recovery. It is for a caller that has found this cluster in an older state.
-func (s *Service) Hold(ctx context.Context) error {
+// HoldReplications holds all replications. Package standby calls it when it finds that this cluster has been rolled back.
+func (s *Service) HoldReplications(ctx context.Context) error {
 	err := s.holdAll(ctx)
 	s.refresh(ctx)
 	return err
 }
 
-// Release resumes a replication even after a recovery. The versions here then replace those at the target.
-func (s *Service) Release(ctx context.Context, bucket, name string) error {
+// ResumeAndOverwrite resumes a replication even if it is held. The versions here then replace those at the target.
+func (s *Service) ResumeAndOverwrite(ctx context.Context, bucket, name string) error {
 	r, err := s.find(ctx, bucket, name)
 	if err != nil {
 		return err
 	}
-	if s.isHeld(&r.Replication) && r.Site == "" {
-		err := s.changeState(ctx, r.ID, func(state *writer.State) error {
+	if s.isHeld(&r.Replication) && !r.IsToStandby() {
+		err := s.changeWriterState(ctx, r.ID, func(state *writer.State) error {
 			state.MayOverwrite = true
 			return nil
 		})
@@ -364,34 +379,34 @@ func (s *Service) Release(ctx context.Context, bucket, name string) error {
 	}
 	return s.change(ctx, &r, func(r *rule.Replication) error {
 		if s.isHeld(r) {
-			r.Revision++ // change rows may be lost too
-			r.Released = time.Now().UTC()
+			r.Revision++ // start a resync, because a recovery may have lost change rows too
+			r.ResumedAt = time.Now().UTC()
 		}
-		r.IsPaused, r.History, r.Hold = false, s.cfg.History(), rule.Hold{}
+		r.IsPaused, r.RecoveryID, r.HoldReason = false, s.cfg.RecoveryID(), rule.HoldReason{}
 		return nil
 	})
 }
 
 // Resync probes the target again, compares everything, and repeats what has failed.
-func (s *Service) Resync(ctx context.Context, bucket, name string) (Outcome, error) {
+func (s *Service) Resync(ctx context.Context, bucket, name string) (PutResult, error) {
 	r, err := s.find(ctx, bucket, name)
 	if err != nil {
-		return Outcome{}, err
+		return PutResult{}, err
 	}
 	described, err := s.bucketOf(&r.Replication).Describe(ctx)
 	if err = cmp.Or(r.err, err); err != nil {
-		return Outcome{}, refusal(err)
+		return PutResult{}, refusal(err)
 	}
 	notes, err := s.probe(ctx, &r.Replication, r.secret(), described)
 	if err != nil {
-		return Outcome{}, err
+		return PutResult{}, err
 	}
 	err = s.change(ctx, &r, func(stored *rule.Replication) error {
 		stored.Target.IsCatena, stored.Target.Features = r.Target.IsCatena, r.Target.Features
 		stored.Revision++
 		return nil
 	})
-	return Outcome{Replication: r.Replication, IsChanged: true, Notes: notes}, err
+	return PutResult{Replication: r.Replication, IsChanged: true, Notes: notes}, err
 }
 
 // Remove ends a replication, and forgets its pending changes. The target keeps what it has.
@@ -403,22 +418,23 @@ func (s *Service) Remove(ctx context.Context, bucket, name string) error {
 	return s.remove(ctx, &r)
 }
 
-// RemoveOwn is like Remove for the requests of operators and clients. It refuses a replication that belongs to a site.
-func (s *Service) RemoveOwn(ctx context.Context, bucket, name string) error {
+// RemoveUnlessStandby is like Remove, for the requests of operators and clients. Only package standby may remove a replication to
+// the standby.
+func (s *Service) RemoveUnlessStandby(ctx context.Context, bucket, name string) error {
 	r, err := s.find(ctx, bucket, name)
 	if err != nil {
 		return err
 	}
-	if r.Site != "" {
-		return errOfSite(&r.Replication)
+	if r.IsToStandby() {
+		return errGoesToStandby(&r.Replication)
 	}
 	return s.remove(ctx, &r)
 }
 
-// remove deletes the record first. If the rest is interrupted, the next survey removes the subscriber.
-func (s *Service) remove(ctx context.Context, r *record) error {
+// remove deletes the stored replication first. If the rest is interrupted, dropOrphans removes the subscriber.
+func (s *Service) remove(ctx context.Context, r *storedReplication) error {
 	absent := func(*registry.Entry) (*registry.Entry, error) { return nil, nil }
-	if err := s.cfg.Registry.Update(ctx, recordSpace, r.ID, absent); err != nil {
+	if err := s.cfg.Registry.Update(ctx, replicationSpace, r.ID, absent); err != nil {
 		return err
 	}
 	if err := s.apply(ctx, &r.Replication); err != nil {

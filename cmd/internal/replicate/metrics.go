@@ -11,7 +11,7 @@ import (
 	"catena/cmd/internal/replicate/rule"
 )
 
-// labels is read-only.
+// labels are those of all metrics. The slice is read-only.
 var labels = []string{"bucket", "target"}
 
 // metrics implements prometheus.Collector. The gauges describe the cluster, and the counters this gateway.

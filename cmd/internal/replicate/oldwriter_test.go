@@ -60,7 +60,7 @@ func TestASiteThatMayNoLongerWriteEndsItsUploads(t *testing.T) {
 
 			w.heal()
 			isReadOnly.Store(false)
-			require.NoError(t, w.Release(t.Context(), bucket, ""))
+			require.NoError(t, w.ResumeAndOverwrite(t.Context(), bucket, ""))
 			w.requireEqual()
 		})
 	}

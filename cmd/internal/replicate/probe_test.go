@@ -55,7 +55,7 @@ type prober struct {
 	buckets atomic.Int64
 }
 
-// run fails the request at a position. With isLasting, it also fails each repetition of that request.
+// run fails the request at a position. With isPermanent, it also fails each repetition of that request.
 func (p *prober) run(position int, failure roundTripper, isLasting bool) (_ rule.Features, requests int, _ error) {
 	var failed string
 	transport := func(r *http.Request) (*http.Response, error) {

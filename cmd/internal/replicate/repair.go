@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/copying/plan"
 	"catena/cmd/internal/manage/adminapi"
@@ -20,7 +21,11 @@ import (
 	"catena/s3api/objects"
 )
 
-// This file has the source's part in repairs: it fetches its own damaged bytes, and marks the keys that a replica names.
+// This file has the source's part in repairs. If the source cannot read a version, it fetches the damaged bytes from a target. If a
+// Catena reports that it cannot read a copy, the source queues the key, and the copier sends the bytes. damage.go finds the damage.
+//
+// A blob is a part of a version that is stored as a unit. The backend accepts new bytes for one only if they match the version's
+// checksums, so the other side need not be trusted.
 
 // maxRepairPause is a day, in multiples of the default Config.CheckEvery.
 const maxRepairPause = 8640
@@ -31,8 +36,8 @@ var (
 	errBeyondRepair = errors.New("a repair in place needs the version's encryption key, and `catena upgrade`")
 )
 
-// isPassing reports whether a repair has failed for a cause that does not concern the copy.
-func isPassing(err error) bool {
+// isTransient reports whether a repair has failed for a cause that passes, such as an outage. The copy itself may be good.
+func isTransient(err error) bool {
 	switch objects.KindOf(err) {
 	case objects.KindUnavailable, objects.KindUnknown, objects.KindFull, objects.KindSlowDown:
 		return true
@@ -40,35 +45,35 @@ func isPassing(err error) bool {
 	return imports.IsAny(err, imports.ErrRetry, errRepairPaused)
 }
 
-// repairPause returns the next backoff. A copy that does not help may have been downloaded in vain, so that has a higher limit.
+// repairPause returns the next backoff. Its limit is higher if the copy did not help, because each attempt may download it again.
 func (s *Service) repairPause(last time.Duration, failure error) time.Duration {
 	limit := maxRepairPause * s.cfg.CheckEvery
-	if failure == nil || isPassing(failure) {
+	if failure == nil || isTransient(failure) {
 		limit = maxResend * s.cfg.CheckEvery
 	}
-	return min(max(2*last, firstResend*s.cfg.CheckEvery), limit)
+	return retry.Backoff(last, firstResend*s.cfg.CheckEvery, limit)
 }
 
-// helpersOf returns the replications from which this gateway fetches the damaged bytes of a bucket. Other stores come last, because
-// they may charge for it.
-func (s *Service) helpersOf(bucket string) (helpers []*copier) {
+// repairSources returns the replications from whose targets this gateway may fetch the damaged bytes of a bucket. Foreign targets
+// come last, because they may charge for it.
+func (s *Service) repairSources(bucket string) (sources []*copier) {
 	for id, copiers := range s.view.Load().byBucket {
 		for _, c := range copiers {
 			switch {
-			case c.Bucket != bucket || c.err != nil || !s.isInCharge(id):
+			case c.Bucket != bucket || c.err != nil || !s.isCoordinator(id):
 			case c.Target.IsCatena:
-				helpers = slices.Insert(helpers, 0, c)
+				sources = slices.Insert(sources, 0, c)
 			default:
-				helpers = append(helpers, c)
+				sources = append(sources, c)
 			}
 		}
 	}
-	return helpers
+	return sources
 }
 
 // fetchVersions repairs the damaged ones among the versions of a key. It returns those that are left, and why each target has failed.
 func (s *Service) fetchVersions(ctx context.Context, bucket string, versions, damaged []plan.Version) (left []plan.Version, failure error) {
-	for _, c := range s.helpersOf(bucket) {
+	for _, c := range s.repairSources(bucket) {
 		var first error
 		damaged = slices.DeleteFunc(damaged, func(v plan.Version) bool {
 			err := c.repair(ctx, versions, v)
@@ -88,7 +93,7 @@ func (c *copier) repair(ctx context.Context, versions []plan.Version, v plan.Ver
 	switch {
 	case c.IsPaused:
 		return errRepairPaused
-	case !slices.ContainsFunc(c.store.Copies(versions), func(copied plan.Version) bool { return copied.ID == v.ID }):
+	case !slices.ContainsFunc(c.remote.CopiedVersions(versions), func(copied plan.Version) bool { return copied.ID == v.ID }):
 		return errNoCopy
 	}
 	err := c.fetchBlobs(ctx, v)
@@ -96,11 +101,11 @@ func (c *copier) repair(ctx context.Context, versions []plan.Version, v plan.Ver
 	case err == nil:
 		c.service.cfg.Logger.Info("repaired an object from its copy", "bucket", c.Bucket, "key", v.Key, "version", v.ID, "target", c.Target.URL())
 		return nil
-	case isPassing(err):
+	case isTransient(err):
 		return err
 	}
 	// The target may have an earlier state of the key, which copy-back would not take either.
-	if difference, _ := c.store.Inspect(ctx, v.Key, versions); difference != "" {
+	if difference, _ := c.remote.Inspect(ctx, v.Key, versions); difference != "" {
 		return errors.New("it has no equal copy: " + difference)
 	}
 	return err
@@ -115,7 +120,7 @@ func (c *copier) fetchBlobs(ctx context.Context, v plan.Version) error {
 			return cmp.Or(err, errBeyondRepair)
 		}
 		if body == nil {
-			if _, body, err = c.store.Open(ctx, v); err != nil {
+			if _, body, err = c.remote.Open(ctx, v); err != nil {
 				return err
 			}
 			defer body.Close()
@@ -131,18 +136,18 @@ func (c *copier) fetchBlobs(ctx context.Context, v plan.Version) error {
 	return nil
 }
 
-// shareRepairFailures writes to the progress of each replication which repairs of its bucket have failed, if that has changed.
-func (s *Service) shareRepairFailures(ctx context.Context) {
+// publishRepairFailures writes to the progress of each replication which repairs of its bucket have failed, if that has changed.
+func (s *Service) publishRepairFailures(ctx context.Context) {
 	for _, r := range s.LastReports() {
-		helpers := s.helpersOf(r.Bucket)
-		if failure := s.repairFailure(r.Bucket, helpers); len(helpers) > 0 && failure != r.Unrepaired {
+		sources := s.repairSources(r.Bucket)
+		if failure := s.repairFailure(r.Bucket, sources); len(sources) > 0 && failure != r.Unrepaired {
 			_, _ = s.changeProgress(ctx, r.ID, func(p *progress) error { p.Unrepaired = failure; return nil }) // the next round repeats it
 		}
 	}
 }
 
-func (s *Service) repairFailure(bucket string, helpers []*copier) (f adminapi.RepairFailure) {
-	s.damage.with(func() {
+func (s *Service) repairFailure(bucket string, sources []*copier) (f adminapi.RepairFailure) {
+	s.damage.locked(func() {
 		for name, k := range s.damage.keys {
 			if name.Bucket != bucket || k.failure == nil {
 				continue
@@ -154,24 +159,24 @@ func (s *Service) repairFailure(bucket string, helpers []*copier) (f adminapi.Re
 			}
 		}
 	})
-	for _, c := range helpers {
-		f.Reason = scrub(errors.New(f.Reason), c.secret())
+	for _, c := range sources {
+		f.Reason = redact(errors.New(f.Reason), c.secret())
 	}
 	return f
 }
 
-// lossScan is how far the versions of a bucket have been searched for the data that was given up at a time.
+// lossScan is the position of a search for lost objects in one bucket. loss is when the operator gave up their data.
 type lossScan struct {
 	loss int64
 	next objects.ListVersions
 }
 
-// fetchLost searches each bucket once for data that was given up, which no store reports. A passing failure interrupts that until the
-// next call, which gets the same scans.
+// fetchLost repairs the objects whose data the operator has given up. No scrub reports those, so each bucket is searched once after
+// each loss. scans has the searches by replication, so that the next call continues one that an error has interrupted.
 func (s *Service) fetchLost(ctx context.Context, scans map[string]*lossScan) {
 	loss := s.cfg.Backend.LastLoss()
 	for _, r := range s.LastReports() {
-		if loss == 0 || len(s.helpersOf(r.Bucket)) == 0 {
+		if loss == 0 || len(s.repairSources(r.Bucket)) == 0 {
 			continue
 		}
 		if p, err := s.readProgress(ctx, r.ID); err != nil || p.RepairedLoss == loss {
@@ -206,16 +211,16 @@ func (s *Service) scanForLoss(ctx context.Context, next *objects.ListVersions) e
 	}
 }
 
-// markDamaged marks the keys that a replica has named, so that the copier repairs them. A key with a row has its own backoff,
-// and one whose damaged version is gone here shows no difference.
-func (w *watcher) markDamaged(ctx context.Context, feed tablet.FeedID) error {
+// queueDamaged queues the keys that the target has reported as damaged, so that the copier repairs them. It skips a key that has a
+// change row, which has its own backoff, and one that shows no difference because its damaged version is gone here.
+func (w *watcher) queueDamaged(ctx context.Context, feed tablet.FeedID) error {
 	h := w.targetHealth()
 	if h == nil {
 		return nil
 	}
 	keys := slices.DeleteFunc(slices.Clone(h.DamagedKeys[:min(len(h.DamagedKeys), maxNamedKeys)]), func(key string) bool {
-		f, err := w.examine(ctx, feed, key, w.store.Inspect)
-		return err != nil || !f.isLoss()
+		f, err := w.compareKey(ctx, feed, key, w.remote.Inspect)
+		return err != nil || !f.isUnexplained()
 	})
 	return w.service.cfg.Backend.MarkChanged(ctx, feed, keys)
 }

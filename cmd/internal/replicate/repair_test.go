@@ -21,7 +21,7 @@ import (
 // startRepairs copies the objects "single" and "parts", and returns what clients see of them.
 func (w *world) startRepairs() (want []string) {
 	w.restart(func(c *replicate.Config) {
-		c.Suspects = func(context.Context) []cluster.ObjectName {
+		c.SuspectedDamage = func(context.Context) []cluster.ObjectName {
 			_, names := w.from.backend.UnrepairedReads(100)
 			return names
 		}

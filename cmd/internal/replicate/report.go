@@ -17,15 +17,22 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file computes the status of replications. Its main result is the time up to which the copy is complete, which operators act
+// on. That is the time of the oldest change row that still waits, but only if everything that the target lacks has a row. Otherwise
+// the status names no time.
+
 // MaxFailuresShown bounds the failed keys in a report.
 const MaxFailuresShown = 100
 
-// facts is what a report follows from. The backlog is read before the progress, because a gap is recorded before its drops are
-// acknowledged, and is closed after its keys are marked.
-type facts struct {
-	record
+// reportFacts has all that the status of one replication is computed from.
+//
+// The backlog must be read before the progress. A resync is recorded before the backlog forgets its dropped rows, and ends only
+// after it has queued its keys. So in this order, one of the two shows that something is missing, or QueuedAt is later than at.
+type reportFacts struct {
+	storedReplication
+	// at is a time before the backlog was read.
 	at time.Time
-	// backlog is nil without a subscriber.
+	// backlog sums up the change rows that wait. It is nil if the bucket records none for the replication.
 	backlog        *cluster.FeedBacklog
 	progress       progress
 	writer         writer.State
@@ -37,16 +44,17 @@ type facts struct {
 // Reports returns the state of the replications of a bucket with their failed keys, or of all without those.
 // It fails unless all their tablets answer.
 func (s *Service) Reports(ctx context.Context, bucket string) ([]adminapi.ReplicationStatus, error) {
-	return s.readReports(ctx, bucket, (*facts).assessedReport)
+	return s.readReports(ctx, bucket, (*reportFacts).reportWithHealth)
 }
 
-// Confirmations is like Reports for all buckets, but shows only what the targets have confirmed, whether or not they can still read it.
-func (s *Service) Confirmations(ctx context.Context) ([]adminapi.ReplicationStatus, error) {
-	return s.readReports(ctx, "", (*facts).report)
+// ConfirmedReports is like Reports for all buckets, but shows what the targets have confirmed, whether or not they can still read
+// it.
+func (s *Service) ConfirmedReports(ctx context.Context) ([]adminapi.ReplicationStatus, error) {
+	return s.readReports(ctx, "", (*reportFacts).report)
 }
 
-func (s *Service) readReports(ctx context.Context, bucket string, reportOf func(*facts) adminapi.ReplicationStatus) ([]adminapi.ReplicationStatus, error) {
-	all, _, err := s.gather(ctx, bucket)
+func (s *Service) readReports(ctx context.Context, bucket string, reportOf func(*reportFacts) adminapi.ReplicationStatus) ([]adminapi.ReplicationStatus, error) {
+	all, _, err := s.readReportFacts(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -80,9 +88,9 @@ func (s *Service) failures(ctx context.Context, feed tablet.FeedID) ([]adminapi.
 	return slices.Compact(failures), err
 }
 
-// gather returns the facts of replications, and all backlogs that it has read.
-func (s *Service) gather(ctx context.Context, bucket string) ([]facts, []cluster.FeedBacklog, error) {
-	records, err := s.readRecords(ctx, bucket)
+// readReportFacts returns the facts of the replications of a bucket, or of all, and each backlog that it has read.
+func (s *Service) readReportFacts(ctx context.Context, bucket string) ([]reportFacts, []cluster.FeedBacklog, error) {
+	records, err := s.readReplications(ctx, bucket)
 	if err != nil || len(records) == 0 {
 		return nil, nil, err
 	}
@@ -99,58 +107,58 @@ func (s *Service) gather(ctx context.Context, bucket string) ([]facts, []cluster
 		return nil, nil, err
 	}
 	copiers := s.view.Load().copiers
-	var all []facts
+	var all []reportFacts
 	for _, r := range records {
-		f := facts{record: r, at: at, backlog: backlogOf(backlogs, r.BucketID, r.ID), progress: progresses[r.ID], isHeld: s.isHeld(&r.Replication)}
+		f := reportFacts{storedReplication: r, at: at, backlog: backlogOf(backlogs, r.BucketID, r.ID), progress: progresses[r.ID], isHeld: s.isHeld(&r.Replication)}
 		if f.backlog == nil && r.err == nil {
 			_, err := s.bucketOf(&r.Replication).Describe(ctx)
 			f.isGone = errors.Is(err, local.ErrGone)
 		}
-		if r.Site == "" {
+		if !r.IsToStandby() {
 			if err := s.addTargetFacts(ctx, &f, records); err != nil {
 				return nil, nil, err
 			}
 		}
 		if f.backlog != nil {
-			f.progress.adapt(&r.Replication, f.backlog.Subscriber.ID)
+			f.progress.resetIfOutdated(&r.Replication, f.backlog.Subscriber.ID)
 		}
-		var own *trouble
+		var own *workError
 		if c := copiers[r.ID]; c != nil {
 			f.err = cmp.Or(f.err, c.err)
-			own = c.trouble()
-			c.addUnsharedTimes(&f.progress)
-			c.with(func() { f.progress.Copied.Add(c.copied) })
+			own = c.currentError()
+			c.addUnpublishedTimes(&f.progress)
+			c.locked(func() { f.progress.Copied.Add(c.copied) })
 		}
-		f.progress.Trouble = s.mergeTrouble(f.progress.Trouble, own)
+		f.progress.Error = s.mergeErrors(f.progress.Error, own)
 		all = append(all, f)
 	}
 	return all, backlogs, nil
 }
 
-// addTargetFacts adds what does not apply to a standby.
-func (s *Service) addTargetFacts(ctx context.Context, f *facts, all []record) (err error) {
+// addTargetFacts adds the facts that a replication to the standby does not have.
+func (s *Service) addTargetFacts(ctx context.Context, f *reportFacts, all []storedReplication) (err error) {
 	if f.isGone {
 		later, err := s.cfg.Backend.Bucket(ctx, f.Bucket)
-		f.isRecreated = err == nil && !slices.ContainsFunc(all, func(r record) bool { return r.BucketID == later.ID && r.Site == "" })
+		f.isRecreated = err == nil && !slices.ContainsFunc(all, func(r storedReplication) bool { return r.BucketID == later.ID && !r.IsToStandby() })
 	}
 	isReadOnly := s.isReadOnly.Load()
 	f.isReadOnly = isReadOnly != nil && *isReadOnly
-	f.writer, err = s.readState(ctx, f.ID)
+	f.writer, err = s.readWriterState(ctx, f.ID)
 	return err
 }
 
-func (f *facts) report() adminapi.ReplicationStatus {
+func (f *reportFacts) report() adminapi.ReplicationStatus {
 	p := &f.progress
 	out := adminapi.ReplicationStatus{
-		ID: f.ID, Bucket: f.Bucket, Target: f.Target.URL(), IsCatena: f.Target.IsCatena, Site: f.Site, Bandwidth: f.Bandwidth,
+		ID: f.ID, Bucket: f.Bucket, Target: f.Target.URL(), IsCatena: f.Target.IsCatena, Site: f.Pairing, Bandwidth: f.Bandwidth,
 		Rules: []adminapi.ReplicationRule{}, Copied: p.Copied, Unrepaired: p.Unrepaired, Lacks: f.Target.Lacks(),
-		CheckedAt: p.CheckedAt, Warnings: recordWarnings(f.writer), IsRecreated: f.isRecreated,
+		CheckedAt: p.CheckedAt, Warnings: writerRecordWarnings(f.writer), IsRecreated: f.isRecreated,
 	}
 	for _, r := range f.Rules {
 		out.Rules = append(out.Rules, adminapi.ReplicationRule(r))
 	}
-	if p.Pass != nil {
-		out.Comparing = &p.Pass.Comparison
+	if p.Running != nil {
+		out.Comparing = &p.Running.Comparison
 	}
 	if p.Last != nil {
 		out.Compared = &p.Last.Comparison
@@ -161,35 +169,45 @@ func (f *facts) report() adminapi.ReplicationStatus {
 			out.PendingSince = time.UnixMilli(b.Oldest).UTC()
 		}
 	}
-	gap := f.gap()
-	if gap == "" && !f.isHeld {
-		out.CompleteUpTo, out.CopiedUpTo = f.watermarks()
+	whyNoTime := f.whyNoTime()
+	if whyNoTime == "" && !f.isHeld {
+		out.CompleteUpTo, out.CopiedUpTo = f.copiedTimes()
 	}
-	f.setState(&out, gap)
+	f.setState(&out, whyNoTime)
 	return out
 }
 
-// gap returns why nothing is known about the age of the copy, or "".
-func (f *facts) gap() string {
+// whyNoTime returns why the status cannot name a time up to which the copy is complete, or "".
+func (f *reportFacts) whyNoTime() string {
 	b, p := f.backlog, &f.progress
 	switch {
 	case b == nil:
-		return gapFirstCopy
-	case p.Gap != "":
-		return p.Gap
+		return resyncFirstCopy
+	case p.ResyncReason != "":
+		return p.ResyncReason
 	case b.Dropped > b.Acknowledged:
-		return gapDropped
-	case !p.MarkedAt.Before(f.at), b.Rows > 0 && !f.isAfterMarks(time.UnixMilli(b.Oldest)):
+		return resyncDropped
+	case f.mayHaveQueuedKeys():
 		return "the differences that the comparison has found are being copied"
 	}
 	return ""
 }
 
-// isAfterMarks reports whether a row of that time cannot be a mark.
-func (f *facts) isAfterMarks(t time.Time) bool { return t.After(f.progress.MarkedAt.Add(clockSlack)) }
+// mayHaveQueuedKeys reports whether keys that a comparison has queued may still wait. Either it has queued some after the backlog
+// was read, or the oldest pending row is old enough to be one of them.
+func (f *reportFacts) mayHaveQueuedKeys() bool {
+	b := f.backlog
+	return !f.progress.QueuedAt.Before(f.at) || b.Rows > 0 && !f.isAfterQueuedKeys(time.UnixMilli(b.Oldest))
+}
 
-// watermarks returns the times before which all changes are copied, and all that have not failed.
-func (f *facts) watermarks() (complete, copied time.Time) {
+// isAfterQueuedKeys reports whether a row of that time is too young to come from a comparison.
+func (f *reportFacts) isAfterQueuedKeys(t time.Time) bool {
+	return t.After(f.progress.QueuedAt.Add(clockSlack))
+}
+
+// copiedTimes returns the time before which all changes are copied, and the time before which all are that have not failed. The
+// first is zero if a failed row may come from a comparison, since the age of its difference is unknown.
+func (f *reportFacts) copiedTimes() (complete, copied time.Time) {
 	b := f.backlog
 	copied = f.at
 	if oldest := time.UnixMilli(b.Oldest).UTC(); b.Rows > 0 && oldest.Before(copied) {
@@ -198,14 +216,14 @@ func (f *facts) watermarks() (complete, copied time.Time) {
 	switch {
 	case b.Aside == 0:
 		return copied, copied
-	case f.isAfterMarks(b.CompleteUntil):
+	case f.isAfterQueuedKeys(b.CompleteUntil):
 		return b.CompleteUntil.UTC(), copied
 	}
 	return time.Time{}, copied
 }
 
-func (f *facts) setState(out *adminapi.ReplicationStatus, gap string) {
-	t := f.progress.Trouble
+func (f *reportFacts) setState(out *adminapi.ReplicationStatus, whyNoTime string) {
+	t := f.progress.Error
 	switch {
 	case f.err != nil:
 		out.State, out.Error = adminapi.ReplicationFailing, f.err.Error()+"; add the target again, or remove it"
@@ -221,14 +239,14 @@ func (f *facts) setState(out *adminapi.ReplicationStatus, gap string) {
 		out.CompleteUpTo, out.CopiedUpTo = time.Time{}, time.Time{} // another site may write there
 		out.State, out.Reason = adminapi.ReplicationInactive, "this site is read-only, so it writes to no target; add the target at the site that accepts writes"
 	case f.isHeld:
-		out.State, out.Reason, out.HeldBecause = adminapi.ReplicationHeld, heldReason(&f.Replication), f.Hold.String()
+		out.State, out.Reason, out.HeldBecause = adminapi.ReplicationHeld, heldReason(&f.Replication), f.HoldReason.String()
 	case f.IsPaused:
 		out.State = adminapi.ReplicationPaused
 	case t != nil:
-		out.State, out.Reason, out.Error, out.ErrorSince = t.State, gap, t.Text, t.Since
+		out.State, out.Reason, out.Error, out.ErrorSince = t.State, whyNoTime, t.Text, t.Since
 		out.IsDenied = t.IsDenied
-	case gap != "":
-		out.State, out.Reason = adminapi.ReplicationCopying, gap
+	case whyNoTime != "":
+		out.State, out.Reason = adminapi.ReplicationCopying, whyNoTime
 	case out.Failed > 0:
 		out.State = adminapi.ReplicationFailing
 	default:
@@ -236,65 +254,72 @@ func (f *facts) setState(out *adminapi.ReplicationStatus, gap string) {
 	}
 }
 
-// survey refreshes LastReports and what follows from the progress of other gateways. After a failure, the old reports stay, and their
-// times make the copies look older.
-func (s *Service) survey(ctx context.Context) {
+// refreshReports refreshes LastReports, and acts on what the other gateways have published. After a failure the old reports stay,
+// which only makes the copies look older than they are.
+func (s *Service) refreshReports(ctx context.Context) {
 	if !s.cfg.Allowed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
-	all, backlogs, err := s.gather(ctx, "")
+	all, backlogs, err := s.readReportFacts(ctx, "")
 	if err != nil {
 		return
 	}
 	var reports []adminapi.ReplicationStatus
 	for _, f := range all {
-		reports = append(reports, f.assessedReport())
+		reports = append(reports, f.reportWithHealth())
 	}
 	s.reports.Store(&reports)
 	s.divideBandwidth(all)
 	s.dropOrphans(ctx, backlogs)
 }
 
-// divideBandwidth lets each gateway that sends use the same share of a limit.
-func (s *Service) divideBandwidth(all []facts) {
+// divideBandwidth gives each gateway that sends an equal share of a limit. It also passes on to the copiers what the progress says
+// about copy-backs and empty targets.
+func (s *Service) divideBandwidth(all []reportFacts) {
 	senders := map[string]map[string]time.Time{}
 	for _, f := range all {
 		group := bandwidthGroup(&f.Replication)
 		if senders[group] == nil {
-			senders[group] = map[string]time.Time{s.self: {}}
+			senders[group] = map[string]time.Time{s.gatewayID: {}}
 		}
 		maps.Copy(senders[group], s.activeSenders(&f.progress))
 	}
 	copiers := s.view.Load().copiers
 	for _, f := range all {
 		if c := copiers[f.ID]; c != nil && c.err == nil && c.Bandwidth == f.Bandwidth {
-			c.link.streams.Limiter.SetRate(c.Bandwidth / int64(len(senders[bandwidthGroup(&f.Replication)])))
+			c.server.streams.Limiter.SetRate(c.Bandwidth / int64(len(senders[bandwidthGroup(&f.Replication)])))
 			c.copiesBackUntil.Store(max(c.copiesBackUntil.Load(), f.progress.CopiesBackUntil.UnixMilli()))
-			if !s.isInCharge(c.BucketID) {
-				c.observe(&f.progress)
+			if !s.isCoordinator(c.BucketID) {
+				c.trackEmptyTarget(&f.progress)
 			}
 		}
 	}
 }
 
-// dropOrphans removes the subscribers that an interrupted removal has left, since they hold back expiry. The next survey repeats a
-// failure. Without any replication, it looks only now and then.
+// dropOrphans removes the subscribers that an interrupted removal has left, since their rows keep lifecycle rules from expiring
+// objects. The next call retries a failure. Without any replication, it looks only now and then.
 func (s *Service) dropOrphans(ctx context.Context, backlogs []cluster.FeedBacklog) {
 	copiers := s.view.Load().copiers
-	if len(copiers) == 0 && time.Since(s.sweptAt) > maxResend*s.cfg.CheckEvery {
+	if len(copiers) == 0 && time.Since(s.orphansCheckedAt) > maxResend*s.cfg.CheckEvery {
 		var err error
 		if backlogs, err = s.cfg.Backend.Backlogs(ctx, ""); err != nil {
 			return
 		}
-		s.sweptAt = time.Now()
+		s.orphansCheckedAt = time.Now()
 	}
 	for _, b := range backlogs {
 		c := copiers[b.Subscriber.Name]
-		isNeeded := c != nil && (c.err != nil || len(c.Rules.Enabled()) > 0) || isWaiting(b.Subscriber) && !b.IsDeleted
-		if b.Subscriber.IsReplica && !isNeeded && s.isInCharge(b.Bucket) {
+		if b.Subscriber.IsReplica && !isSubscriberNeeded(&b, c) && s.isCoordinator(b.Bucket) {
 			_ = s.dropOrphan(ctx, &b.Feed)
 		}
 	}
+}
+
+// isSubscriberNeeded reports whether changes must still be recorded for a subscriber. c is the copier of its replication, or nil.
+// A replication that cannot be read may have enabled rules, and a waiting target has no copier yet.
+func isSubscriberNeeded(b *cluster.FeedBacklog, c *copier) bool {
+	mayHaveRules := c != nil && (c.err != nil || len(c.Rules.Enabled()) > 0)
+	return mayHaveRules || isWaiting(b.Subscriber) && !b.IsDeleted
 }

@@ -16,7 +16,7 @@ func Requested(in adminapi.AddReplication) rule.Replication {
 	return r
 }
 
-// CheckRequest returns the first mistake that shows without the cluster and the target.
+// CheckRequest returns the first mistake in a request that shows without asking the cluster or the target.
 func CheckRequest(in adminapi.AddReplication) error {
 	r := Requested(in)
 	return r.Normalize()

@@ -7,7 +7,10 @@ import (
 	"catena/cmd/internal/replicate/writer"
 )
 
-// Schedule is how often a store of another make is asked while nothing changes. Such stores bill each request.
+// This file decides how often a target is checked and compared while nothing changes. A Catena is asked often. A foreign target,
+// which is any other S3 service, may bill each request, so it is asked rarely.
+
+// Schedule is how often a foreign target is checked and compared while nothing changes.
 type Schedule struct{ Check, Compare time.Duration }
 
 // defaultSchedule is read-only.
@@ -15,12 +18,13 @@ var defaultSchedule = Schedule{Check: 3 * time.Hour, Compare: 7 * 24 * time.Hour
 
 const (
 	month = 30 * 24 * time.Hour
-	// requestsPerCheck is the most that a check takes: three for the bucket's state, four for a record that is refused, and two for
-	// the sample. One more covers the checks that precede the listings.
+	// requestsPerCheck is the most that a check takes: three for the bucket's settings, four for a writer record that is refused, and
+	// two for the oldest object. One more covers the checks that precede the listings.
 	requestsPerCheck = 10
 	// The pause between the comparisons with a Catena grows with the keys, in multiples of Config.CheckEvery.
 	minComparisonPause, maxComparisonPause, keysPerCheck = 6, 8640, 500
-	// timeToStop covers the time until a writer that was replaced reads the record, and the timeout of that. It is such a multiple too.
+	// timeToStop is how long a site may still send after another has taken its target over, in multiples of Config.CheckEvery. It
+	// covers the time until that site reads the writer record, and the timeout of that read.
 	timeToStop = 6
 )
 
@@ -48,8 +52,9 @@ func (c *copier) comparisonPause(keys int64) time.Duration {
 	return time.Duration(min(max(keys/keysPerCheck, minComparisonPause), maxComparisonPause)) * c.service.cfg.CheckEvery
 }
 
-// pace returns how often the position may advance: once a second at first, and under steady writes every 10 s at a Catena, and every
-// minute elsewhere. A bucket with versioning keeps each record, but also each copy that is overwritten, so it gets one in 10 minutes.
+// pace returns how often the writer record may be replaced: once a second at first, and under steady writes every 10 s at a Catena,
+// and every minute elsewhere. A foreign bucket with versioning keeps each record, so it gets one every 10 minutes. That risks
+// little, because it also keeps each copy that is overwritten.
 func (c *copier) pace() writer.Pace {
 	every := c.service.cfg.CheckEvery
 	pace := writer.Pace{Shortest: every / 10, Average: 6 * every, Burst: 60}

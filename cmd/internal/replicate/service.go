@@ -16,6 +16,7 @@ import (
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/chain/transport/retry"
+	"catena/cmd/internal/base/polled"
 	"catena/cmd/internal/copying/traffic"
 	"catena/cmd/internal/events/pump"
 	"catena/cmd/internal/events/registry"
@@ -26,11 +27,16 @@ import (
 	"catena/s3api/cluster"
 )
 
+// This file starts the background work, and keeps one copier running for each stored replication. Each gateway copies the changes
+// of the tablets that are assigned to it. For each bucket one gateway, its coordinator, also checks the target and runs the
+// comparisons.
+
 const (
-	// refreshEvery is how often a gateway reads the replications. It stops copying once they are older than staleAfter.
+	// refreshEvery is how often a gateway reads the replications. It stops copying once its last reading is older than staleAfter.
 	refreshEvery = time.Second
 	staleAfter   = 3 * time.Second
-	// parallelKeys covers the round trips of small objects on a long link.
+	// parallelKeys is the number of keys of a tablet that are copied at once. It hides the round trips of small objects on a long
+	// link.
 	parallelKeys = 128
 )
 
@@ -42,25 +48,27 @@ type Config struct {
 	Allowed func() bool
 	// Feature returns the feature level of the cluster. By default it is the newest.
 	Feature func() uint32
-	// Tablets returns those whose changes this gateway copies.
+	// Tablets returns the tablets whose changes this gateway copies.
 	Tablets func() []chain.Tablet
-	// History identifies the recoveries that the cluster has come through.
-	History func() string
-	// HasGoneBack is set if this process has started from an older state, which History cannot show.
-	HasGoneBack bool
+	// RecoveryID returns a text that changes with each recovery or forced start of the cluster, which may lose writes.
+	RecoveryID func() string
+	// HasRolledBack is set if this process was started with --older-state. That takes the recovery id back too, so it cannot show
+	// this.
+	HasRolledBack bool
 	// IsReadOnly reports whether the site refuses the writes of its clients. By default it never does.
 	IsReadOnly func(context.Context) (bool, error)
-	// Suspects returns keys that may have data without an intact copy. Without it, only data that was given up is repaired.
-	Suspects func(context.Context) []cluster.ObjectName
-	// DialPeer reaches another Catena. Without it, that is treated like any S3 store.
+	// SuspectedDamage returns keys that may have data without an intact copy. Without it, only data that was given up is repaired.
+	SuspectedDamage func(context.Context) []cluster.ObjectName
+	// DialPeer reaches another Catena. Without it, that is treated like any S3 service.
 	DialPeer remote.Dial
 	// Connect opens connections. The default is the network.
 	Connect remote.Connect
 	// CheckEvery is how often a target is checked; the default is 10 s. The other intervals of the background work are multiples of it.
 	CheckEvery time.Duration
-	// Idle applies to the stores of another make. The default is a check every 3 hours, and a comparison every week.
+	// Idle applies to foreign targets. The default is a check every 3 hours, and a comparison every week.
 	Idle Schedule
-	// Disks is set on a single server. Its gateway has nobody to share facts with, and leaves routine work until the disks are in use.
+	// Disks is set on a single server, whose disks may sleep. Routine work then waits until they are in use, and the only gateway
+	// keeps in memory what it would otherwise publish to the others.
 	Disks *idle.Tracker
 	// Logger and Registerer may be nil.
 	Logger     *slog.Logger
@@ -70,16 +78,16 @@ type Config struct {
 // Service manages the replications of a cluster, and does this gateway's share of their work. It is safe for concurrent use.
 type Service struct {
 	cfg Config
-	// self tells this gateway from others in the shared progress.
-	self    string
-	started time.Time
+	// gatewayID is random. It tells this gateway from others in the shared progress.
+	gatewayID string
+	started   time.Time
 	// ctx ends with Run. workers has all goroutines that use it.
 	ctx     context.Context
 	stop    context.CancelFunc
 	workers sync.WaitGroup
 	metrics *metrics
 
-	// mustHold is set after a start from an older state, until all records show that.
+	// mustHold is set after a start from an older state, until all replications have been stored as held.
 	mustHold atomic.Bool
 	// isReadOnly is the last result of Config.IsReadOnly, or nil.
 	isReadOnly atomic.Pointer[bool]
@@ -88,18 +96,18 @@ type Service struct {
 	view       atomic.Pointer[view]
 	reports    atomic.Pointer[[]adminapi.ReplicationStatus]
 	damage     damageTable
-	// sweptAt belongs to survey.
-	sweptAt time.Time
-	// served is written only by the pump's calls of tablets.
+	jobs       polled.Jobs[*job]
+	// orphansCheckedAt is used only by dropOrphans.
+	orphansCheckedAt time.Time
+	// served has the tablets whose changes this gateway copies. Only the pump writes it, by calling tablets.
 	served atomic.Pointer[tabletSet]
 
 	mu       sync.Mutex
-	links    map[linkID]*link
+	servers  map[serverID]*serverPool
 	limiters map[string]*traffic.Limiter
-	jobs     map[string]*job
 }
 
-// view is what this gateway has last read. It is immutable.
+// view has the copiers of the replications that this gateway has last read, by id. It is immutable.
 type view struct {
 	at      time.Time
 	copiers map[string]*copier
@@ -107,27 +115,27 @@ type view struct {
 	byBucket map[chain.BucketID][]*copier
 }
 
-// tabletSet is the share of this gateway since a time. It is immutable.
+// tabletSet has the tablets that this gateway has served since a time. It is immutable.
 type tabletSet struct {
 	tablets []chain.Tablet
 	since   time.Time
 }
 
-// linkID identifies a server.
-type linkID struct{ endpoint, ca string }
+// serverID identifies a server.
+type serverID struct{ endpoint, ca string }
 
-// link is what the replications to one server share.
-type link struct {
+// serverPool has the connections and limits that the replications to one server share.
+type serverPool struct {
 	pool    *http.Transport
 	streams remote.Streams
 	// comparing bounds the comparisons that list at once.
 	comparing chan struct{}
 }
 
-// access is a link with the keys and the limit of one replication.
+// access adds the keys and the bandwidth limit of one replication to a serverPool.
 type access struct {
 	remote.Access
-	link
+	serverPool
 }
 
 // New returns a Service. It copies nothing before Run.
@@ -136,14 +144,15 @@ func New(cfg Config) (*Service, error) {
 	cfg.Idle = cmp.Or(cfg.Idle, defaultSchedule)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Service{
-		cfg: cfg, self: rand.Text()[:8], started: time.Now(),
-		links: map[linkID]*link{}, limiters: map[string]*traffic.Limiter{}, jobs: map[string]*job{},
+		cfg: cfg, gatewayID: rand.Text()[:8], started: time.Now(),
+		servers: map[serverID]*serverPool{}, limiters: map[string]*traffic.Limiter{},
+		jobs: polled.Jobs[*job]{Limit: maxJobs, Wait: jobWait, Expiry: jobLife},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.damage.keys = map[cluster.ObjectName]damagedKey{}
 	s.view.Store(&view{})
 	s.served.Store(&tabletSet{})
-	s.mustHold.Store(cfg.HasGoneBack)
+	s.mustHold.Store(cfg.HasRolledBack)
 	s.metrics = newMetrics(s.LastReports)
 	if cfg.Registerer == nil {
 		return s, nil
@@ -156,8 +165,8 @@ func (s *Service) Run(ctx context.Context) {
 	p := pump.New(pump.Config{Store: s.cfg.Backend, Tablets: s.tablets, Route: s.route, Logger: s.cfg.Logger})
 	var loops sync.WaitGroup
 	loops.Go(func() { p.Run(ctx) })
-	loops.Go(func() { repeat(ctx, refreshEvery, s.keepCurrent) })
-	loops.Go(func() { repeat(ctx, s.cfg.CheckEvery/2, s.survey) })
+	loops.Go(func() { repeat(ctx, refreshEvery, s.refreshIfAllowed) })
+	loops.Go(func() { repeat(ctx, s.cfg.CheckEvery/2, s.refreshReports) })
 	loops.Go(func() { repeat(ctx, s.cfg.CheckEvery/2, s.checkDamage) })
 	scans := map[string]*lossScan{}
 	loops.Go(func() {
@@ -167,10 +176,11 @@ func (s *Service) Run(ctx context.Context) {
 	s.mu.Lock()
 	s.stop()
 	s.mu.Unlock()
+	s.jobs.Close()
 	s.workers.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.links {
+	for _, l := range s.servers {
 		l.pool.CloseIdleConnections()
 	}
 }
@@ -182,18 +192,17 @@ func repeat(ctx context.Context, every time.Duration, work func(context.Context)
 	}
 }
 
-// spawn starts a goroutine that Run waits for, and reports whether the service still runs.
-func (s *Service) spawn(work func()) bool {
+// spawn starts a goroutine that Run waits for, unless the service has stopped.
+func (s *Service) spawn(work func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		return false
+	if s.ctx.Err() == nil {
+		s.workers.Go(work)
 	}
-	s.workers.Go(work)
-	return true
 }
 
-// tablets notes when the share of this gateway changes. It spares a cluster without replications the queries of the pump.
+// tablets returns the tablets for the pump, and records when they change. It returns none in a cluster without replications, which
+// spares that the pump's queries.
 func (s *Service) tablets() []chain.Tablet {
 	tablets := s.cfg.Tablets()
 	if !slices.EqualFunc(tablets, s.served.Load().tablets, func(a, b chain.Tablet) bool { return a.ID == b.ID }) {
@@ -205,8 +214,9 @@ func (s *Service) tablets() []chain.Tablet {
 	return tablets
 }
 
-// isInCharge reports whether this gateway compares a bucket. It is the one that serves the bucket's first tablet.
-func (s *Service) isInCharge(bucket chain.BucketID) bool {
+// isCoordinator reports whether this gateway checks the target of a bucket, and runs its comparisons. That is the gateway that
+// serves the bucket's first tablet.
+func (s *Service) isCoordinator(bucket chain.BucketID) bool {
 	for _, t := range s.cfg.Tablets() {
 		if t.Contains(bucket[:]) {
 			return true
@@ -215,8 +225,9 @@ func (s *Service) isInCharge(bucket chain.BucketID) bool {
 	return false
 }
 
-// keepCurrent ignores failures, since the status reports the tablets that are down.
-func (s *Service) keepCurrent(ctx context.Context) {
+// refreshIfAllowed calls refresh once the feature level allows replication. Failures are ignored, since the status reports the
+// tablets that are down.
+func (s *Service) refreshIfAllowed(ctx context.Context) {
 	if !s.cfg.Allowed() {
 		return
 	}
@@ -237,18 +248,18 @@ func (s *Service) refresh(ctx context.Context) {
 	}
 	s.mustHold.Store(false)
 	next := &view{at: time.Now(), copiers: map[string]*copier{}, byBucket: map[chain.BucketID][]*copier{}}
-	entries, err := s.cfg.Registry.List(ctx, recordSpace)
+	entries, err := s.cfg.Registry.List(ctx, replicationSpace)
 	if err != nil {
 		return
 	}
 	if len(entries) > 0 {
-		_, _ = s.checkReadOnly(ctx) // without any result, only a standby gets copies
+		_, _ = s.checkReadOnly(ctx) // until this succeeds once, copiers send only to a standby
 	}
-	old, history := s.view.Load(), s.cfg.History()
+	old, recoveryID := s.view.Load(), s.cfg.RecoveryID()
 	for _, e := range entries {
 		c := old.copiers[e.Name]
-		if c == nil || !c.isOf(e) || c.history != history || c.mayRecord != s.mayRecord() || c.ctx.Err() != nil {
-			c = s.startCopier(decodeRecord(e), history, c)
+		if c == nil || c.isOutdated(e, recoveryID) {
+			c = s.startCopier(decodeReplication(e), recoveryID, c)
 		}
 		next.copiers[e.Name] = c
 		if len(c.Rules.Enabled()) > 0 {
@@ -263,12 +274,13 @@ func (s *Service) refresh(ctx context.Context) {
 	s.view.Store(next)
 }
 
-func (s *Service) mayRecord() bool {
+func (s *Service) mayWriteWriterRecords() bool {
 	return s.cfg.Feature == nil || s.cfg.Feature() >= chain.FeatureSwitch
 }
 
-// checkReadOnly asks whether the site is read-only, and remembers the answer. When it becomes so, the uploads to single targets
-// end, since they could arrive after those of the next writer. The next refresh replaces their copiers.
+// checkReadOnly asks whether the site is read-only, and remembers the answer. When it becomes so, the uploads to all targets but
+// the standby are cancelled, since they could arrive after those of the site that takes over. The next refresh replaces their
+// copiers.
 func (s *Service) checkReadOnly(ctx context.Context) (isReadOnly bool, err error) {
 	if s.cfg.IsReadOnly != nil {
 		isReadOnly, err = s.cfg.IsReadOnly(ctx)
@@ -278,7 +290,7 @@ func (s *Service) checkReadOnly(ctx context.Context) (isReadOnly bool, err error
 	}
 	was := s.isReadOnly.Swap(&isReadOnly)
 	for _, c := range s.view.Load().copiers {
-		if isReadOnly && was != nil && !*was && c.Site == "" {
+		if isReadOnly && was != nil && !*was && !c.IsToStandby() {
 			c.stop()
 		}
 	}
@@ -298,25 +310,25 @@ func (s *Service) route(feed *tablet.Feed) (pump.Route, bool) {
 	return pump.Route{Handle: c.handle, BatchSize: 1, Parallel: parallelKeys, WholeKeys: true}, true
 }
 
-// access returns the means to reach the target of a replication.
-func (s *Service) access(r rule.Replication, secret string) (access, error) {
+// accessTo returns the means to reach the target of a replication.
+func (s *Service) accessTo(r rule.Replication, secret string) (access, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := linkID{r.Target.Endpoint, r.Target.CA}
-	l := s.links[id]
+	id := serverID{r.Target.Endpoint, r.Target.CA}
+	l := s.servers[id]
 	if l == nil {
 		pool, err := remote.NewPool(id.ca, s.cfg.Connect)
 		if err != nil {
 			return access{}, err
 		}
-		l = &link{pool: pool, streams: remote.NewStreams(), comparing: make(chan struct{}, 4)}
-		s.links[id] = l
+		l = &serverPool{pool: pool, streams: remote.NewStreams(), comparing: make(chan struct{}, 4)}
+		s.servers[id] = l
 	}
 	group := bandwidthGroup(&r)
 	if s.limiters[group] == nil {
 		s.limiters[group] = &traffic.Limiter{}
 	}
-	a := access{link: *l}
+	a := access{serverPool: *l}
 	a.streams.Limiter = s.limiters[group]
 	a.Access = remote.Access{Replication: r, Secret: secret, Transport: traffic.Transport{Pool: l.pool, Limiter: a.streams.Limiter}}
 	a.ThrottledFor = min(10*s.cfg.CheckEvery, 10*time.Second) // it ends before the timeout of a check
@@ -325,8 +337,8 @@ func (s *Service) access(r rule.Replication, secret string) (access, error) {
 
 // bandwidthGroup names the replications that share a limit.
 func bandwidthGroup(r *rule.Replication) string {
-	if r.Site != "" {
-		return "site " + r.Site
+	if r.IsToStandby() {
+		return "site " + r.Pairing
 	}
 	return r.ID
 }

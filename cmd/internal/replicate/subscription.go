@@ -12,6 +12,12 @@ import (
 	"catena/s3api/cluster"
 )
 
+// This file manages the subscriber of a replication: the entry in the bucket's record that makes its tablets commit a change row
+// with each write. It also reads the rows of one key.
+//
+// Lifecycle rules expire no version that still has a row. While the subscriber is incomplete, they expire nothing at all, because
+// the target may lack versions that have none.
+
 // maxFilters keeps the bucket's row small. With more prefixes, the copier drops the rows that no rule covers.
 const maxFilters = 8
 
@@ -31,13 +37,13 @@ func subscriberFor(r *rule.Replication, p progress, old tablet.Subscriber) table
 	for _, prefix := range prefixes {
 		next.Filters = append(next.Filters, tablet.Filter{Kinds: tablet.AllChanges, Prefix: prefix})
 	}
-	p.adapt(r, old.ID)
-	next.IsIncomplete = old.ID == 0 || p.Gap != ""
+	p.resetIfOutdated(r, old.ID)
+	next.IsIncomplete = old.ID == 0 || p.ResyncReason != ""
 	return next
 }
 
-// subscribe makes the subscriber of a replication agree with its stored record, or removes it. It reads the record within the
-// change of the bucket, so a gateway with an older view does no harm.
+// subscribe makes the subscriber of a replication agree with what is stored, or removes it. It reads the replication inside the
+// bucket's compare-and-set, so a gateway with an older view does no harm.
 func (s *Service) subscribe(ctx context.Context, bucket local.Bucket, id string) error {
 	if _, err := bucket.Describe(ctx); errors.Is(err, local.ErrGone) {
 		return nil
@@ -45,8 +51,8 @@ func (s *Service) subscribe(ctx context.Context, bucket local.Bucket, id string)
 		return err
 	}
 	return s.cfg.Backend.ChangeSubscribers(ctx, bucket.Name, func(all []tablet.Subscriber) ([]tablet.Subscriber, error) {
-		r, err := s.readRecord(ctx, id)
-		if err != nil || r != nil && r.err != nil { // the changes are still recorded for a record that cannot be opened
+		r, err := s.readReplication(ctx, id)
+		if err != nil || r != nil && r.err != nil { // keep recording changes for a replication that cannot be read
 			return all, err
 		}
 		isOwn := func(sub tablet.Subscriber) bool { return sub.IsReplica && sub.Name == id }
@@ -81,7 +87,7 @@ func (s *Service) dropOrphan(ctx context.Context, feed *tablet.Feed) error {
 	if !feed.IsDeleted {
 		return s.subscribe(ctx, bucket, feed.Subscriber.Name)
 	}
-	if r, err := s.readRecord(ctx, feed.Subscriber.Name); err != nil || r != nil {
+	if r, err := s.readReplication(ctx, feed.Subscriber.Name); err != nil || r != nil {
 		return err
 	}
 	if _, err := s.cfg.Backend.EditAllChanges(ctx, feed.ID(), tablet.EditDiscard); err != nil {
@@ -91,31 +97,31 @@ func (s *Service) dropOrphan(ctx context.Context, feed *tablet.Feed) error {
 	return err
 }
 
-// keyState is whether a key has change rows.
+// keyState tells whether a key has no change rows, pending ones, or only failed ones.
 type keyState int
 
 const (
-	keySettled keyState = iota
+	keyIdle keyState = iota
 	keyPending
 	keyFailed
 )
 
-// stateOf returns the state of a key, and the reason if it has failed.
-func (s *Service) stateOf(ctx context.Context, feed tablet.FeedID, key string) (keyState, string, error) {
+// keyStateOf returns the state of a key, and the reason if it has failed.
+func (s *Service) keyStateOf(ctx context.Context, feed tablet.FeedID, key string) (keyState, string, error) {
 	for _, state := range []keyState{keyPending, keyFailed} {
-		rows, err := s.rowsOf(ctx, feed, key, state, 1)
+		rows, err := s.changeRowsOf(ctx, feed, key, state, 1)
 		if err != nil {
-			return keySettled, "", err
+			return keyIdle, "", err
 		}
 		if len(rows) > 0 {
 			return state, rows[0].Reason, nil
 		}
 	}
-	return keySettled, "", nil
+	return keyIdle, "", nil
 }
 
-// rowsOf returns the first rows of a key that are pending, or that have failed.
-func (s *Service) rowsOf(ctx context.Context, feed tablet.FeedID, key string, state keyState, limit int) ([]tablet.Change, error) {
+// changeRowsOf returns the first rows of a key that are pending, or that have failed.
+func (s *Service) changeRowsOf(ctx context.Context, feed tablet.FeedID, key string, state keyState, limit int) ([]tablet.Change, error) {
 	ask := tablet.AskChangeList{Slot: feed.Slot, Aside: state == keyFailed, After: tablet.ChangeID{Key: key}, OneKey: true, Max: limit}
 	res, err := s.cfg.Backend.ScanChanges(ctx, feed.Bucket, ask)
 	if err != nil {

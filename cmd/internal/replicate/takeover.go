@@ -21,16 +21,24 @@ import (
 	"catena/cmd/internal/replicate/writer"
 )
 
-// This file decides about a target whose record proves nothing: a new one, one of another site, or one that has lost its record.
+// This file decides whether this site may begin to write to a target whose writer record proves nothing: a new target, one that
+// another site has written, or one that has lost its record. writerrecord.go explains the record.
+//
+// The site compares both listings while it sends nothing. If copying would overwrite an object that may be newer than its own, it
+// holds the replication, so that the operator decides. Otherwise it takes the target over: it writes a record with a new writer id,
+// which stops each earlier writer.
+//
+// In a plan.Pair, Source has the versions of this site, and Here those at the target.
 
-// takeOver makes this site the writer of the target if that destroys no newer copy. Otherwise it holds the replication.
+// takeOver makes this site the writer of the target if that overwrites no newer copy. Otherwise it holds the replication.
 func (c *copier) takeOver(ctx context.Context) error {
-	before, err := c.look(ctx, c.recordPrefixes())
-	if err != nil || before.verdict != writer.Unknown {
+	before, err := c.readWriterRecords(ctx, c.recordPrefixes())
+	if err != nil || before.verdict != writer.NeedsSearch {
 		return err
 	}
-	if before.state.Confirmed > 0 && slices.Equal(before.state.Prefixes, c.recordPrefixes()) && before.refusal == nil {
-		if err := c.recordLoss(ctx); err != nil { // whatever has replaced the record may have replaced objects
+	hasLostOwnRecord := before.state.Confirmed > 0 && slices.Equal(before.state.Prefixes, c.recordPrefixes()) && before.refusal == nil
+	if hasLostOwnRecord {
+		if err := c.resyncRolledBackTarget(ctx); err != nil { // whatever has replaced the record may have replaced objects
 			return err
 		}
 	}
@@ -48,22 +56,22 @@ func (c *copier) takeOver(ctx context.Context) error {
 		}
 		others = append(others, inner...)
 	}
-	seen, err := c.look(ctx, c.recordPrefixes())
-	if err != nil || seen.verdict != writer.Unknown {
+	seen, err := c.readWriterRecords(ctx, c.recordPrefixes())
+	if err != nil || seen.verdict != writer.NeedsSearch {
 		return err
 	}
 	if !slices.Equal(seen.records, before.records) && !seen.state.MayOverwrite { // the search may have missed what that site is writing
-		return c.hold(ctx, rule.Hold{Cause: rule.HoldReplaced})
+		return c.holdReplication(ctx, rule.HoldReason{Cause: rule.HoldReplaced})
 	}
-	for _, old := range others { // their writers hold when they find this one
-		err := c.writeRecord(ctx, old, writer.Record{Writer: rand.Text(), Source: c.sourceID(), Token: rand.Text()})
-		if err != nil && !errors.Is(err, remote.ErrNoRecord) {
+	for _, old := range others { // replacing the records of overlapping prefixes stops their writers
+		err := c.writeWriterRecord(ctx, old, writer.Record{Writer: rand.Text(), Source: c.sourceID(), Token: rand.Text()})
+		if err != nil && !errors.Is(err, remote.ErrNoWriterRecord) {
 			return err
 		}
 	}
 	next := seen.state
 	next.TakeOver(rand.Text())
-	err = c.advance(ctx, seen, next)
+	err = c.advancePosition(ctx, seen, next)
 	c.hasTakenOver.Store(err == nil)
 	return err
 }
@@ -87,27 +95,29 @@ func (c *copier) enclosingRecords(ctx context.Context) (found []writer.Record, e
 
 // appendRecord adds the record of a prefix, if the target has one and the keys may read it.
 func (c *copier) appendRecord(ctx context.Context, records []writer.Record, prefix string) ([]writer.Record, error) {
-	r, err := c.store.ReadWriter(ctx, prefix)
+	r, err := c.remote.ReadWriter(ctx, prefix)
 	if err == nil && r.Token != "" {
 		records = append(records, r)
 	}
-	if errors.Is(err, remote.ErrNoRecord) {
+	if errors.Is(err, remote.ErrNoWriterRecord) {
 		err = nil
 	}
 	return records, err
 }
 
-// searchNewer holds the replication at the first copy that it must not destroy. It returns the records of longer prefixes.
+// searchNewer compares the keys with a prefix, and holds the replication at the first copy that must not be overwritten. It returns
+// the writer records of the longer prefixes that it has passed. isOtherBucket is set if the copies are those of another bucket, and
+// mayOverwrite if the operator has agreed to lose them.
 func (c *copier) searchNewer(ctx context.Context, prefix string, isOtherBucket, mayOverwrite bool) (inner []writer.Record, _ error) {
-	if isEmpty, err := isEmpty(c.store.List(ctx, prefix, "", remote.Depth{})); isEmpty || err != nil {
+	if isEmpty, err := isEmpty(c.remote.List(ctx, prefix, "", remote.Depth{})); isEmpty || err != nil {
 		return nil, err
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelChecks)
-	for pair, err := range plan.Merge(c.source.List(ctx, prefix, ""), c.store.List(ctx, prefix, "", remote.Depth{})) {
+	for pair, err := range plan.Merge(c.source.List(ctx, prefix, ""), c.remote.List(ctx, prefix, "", remote.Depth{})) {
 		isRecord := plan.IsWriterRecord(pair.Key) && !c.Target.IsCatena
 		switch {
-		case errors.Is(err, local.ErrGone): // only the last deletions of the bucket are left to follow
+		case errors.Is(err, local.ErrGone): // the bucket is deleted here, so only its last deletions are left to copy
 			return inner, g.Wait()
 		case err != nil, len(pair.Here) == 0:
 		case isRecord && pair.Key != prefix+plan.WriterName:
@@ -133,15 +143,15 @@ func (c *copier) holdIfAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket
 	case err != nil, !isAtRisk:
 		return err
 	case isOtherBucket:
-		return c.hold(ctx, rule.Hold{Cause: rule.HoldOtherBucket})
+		return c.holdReplication(ctx, rule.HoldReason{Cause: rule.HoldOtherBucket})
 	}
-	return c.hold(ctx, rule.Hold{Cause: rule.HoldNewer, Key: pair.Key})
+	return c.holdReplication(ctx, rule.HoldReason{Cause: rule.HoldNewer, Key: pair.Key})
 }
 
-// isAtRisk reports whether copying a key would destroy something that this site has not replaced itself.
+// isAtRisk reports whether copying a key would destroy a copy that is neither equal to the version here, nor known to be older.
 func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket bool) (bool, error) {
 	there, versions := pair.Here[len(pair.Here)-1], pair.Source
-	if c.Target.IsCatena { // a replica can lose only a null version, since no other id is used twice
+	if c.Target.IsCatena { // a Catena can lose only a version with the id "null", since no other id is used twice
 		isNull := func(v plan.Version) bool { return v.ID == plan.NullID }
 		i := slices.IndexFunc(pair.Here, isNull)
 		if i < 0 {
@@ -149,7 +159,7 @@ func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket boo
 		}
 		there, versions = pair.Here[i], slices.DeleteFunc(slices.Clone(versions), func(v plan.Version) bool { return !isNull(v) })
 	}
-	if there.Marker || there.Modified.Before(c.Released) { // the operator has given up what is older than the last hold
+	if there.Marker || there.Modified.Before(c.ResumedAt) { // with `resume --overwrite`, the operator has given up all older copies
 		return false, nil
 	}
 	if len(versions) == 0 {
@@ -159,7 +169,7 @@ func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket boo
 	switch {
 	case c.Target.IsCatena:
 		return there.Modified.After(here.Modified), nil
-	case !c.store.Screen(pair, remote.Depth{}), hasETag(versions, there.ETag):
+	case !c.remote.MayDiffer(pair, remote.Depth{}), hasETag(versions, there.ETag):
 		return false, nil
 	case !isOtherBucket && !mayBeNewer(there, here):
 		return false, nil
@@ -171,7 +181,8 @@ func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket boo
 	return !isSame, err
 }
 
-// mayBeNewer reports whether a copy at another store may have arrived after a version was written. Some stores list only seconds.
+// mayBeNewer reports whether a copy at a foreign target may have arrived after a version was written here. Some services list only
+// seconds.
 func mayBeNewer(there, here plan.Version) bool {
 	return there.Modified.Add(time.Second).After(here.Modified)
 }
@@ -180,7 +191,8 @@ func hasETag(versions []plan.Version, etag string) bool {
 	return slices.ContainsFunc(versions, func(v plan.Version) bool { return !v.Marker && v.ETag == etag })
 }
 
-// isDeletionStale reports whether a deletion waits that is older than the copy which it would remove.
+// isDeletionStale reports whether a pending deletion is older than the copy that it would remove. Another site has then written
+// that copy since.
 func (c *copier) isDeletionStale(ctx context.Context, there plan.Version) (bool, error) {
 	if !c.Rules.HasDeletes() {
 		return false, nil
@@ -192,36 +204,36 @@ func (c *copier) isDeletionStale(ctx context.Context, there plan.Version) (bool,
 	if err != nil {
 		return false, err
 	}
-	rows, err := c.service.rowsOf(ctx, feed, there.Key, keyPending, tablet.MaxPage)
+	rows, err := c.service.changeRowsOf(ctx, feed, there.Key, keyPending, tablet.MaxPage)
 	isLater := func(row tablet.Change) bool { return max(row.Time, row.Modified) >= there.Modified.UnixMilli() }
 	return len(removedIDs(rows)) > 0 && !slices.ContainsFunc(rows, isLater), err
 }
 
-// hold pauses the replication as after a recovery, unless the operator has changed it since the copier began. It returns errHeld.
-func (c *copier) hold(ctx context.Context, why rule.Hold) error {
-	isNews := false
-	err := c.service.changeRecord(ctx, &c.record, func(r *rule.Replication) error {
-		if isNews = isSameJSON(r, c.Replication); isNews {
-			r.History, r.Hold = olderState, why
+// holdReplication stores the replication as held, unless the operator has changed it since the copier began. It returns errHeld.
+func (c *copier) holdReplication(ctx context.Context, why rule.HoldReason) error {
+	hasChanged := false
+	err := c.service.changeReplication(ctx, &c.storedReplication, func(r *rule.Replication) error {
+		if hasChanged = isSameJSON(r, c.Replication); hasChanged {
+			r.RecoveryID, r.HoldReason = heldRecoveryID, why
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if isNews {
+	if hasChanged {
 		c.service.cfg.Logger.Warn("replication is held; see `catena replicate status`", "bucket", c.Bucket, "target", c.Target.URL(), "reason", why.String())
 	}
 	return errHeld
 }
 
-// protectExisting warns if a new target at another store has objects. If they are the copy of a deleted bucket of the same name, it
-// holds the replication, because they may be all that is left of that bucket.
-func (s *Service) protectExisting(ctx context.Context, r *rule.Replication, secret string, isRecreated bool, out *Outcome) error {
+// protectExisting warns if a new foreign target has objects. If they are the copy of a deleted bucket of the same name, it holds
+// the replication, because they may be all that is left of that bucket.
+func (s *Service) protectExisting(ctx context.Context, r *rule.Replication, secret string, isRecreated bool, out *PutResult) error {
 	if r.Target.IsCatena {
 		return nil
 	}
-	c := &copier{record: record{Replication: *r, entry: registry.Entry{Secret: []byte(secret)}}, service: s}
+	c := &copier{storedReplication: storedReplication{Replication: *r, entry: registry.Entry{Secret: []byte(secret)}}, service: s}
 	if err := c.connect(); err != nil {
 		return err
 	}
@@ -231,21 +243,21 @@ func (s *Service) protectExisting(ctx context.Context, r *rule.Replication, secr
 			"with `catena replicate copy-back` first. That also brings back objects that were deleted only here.")
 	}
 	if isRecreated && !isEmpty {
-		r.History, r.Hold = olderState, rule.Hold{Cause: rule.HoldOtherBucket}
+		r.RecoveryID, r.HoldReason = heldRecoveryID, rule.HoldReason{Cause: rule.HoldOtherBucket}
 	}
 	return nil
 }
 
 // requestTakeOver lets a replication that an operator adds take its target from another writer.
 func (s *Service) requestTakeOver(ctx context.Context, r *rule.Replication, isNew bool) error {
-	if r.Site != "" {
+	if r.IsToStandby() {
 		return nil
 	}
-	return s.changeState(ctx, r.ID, func(state *writer.State) error {
+	return s.changeWriterState(ctx, r.ID, func(state *writer.State) error {
 		if isNew {
 			*state = writer.State{}
 		}
-		state.IsAdded = state.IsAdded || isNew || state.Writer != "" // one from before the records still adopts its target
+		state.IsAdded = state.IsAdded || isNew || state.Writer != "" // a replication from release 0.4 keeps its target without a search
 		return nil
 	})
 }
@@ -253,24 +265,25 @@ func (s *Service) requestTakeOver(ctx context.Context, r *rule.Replication, isNe
 // takeOverTime bounds how long Put waits to tell the operator whether the replication is held.
 const takeOverTime = 5 * time.Second
 
-// awaitTakeOver completes the outcome of Put. The search goes on in the background if it takes too long.
-func (s *Service) awaitTakeOver(ctx context.Context, out *Outcome) error {
+// awaitTakeOver waits for the search that follows Put, and adds its result to out. The search goes on in the background if it takes
+// too long.
+func (s *Service) awaitTakeOver(ctx context.Context, out *PutResult) error {
 	for end := time.Now().Add(takeOverTime); time.Now().Before(end); {
-		state, err := s.readState(ctx, out.Replication.ID)
+		state, err := s.readWriterState(ctx, out.Replication.ID)
 		if err != nil {
 			return err
 		}
-		r, err := s.readRecord(ctx, out.Replication.ID)
+		r, err := s.readReplication(ctx, out.Replication.ID)
 		switch {
 		case err != nil, r == nil:
 			return err
 		case s.isHeld(&r.Replication):
-			out.Held = heldReason(&r.Replication)
+			out.HeldReason = heldReason(&r.Replication)
 			return nil
 		case r.IsPaused, len(r.Rules.Enabled()) == 0:
 			return nil
 		case !state.IsAdded && !state.Until.IsZero():
-			out.Notes = append(out.Notes, recordWarnings(state)...)
+			out.Notes = append(out.Notes, writerRecordWarnings(state)...)
 			return nil
 		}
 		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
@@ -281,7 +294,8 @@ func (s *Service) awaitTakeOver(ctx context.Context, out *Outcome) error {
 	return nil
 }
 
-func recordWarnings(state writer.State) []string {
+// writerRecordWarnings warns the operator if the target keeps no writer record.
+func writerRecordWarnings(state writer.State) []string {
 	if state.Refusal == "" {
 		return nil
 	}

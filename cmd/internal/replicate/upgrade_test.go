@@ -72,7 +72,7 @@ func TestBeforeTheUpgradeASiteYieldsToAnotherWriter(t *testing.T) {
 			w.restart(beforeUpgrade)
 			w.requireHeld("old", "another site")
 
-			require.Empty(t, w.add(rule.Rule{}).Held)
+			require.Empty(t, w.add(rule.Rule{}).HeldReason)
 			w.from.do("PUT k", "new")
 			w.requireEqual()
 			require.Equal(t, "x", w.to().read(recordName))

@@ -18,12 +18,15 @@ import (
 	"catena/cmd/internal/replicate/remote"
 )
 
-// verification compares both sides as closely as it can. What differs is copied again.
+// This file implements `catena replicate verify`. Unlike a routine comparison, it inspects the metadata, tags and locks of each
+// key, and with --data its bytes. It lists each difference, and has it copied again.
+
+// verification is the state of one such job.
 type verification struct {
 	*job
 	feed tablet.FeedID
-	// noteLoss records the gap for the first difference.
-	noteLoss func() error
+	// resyncOnce calls requestResync for the first difference.
+	resyncOnce func() error
 }
 
 func (j *job) verify(ctx context.Context) error {
@@ -32,46 +35,47 @@ func (j *job) verify(ctx context.Context) error {
 		return fmt.Errorf("the bucket %s: %w", j.Bucket, err)
 	}
 	v := &verification{job: j, feed: feed}
-	v.noteLoss = sync.OnceValue(func() error { return v.requestRepair(ctx) })
+	v.resyncOnce = sync.OnceValue(func() error { return v.requestResync(ctx) })
 	if err := j.eachKey(ctx, v.verifyKey); err != nil {
 		return err
 	}
 	return j.addHealth(ctx)
 }
 
-// requestRepair records a gap, which a comparison of the same depth closes.
-func (v *verification) requestRepair(ctx context.Context) error {
+// requestResync starts a deep comparison, which finds the same differences and queues their keys. A first copy that is under way
+// does that anyway.
+func (v *verification) requestResync(ctx context.Context) error {
 	p, err := v.service.changeProgress(ctx, v.ID, func(p *progress) error {
-		if p.Gap != gapFirstCopy {
-			p.restart(gapLost, true)
+		if p.ResyncReason != resyncFirstCopy {
+			p.restartResync(resyncLost, true)
 		}
 		return nil
 	})
 	if err != nil {
 		return local.Error{Cause: err}
 	}
-	if p.Gap != gapLost {
+	if p.ResyncReason != resyncLost {
 		return nil
 	}
-	v.with(func() { v.wantsComparison = true }) // it starts at once if this gateway is in charge
-	return v.reportLoss(ctx)
+	v.locked(func() { v.wantsComparison = true }) // it starts at once if this gateway is the coordinator
+	return v.announceResync(ctx)
 }
 
 func (v *verification) verifyKey(ctx context.Context, pair plan.Pair) error {
-	hasSurplus := len(pair.Source) == 0 || len(v.surplusOf(pair)) > 0
-	f, err := v.examinePair(ctx, pair, hasSurplus)
+	hasExtraVersions := len(pair.Source) == 0 || len(v.extraVersionIDs(pair)) > 0
+	f, err := v.comparePair(ctx, pair, hasExtraVersions)
 	if err != nil {
 		return err
 	}
 	switch {
-	case f.isLoss():
-		v.list(&v.state.Found, pair.Key, f.difference)
-		return v.noteLoss()
+	case f.isUnexplained():
+		v.addFinding(&v.state.Found, pair.Key, f.difference)
+		return v.resyncOnce()
 	case f.state == keyFailed:
-		v.list(&v.state.Failed, pair.Key, f.difference)
+		v.addFinding(&v.state.Failed, pair.Key, f.difference)
 		return nil
 	case f.state == keyPending:
-		v.note(func(s *adminapi.ReplicationJob) { s.Pending++ })
+		v.update(func(s *adminapi.ReplicationJob) { s.Pending++ })
 		return nil
 	case v.request.Data:
 		isEqual, err := v.verifyData(ctx, pair)
@@ -79,27 +83,28 @@ func (v *verification) verifyKey(ctx context.Context, pair plan.Pair) error {
 			return err
 		}
 	}
-	if hasSurplus && !v.Prune {
-		v.note(func(s *adminapi.ReplicationJob) { s.OnlyThere++ })
+	if hasExtraVersions && !v.Prune {
+		v.update(func(s *adminapi.ReplicationJob) { s.OnlyThere++ })
 	}
 	return nil
 }
 
-// examinePair examines a key whose listings may differ. Versions that only the target has are a difference if they are to be pruned.
-func (v *verification) examinePair(ctx context.Context, pair plan.Pair, hasSurplus bool) (finding, error) {
-	if v.store.Screen(pair, remote.Depth{IsDeep: true}) {
-		return v.examine(ctx, v.feed, pair.Key, v.store.Inspect)
+// comparePair asks the target about a key whose listings may differ. Versions that only the target has count as a difference only
+// at a standby, which is pruned.
+func (v *verification) comparePair(ctx context.Context, pair plan.Pair, hasExtraVersions bool) (keyDiff, error) {
+	if v.remote.MayDiffer(pair, remote.Depth{IsDeep: true}) {
+		return v.compareKey(ctx, v.feed, pair.Key, v.remote.Inspect)
 	}
-	if hasSurplus && v.Prune {
-		return v.examine(ctx, v.feed, pair.Key, v.inspectSurplus)
+	if hasExtraVersions && v.Prune {
+		return v.compareKey(ctx, v.feed, pair.Key, v.inspectExtraVersions)
 	}
-	return finding{}, nil
+	return keyDiff{}, nil
 }
 
-// inspectSurplus is an inspector for the versions that only the target has.
-func (v *verification) inspectSurplus(ctx context.Context, key string, versions []plan.Version) (string, error) {
+// inspectExtraVersions is an inspector for the versions that only the target has.
+func (v *verification) inspectExtraVersions(ctx context.Context, key string, versions []plan.Version) (string, error) {
 	pair := plan.Pair{Key: key, Source: versions}
-	for there, err := range v.store.List(ctx, key, "", remote.Depth{}) {
+	for there, err := range v.remote.List(ctx, key, "", remote.Depth{}) {
 		if err != nil {
 			return "", err
 		}
@@ -108,17 +113,18 @@ func (v *verification) inspectSurplus(ctx context.Context, key string, versions 
 		}
 		pair.Here = append(pair.Here, there)
 	}
-	ids := v.surplusOf(pair)
+	ids := v.extraVersionIDs(pair)
 	if len(ids) == 0 {
 		return "", nil
 	}
 	return "only the target has " + phrase.CountText(int64(len(ids)), "version", "versions") + " of it", nil
 }
 
-// verifyData compares the bytes of a key's copies, and replaces those that differ. No listing would show them to a comparison.
+// verifyData compares the bytes of a key's copies, and replaces those that differ. It does so itself, since no comparison would
+// find them.
 func (v *verification) verifyData(ctx context.Context, pair plan.Pair) (isEqual bool, _ error) {
 	repair, reason := remote.Task{Key: pair.Key}, ""
-	for _, version := range v.store.Copies(pair.Source) {
+	for _, version := range v.remote.CopiedVersions(pair.Source) {
 		difference, err := v.compareBytes(ctx, version)
 		if difference == "" && err == nil {
 			continue
@@ -128,7 +134,7 @@ func (v *verification) verifyData(ctx context.Context, pair plan.Pair) (isEqual 
 		case checkErr != nil:
 			return false, checkErr
 		case !isUnchanged:
-			v.note(func(s *adminapi.ReplicationJob) { s.Pending++ })
+			v.update(func(s *adminapi.ReplicationJob) { s.Pending++ })
 			return false, nil
 		case err != nil:
 			return false, err
@@ -138,22 +144,23 @@ func (v *verification) verifyData(ctx context.Context, pair plan.Pair) (isEqual 
 	if reason == "" {
 		return true, nil
 	}
-	if err := v.sync(ctx, repair, cause{}); err != nil {
-		reason += ", and it could not be copied again: " + scrub(err, v.secret())
+	if err := v.sync(ctx, repair, trigger{}); err != nil {
+		reason += ", and it could not be copied again: " + redact(err, v.secret())
 	}
-	v.list(&v.state.Found, pair.Key, reason)
+	v.addFinding(&v.state.Found, pair.Key, reason)
 	return false, nil
 }
 
-// isUnchanged reports whether a version still is one to copy, and its key has no change row.
+// isUnchanged reports whether a version is still as it was listed, and its key has no change row. Otherwise a difference proves
+// nothing.
 func (v *verification) isUnchanged(ctx context.Context, version plan.Version) (bool, error) {
-	state, _, err := v.service.stateOf(ctx, v.feed, version.Key)
+	state, _, err := v.service.keyStateOf(ctx, v.feed, version.Key)
 	if err != nil {
 		return false, local.Error{Cause: err}
 	}
 	versions, err := v.versions(ctx, version.Key)
 	isSame := func(now plan.Version) bool { return isSameVersion(now, version) }
-	return state == keySettled && slices.ContainsFunc(v.store.Copies(versions), isSame), err
+	return state == keyIdle && slices.ContainsFunc(v.remote.CopiedVersions(versions), isSame), err
 }
 
 // compareBytes returns how the bytes of a copy differ, or "".
@@ -167,7 +174,7 @@ func (v *verification) compareBytes(ctx context.Context, version plan.Version) (
 	if err != nil {
 		return "", err
 	}
-	_, body, err := v.store.Open(ctx, version)
+	_, body, err := v.remote.Open(ctx, version)
 	there, err := digest(body, err)
 	if errors.Is(err, remote.ErrDamaged) {
 		return "its copy is damaged", nil
@@ -175,7 +182,7 @@ func (v *verification) compareBytes(ctx context.Context, version plan.Version) (
 	if err != nil {
 		return "", fmt.Errorf("read its copy: %w", err)
 	}
-	v.note(func(s *adminapi.ReplicationJob) { s.Bytes += o.Size })
+	v.update(func(s *adminapi.ReplicationJob) { s.Bytes += o.Size })
 	if !bytes.Equal(here, there) {
 		return "its bytes differ", nil
 	}

@@ -22,19 +22,25 @@ import (
 	"catena/s3api/objects"
 )
 
-// What has failed is tried again with a backoff between these multiples of Config.CheckEvery. At another store, it grows to Schedule.Check.
+// This file has the periodic work of a replication. On each gateway, the watcher syncs keys again after requests that may have
+// taken effect late (keytracker.go), maintains the target's writer record (writerrecord.go), and publishes its counts and errors.
+//
+// On the bucket's coordinator, the gateway that serves its first tablet, it also checks the target, retries failed change rows, and
+// starts comparisons (compare.go). A resync is a comparison that is needed because the target may lack something that has no row.
+
+// Failed rows are retried with a backoff between these multiples of Config.CheckEvery. For a foreign target it grows to
+// Schedule.Check.
 const firstResend, maxResend = 3, 90
 
-// watcher does the background work of a copier. On each gateway it checks keys again after late writes, and shares what the gateway knows. On the one
-// in charge it also checks the target, and starts comparisons.
+// watcher does the periodic work of one copier.
 type watcher struct {
 	*copier
-	checkedAt, sharedAt time.Time
-	// askedAt is when a check has last included the target, and sharedCheck the last progress.CheckedAt from this gateway.
-	askedAt, sharedCheck time.Time
-	// shared is the trouble that this gateway has last written.
-	shared *trouble
-	// resentAt and resendPause are the backoff of the rows that are set aside.
+	checkedAt, publishedAt time.Time
+	// askedAt is when a check has last included the target. publishedCheck is the last progress.CheckedAt from this gateway.
+	askedAt, publishedCheck time.Time
+	// publishedError is the error that this gateway has last written to the progress.
+	publishedError *workError
+	// resentAt and resendPause are the backoff of the failed rows.
 	resentAt    time.Time
 	resendPause time.Duration
 
@@ -45,50 +51,56 @@ type watcher struct {
 func (w *watcher) run(ctx context.Context) {
 	defer w.helpers.Wait()
 	every := w.service.cfg.CheckEvery
-	w.sharedAt = time.Now()
+	w.publishedAt = time.Now()
 	repeat(ctx, every/10, func(ctx context.Context) {
 		if !w.isActive() {
-			w.askedAt = time.Time{} // another site may use the target meanwhile
+			w.askedAt = time.Time{} // check the target first when work resumes, since another site may use it meanwhile
 			return
 		}
-		w.followBatch(ctx)
+		w.maintainWriterRecord(ctx)
 		if len(w.dueRechecks(time.Now())) > 0 {
 			w.startOnce(&w.isRechecking, func() { w.recheckKeys(ctx) })
 		}
-		isBack := false
-		w.with(func() { isBack = w.wantsComparison && w.checked.Load().err == nil })
-		isDue := time.Since(w.checkedAt) >= every || isBack && time.Since(w.checkedAt) >= every/5
-		if isDue && w.service.isInCharge(w.BucketID) {
+		if w.isCheckDue() && w.service.isCoordinator(w.BucketID) {
 			w.checkedAt = time.Now()
 			err := w.check(ctx)
-			if err != nil && !errors.Is(err, errNotAdmitted) && ctx.Err() == nil && w.checked.Load().err == nil {
-				w.setTrouble(comparisonTrouble, "", err)
+			if err != nil && !errors.Is(err, errMayNotSend) && ctx.Err() == nil && w.lastCheck.Load().err == nil {
+				w.recordOutcome(comparisonError, "", err)
 			}
 		}
-		if time.Since(w.sharedAt) >= every || (w.trouble() == nil) != (w.shared == nil) {
-			w.share(ctx)
+		if time.Since(w.publishedAt) >= every || (w.currentError() == nil) != (w.publishedError == nil) {
+			w.publish(ctx)
 		}
 	})
 }
 
-// followBatch advances the position once a batch has ended, and takes the target over if that is needed. It also reads the record
-// during long uploads, which a hold ends.
-func (w *watcher) followBatch(ctx context.Context) {
-	at := w.batch.closesAt.Load()
-	hasEnded := at != nil && time.Now().After(*at) && w.batch.closesAt.CompareAndSwap(at, nil)
-	if hasEnded || w.isBusy() && time.Since(time.UnixMilli(w.batch.readAt.Load())) >= 2*w.service.cfg.CheckEvery {
-		_ = w.checkWriter(ctx, false) // a failure is recorded as trouble, which makes the next check repeat this
+// isCheckDue reports whether check should run. It runs sooner if a comparison is wanted and the target answers, as after an outage.
+func (w *watcher) isCheckDue() bool {
+	isUrgent := false
+	w.locked(func() { isUrgent = w.wantsComparison && w.lastCheck.Load().err == nil })
+	every, age := w.service.cfg.CheckEvery, time.Since(w.checkedAt)
+	return age >= every || isUrgent && age >= every/5
+}
+
+// maintainWriterRecord advances the position once a batch of writes has ended, and takes the target over if that is needed. It also
+// reads the record during long uploads, so that they are cancelled if another site has taken over.
+func (w *watcher) maintainWriterRecord(ctx context.Context) {
+	at := w.gate.batchEndsAt.Load()
+	hasEnded := at != nil && time.Now().After(*at) && w.gate.batchEndsAt.CompareAndSwap(at, nil)
+	isSendingUnchecked := w.isBusy() && time.Since(time.UnixMilli(w.gate.readAt.Load())) >= 2*w.service.cfg.CheckEvery
+	if hasEnded || isSendingUnchecked {
+		_ = w.checkWriter(ctx, false) // it records its error, which makes the next check repeat this
 	}
-	if !w.batch.needsTakeOver.Load() {
+	if !w.gate.needsTakeOver.Load() {
 		return
 	}
 	w.startOnce(&w.isTakingOver, func() {
 		err := w.takeOver(ctx)
-		if err == nil || errors.Is(err, errHeld) || errors.Is(err, remote.ErrRecordChanged) {
-			w.with(func() { w.wantsComparison = true })
-			w.batch.needsTakeOver.Store(false)
+		if err == nil || errors.Is(err, errHeld) || errors.Is(err, remote.ErrWriterRecordChanged) {
+			w.locked(func() { w.wantsComparison = true })
+			w.gate.needsTakeOver.Store(false)
 		} else if ctx.Err() == nil {
-			w.setTrouble(comparisonTrouble, "", fmt.Errorf("check the target for newer objects: %w", err))
+			w.recordOutcome(comparisonError, "", fmt.Errorf("check the target for newer objects: %w", err))
 			_ = retry.Sleep(ctx, w.service.cfg.CheckEvery) // the caller stops with ctx
 		}
 	})
@@ -104,16 +116,16 @@ func (w *watcher) startOnce(isRunning *atomic.Bool, work func()) {
 	}
 }
 
-// recheckKeys syncs the keys for which a late write may have landed. The versions of such a write count as deleted if they are
-// gone here, since this gateway has seen them exist.
+// recheckKeys syncs the keys whose rechecks are due. A version that this gateway has sent earlier is deleted at the target if it is
+// gone here. That needs no change row, because the gateway has seen it exist.
 func (w *watcher) recheckKeys(ctx context.Context) {
 	var g errgroup.Group
 	g.SetLimit(parallelChecks)
 	now := time.Now()
 	for _, t := range w.dueRechecks(now) {
 		g.Go(func() error {
-			isReady := w.isSettled(ctx, t.Key) && w.prepare(ctx, 2*w.service.cfg.CheckEvery) == nil // a failed key must cost no request
-			if !isReady || errors.Is(w.sync(ctx, t, cause{}), errNotAdmitted) {                     // other failures schedule a check themselves
+			isReady := w.isKeyIdle(ctx, t.Key) && w.ensureTarget(ctx, 2*w.service.cfg.CheckEvery) == nil // in this order, a failed key costs no request
+			if !isReady || errors.Is(w.sync(ctx, t, trigger{}), errMayNotSend) {                         // other failures schedule a check themselves
 				w.addRecheck(t, 3*w.service.cfg.CheckEvery)
 			}
 			w.finishRecheck(t.Key, now)
@@ -123,17 +135,17 @@ func (w *watcher) recheckKeys(ctx context.Context) {
 	_ = g.Wait() // no task fails
 }
 
-// isSettled reports whether a key is known to have no change row, so that the pump leaves it alone.
-func (w *watcher) isSettled(ctx context.Context, key string) bool {
+// isKeyIdle reports whether a key is known to have no change row, so that the pump is not working on it.
+func (w *watcher) isKeyIdle(ctx context.Context, key string) bool {
 	feed, err := w.feed(ctx)
 	if err != nil {
 		return errors.Is(err, local.ErrGone)
 	}
-	state, _, err := w.service.stateOf(ctx, feed, key)
-	return err == nil && state == keySettled
+	state, _, err := w.service.keyStateOf(ctx, feed, key)
+	return err == nil && state == keyIdle
 }
 
-// feed returns the replication's feed, once all tablets record for it.
+// feed returns the id under which the replication's change rows are stored, once all tablets write them.
 func (c *copier) feed(ctx context.Context) (tablet.FeedID, error) {
 	feeds, err := c.service.cfg.Backend.Subscribers(ctx, c.Bucket)
 	if err != nil {
@@ -168,7 +180,7 @@ func (w *watcher) check(parent context.Context) error {
 	if b == nil {
 		return s.subscribe(ctx, w.source, w.ID)
 	}
-	p, err := w.noteGaps(ctx, b)
+	p, err := w.resyncAfterLocalChanges(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -181,28 +193,28 @@ func (w *watcher) check(parent context.Context) error {
 		return err
 	}
 	if !w.isComparisonDue(&p, b) {
-		w.setTrouble(comparisonTrouble, "", nil)
+		w.recordOutcome(comparisonError, "", nil)
 		return nil
 	}
 	w.startOnce(&w.isComparing, func() {
 		if err := w.compare(parent, b.ID()); parent.Err() == nil {
-			w.setTrouble(comparisonTrouble, "", err)
+			w.recordOutcome(comparisonError, "", err)
 		}
 	})
 	return nil
 }
 
-// isTargetDue reports whether the target must be asked now. A write checks it by itself.
+// isTargetDue reports whether check must include the target. Otherwise only the copying of a key asks it.
 func (w *watcher) isTargetDue(p *progress, b *cluster.FeedBacklog) bool {
 	wantsComparison := false
-	w.with(func() { wantsComparison = w.wantsComparison })
-	hasWork := wantsComparison || w.trouble() != nil || w.isComparisonDue(p, b) && !w.isComparing.Load()
+	w.locked(func() { wantsComparison = w.wantsComparison })
+	hasWork := wantsComparison || w.currentError() != nil || w.isComparisonDue(p, b) && !w.isComparing.Load()
 	return hasWork || time.Since(w.askedAt) >= w.checkPause()
 }
 
-// checkTarget checks the bucket at the target, its writer, and its sample.
+// checkTarget checks the bucket at the target, its health, its writer record, and its oldest object.
 func (w *watcher) checkTarget(ctx context.Context, b *cluster.FeedBacklog, p progress) (progress, error) {
-	if err := w.prepare(ctx, w.service.cfg.CheckEvery/2); err != nil {
+	if err := w.ensureTarget(ctx, w.service.cfg.CheckEvery/2); err != nil {
 		return p, err
 	}
 	p, err := w.recordHealth(ctx, p)
@@ -210,28 +222,29 @@ func (w *watcher) checkTarget(ctx context.Context, b *cluster.FeedBacklog, p pro
 		return p, err
 	}
 	if err := w.checkWriter(ctx, false); err != nil {
-		return p, fmt.Errorf("%w: %w", errNotAdmitted, err)
+		return p, fmt.Errorf("%w: %w", errMayNotSend, err)
 	}
 	w.askedAt = time.Now()
-	if err := w.markDamaged(ctx, b.ID()); err != nil {
+	if err := w.queueDamaged(ctx, b.ID()); err != nil {
 		return p, err
 	}
-	return w.noteLosses(ctx, b, p)
+	return w.checkSample(ctx, b, p)
 }
 
-// noteGaps records the gaps that follow from a new subscriber, new rules, or dropped changes. It needs no target.
-func (w *watcher) noteGaps(ctx context.Context, b *cluster.FeedBacklog) (progress, error) {
+// resyncAfterLocalChanges starts a resync after a new subscriber, new rules, or change rows that a tablet has dropped because too
+// many waited. It needs no answer from the target.
+func (w *watcher) resyncAfterLocalChanges(ctx context.Context, b *cluster.FeedBacklog) (progress, error) {
 	s := w.service
 	p, err := s.readProgress(ctx, w.ID)
 	if err != nil {
 		return p, err
 	}
 	hasDrops := b.Dropped > b.Acknowledged
-	if hasDrops || !p.Created.Equal(w.Created) || p.Subscriber != b.Subscriber.ID || p.Revision < w.Revision {
+	if hasDrops || p.isOutdated(&w.Replication, b.Subscriber.ID) {
 		p, err = s.changeProgress(ctx, w.ID, func(p *progress) error {
-			p.adapt(&w.Replication, b.Subscriber.ID)
+			p.resetIfOutdated(&w.Replication, b.Subscriber.ID)
 			if hasDrops {
-				p.addGap(gapDropped, true)
+				p.requestResync(resyncDropped, true)
 			}
 			return nil
 		})
@@ -245,50 +258,52 @@ func (w *watcher) noteGaps(ctx context.Context, b *cluster.FeedBacklog) (progres
 			return p, err
 		}
 	}
-	// Drops hold back expiry until they are acknowledged. From here on, the incomplete subscriber does.
+	// Dropped rows stop lifecycle expiry until they are acknowledged. That is safe now, because the incomplete subscriber stops it too.
 	return p, s.cfg.Backend.AcknowledgeDrops(ctx, b)
 }
 
-// noteLosses requests a comparison after an outage, and records a gap if the target lacks the sample.
-func (w *watcher) noteLosses(ctx context.Context, b *cluster.FeedBacklog, p progress) (progress, error) {
+// checkSample starts a resync if the target lacks the oldest object, since it was then probably wiped. After a start or an outage,
+// it requests an ordinary comparison.
+func (w *watcher) checkSample(ctx context.Context, b *cluster.FeedBacklog, p progress) (progress, error) {
 	wantsComparison, isLost := false, false
-	w.with(func() { wantsComparison, w.wantsComparison = w.wantsComparison, false })
-	if p.Gap == "" && p.Last != nil && p.Last.Sample != "" {
-		f, err := w.examine(ctx, b.ID(), p.Last.Sample, w.inspectSample)
-		isLost = err == nil && f.isLoss() // the comparison deals with a key that cannot be checked
+	w.locked(func() { wantsComparison, w.wantsComparison = w.wantsComparison, false })
+	if p.ResyncReason == "" && p.Last != nil && p.Last.Sample != "" {
+		f, err := w.compareKey(ctx, b.ID(), p.Last.Sample, w.inspectSample)
+		isLost = err == nil && f.isUnexplained() // the comparison deals with a key that cannot be checked
 	}
 	if wantsComparison {
 		w.resentAt, w.resendPause = time.Time{}, 0
 	}
-	isFirstAhead := p.Pass == nil && p.isRequested()
-	if !isLost && (!wantsComparison || isFirstAhead) {
+	isAlreadyRequested := p.Running == nil && p.isRequested()
+	if !isLost && (!wantsComparison || isAlreadyRequested) {
 		return p, nil
 	}
 	p, err := w.service.changeProgress(ctx, w.ID, func(p *progress) error {
-		p.Trouble = nil // it may be from before a restart, and a gateway that still has it writes it again
+		p.Error = nil // it may be from before a restart, and a gateway that still has it writes it again
 		if isLost {
-			p.restart(gapLost, false)
+			p.restartResync(resyncLost, false)
 		} else {
 			p.Requests++
 		}
 		return nil
 	})
 	if err != nil {
-		w.with(func() { w.wantsComparison = true })
+		w.locked(func() { w.wantsComparison = true })
 		return p, err
 	}
 	if isLost {
-		err = w.reportLoss(ctx)
+		err = w.announceResync(ctx)
 	}
 	return p, err
 }
 
-// inspectSample is an inspector for what a routine comparison finds too. Any other difference would request one comparison after another.
+// inspectSample is an inspector that reports only what a routine comparison finds too. Any other difference would outlast the
+// resync that it starts, and so start one after the other.
 func (c *copier) inspectSample(ctx context.Context, key string, versions []plan.Version) (string, error) {
 	if c.Target.IsCatena {
-		return c.store.Inspect(ctx, key, versions)
+		return c.remote.Inspect(ctx, key, versions)
 	}
-	for _, v := range c.store.Copies(versions) {
+	for _, v := range c.remote.CopiedVersions(versions) {
 		if has, err := c.foreign.HasBytes(ctx, v); !has {
 			return "it is missing or replaced at the target", err
 		}
@@ -296,25 +311,26 @@ func (c *copier) inspectSample(ctx context.Context, key string, versions []plan.
 	return "", nil
 }
 
-// recordLoss records a gap for a target that has gone back in time.
-func (c *copier) recordLoss(ctx context.Context) error {
+// resyncRolledBackTarget starts a resync, because the writer record shows that the target has lost recent writes.
+func (c *copier) resyncRolledBackTarget(ctx context.Context) error {
 	_, err := c.service.changeProgress(ctx, c.ID, func(p *progress) error {
-		p.restart(gapLost, false)
+		p.restartResync(resyncLost, false)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return c.reportLoss(ctx)
+	return c.announceResync(ctx)
 }
 
-// reportLoss logs a gap that has been recorded, and holds back expiry.
-func (c *copier) reportLoss(ctx context.Context) error {
+// announceResync follows the recording of a resync for a loss. It logs that, and marks the subscriber as incomplete, which stops
+// lifecycle expiry.
+func (c *copier) announceResync(ctx context.Context) error {
 	c.service.cfg.Logger.Warn("the target of a replication has lost or changed objects; copying them again", "bucket", c.Bucket, "target", c.Target.URL())
 	return c.service.subscribe(ctx, c.source, c.ID)
 }
 
-// resend makes the rows that are set aside pending again, with backoff.
+// resend makes the failed rows pending again, with backoff.
 func (w *watcher) resend(ctx context.Context, b *cluster.FeedBacklog) error {
 	every := w.service.cfg.CheckEvery
 	if b.Aside == 0 && b.Rows == 0 {
@@ -323,69 +339,70 @@ func (w *watcher) resend(ctx context.Context, b *cluster.FeedBacklog) error {
 	if b.Aside == 0 || time.Since(w.resentAt) < w.resendPause {
 		return nil
 	}
-	w.resentAt, w.resendPause = time.Now(), min(max(2*w.resendPause, firstResend*every), max(maxResend*every, w.checkPause()))
+	w.resentAt, w.resendPause = time.Now(), retry.Backoff(w.resendPause, firstResend*every, max(maxResend*every, w.checkPause()))
 	_, err := w.service.cfg.Backend.EditAllChanges(ctx, b.ID(), tablet.EditResend)
 	return err
 }
 
 func (w *watcher) isComparisonDue(p *progress, b *cluster.FeedBacklog) bool {
-	if p.Pass != nil || p.Last == nil {
+	if p.Running != nil || p.Last == nil {
 		return true
 	}
-	// If the failed keys alone fill the bound, each comparison ends in drops, which request the next one.
+	// If failed rows alone fill the limit, a comparison only causes more dropped rows, which would request the next one.
 	maxRows, _ := b.Subscriber.Bound()
-	if p.isRequested() && (p.Gap != gapDropped || b.Aside < maxRows) {
+	if p.isRequested() && (p.ResyncReason != resyncDropped || b.Aside < maxRows) {
 		return true
 	}
 	// An earlier writer may have completed an upload after this site had taken the target over.
-	stoppedAt := time.UnixMilli(w.batch.writerSince.Load()).Add(timeToStop * w.service.cfg.CheckEvery)
+	stoppedAt := time.UnixMilli(w.gate.writerSince.Load()).Add(timeToStop * w.service.cfg.CheckEvery)
 	if p.Last.Started.Before(stoppedAt) && time.Now().After(stoppedAt) {
 		return true
 	}
 	return time.Since(p.Last.Finished) >= w.comparisonPause(p.Last.Keys) && w.service.cfg.Disks.IsBusy()
 }
 
-// share adds this gateway's counts and trouble to the progress.
-func (w *watcher) share(ctx context.Context) {
+// publish adds this gateway's counts and its current error to the progress.
+func (w *watcher) publish(ctx context.Context) {
 	s := w.service
 	ctx, cancel := context.WithTimeout(ctx, s.timeout())
 	defer cancel()
-	if w.checked.Load().err != nil && !s.isInCharge(w.BucketID) {
-		_ = w.prepare(ctx, s.cfg.CheckEvery) // without rows, nothing else would end the trouble
+	if w.lastCheck.Load().err != nil && !s.isCoordinator(w.BucketID) {
+		_ = w.ensureTarget(ctx, s.cfg.CheckEvery) // while no rows arrive, nothing else would clear the error
 	}
 	var copied adminapi.Tally
-	w.with(func() { copied, w.copied = w.copied, adminapi.Tally{} })
-	own, isSending := w.trouble(), w.Bandwidth > 0 && w.link.streams.Limiter.IsBusy(w.sharedAt)
-	w.sharedAt = time.Now()
+	w.locked(func() { copied, w.copied = w.copied, adminapi.Tally{} })
+	own, isSending := w.currentError(), w.Bandwidth > 0 && w.server.streams.Limiter.IsBusy(w.publishedAt)
+	w.publishedAt = time.Now()
 	checkedAt := w.answeredAt()
-	isNews := copied.Objects > 0 || (own == nil) != (w.shared == nil) || isSending
-	// Other gateways need times that are recent, and a trouble that has not expired.
-	needsRenewal := checkedAt.After(w.sharedCheck) && s.cfg.Disks.IsBusy() || own != nil && s.cfg.Disks == nil
-	if !isNews && !needsRenewal {
+	hasChanged := copied.Objects > 0 || (own == nil) != (w.publishedError == nil) || isSending
+	// Other gateways need recent times, and an error that has not expired. A single server does not wake its disks for that.
+	needsRenewal := checkedAt.After(w.publishedCheck) && s.cfg.Disks.IsBusy() || own != nil && s.cfg.Disks == nil
+	if !hasChanged && !needsRenewal {
 		return
 	}
 	_, err := s.changeProgress(ctx, w.ID, func(p *progress) error {
 		p.Copied.Add(copied)
-		if checkedAt.After(w.sharedCheck) {
+		if checkedAt.After(w.publishedCheck) {
 			p.CheckedAt = checkedAt
 		}
-		p.Trouble = s.mergeTrouble(p.Trouble, own)
+		p.Error = s.mergeErrors(p.Error, own)
 		p.Senders = s.activeSenders(p)
 		if isSending {
-			p.Senders[s.self] = time.Now().UTC()
+			p.Senders[s.gatewayID] = time.Now().UTC()
 		}
 		return nil
 	})
 	if err != nil {
-		w.with(func() { w.copied.Add(copied) })
+		w.locked(func() { w.copied.Add(copied) })
 		return
 	}
-	w.shared, w.sharedCheck = own, checkedAt
+	w.publishedError, w.publishedCheck = own, checkedAt
 }
 
-// answeredAt returns when a store of another make has answered this gateway's last check, or zero. A Catena is checked all the time.
+// answeredAt returns when a foreign target has answered this gateway's last check, or zero. It is zero for a Catena, which is
+// checked all the time.
 func (c *copier) answeredAt() time.Time {
-	if last := c.checked.Load(); last.err == nil && !c.Target.IsCatena {
+	if last := c.lastCheck.Load(); last.err == nil && !c.Target.IsCatena {
 		return last.at.UTC()
 	}
 	return time.Time{}
@@ -399,14 +416,14 @@ func (s *Service) activeSenders(p *progress) map[string]time.Time {
 	return active
 }
 
-// observe lets the copier skip its questions for the keys that were marked for an empty target. It trusts no comparison from
-// before this process, which may have started from a snapshot.
-func (c *copier) observe(p *progress) {
-	wasEmpty := func(of *pass) bool { return of != nil && of.WasEmpty && of.Started.After(c.service.started) }
+// trackEmptyTarget sets emptyUntil, which saves a request for each key of a first copy. It trusts no comparison from before this
+// process, which may have started from a snapshot.
+func (c *copier) trackEmptyTarget(p *progress) {
+	wasEmpty := func(of *comparison) bool { return of != nil && of.WasEmpty && of.Started.After(c.service.started) }
 	switch {
-	case wasEmpty(p.Pass):
+	case wasEmpty(p.Running):
 		c.emptyUntil.Store(math.MaxInt64)
-	case p.Pass == nil && wasEmpty(p.Last):
+	case p.Running == nil && wasEmpty(p.Last):
 		c.emptyUntil.Store(p.Last.Finished.UnixMilli())
 	default:
 		c.emptyUntil.Store(0)

@@ -15,7 +15,7 @@ func (g *gateway) newStandby(directory *iam.Directory, authorizer *access.Author
 	srv := g.srv
 	hasSystemKeys := func(t chain.Tablet) bool { return len(t.Start) == 0 }
 	return standby.New(standby.Config{
-		Backend: srv.Backend, Directory: directory, Authorizer: authorizer, Keyring: srv.Keyring, Engine: srv.Replication.Load(),
+		Backend: srv.Backend, Directory: directory, Authorizer: authorizer, Keyring: srv.Keyring, Replications: srv.Replication.Load(),
 		Secrets: srv.clusterSecrets, Allowed: srv.ChangesAllowed, Health: srv.API.Health, Events: srv.Events, Disks: srv.idle, Logger: srv.Log,
 		Site: srv.Identity.Record().Cluster.String(), FirstAccount: srv.Keys.FirstAccount(),
 		Feature: func() uint32 { return cmp.Or(srv.Map(), &chain.Map{}).Feature },

@@ -16,8 +16,8 @@ func (srv *server) addReplication() {
 	var stop func()
 	start := func(context.Context) error {
 		service, stopService, err := attach.Start(srv.System, replicate.Config{
-			DialPeer: standby.Dialer(srv.Registry), HasGoneBack: srv.Identity.AllowsOlderState(), IsReadOnly: srv.isReadOnlySite,
-			Suspects: srv.API.Suspects, Logger: srv.Log, Registerer: srv.Metrics,
+			DialPeer: standby.Dialer(srv.Registry), HasRolledBack: srv.Identity.AllowsOlderState(), IsReadOnly: srv.isReadOnlySite,
+			SuspectedDamage: srv.API.Suspects, Logger: srv.Log, Registerer: srv.Metrics,
 		})
 		if err != nil {
 			return fmt.Errorf("replication: %w", err)

@@ -36,7 +36,7 @@ func (o *Operator) putReplication(ctx context.Context, in adminapi.AddReplicatio
 	r := &out.Replication
 	added := adminapi.AddedReplication{
 		ID: r.ID, Target: r.Target.URL(), IsCatena: r.Target.IsCatena, IsNew: out.IsNew, IsChanged: out.IsChanged, Changes: out.Changes, Notes: out.Notes,
-		Held: out.Held,
+		Held: out.HeldReason,
 	}
 	if options.DryRun || err == nil && !out.IsChanged {
 		return added, bucketError(err)
@@ -69,14 +69,14 @@ func (o *Operator) ChangeReplication(ctx context.Context, in adminapi.ChangeRepl
 	if err != nil {
 		return adminapi.ChangedReplication{}, bucketError(err)
 	}
-	var outcome replicate.Outcome
+	var outcome replicate.PutResult
 	switch {
 	case in.Action == adminapi.ResyncReplication:
 		outcome, err = a.replication().Resync(ctx, in.Bucket, r.ID)
 	case in.Action == adminapi.RemoveReplication:
-		err = a.replication().RemoveOwn(ctx, in.Bucket, r.ID)
+		err = a.replication().RemoveUnlessStandby(ctx, in.Bucket, r.ID)
 	case in.Action == adminapi.ResumeReplication && in.Overwrite:
-		err = a.replication().Release(ctx, in.Bucket, r.ID)
+		err = a.replication().ResumeAndOverwrite(ctx, in.Bucket, r.ID)
 	default:
 		err = a.replication().SetPaused(ctx, in.Bucket, r.ID, in.Action == adminapi.PauseReplication)
 	}

@@ -101,7 +101,7 @@ func DamagedLines(h *adminapi.SiteHealth) (lines []string) {
 }
 
 // CopyText puts a result of health.Assess into words, which follow "the copy is". moment formats a time.
-func CopyText(c health.Copy, moment func(time.Time) string) string {
+func CopyText(c health.Completeness, moment func(time.Time) string) string {
 	upTo, except := c.Except.UpTo(c.CompleteUpTo), ""
 	if c.Except != nil {
 		except = " except " + c.Except.String()
@@ -121,7 +121,7 @@ func CopyText(c health.Copy, moment func(time.Time) string) string {
 	return "not known to be readable. It has received the changes up to " + moment(upTo) + except
 }
 
-func copyTextAt(c health.Copy, now time.Time) string {
+func copyTextAt(c health.Completeness, now time.Time) string {
 	return CopyText(c, func(t time.Time) string { return MomentText(t, now) })
 }
 
@@ -134,18 +134,18 @@ func UncheckedText(r *adminapi.ReplicationStatus) string {
 }
 
 // SourceCopy returns what a source says of the copy at its standby.
-func SourceCopy(s *adminapi.SourceStatus) health.Copy {
-	return health.Copy{CompleteUpTo: s.CompleteUpTo, Except: s.Except, Readable: s.Readable}
+func SourceCopy(s *adminapi.SourceStatus) health.Completeness {
+	return health.Completeness{CompleteUpTo: s.CompleteUpTo, Except: s.Except, Readable: s.Readable}
 }
 
 // StandbyCopy returns what a standby reports about its own copy.
-func StandbyCopy(s *adminapi.StandbyStatus) health.Copy {
-	return health.Copy{CompleteUpTo: s.CompleteUpTo, WasCompleteUpTo: s.WasCompleteUpTo, Except: s.Except, IsFinal: s.IsFinal, Readable: s.Readable}
+func StandbyCopy(s *adminapi.StandbyStatus) health.Completeness {
+	return health.Completeness{CompleteUpTo: s.CompleteUpTo, WasCompleteUpTo: s.WasCompleteUpTo, Except: s.Except, IsFinal: s.IsFinal, Readable: s.Readable}
 }
 
 // BucketCopy returns what a source says of the copy of one bucket. Another make of store reports no health, so its confirmations must do.
-func BucketCopy(r *adminapi.ReplicationStatus) health.Copy {
-	c := health.Copy{CompleteUpTo: r.CompleteUpTo, Readable: r.Readable}
+func BucketCopy(r *adminapi.ReplicationStatus) health.Completeness {
+	c := health.Completeness{CompleteUpTo: r.CompleteUpTo, Readable: r.Readable}
 	if !r.IsCatena {
 		c.Readable = adminapi.ReadableYes
 	}

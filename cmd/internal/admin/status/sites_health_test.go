@@ -42,7 +42,7 @@ func TestACopyIsCalledCompleteOnlyIfItCanBeRead(t *testing.T) {
 		"knows of no fault":          {Checked: now},
 		"has less redundancy than i": {Checked: now, IsDegraded: true},
 	} {
-		c := health.Assess(health.Copy{CompleteUpTo: now}, h, now)
+		c := health.Assess(health.Completeness{CompleteUpTo: now}, h, now)
 		source := &adminapi.SourceStatus{State: adminapi.SiteSending, CompleteUpTo: c.CompleteUpTo, Except: c.Except, Readable: c.Readable, Health: h}
 		text := replicationText(&adminapi.ReplicationOverview{Time: now, Source: source})
 		require.Contains(t, text, words)

@@ -204,7 +204,7 @@ func (f *pairFlags) notes() []string {
 		notes = append(notes, "What only this site has is hidden and kept: see `catena replicate kept list --only-copies`. "+
 			"Its legal holds and retentions stay, unless the source runs release 0.4.")
 	}
-	if t := (rule.Target{Endpoint: f.pairing.Endpoint}); t.IsInTheClear() {
+	if t := (rule.Target{Endpoint: f.pairing.Endpoint}); t.IsPlaintext() {
 		notes = append(notes, "The address has no TLS, so all objects cross the network as plaintext, even encrypted ones.")
 	}
 	return append(notes, "Objects with a customer's key (SSE-C) and settings of erasure coding are not copied. Targets of events and replication only wait here.")

@@ -105,7 +105,7 @@ func formatHandedOver(st *adminapi.SourceStatus) string {
 	}
 }
 
-func formatCopy(c health.Copy) string {
+func formatCopy(c health.Completeness) string {
 	return "The copy is " + status.CopyText(c, formatExactly) + "."
 }
 

@@ -18,7 +18,7 @@ func Start(sys *wiring.System, c replicate.Config) (_ *replicate.Service, stop f
 	c.Backend, c.Registry, c.Allowed, c.Tablets = sys.Backend, sys.Registry, sys.ChangesAllowed, sys.ChangeTablets
 	c.Disks = sys.Idle
 	c.Feature = func() uint32 { return cmp.Or(sys.Map(), &chain.Map{}).Feature }
-	c.History = func() string {
+	c.RecoveryID = func() string {
 		var h pump.History
 		if m := sys.Map(); m != nil {
 			h = pump.HistoryOf(m)

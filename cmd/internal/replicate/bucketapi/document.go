@@ -13,6 +13,10 @@ import (
 	"catena/s3api/s3xml"
 )
 
+// This file converts between S3's ReplicationConfiguration and the rules of package rule. A client's document has the rules for all
+// targets of a bucket, but each replication stores only its own. So a document is divided by target when it is written, and joined
+// when it is read.
+
 const (
 	amazonARN = "arn:aws:s3:::"
 	minioARN  = "arn:minio:replication:"
@@ -20,14 +24,14 @@ const (
 	maxDocument = 64 << 10
 )
 
-// share is the part of a document that goes to one target.
-type share struct {
+// targetRules is the part of a document that goes to one target. positions has the index of each rule in the whole document.
+type targetRules struct {
 	doc       s3xml.Replication
 	positions []int
 }
 
-// rules returns the rules of the engine.
-func (s *share) rules() (rules rule.Rules) {
+// rules converts the part to the rules that decide what is copied.
+func (s *targetRules) rules() (rules rule.Rules) {
 	for _, x := range s.doc.Rules {
 		r := rule.Rule{
 			ID: x.ID, IsDisabled: x.IsDisabled, Prefix: x.Prefix, StorageClass: x.StorageClass,
@@ -47,12 +51,12 @@ func (s *share) rules() (rules rule.Rules) {
 	return rules
 }
 
-// written returns nil for a share without rules.
-func (s *share) written() *rule.Written {
+// clientDocument returns the part in its stored form, or nil if it has no rules.
+func (s *targetRules) clientDocument() *rule.ClientDocument {
 	if len(s.doc.Rules) == 0 {
 		return nil
 	}
-	return &rule.Written{Document: string(s.doc.AppendXML(nil)), Positions: s.positions}
+	return &rule.ClientDocument{Document: string(s.doc.AppendXML(nil)), Positions: s.positions}
 }
 
 func invalid(format string, args ...any) error {
@@ -85,8 +89,8 @@ func resolve(targets []rule.Replication, arn string) (int, error) {
 	return found, nil
 }
 
-// divide validates a document, and returns the share of each target. Rules without an id get one.
-func divide(x s3xml.Replication, targets []rule.Replication) ([]share, error) {
+// divide validates a document, and returns the part of each target. Rules without an id get one.
+func divide(x s3xml.Replication, targets []rule.Replication) ([]targetRules, error) {
 	ids := names{}
 	for _, r := range x.Rules {
 		if r.ID != "" && ids[r.ID] {
@@ -94,7 +98,7 @@ func divide(x s3xml.Replication, targets []rule.Replication) ([]share, error) {
 		}
 		ids[r.ID] = true
 	}
-	shares := make([]share, len(targets))
+	byTarget := make([]targetRules, len(targets))
 	for position, r := range x.Rules {
 		arn := r.Destination
 		if strings.HasPrefix(x.Role, minioARN) && strings.HasPrefix(arn, amazonARN) && strings.HasSuffix(x.Role, ":"+arn[len(amazonARN):]) {
@@ -110,18 +114,18 @@ func divide(x s3xml.Replication, targets []rule.Replication) ([]share, error) {
 		if r.ID == "" {
 			r.ID = ids.add("rule")
 		}
-		s := &shares[i]
+		s := &byTarget[i]
 		s.doc.Role, s.doc.Rules, s.positions = x.Role, append(s.doc.Rules, r), append(s.positions, position)
 	}
-	for i := range shares {
-		if err := shares[i].rules().Check(); err != nil {
+	for i := range byTarget {
+		if err := byTarget[i].rules().Check(); err != nil {
 			return nil, invalid("The rules for %s are invalid: %v.", targets[i].ARN(), err)
 		}
-		if len(shares[i].doc.AppendXML(nil)) > maxDocument {
+		if len(byTarget[i].doc.AppendXML(nil)) > maxDocument {
 			return nil, invalid("The rules for one target can have at most %d KiB.", maxDocument>>10)
 		}
 	}
-	return shares, nil
+	return byTarget, nil
 }
 
 // names is a set of the ids of rules.
@@ -137,26 +141,27 @@ func (n names) add(stem string) string {
 	}
 }
 
-// writtenShare returns what a client has written for a target, unless its rules have changed since.
-func writtenShare(r *rule.Replication) (s share, ok bool) {
-	if r.Written == nil {
-		return share{}, false
+// rulesFromClient returns what a client has written for a target, unless its rules have changed since.
+func rulesFromClient(r *rule.Replication) (s targetRules, ok bool) {
+	if r.ClientDocument == nil {
+		return targetRules{}, false
 	}
-	doc, err := s3xml.DecodeReplication(strings.NewReader(r.Written.Document))
-	s = share{doc: doc, positions: r.Written.Positions}
+	doc, err := s3xml.DecodeReplication(strings.NewReader(r.ClientDocument.Document))
+	s = targetRules{doc: doc, positions: r.ClientDocument.Positions}
 	if err != nil || len(s.positions) != len(doc.Rules) || !reflect.DeepEqual(s.rules(), r.Rules) {
-		return share{}, false
+		return targetRules{}, false
 	}
 	return s, true
 }
 
-// describe returns the share of each target. Derived rules get ids and priorities that are unique in the bucket, as mc requires.
-func describe(targets []rule.Replication) []share {
-	shares := make([]share, len(targets))
+// describe returns the part of each target. Rules that no client has written get ids and priorities that are unique in the bucket,
+// as mc requires.
+func describe(targets []rule.Replication) []targetRules {
+	byTarget := make([]targetRules, len(targets))
 	ids, highest := names{}, int64(0)
 	for i := range targets {
-		shares[i], _ = writtenShare(&targets[i])
-		for _, r := range shares[i].doc.Rules {
+		byTarget[i], _ = rulesFromClient(&targets[i])
+		for _, r := range byTarget[i].doc.Rules {
 			ids[r.ID] = true
 			if r.Priority != nil {
 				highest = max(highest, *r.Priority)
@@ -164,7 +169,7 @@ func describe(targets []rule.Replication) []share {
 		}
 	}
 	for i := range targets {
-		s, t := &shares[i], &targets[i]
+		s, t := &byTarget[i], &targets[i]
 		if len(s.doc.Rules) > 0 {
 			continue
 		}
@@ -180,7 +185,7 @@ func describe(targets []rule.Replication) []share {
 			s.doc.Rules, s.positions = append(s.doc.Rules, x), append(s.positions, s3xml.MaxReplicationRules)
 		}
 	}
-	return shares
+	return byTarget
 }
 
 // derive returns a rule as mc would write it.
@@ -200,9 +205,9 @@ func derive(t *rule.Replication, r rule.Rule) s3xml.ReplicationRule {
 }
 
 // join is the inverse of divide.
-func join(shares []share) (x s3xml.Replication) {
+func join(byTarget []targetRules) (x s3xml.Replication) {
 	byPosition := map[int][]s3xml.ReplicationRule{}
-	for _, s := range shares {
+	for _, s := range byTarget {
 		x.Role = cmp.Or(x.Role, s.doc.Role)
 		for i, position := range s.positions {
 			byPosition[position] = append(byPosition[position], s.doc.Rules[i])

@@ -22,10 +22,10 @@ func someTargets() []rule.Replication {
 
 // put returns the targets after a client has written a document.
 func put(x s3xml.Replication, targets []rule.Replication) ([]rule.Replication, error) {
-	shares, err := divide(x, targets)
+	byTarget, err := divide(x, targets)
 	targets = slices.Clone(targets)
-	for i, s := range shares {
-		targets[i].Rules, targets[i].Written = s.rules(), s.written()
+	for i, s := range byTarget {
+		targets[i].Rules, targets[i].ClientDocument = s.rules(), s.clientDocument()
 	}
 	return targets, err
 }

@@ -53,7 +53,7 @@ func (a API) Remotes(ctx context.Context, bucket, arn string) (remotes []mc.Remo
 
 // arnInRules returns the ARN by which the rules name a target. mc compares it with theirs.
 func arnInRules(t *rule.Replication) string {
-	s, ok := writtenShare(t)
+	s, ok := rulesFromClient(t)
 	if !ok || s.doc.Role == t.ARN() || slices.ContainsFunc(s.doc.Rules, func(r s3xml.ReplicationRule) bool { return r.Destination == t.ARN() }) {
 		return t.ARN()
 	}
@@ -74,7 +74,7 @@ func (a API) Register(ctx context.Context, in adminapi.AddReplication, arn strin
 	switch {
 	case i >= 0:
 		old := &targets[i]
-		wanted.Rules, wanted.Written = old.Rules, old.Written
+		wanted.Rules, wanted.ClientDocument = old.Rules, old.ClientDocument
 		wanted.Target.CA, wanted.Target.Region = old.Target.CA, cmp.Or(wanted.Target.Region, old.Target.Region)
 		if arn == "" { // a further rule does not repeat the limit
 			wanted.Bandwidth = cmp.Or(wanted.Bandwidth, old.Bandwidth)
@@ -101,7 +101,7 @@ func (a API) Unregister(ctx context.Context, bucket, arn string) error {
 	if len(targets[0].Rules) > 0 {
 		return mc.ErrRemoteInUse
 	}
-	return explain(a.Service.RemoveOwn(ctx, bucket, targets[0].ID))
+	return explain(a.Service.RemoveUnlessStandby(ctx, bucket, targets[0].ID))
 }
 
 // Resync implements mc.Remotes.

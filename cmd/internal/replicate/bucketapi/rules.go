@@ -36,25 +36,25 @@ func (a API) PutRules(ctx context.Context, bucket objects.Bucket, x s3xml.Replic
 	if err != nil {
 		return err
 	}
-	shares, err := divide(x, targets)
+	byTarget, err := divide(x, targets)
 	if err != nil {
 		return err
 	}
 	for i, old := range describe(targets) {
 		// Otherwise, a stolen key of an application could destroy the copy along with the bucket.
-		if rules := shares[i].rules(); rules.HasDeletes() && !reflect.DeepEqual(rules, old.rules()) && !mc.MayManageRemotes(ctx) {
+		if rules := byTarget[i].rules(); rules.HasDeletes() && !reflect.DeepEqual(rules, old.rules()) && !mc.MayManageRemotes(ctx) {
 			return s3err.NewMessage(s3err.AccessDenied,
 				"Only an operator can add or change rules for a target with DeleteReplication. That needs catena:ManageCluster or admin:SetBucketTarget.")
 		}
 	}
 	for i, t := range targets {
-		if len(t.Rules)+len(shares[i].doc.Rules) == 0 {
+		if len(t.Rules)+len(byTarget[i].doc.Rules) == 0 {
 			continue
 		}
-		if err := a.Service.WriteRules(ctx, t, shares[i].rules(), shares[i].written()); err != nil {
+		if err := a.Service.WriteRules(ctx, t, byTarget[i].rules(), byTarget[i].clientDocument()); err != nil {
 			return explain(err)
 		}
-		a.Logger.Info("a client has set the rules of a replication", "bucket", t.Bucket, "target", t.Target.URL(), "enabled", len(shares[i].rules().Enabled()))
+		a.Logger.Info("a client has set the rules of a replication", "bucket", t.Bucket, "target", t.Target.URL(), "enabled", len(byTarget[i].rules().Enabled()))
 	}
 	return nil
 }

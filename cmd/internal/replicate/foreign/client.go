@@ -20,7 +20,7 @@ import (
 // maxResponse bounds the documents that are not listings.
 const maxResponse = 1 << 20
 
-// fullCodes are those with which stores refuse a write for lack of space. It is read-only.
+// fullCodes are those with which services refuse a write for lack of space. It is read-only.
 var fullCodes = []string{
 	"InsufficientStorage", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "QuotaExceeded", "BucketQuotaExceeded", "cap_exceeded",
 }
@@ -64,7 +64,7 @@ func isRefusal(err error) bool {
 
 // send makes a request to the bucket, and decodes the response into document unless that is nil. It repeats a request for as long
 // as the client repeats its own.
-func (s *Store) send(ctx context.Context, r s3client.Request, document any) (header http.Header, err error) {
+func (s *Bucket) send(ctx context.Context, r s3client.Request, document any) (header http.Header, err error) {
 	err = retry.Do(ctx, s.client.RetryFor, func(err error) bool { return errors.Is(err, imports.ErrRetry) }, func() error {
 		header, err = s.sendOnce(ctx, r, document)
 		return err
@@ -72,7 +72,7 @@ func (s *Store) send(ctx context.Context, r s3client.Request, document any) (hea
 	return header, err
 }
 
-func (s *Store) sendOnce(ctx context.Context, r s3client.Request, document any) (http.Header, error) {
+func (s *Bucket) sendOnce(ctx context.Context, r s3client.Request, document any) (http.Header, error) {
 	r.Bucket = s.target.Bucket
 	if r.Header == nil {
 		r.Header = http.Header{}
@@ -105,7 +105,7 @@ func (s *Store) sendOnce(ctx context.Context, r s3client.Request, document any) 
 }
 
 // putDocument replaces a subresource of a key, or of the bucket if the key is empty.
-func (s *Store) putDocument(ctx context.Context, key, subresource string, document any) error {
+func (s *Bucket) putDocument(ctx context.Context, key, subresource string, document any) error {
 	body, err := xml.Marshal(document)
 	if err != nil {
 		return err

@@ -12,12 +12,15 @@ import (
 	"catena/s3api/objects"
 )
 
-// clockSlack covers the error of the measured offset, and dates that are rounded to seconds.
+// This file decides whether the copy at a foreign target equals the version here. The target may compute other ETags, so a copy can
+// carry the ETag from here in its metadata (etagHeader). A listing does not show that, and only a HEAD can prove such a copy equal.
+
+// clockSlack covers the error in the measured offset of the target's clock, and dates that are rounded to seconds.
 const clockSlack = 5 * time.Second
 
-// Screen implements remote.Store. If the ETags differ, only a request can tell. That is needed once after either side has been
-// written, because the last comparison has inspected all that is older.
-func (s *Store) Screen(p plan.Pair, depth remote.Depth) bool {
+// MayDiffer implements remote.Bucket. p.Here has the copy. If only the ETags differ, a HEAD is needed once after either side has
+// been written, because the last comparison has inspected all that is older.
+func (s *Bucket) MayDiffer(p plan.Pair, depth remote.Depth) bool {
 	v, r := s.current(p.Source)
 	switch {
 	case r == nil:
@@ -34,8 +37,8 @@ func (s *Store) Screen(p plan.Pair, depth remote.Depth) bool {
 	return isStale || !written.Before(checked) || !v.Modified.Before(checked)
 }
 
-// Inspect implements remote.Store.
-func (s *Store) Inspect(ctx context.Context, key string, versions []plan.Version) (string, error) {
+// Inspect implements remote.Bucket.
+func (s *Bucket) Inspect(ctx context.Context, key string, versions []plan.Version) (string, error) {
 	v, r := s.current(versions)
 	if r == nil {
 		return "", nil
@@ -52,14 +55,14 @@ func (s *Store) Inspect(ctx context.Context, key string, versions []plan.Version
 	if what := s.contentDifference(v, *there); what != "" {
 		return "its " + what + " differs", nil
 	}
-	if s.needsTags(v, *there) || s.needsRetention(v, *there) || s.needsHold(v, *there) {
+	if s.needsTags(v, *there) || s.needsRetention(v, *there) || s.needsLegalHold(v, *there) {
 		return "its tags, retention or legal hold differ", nil
 	}
 	return "", nil
 }
 
 // contentDifference names what only a new upload can correct, or returns "".
-func (s *Store) contentDifference(v, there plan.Version) string {
+func (s *Bucket) contentDifference(v, there plan.Version) string {
 	switch {
 	case v.Size != there.Size:
 		return "size"
@@ -75,23 +78,23 @@ func (s *Store) contentDifference(v, there plan.Version) string {
 	return ""
 }
 
-func (s *Store) hasSameBytes(v, there plan.Version) bool {
-	if v.ETag == there.ETag || v.ETag == there.Headers[stampHeader] {
+func (s *Bucket) hasSameBytes(v, there plan.Version) bool {
+	if v.ETag == there.ETag || v.ETag == there.Headers[etagHeader] {
 		return true
 	}
-	// Only the dates are left. Within the slack they prove nothing, so the version is sent again.
-	hasRoomForStamp := hasRoom(metadataToSend(v, s.target.Features.NeedsASCII), stampHeader, v.ETag)
-	return !hasRoomForStamp && there.Modified.Add(-s.state.Load().offset).After(v.Modified.Add(clockSlack))
+	// If the metadata had no room for etagHeader, a copy counts as equal if it is clearly younger than the version.
+	hasRoomForETag := hasRoom(metadataToSend(v, s.target.Features.NeedsASCII), etagHeader, v.ETag)
+	return !hasRoomForETag && there.Modified.Add(-s.state.Load().offset).After(v.Modified.Add(clockSlack))
 }
 
-func (s *Store) isSameHeader(name string, v, there plan.Version) bool {
+func (s *Bucket) isSameHeader(name string, v, there plan.Version) bool {
 	want, got := v.Headers[name], there.Headers[name]
 	if want == "" && got == s.target.Features.Defaults[name] {
 		return true
 	}
 	switch name {
 	case "content-type":
-		return want == "" || want == got // each store has its own default
+		return want == "" || want == got // each service has its own default
 	case "expires":
 		wantTime, err := http.ParseTime(want)
 		gotTime, _ := http.ParseTime(got)
@@ -100,20 +103,22 @@ func (s *Store) isSameHeader(name string, v, there plan.Version) bool {
 	return want == got
 }
 
-func (s *Store) needsTags(v, there plan.Version) bool {
+func (s *Bucket) needsTags(v, there plan.Version) bool {
 	return s.target.Features.HasTags && !maps.Equal(v.Tags, there.Tags)
 }
 
-// isRetained reports whether a version has a retention that the target can get. Stores refuse one that ends while it is sent.
-func (s *Store) isRetained(v plan.Version) bool {
+// isRetained reports whether a version has a retention that the target can get. Services refuse one that ends while it is sent.
+func (s *Bucket) isRetained(v plan.Version) bool {
 	state := s.state.Load()
 	return state.hasLock && v.LockMode != "" && time.Until(v.RetainUntil) > max(state.offset, 0)+clockSlack
 }
 
 // needsRetention reports whether the copy has a weaker retention than the version.
-func (s *Store) needsRetention(v, there plan.Version) bool {
+func (s *Bucket) needsRetention(v, there plan.Version) bool {
 	compliance := objects.Compliance.String()
 	return s.isRetained(v) && (there.RetainUntil.Before(v.RetainUntil) || v.LockMode == compliance && there.LockMode != compliance)
 }
 
-func (s *Store) needsHold(v, there plan.Version) bool { return s.HasLock() && v.Hold != there.Hold }
+func (s *Bucket) needsLegalHold(v, there plan.Version) bool {
+	return s.HasLock() && v.Hold != there.Hold
+}

@@ -1,4 +1,6 @@
-// Package foreign keeps the current version of each key at any S3 store, with its metadata, tags and lock.
+// Package foreign copies to a foreign target: any S3 service that is not a Catena. It keeps the current version of each key there,
+// with its metadata, tags and lock.
 //
-// It never names a version of the target, and never shortens a retention there.
+// Such a target chooses its own version ids and dates. So a copy is never addressed by its version id, and a retention there is
+// never shortened. In this package, "here" is the source, and a variable named there is the copy.
 package foreign

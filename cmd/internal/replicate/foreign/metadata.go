@@ -11,9 +11,12 @@ import (
 	"catena/cmd/internal/copying/protocol"
 )
 
+// This file adapts the user's metadata to targets that refuse or change bytes beyond ASCII, and undoes that for comparisons and
+// copy-back.
+
 const (
-	// stampHeader has the ETag here, on a copy whose own ETag differs.
-	stampHeader = protocol.MetaPrefix + "catena-etag"
+	// etagHeader has the ETag here, on a copy whose own ETag differs.
+	etagHeader = protocol.MetaPrefix + "catena-etag"
 	// encodedHeader names the values that were encoded for the target. That tells them from those that a client has encoded.
 	encodedHeader = protocol.MetaPrefix + "catena-encoded"
 	// latinSuffix follows a name in encodedHeader if its value was not UTF-8. Each of its bytes was then sent as a character.
@@ -23,7 +26,7 @@ const (
 )
 
 func isUserHeader(name string) bool {
-	return strings.HasPrefix(name, protocol.MetaPrefix) && name != stampHeader && name != encodedHeader
+	return strings.HasPrefix(name, protocol.MetaPrefix) && name != etagHeader && name != encodedHeader
 }
 
 // metadataToSend returns the user's metadata of a version. With onlyASCII, it encodes the other values by RFC 2047.
@@ -97,7 +100,7 @@ func hasRoom(metadata map[string]string, name, value string) bool {
 	return size <= maxMetadata
 }
 
-// userMetadata returns the user's metadata without what stores change: the encoding of text, spaces, and empty values.
+// userMetadata returns the user's metadata without what services change: the encoding of text, spaces, and empty values.
 func userMetadata(v plan.Version) map[string]string {
 	user := map[string]string{}
 	for name, value := range v.Headers {

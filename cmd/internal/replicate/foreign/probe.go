@@ -25,17 +25,21 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file has the probe, which runs when an operator adds a foreign target. It writes test objects under one key, reads them
+// back, and records which features the target keeps. So missing rights show at once, and comparisons do not expect what the target
+// drops.
+
 const (
 	probeText = "Catena has written this object to test what the store can keep. You can delete it.\n"
 	// probeRetention overrides the default retention of the bucket, so that the probe can remove its objects.
 	probeRetention = 3 * time.Second
 	// probeRetryTime is how long the probe repeats a request that fails for a passing reason. The probe then fails as a whole.
 	probeRetryTime = 3 * time.Second
-	// cleanUpTime allows for a retention, and for a store that deletes one version a second.
+	// cleanUpTime allows for a retention, and for a service that deletes one version a second.
 	cleanUpTime = 20 * time.Second
 	// textHeader has bytes beyond ASCII.
 	textHeader = "x-amz-meta-text"
-	// redirectHeader is tried alone, because some stores refuse it.
+	// redirectHeader is tried alone, because some services refuse it.
 	redirectHeader = "x-amz-website-redirect-location"
 )
 
@@ -48,8 +52,8 @@ var probeHeaders = map[string]string{
 // ErrLoop means that what is written to the target arrives in the source.
 var ErrLoop = errors.New("the target is the bucket itself, so each copy would be copied again")
 
-// Findings is the result of Probe.
-type Findings struct {
+// ProbeResult is the result of Probe.
+type ProbeResult struct {
 	Features rule.Features
 	// Notes has a sentence for each thing that the target cannot keep, and for what the probe has done.
 	Notes []string
@@ -57,8 +61,8 @@ type Findings struct {
 
 // probe writes objects under one key of its own, and removes them again.
 type probe struct {
-	*Store
-	Findings
+	*Bucket
+	ProbeResult
 	key string
 	// written has the version ids of its objects. An id is empty without versioning.
 	written []string
@@ -67,27 +71,27 @@ type probe struct {
 }
 
 // Probe tries all that replication needs. It creates a missing bucket, and fails if the keys lack a right. Only a definite
-// answer makes it record a feature as missing. No other call of the store may run at the same time.
-func (s *Store) Probe(ctx context.Context, from objects.Bucket) (Findings, error) {
+// answer makes it record a feature as missing. No other call of the Bucket may run at the same time.
+func (s *Bucket) Probe(ctx context.Context, from objects.Bucket) (ProbeResult, error) {
 	s.client.RetryFor = probeRetryTime
 	prefix := s.rules.Prefix()
 	if enabled := s.rules.Enabled(); len(enabled) > 0 { // the keys may be limited to the prefixes of the rules
 		prefix = enabled[0].Prefix[:min(len(enabled[0].Prefix), 900)]
 	}
-	p := &probe{Store: s, key: prefix + ".catena-probe-" + rand.Text() + "K"} // see tryKeys for the last letter
+	p := &probe{Bucket: s, key: prefix + ".catena-probe-" + rand.Text() + "K"} // see tryKeys for the last letter
 	if err := p.prepare(ctx, from); err != nil {
-		return Findings{}, err
+		return ProbeResult{}, err
 	}
 	err := p.run(ctx, from)
 	p.cleanUp(ctx)
-	return p.Findings, err
+	return p.ProbeResult, err
 }
 
-func (p *probe) note(format string, args ...any) {
+func (p *probe) addNote(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// isUndecided reports whether a request has failed without showing that the target lacks a feature. Some stores answer an unknown
+// isUndecided reports whether a request has failed without showing that the target lacks a feature. Some services answer an unknown
 // request with a listing or an object.
 func isUndecided(err error) bool {
 	return err != nil && !isRefusal(err) && !errors.Is(err, s3client.ErrMalformed)
@@ -96,7 +100,7 @@ func isUndecided(err error) bool {
 func (p *probe) prepare(ctx context.Context, from objects.Bucket) error {
 	err := p.readState(ctx, from)
 	if errors.Is(err, imports.ErrNotFound) {
-		p.note("The bucket %s did not exist at the target, and was created.", p.target.Bucket)
+		p.addNote("The bucket %s did not exist at the target, and was created.", p.target.Bucket)
 		err = p.Prepare(ctx, from)
 	}
 	if err != nil {
@@ -125,10 +129,10 @@ func (p *probe) run(ctx context.Context, from objects.Bucket) error {
 			return err
 		}
 	}
-	p.note("The target is not a Catena that accepts replicas. It gets the current version of each key, with its own dates and version ids, " +
+	p.addNote("The target is not a Catena that accepts replicas. It gets the current version of each key, with its own dates and version ids, " +
 		"and without checksums and ACLs.")
 	if slices.ContainsFunc(p.rules.Enabled(), func(r rule.Rule) bool { return s3client.MayBeArchived(r.StorageClass) }) {
-		p.note("Before `catena replicate copy-back` or `verify --data` can read an archived copy, you must restore it at the target.")
+		p.addNote("Before `catena replicate copy-back` or `verify --data` can read an archived copy, you must restore it at the target.")
 	}
 	return nil
 }
@@ -153,7 +157,7 @@ func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Versio
 		return plan.Version{}, nil, fmt.Errorf("write an object (s3:PutObject): %w", err)
 	}
 	p.written = append(p.written, response.Get("X-Amz-Version-Id"))
-	v, response, err := p.bucket.Head(ctx, p.key)
+	v, response, err := p.reader.Head(ctx, p.key)
 	if err := classify(err); err != nil {
 		return v, nil, fmt.Errorf("read an object (s3:GetObject): %w", err)
 	}
@@ -162,7 +166,7 @@ func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Versio
 
 func (p *probe) tryHeaders(ctx context.Context, _ objects.Bucket) error {
 	sent := maps.Clone(probeHeaders)
-	sent[stampHeader], sent[redirectHeader] = "probe", "/probe"
+	sent[etagHeader], sent[redirectHeader] = "probe", "/probe"
 	v, _, err := p.put(ctx, sent)
 	if isRefusal(err) {
 		delete(sent, redirectHeader)
@@ -174,7 +178,7 @@ func (p *probe) tryHeaders(ctx context.Context, _ objects.Bucket) error {
 	if err != nil {
 		return err
 	}
-	if v.Headers[stampHeader] != sent[stampHeader] {
+	if v.Headers[etagHeader] != sent[etagHeader] {
 		return errors.New("the target does not keep the metadata of objects")
 	}
 	sum := md5.Sum([]byte(probeText))
@@ -191,7 +195,7 @@ func (p *probe) tryHeaders(ctx context.Context, _ objects.Bucket) error {
 		}
 	}
 	if len(lost) > 0 {
-		p.note("The target does not keep these headers: %s.", strings.Join(lost, ", "))
+		p.addNote("The target does not keep these headers: %s.", strings.Join(lost, ", "))
 	}
 	return nil
 }
@@ -248,7 +252,7 @@ func (p *probe) tryText(ctx context.Context, _ objects.Bucket) error {
 
 // tryKeys asks for the probe's object by another spelling. Unicode normalizes the sign for Kelvin to the letter K.
 func (p *probe) tryKeys(ctx context.Context, _ objects.Bucket) error {
-	_, _, err := p.bucket.Head(ctx, strings.TrimSuffix(p.key, "K")+"\u212a")
+	_, _, err := p.reader.Head(ctx, strings.TrimSuffix(p.key, "K")+"\u212a")
 	if err := classify(err); isUndecided(err) {
 		return err
 	}
@@ -259,15 +263,15 @@ func (p *probe) tryKeys(ctx context.Context, _ objects.Bucket) error {
 func (p *probe) tryTags(ctx context.Context, _ objects.Bucket) error {
 	v, response, err := p.put(ctx, map[string]string{"X-Amz-Tagging": "probe=1"})
 	if err == nil {
-		err = classify(p.bucket.ReadTags(ctx, v))
+		err = classify(p.reader.ReadTags(ctx, v))
 	}
 	switch {
 	case isUndecided(err):
 		return err
 	case s3client.AsError(err).Status == http.StatusForbidden:
-		p.note("Tags are not copied, because the keys lack s3:PutObjectTagging or s3:GetObjectTagging.")
+		p.addNote("Tags are not copied, because the keys lack s3:PutObjectTagging or s3:GetObjectTagging.")
 	case err != nil || v.Tags["probe"] != "1":
-		p.note("Tags are not copied, because the target does not keep them.")
+		p.addNote("Tags are not copied, because the target does not keep them.")
 	default:
 		p.Features.HasTags, p.Features.CountsTags = true, countsTags(response)
 	}
@@ -292,9 +296,9 @@ func (p *probe) tryEncryption(ctx context.Context, _ objects.Bucket) (err error)
 	}
 	p.Features.EncryptsSilently = config.Algorithm != "" || isDocumented
 	if p.Features.EncryptsSilently {
-		p.note("The target claims to encrypt all objects, but confirms that for none. It gets the objects that are encrypted here.")
+		p.addNote("The target claims to encrypt all objects, but confirms that for none. It gets the objects that are encrypted here.")
 	} else {
-		p.note("The target cannot encrypt. Objects that are encrypted here are not copied, and are listed as failed.")
+		p.addNote("The target cannot encrypt. Objects that are encrypted here are not copied, and are listed as failed.")
 	}
 	return nil
 }
@@ -302,13 +306,13 @@ func (p *probe) tryEncryption(ctx context.Context, _ objects.Bucket) (err error)
 func (p *probe) tryAlgorithm(ctx context.Context, algorithm string) error {
 	header := map[string]string{encryptionHeader: algorithm}
 	v, _, err := p.put(ctx, header)
-	// Some stores without a KMS always answer with 500. That counts only if it lasts, and a plain write succeeds in between.
+	// Some services without a KMS always answer with 500. That counts only if it lasts, and a plain write succeeds in between.
 	if s3client.AsError(err).Status == http.StatusInternalServerError {
 		if _, _, err := p.put(ctx, nil); err != nil {
 			return err
 		}
 		if v, _, err = p.put(ctx, header); s3client.AsError(err).Status == http.StatusInternalServerError {
-			p.note("The target fails each write with the encryption %s, and no other. Once that is mended, run `catena replicate resync`.", algorithm)
+			p.addNote("The target fails each write with the encryption %s, and no other. Once that is mended, run `catena replicate resync`.", algorithm)
 			return nil
 		}
 	}
@@ -326,7 +330,7 @@ func (p *probe) tryLock(ctx context.Context, from objects.Bucket) error {
 		return nil
 	}
 	if !p.HasLock() {
-		p.note("The target's bucket has no object lock, so the copies have no retention and no legal hold.")
+		p.addNote("The target's bucket has no object lock, so the copies have no retention and no legal hold.")
 		return nil
 	}
 	there, _, err := p.put(ctx, nil)
@@ -336,7 +340,7 @@ func (p *probe) tryLock(ctx context.Context, from objects.Bucket) error {
 	if there.LockMode == "" || time.Until(there.RetainUntil) > time.Hour {
 		return errors.New("the bucket has object lock, and the keys lack s3:PutObjectRetention or s3:GetObjectRetention at the target")
 	}
-	if err := p.putHold(ctx, p.key, false); err != nil {
+	if err := p.putLegalHold(ctx, p.key, false); err != nil {
 		return fmt.Errorf("set a legal hold (s3:PutObjectLegalHold): %w", err)
 	}
 	if _, err := p.send(ctx, s3client.Request{Key: p.key, Query: url.Values{"legal-hold": {""}}}, nil); err != nil {
@@ -348,21 +352,22 @@ func (p *probe) tryLock(ctx context.Context, from objects.Bucket) error {
 func (p *probe) tryDelete(ctx context.Context, from objects.Bucket) error {
 	hasVersions := p.Features.HasVersions
 	followsMarkers := from.Versioning != objects.Unversioned && slices.ContainsFunc(p.rules.Enabled(), func(r rule.Rule) bool { return !r.SkipMarkers })
+	needsDelete := p.rules.HasDeletes() || followsMarkers && hasVersions
 	response, err := p.send(ctx, s3client.Request{Method: http.MethodDelete, Key: p.key}, nil)
 	switch {
 	case errors.Is(err, imports.ErrNotFound): // an earlier attempt has had its effect
-	case err != nil && (!isRefusal(err) || p.rules.HasDeletes() || followsMarkers && hasVersions):
+	case err != nil && (!isRefusal(err) || needsDelete):
 		return fmt.Errorf("delete an object (s3:DeleteObject), which the rule needs to follow deletions or delete markers: %w", err)
 	case err == nil:
 		p.written = append(p.written, response.Get("X-Amz-Version-Id"))
 	}
 	switch {
 	case hasVersions && p.rules.HasDeletes():
-		p.note("The target's bucket has versioning, so a deletion only adds a marker there. Its lifecycle rules must remove old versions.")
+		p.addNote("The target's bucket has versioning, so a deletion only adds a marker there. Its lifecycle rules must remove old versions.")
 	case !hasVersions && followsMarkers && !p.rules.HasDeletes():
-		p.note("The target's bucket has no versioning, so an overwrite replaces the copy, and delete markers are not followed.")
+		p.addNote("The target's bucket has no versioning, so an overwrite replaces the copy, and delete markers are not followed.")
 	case !hasVersions:
-		p.note("The target's bucket has no versioning, so an overwrite replaces the copy.")
+		p.addNote("The target's bucket has no versioning, so an overwrite replaces the copy.")
 	}
 	return nil
 }
@@ -382,7 +387,7 @@ func (p *probe) cleanUp(ctx context.Context) {
 		failed = cmp.Or(failed, err)
 	}
 	if failed != nil {
-		p.note("The probe could not remove its object %s: %v.", p.key, failed)
+		p.addNote("The probe could not remove its object %s: %v.", p.key, failed)
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 	"catena/s3api/objects"
 )
 
-// Sync implements remote.Store.
-func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
+// Sync implements remote.Bucket. It deletes the key at the target, corrects its tags and locks, or uploads the current version.
+func (s *Bucket) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
 	v, r := s.current(t.Versions)
 	isTaken, err := s.isKeyTaken(ctx, t.Key)
 	switch {
@@ -43,9 +43,9 @@ func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
 	case plan.IsWriterRecord(t.Key):
 		return remote.Work{}, errReserved
 	}
-	// A second upload of a locked version could not be removed, so that is worth a question.
-	isBlind := t.IsNew && v.Size <= remote.SmallBody && !v.Hold && !s.isRetained(v)
-	if !isBlind && len(t.Damaged) == 0 {
+	// A small new object is sent without asking. A locked one is not, because a needless second upload could not be removed.
+	skipsHead := t.IsNew && v.Size <= remote.SmallBody && !v.Hold && !s.isRetained(v)
+	if !skipsHead && len(t.Damaged) == 0 {
 		there, err := s.head(ctx, t.Key, len(v.Tags) > 0)
 		if err != nil && !isRefusal(err) { // only the response to the upload tells the reason for a refusal
 			return remote.Work{}, err
@@ -70,7 +70,7 @@ var errKeyTaken = failure{
 }
 
 // isKeyTaken reports whether the target would confuse a key with its normalized spelling, which has an object here too.
-func (s *Store) isKeyTaken(ctx context.Context, key string) (bool, error) {
+func (s *Bucket) isKeyTaken(ctx context.Context, key string) (bool, error) {
 	if !s.target.Features.NormalizesKeys || norm.NFC.IsNormalString(key) {
 		return false, nil
 	}
@@ -78,8 +78,9 @@ func (s *Store) isKeyTaken(ctx context.Context, key string) (bool, error) {
 	return len(versions) > 0 && !versions[len(versions)-1].Marker, err
 }
 
-// remove deletes a key if the target has it. A repetition would add a second marker.
-func (s *Store) remove(ctx context.Context, key string, isFollowed func(*plan.Version) bool) (remote.Work, error) {
+// remove deletes a key if the target has it, and isFollowed accepts its copy. It asks first, because a second DELETE would add a
+// second marker.
+func (s *Bucket) remove(ctx context.Context, key string, isFollowed func(*plan.Version) bool) (remote.Work, error) {
 	there, err := s.head(ctx, key, false)
 	if s3client.AsError(err).Status == http.StatusBadRequest { // the target cannot have such a key
 		return remote.Work{}, nil
@@ -94,16 +95,16 @@ func (s *Store) remove(ctx context.Context, key string, isFollowed func(*plan.Ve
 	return remote.Work{HasWritten: true}, err
 }
 
-func (s *Store) setAttributes(ctx context.Context, v, there plan.Version) (work remote.Work, err error) {
+func (s *Bucket) setAttributes(ctx context.Context, v, there plan.Version) (work remote.Work, err error) {
 	if s.needsRetention(v, there) {
 		work.HasWritten = true
 		if err := s.putRetention(ctx, v, there); err != nil {
 			return work, fmt.Errorf("set its retention: %w", err)
 		}
 	}
-	if s.needsHold(v, there) {
+	if s.needsLegalHold(v, there) {
 		work.HasWritten = true
-		if err := s.putHold(ctx, v.Key, v.Hold); err != nil {
+		if err := s.putLegalHold(ctx, v.Key, v.Hold); err != nil {
 			return work, fmt.Errorf("set its legal hold: %w", err)
 		}
 	}
@@ -117,7 +118,7 @@ func (s *Store) setAttributes(ctx context.Context, v, there plan.Version) (work 
 }
 
 // putRetention sets the stricter mode and the later date of both sides.
-func (s *Store) putRetention(ctx context.Context, v, there plan.Version) error {
+func (s *Bucket) putRetention(ctx context.Context, v, there plan.Version) error {
 	mode, until := v.LockMode, v.RetainUntil
 	if there.RetainUntil.After(until) {
 		until = there.RetainUntil
@@ -131,12 +132,12 @@ func (s *Store) putRetention(ctx context.Context, v, there plan.Version) error {
 	}{Mode: mode, RetainUntilDate: formatRetention(until)})
 }
 
-// formatRetention rounds up, because some stores keep only seconds.
+// formatRetention rounds up, because some services keep only seconds.
 func formatRetention(until time.Time) string {
 	return until.Add(time.Second - 1).UTC().Format(time.RFC3339)
 }
 
-func (s *Store) putHold(ctx context.Context, key string, isOn bool) error {
+func (s *Bucket) putLegalHold(ctx context.Context, key string, isOn bool) error {
 	status := objects.HoldOff
 	if isOn {
 		status = objects.HoldOn
@@ -147,7 +148,7 @@ func (s *Store) putHold(ctx context.Context, key string, isOn bool) error {
 	}{Status: status.String()})
 }
 
-func (s *Store) putTags(ctx context.Context, key string, tags map[string]string) error {
+func (s *Bucket) putTags(ctx context.Context, key string, tags map[string]string) error {
 	if len(tags) == 0 {
 		_, err := s.send(ctx, s3client.Request{Method: http.MethodDelete, Key: key, Query: url.Values{"tagging": {""}}}, nil)
 		return err

@@ -28,6 +28,9 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file uploads one version to a foreign target. It keeps the sizes of the parts where it can, so that the copy gets the same
+// ETag. Otherwise it adds the ETag from here to the copy's metadata (etagHeader), so that a comparison can still recognize it.
+
 const (
 	encryptionHeader = "X-Amz-Server-Side-Encryption"
 	// The limits of S3.
@@ -51,7 +54,7 @@ var (
 
 // upload is the sending of one version.
 type upload struct {
-	*Store
+	*Bucket
 	object *local.Object
 	v      plan.Version
 	class  string
@@ -59,13 +62,13 @@ type upload struct {
 	parts []plan.Part
 }
 
-func (s *Store) upload(ctx context.Context, listed plan.Version, class string) (remote.Work, error) {
+func (s *Bucket) upload(ctx context.Context, listed plan.Version, class string) (remote.Work, error) {
 	o, err := s.source.Open(ctx, listed)
 	if err != nil {
 		return remote.Work{}, err
 	}
 	defer o.Close()
-	u := &upload{Store: s, object: o, v: protocol.ToPlan(o.Version), class: class}
+	u := &upload{Bucket: s, object: o, v: protocol.ToPlan(o.Version), class: class}
 	if u.v.Encryption != "" && (!s.target.Features.Encrypts() || s.hasStoredPlaintext.Load()) {
 		return remote.Work{}, errNoEncryption
 	}
@@ -81,7 +84,7 @@ func (s *Store) upload(ctx context.Context, listed plan.Version, class string) (
 		keepsETag = false
 		_, err = u.attempt(ctx, true)
 	}
-	if err == nil && keepsETag && etag != u.v.ETag { // without a stamp, nothing would prove this copy
+	if err == nil && keepsETag && etag != u.v.ETag { // send it again with etagHeader, or it would never compare equal
 		s.hasOtherETags.Store(true)
 		_, err = u.attempt(ctx, true)
 	}
@@ -118,8 +121,8 @@ func areEqual(parts []plan.Part) bool {
 }
 
 // attempt uploads the version, and returns the ETag of the copy.
-func (u *upload) attempt(ctx context.Context, isStamped bool) (etag string, err error) {
-	header := u.header(isStamped)
+func (u *upload) attempt(ctx context.Context, addsETagHeader bool) (etag string, err error) {
+	header := u.header(addsETagHeader)
 	var response http.Header
 	if u.parts == nil {
 		err = u.streams.Do(ctx, u.v.Size, func() (err error) {
@@ -136,9 +139,9 @@ func (u *upload) attempt(ctx context.Context, isStamped bool) (etag string, err 
 	return strings.Trim(etag, `"`), err
 }
 
-// requireEncrypted asks for the copy, because some stores confirm their encryption only then.
+// requireEncrypted asks for the copy, because some services confirm their encryption only then.
 func (u *upload) requireEncrypted(ctx context.Context) error {
-	there, _, err := u.bucket.Head(ctx, u.v.Key)
+	there, _, err := u.reader.Head(ctx, u.v.Key)
 	if err != nil || there.Encryption != "" {
 		return classify(err)
 	}
@@ -146,7 +149,7 @@ func (u *upload) requireEncrypted(ctx context.Context) error {
 	return errPlaintext
 }
 
-func (u *upload) header(isStamped bool) http.Header {
+func (u *upload) header(addsETagHeader bool) http.Header {
 	v, f, h := u.v, &u.target.Features, http.Header{}
 	metadata := metadataToSend(v, f.NeedsASCII)
 	for name, value := range metadata {
@@ -158,10 +161,10 @@ func (u *upload) header(isStamped bool) http.Header {
 		}
 	}
 	if _, err := http.ParseTime(h.Get("Expires")); err != nil {
-		h.Del("Expires") // some stores refuse what is no date
+		h.Del("Expires") // some services refuse what is no date
 	}
-	if isStamped && hasRoom(metadata, stampHeader, v.ETag) {
-		h.Set(stampHeader, v.ETag)
+	if addsETagHeader && hasRoom(metadata, etagHeader, v.ETag) {
+		h.Set(etagHeader, v.ETag)
 	}
 	if f.HasTags && len(v.Tags) > 0 {
 		tags := url.Values{}
@@ -273,7 +276,7 @@ func (u *upload) complete(ctx context.Context, id string, parts []completedPart)
 	return response, result.ETag, nil
 }
 
-// abortEarlier releases the parts that an interrupted attempt has left. It also keeps that attempt from completing late.
+// abortEarlier frees the parts that an interrupted attempt has left. It also keeps that attempt from completing late.
 func (u *upload) abortEarlier(ctx context.Context) {
 	var page struct{ Upload []s3client.Upload }
 	_, _ = u.send(ctx, s3client.Request{Query: url.Values{"uploads": {""}, "prefix": {u.v.Key}, "max-uploads": {"20"}}}, &page) // the keys may lack the right

@@ -8,14 +8,14 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// MaxAge is how long good news counts. Bad news counts until the site itself replaces it.
+// MaxAge is how long a report of good health counts. A report of damage counts until the site replaces it.
 const MaxAge = 3 * time.Minute
 
-// Copy is what is known about a copy.
-type Copy struct {
+// Completeness is what is known about how complete a copy is.
+type Completeness struct {
 	// CompleteUpTo is a time before which it has every change. If that is zero, WasCompleteUpTo may have an earlier result.
 	CompleteUpTo, WasCompleteUpTo time.Time
-	// Except has the keys that it lacks, and the time for all others. It may be nil.
+	// Except has the keys that the copy lacks, and the time up to which it has all others. It may be nil.
 	Except *adminapi.Exceptions
 	// IsFinal means that the source accepts no more writes, and that the copy has all of them.
 	IsFinal bool
@@ -23,9 +23,10 @@ type Copy struct {
 	Readable string
 }
 
-// Assess returns what remains true of the confirmations, given the health of the site with the copy. h is nil if that has sent none.
-// If it is unknown what the site can read, the times stay, and mean only that the changes have arrived.
-func Assess(confirmed Copy, h *adminapi.SiteHealth, now time.Time) Copy {
+// Assess returns what remains true of a site's confirmations, given its health. h is nil if the site has sent none. If it cannot
+// read some objects, no time remains. If it names the damaged ones, the copy is complete except for those. If its health is
+// unknown, the times stay, and mean only that the changes have arrived.
+func Assess(confirmed Completeness, h *adminapi.SiteHealth, now time.Time) Completeness {
 	c := confirmed
 	c.Readable = Readable(h, now)
 	if !adminapi.LacksData(c.Readable) {

@@ -42,7 +42,7 @@ func TestHealthDecidesWhatMayBeSaidOfACopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.blocks, [2]bool{ObstacleToHandover(c.health, false, now) != "", ObstacleToHandover(c.health, true, now) != ""})
 			for _, except := range []*adminapi.Exceptions{nil, {CopiedUpTo: arrived, Changes: 1}} {
-				confirmed := Copy{CompleteUpTo: arrived, IsFinal: true, Except: except}
+				confirmed := Completeness{CompleteUpTo: arrived, IsFinal: true, Except: except}
 				got := Assess(confirmed, c.health, now)
 				require.Equal(t, c.readable, got.Readable)
 				require.Equal(t, adminapi.LacksData(c.readable), got.CompleteUpTo.IsZero())
@@ -57,8 +57,8 @@ func TestHealthDecidesWhatMayBeSaidOfACopy(t *testing.T) {
 
 func TestAMessageKeepsItsAgeAcrossClocks(t *testing.T) {
 	there := now.Add(-time.Hour)
-	require.Equal(t, now.Add(-time.Minute), NewMessage(&facts{Checked: there.Add(-time.Minute)}, there).Open(now).Checked)
-	require.Nil(t, NewMessage(nil, now).Open(now))
+	require.Equal(t, now.Add(-time.Minute), NewMessage(&facts{Checked: there.Add(-time.Minute)}, there).Receive(now).Checked)
+	require.Nil(t, NewMessage(nil, now).Receive(now))
 }
 
 func TestTheSourceOfAReplicaLearnsOnlyItsOwnKeys(t *testing.T) {
@@ -79,7 +79,7 @@ func FuzzMessage(f *testing.F) {
 		if json.Unmarshal(text, &m) != nil {
 			return
 		}
-		h := m.Open(now)
+		h := m.Receive(now)
 		require.False(t, h.Checked.After(now))
 		require.GreaterOrEqual(t, h.Damaged, int64(len(h.DamagedKeys)))
 		stored, err := json.Marshal(h)

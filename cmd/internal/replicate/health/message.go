@@ -23,23 +23,23 @@ func NewMessage(h *adminapi.SiteHealth, now time.Time) *Message {
 	if h == nil {
 		return nil
 	}
-	m := &Message{SiteHealth: *Bound(h), Age: now.Sub(h.Checked).Abs()}
+	m := &Message{SiteHealth: *Sanitize(h), Age: now.Sub(h.Checked).Abs()}
 	m.Checked = time.Time{}
 	return m
 }
 
-// Open returns the health in a message that has just arrived, or nil for nil. It does not trust the sender.
-func (m *Message) Open(now time.Time) *adminapi.SiteHealth {
+// Receive returns the health in a message that has just arrived, or nil for nil. It does not trust the sender.
+func (m *Message) Receive(now time.Time) *adminapi.SiteHealth {
 	if m == nil {
 		return nil
 	}
-	h := Bound(&m.SiteHealth)
+	h := Sanitize(&m.SiteHealth)
 	h.Checked = now.Add(-m.Age.Abs()).UTC().Truncate(time.Millisecond)
 	return h
 }
 
-// Bound returns a copy that names only a few keys, each as a short line of plain text. It returns nil for nil.
-func Bound(h *adminapi.SiteHealth) *adminapi.SiteHealth {
+// Sanitize returns a copy that names only a few keys, each as a short line of plain text. It returns nil for nil.
+func Sanitize(h *adminapi.SiteHealth) *adminapi.SiteHealth {
 	if h == nil {
 		return nil
 	}

@@ -19,7 +19,7 @@ type Object struct {
 	protocol.Version
 	bucket Bucket
 	opened objects.Object
-	// turn is full while opened has a reader.
+	// turn is a lock that is held while opened has a reader.
 	turn chan struct{}
 }
 
@@ -45,7 +45,7 @@ func (b Bucket) Open(ctx context.Context, listed plan.Version) (*Object, error) 
 	return o, nil
 }
 
-// Close releases the version.
+// Close closes the version.
 func (o *Object) Close() { _ = o.opened.Close() } // it was only read
 
 // Parts returns the parts that clients see, or nil. It must precede Range.
@@ -66,16 +66,16 @@ func (o *Object) Parts(ctx context.Context) ([]plan.Part, error) {
 
 // Range returns some of the bytes. It is safe for concurrent use, and so is the reader, which the caller must close.
 func (o *Object) Range(ctx context.Context, offset, size int64) (io.ReadCloser, error) {
-	opened, release, err := o.acquire(ctx)
+	opened, finish, err := o.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
 	body, err := opened.Range(ctx, offset, size)
 	if err != nil {
-		release()
+		finish()
 		return nil, Error{err}
 	}
-	return &reader{body: body, release: release}, nil
+	return &reader{body: body, finish: finish}, nil
 }
 
 // MD5 reads some of the bytes, and returns their digest.
@@ -91,7 +91,7 @@ func (o *Object) MD5(ctx context.Context, offset, size int64) ([]byte, error) {
 }
 
 // acquire returns the version for one reader. Further readers open it again, or take turns once it has been replaced.
-func (o *Object) acquire(ctx context.Context) (_ objects.Object, release func(), _ error) {
+func (o *Object) acquire(ctx context.Context) (_ objects.Object, finish func(), _ error) {
 	endTurn := func() { <-o.turn }
 	select {
 	case o.turn <- struct{}{}:
@@ -99,11 +99,11 @@ func (o *Object) acquire(ctx context.Context) (_ objects.Object, release func(),
 	default:
 	}
 	if again, err := o.bucket.Backend.Get(ctx, o.bucket.Name, o.Key, o.ID); err == nil {
-		release := func() { _ = again.Close() } // it was only read
+		finish := func() { _ = again.Close() } // it was only read
 		if info := again.Info(); info.ETag == o.ETag && info.Modified.Equal(o.Modified) {
-			return again, release, nil
+			return again, finish, nil
 		}
-		release()
+		finish()
 	}
 	select {
 	case o.turn <- struct{}{}:
@@ -117,8 +117,8 @@ func (o *Object) acquire(ctx context.Context) (_ objects.Object, release func(),
 type reader struct {
 	mu sync.Mutex
 	// body is nil once it is closed.
-	body    io.ReadCloser
-	release func()
+	body   io.ReadCloser
+	finish func()
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -140,7 +140,7 @@ func (r *reader) Close() error {
 	if r.body == nil {
 		return nil
 	}
-	defer r.release()
+	defer r.finish()
 	body := r.body
 	r.body = nil
 	return body.Close()

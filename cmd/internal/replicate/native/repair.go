@@ -11,7 +11,11 @@ import (
 	"catena/s3api/cluster"
 )
 
-// repairCopies sends the bytes that the target cannot read. It leaves a copy marked as lost or damaged only if that must be imported again.
+// This file repairs the copies that another Catena cannot read. The target names the damaged ranges, and gets only those bytes. The
+// copy keeps its identity and its lock.
+
+// repairCopies repairs the copies that the target lists as lost, or that the task names as damaged. It clears those marks, unless
+// the copy cannot be repaired in place and must be sent again whole.
 func (k *keySync) repairCopies(ctx context.Context, wanted, copies []plan.Version) error {
 	for i, there := range copies {
 		isReported := slices.Contains(k.Damaged, there.ID)
@@ -26,7 +30,9 @@ func (k *keySync) repairCopies(ctx context.Context, wanted, copies []plan.Versio
 		}
 		sent, err := k.sendDamaged(ctx, wanted[at])
 		isRefused := errors.Is(err, imports.ErrMismatch)
-		if errors.Is(err, errBeyondRepair) || isReported && (isRefused || err == nil && sent == 0) {
+		// `verify --data` has seen wrong bytes, but the target finds no damage or refuses the right ones.
+		isUnrepairable := isReported && (isRefused || err == nil && sent == 0)
+		if errors.Is(err, errBeyondRepair) || isUnrepairable {
 			continue
 		}
 		if isRefused {

@@ -18,9 +18,12 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file makes another Catena have the same versions of a key as this site, in the same order. It sends them as the imports of a
+// migration, which keep their ids, dates and ETags. A variable named there is the copy at the target.
+
 // keySync is the work on one key.
 type keySync struct {
-	*Store
+	*Bucket
 	remote.Task
 	to   transfer.Destination
 	work remote.Work
@@ -28,13 +31,13 @@ type keySync struct {
 	refusal error
 	// gone is set if a version was deleted here before it was sent.
 	gone error
-	// records is nil until they are needed.
-	records *records
+	// evidence is nil until wasChangedByClient needs it.
+	evidence *clientChanges
 }
 
-// Sync implements remote.Store.
-func (s *Store) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
-	k := &keySync{Store: s, Task: t}
+// Sync implements remote.Bucket.
+func (s *Bucket) Sync(ctx context.Context, t remote.Task) (remote.Work, error) {
+	k := &keySync{Bucket: s, Task: t}
 	var hasWritten atomic.Bool
 	k.to.Sender = s.Streams.Sender()
 	k.to.Write = func(_ context.Context, attempt func(*imports.Run) error) error {
@@ -51,14 +54,14 @@ func (k *keySync) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	history := plan.NewHistory(plan.Pair{Here: copies})
+	index := plan.NewHistory(plan.Pair{Here: copies})
 	wanted, removals := k.wanted(k.Versions, copies), k.removals(copies)
 	if err := k.repairCopies(ctx, wanted, copies); err != nil {
 		return err
 	}
 	// Additions come first, so that the target does not lack both an old version and its successor.
 	for _, v := range wanted {
-		if err := k.classify(v, k.place(ctx, history, v)); err != nil {
+		if err := k.classify(v, k.place(ctx, index, v)); err != nil {
 			return err
 		}
 	}
@@ -70,7 +73,8 @@ func (k *keySync) run(ctx context.Context) error {
 	return nil
 }
 
-// readCopies saves the round trip for a small new object. The target ignores an import that it already has.
+// readCopies returns the key's versions at the target. It assumes none for a small new object, which saves a round trip: the target
+// ignores an import that it already has.
 func (k *keySync) readCopies(ctx context.Context) ([]plan.Version, error) {
 	if k.IsNew && len(k.Removed) == 0 && len(k.Versions) == 1 && !k.Versions[0].Marker && k.Versions[0].Size <= remote.SmallBody {
 		return nil, nil
@@ -95,7 +99,7 @@ func (k *keySync) classify(v plan.Version, err error) error {
 	return nil
 }
 
-// removals returns the copies whose deletion was recorded, and is followed.
+// removals returns the copies to remove: those whose deletion was recorded here, if the rule copies such deletions.
 func (k *keySync) removals(copies []plan.Version) []plan.Version {
 	isRemoved := map[string]bool{}
 	for _, id := range k.Removed {
@@ -117,15 +121,15 @@ func (k *keySync) removals(copies []plan.Version) []plan.Version {
 }
 
 // place makes the copy of a version agree, and puts it above the older ones.
-func (k *keySync) place(ctx context.Context, history *plan.History, v plan.Version) error {
-	there := history.Copy(v.ID)
+func (k *keySync) place(ctx context.Context, index *plan.History, v plan.Version) error {
+	there := index.Copy(v.ID)
 	if there != nil && slices.Contains(k.Damaged, v.ID) {
 		there.IsLost = true
 	}
 	if isRetainedPlaintext(v, there) {
 		return fmt.Errorf("%w: its copy lacks its encryption; run `catena kms encrypt` at the target too", imports.ErrLocked)
 	}
-	placed, err := k.to.Place(ctx, history, v, func(outdated *plan.Version) (plan.Version, error) { return k.importVersion(ctx, v, outdated) })
+	placed, err := k.to.Place(ctx, index, v, func(outdated *plan.Version) (plan.Version, error) { return k.importVersion(ctx, v, outdated) })
 	if err != nil {
 		return err
 	}
@@ -178,9 +182,9 @@ func (k *keySync) importVersion(ctx context.Context, v plan.Version, there *plan
 	defer o.Close()
 	switch {
 	case hidesOnlyCopy:
-		err = k.clear(ctx, o, k.hideOnlyCopy)
+		err = k.removeBeforeReplacing(ctx, o, k.hideOnlyCopy)
 	case there != nil && there.ETag == o.ETag && there.Modified.Equal(o.Modified): // an import would take it for the same version
-		err = k.clear(ctx, o, k.to.Remove)
+		err = k.removeBeforeReplacing(ctx, o, k.to.Remove)
 	}
 	if err != nil {
 		return v, err
@@ -197,8 +201,9 @@ func (k *keySync) importVersion(ctx context.Context, v plan.Version, there *plan
 	return protocol.ToPlan(o.Version), nil
 }
 
-// clear removes the copy that a version is to replace. It reads the version first, since the copy may be the last good one.
-func (k *keySync) clear(ctx context.Context, o *local.Object, remove func(ctx context.Context, key, id string) error) error {
+// removeBeforeReplacing removes the copy that a version is to replace. It reads the whole version first, since the copy may be the
+// last good one.
+func (k *keySync) removeBeforeReplacing(ctx context.Context, o *local.Object, remove func(ctx context.Context, key, id string) error) error {
 	if _, err := o.MD5(ctx, 0, o.Size); err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// SmallBody is the size up to which a body needs no stream. Sending it costs little more than asking for it.
+	// SmallBody is the size up to which a body does not count against maxStreams. Sending it costs little more than asking whether the
+	// target has it.
 	SmallBody = 256 << 10
 	// maxStreams connections fill a long link, and bound the memory for reading ahead.
 	maxStreams = 16

@@ -15,7 +15,7 @@ import (
 
 // The client returns these errors, and those of package imports.
 var (
-	// ErrNotCatena means that the server is another store, or a release without replicas.
+	// ErrNotCatena means that the server is another S3 service, or a release without replicas.
 	ErrNotCatena = errors.New("the server is not a Catena that accepts replicas")
 	ErrDenied    = imports.ErrNotReplicator
 	ErrPromoted  = imports.ErrPromoted
@@ -33,15 +33,15 @@ func NewClient(endpoint, accessKey, secretKey string, transport http.RoundTrippe
 	return &Client{&imports.Client{Endpoint: endpoint, AccessKey: accessKey, SecretKey: secretKey, Transport: transport, IsReplication: true}}
 }
 
-// undecided has the error codes with which any store can refuse a request before it looks at the operation. It is read-only.
-var undecided = []string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed"}
+// authErrorCodes has the codes with which any S3 service can refuse a request before it looks at the operation. It is read-only.
+var authErrorCodes = []string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed"}
 
 // Probe asks what the server is. It changes nothing.
 func (c *Client) Probe(ctx context.Context) (Peer, error) {
 	reply, err := c.Call(ctx, OpProbe, Call{})
 	code := imports.CodeOf(err)
 	isCatena := errors.Is(err, ErrDenied) || errors.Is(err, ErrPromoted)
-	if code != "" && !isCatena && !errors.Is(err, imports.ErrRetry) && !slices.Contains(undecided, code) {
+	if code != "" && !isCatena && !errors.Is(err, imports.ErrRetry) && !slices.Contains(authErrorCodes, code) {
 		return Peer{}, fmt.Errorf("%w (%s)", ErrNotCatena, code)
 	}
 	return reply.Peer, err

@@ -17,7 +17,7 @@ const CallTarget = "/?catena-replica="
 // Op is an operation.
 type Op string
 
-// The operations. Only the credential of a pairing may use the last four.
+// The operations. Only the source of a standby may use the last four, which carry its catalog (all but versions) and its progress.
 const (
 	OpProbe Op = "Probe"
 	OpCheck Op = "Check"
@@ -58,12 +58,12 @@ type Bucket struct {
 	ID objects.BucketID `json:"id,omitzero"`
 }
 
-// Position tells the states of a standby apart.
+// Position identifies the state of a standby, so that its source notices if either site is rolled back.
 type Position struct {
 	// Reports counts the calls of OpProgress that it has stored.
 	Reports uint64 `json:"claims,omitempty"`
-	// History identifies its recoveries and losses, which may lose objects but no report.
-	History string `json:"history,omitempty"`
+	// RecoveryID changes whenever the standby is recovered or gives up data, which may lose objects but no report.
+	RecoveryID string `json:"history,omitempty"`
 }
 
 // Progress is what a source reports about the copy at its standby.
@@ -76,11 +76,11 @@ type Progress struct {
 	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
 	// IsFinal means that the source accepts no more writes, and that all of them have arrived.
 	IsFinal bool `json:"final,omitempty"`
-	// HasHandedOver is like IsFinal, but allows for exceptions.
+	// HasHandedOver is like IsFinal, but the keys in Except may be missing.
 	HasHandedOver bool `json:"handed_over,omitempty"`
 	// Except is nil unless changes have failed. CompleteUpTo stops before the first of them.
 	Except *adminapi.Exceptions `json:"except,omitempty"`
-	// OnlyCopies counts the hidden versions of the source that may exist nowhere else. They are not copied.
+	// OnlyCopies counts the hidden versions at the source that may exist nowhere else. They are not copied.
 	OnlyCopies int64 `json:"only_copies,omitempty"`
 	// IsHeld means that the source sends nothing, because it was recovered.
 	IsHeld bool `json:"held,omitempty"`
@@ -106,9 +106,11 @@ type Call struct {
 	// Digest is that of the source's whole catalog. OpApply fails with ErrBehind unless the standby has the same.
 	Digest   string   `json:"digest,omitempty"`
 	Progress Progress `json:"progress,omitzero"`
-	// Resumed is when the source last ended a hold after a recovery. OpOpen and OpApply have it, because removals follow them.
+	// Resumed is when the operator last resumed the source after a recovery. The removals that follow may be losses, and not
+	// deletions. OpOpen and OpApply have it, because they precede all removals.
 	Resumed time.Time `json:"released_at,omitzero"`
-	// MarksOnlyCopies accompanies Resumed. The source then tells the removals of what it merely lacks from its clients' deletions.
+	// MarksOnlyCopies accompanies Resumed. It means that each removal tells whether a client has deleted the version, or the source
+	// merely lacks it. Release 0.4 does not do that.
 	MarksOnlyCopies bool `json:"marks_only_copies,omitempty"`
 	// Promoted tells OpApply when the source was promoted, if it was a standby.
 	Promoted time.Time `json:"promoted,omitzero"`
@@ -127,7 +129,7 @@ type Reply struct {
 	// DamagedKeys is set by OpOpen, and Damage by OpDamage.
 	DamagedKeys []string       `json:"damaged_keys,omitempty"`
 	Damage      cluster.Damage `json:"damage,omitzero"`
-	// Position is what OpProbe tells the source of a standby. OpOpen sets only its History.
+	// Position is what OpProbe tells the source of a standby. OpOpen sets only its RecoveryID.
 	Position Position `json:"position,omitzero"`
 	// Health is that of a standby for OpProbe, and that of one replica for OpOpen. Release 0.4 sends none.
 	Health *health.Message `json:"health,omitempty"`

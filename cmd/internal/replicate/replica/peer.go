@@ -18,7 +18,7 @@ import (
 // Dial implements remote.Dial.
 func Dial(a remote.Access) remote.Peer {
 	t := &a.Replication.Target
-	return &peer{client: NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport), bucket: t.Bucket, resumed: a.Replication.Released}
+	return &peer{client: NewClient(t.Endpoint, t.AccessKey, a.Secret, a.Transport), bucket: t.Bucket, resumed: a.Replication.ResumedAt}
 }
 
 // peer is a replica. Its errors are those of classify.
@@ -69,13 +69,13 @@ func (p *peer) Prepare(ctx context.Context, source objects.Bucket, isDryRun bool
 	}
 	p.run.Store(p.client.join(b, &reply))
 	p.health.Store(&remote.TargetHealth{
-		Health: reply.Health.Open(time.Now()), History: fmt.Sprintf("%.*s", maxHistory, reply.Position.History), DamagedKeys: reply.DamagedKeys,
+		Health: reply.Health.Receive(time.Now()), RecoveryID: fmt.Sprintf("%.*s", maxRecoveryID, reply.Position.RecoveryID), DamagedKeys: reply.DamagedKeys,
 	})
 	return nil, nil
 }
 
-// maxHistory bounds a text that the target sends, and this site stores.
-const maxHistory = 1024
+// maxRecoveryID bounds a text that the target sends, and this site stores.
+const maxRecoveryID = 1024
 
 // Health implements remote.Peer.
 func (p *peer) Health() *remote.TargetHealth { return p.health.Load() }

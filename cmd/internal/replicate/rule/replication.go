@@ -26,14 +26,14 @@ type Replication struct {
 	Bucket string `json:"bucket"`
 	Target Target `json:"target"`
 	Rules  Rules  `json:"rules,omitempty"`
-	// Written is nil unless a client of S3 has made the rules.
-	Written *Written `json:"written,omitempty"`
+	// ClientDocument is nil unless an S3 client has set the rules.
+	ClientDocument *ClientDocument `json:"written,omitempty"`
 	// Bandwidth limits the bytes that all gateways send in a second. 0 means no limit.
 	Bandwidth int64 `json:"bandwidth,omitempty"`
-	// Site names the standby that this replication serves, if any. The replications of a site share their bandwidth.
-	Site string `json:"site,omitempty"`
-	// Prune makes a comparison that closes a gap remove the versions that only the target has, since deletions may have gone unrecorded.
-	// Only a standby allows it, because it keeps them.
+	// Pairing is set if the target is the site's standby. It is the id of that pairing, whose replications share their bandwidth.
+	Pairing string `json:"site,omitempty"`
+	// Prune makes a resync remove the versions that only the target has, since their deletions may have gone unrecorded. Only a
+	// standby allows it, because that only hides them.
 	Prune    bool `json:"prune,omitempty"`
 	IsPaused bool `json:"paused,omitempty"`
 
@@ -45,15 +45,19 @@ type Replication struct {
 	Created       time.Time      `json:"created"`
 	// Revision grows whenever everything must be compared again.
 	Revision uint64 `json:"revision"`
-	// History identifies the recoveries that the cluster had come through when the operator last started the replication.
-	History string `json:"history,omitempty"`
-	// Hold is why the replication is held, if the target has revealed that.
-	Hold Hold `json:"hold,omitzero"`
-	// Released is when the last hold after a recovery ended. The operator has then agreed to replace what was lost here.
-	Released time.Time `json:"released_at,omitzero"`
+	// RecoveryID is the cluster's recovery id when the operator last started the replication. The replication is held, and sends
+	// nothing, while the cluster has another one.
+	RecoveryID string `json:"history,omitempty"`
+	// HoldReason is why the replication is held, if the cause is not a recovery.
+	HoldReason HoldReason `json:"hold,omitzero"`
+	// ResumedAt is when the operator last ended a hold, and so agreed to overwrite what the target had then.
+	ResumedAt time.Time `json:"released_at,omitzero"`
 }
 
-// Target is a bucket at another store.
+// IsToStandby reports whether the target is the site's standby. Package standby adds and removes such replications, one for each bucket.
+func (r *Replication) IsToStandby() bool { return r.Pairing != "" }
+
+// Target is a bucket at another Catena or S3 service.
 type Target struct {
 	// Endpoint has a scheme, a host, and a port unless that is the default.
 	Endpoint  string `json:"endpoint"`
@@ -71,13 +75,13 @@ type Target struct {
 // EncryptsByDefault is the value of Features.Encryption for a bucket that needs no header.
 const EncryptsByDefault = "default"
 
-// Features is what a store other than Catena has done with the objects of the probe.
+// Features is what a foreign target can keep. The probe finds that out by writing test objects.
 type Features struct {
 	IsProbed bool `json:"probed,omitempty"`
 	HasLock  bool `json:"lock,omitempty"`
-	// Encryption is the value of the header that makes the store encrypt, or EncryptsByDefault, or empty if it cannot.
+	// Encryption is the value of the header that makes the target encrypt, or EncryptsByDefault, or empty if it cannot.
 	Encryption string `json:"encryption,omitempty"`
-	// EncryptsSilently is set if the store encrypts all objects, but does not say so for each. Encryption is then empty.
+	// EncryptsSilently is set if the target encrypts all objects, but does not say so for each. Encryption is then empty.
 	EncryptsSilently bool `json:"encrypts_silently,omitempty"`
 	HasTags          bool `json:"tags,omitempty"`
 	// CountsTags is set if the response to a HEAD has the number of tags.
@@ -85,17 +89,17 @@ type Features struct {
 	HasMD5     bool `json:"md5,omitempty"`
 	// HasVersions is set if the bucket had versioning. It gets that again if it must be created.
 	HasVersions bool `json:"versions,omitempty"`
-	// Headers has the content headers that the store keeps.
+	// Headers has the content headers that the target keeps.
 	Headers []string `json:"headers,omitempty"`
-	// Defaults has the content headers that the store adds to an object without them. The value is empty for one that is not in Headers.
+	// Defaults has the content headers that the target adds to an object without them. The value is empty for one that is not in Headers.
 	Defaults map[string]string `json:"defaults,omitempty"`
-	// NeedsASCII is set if the store refuses or changes other bytes in the user's metadata.
+	// NeedsASCII is set if the target refuses or changes other bytes in the user's metadata.
 	NeedsASCII bool `json:"needs_ascii,omitempty"`
-	// NormalizesKeys is set if the store takes all spellings of a text in Unicode for the same key.
+	// NormalizesKeys is set if the target takes all spellings of a text in Unicode for the same key.
 	NormalizesKeys bool `json:"normalizes_keys,omitempty"`
 }
 
-// Encrypts reports whether the store can take encrypted objects.
+// Encrypts reports whether the target can take encrypted objects.
 func (f *Features) Encrypts() bool { return f.Encryption != "" || f.EncryptsSilently }
 
 // Lacks returns what the target could not keep at the last probe.
@@ -203,8 +207,8 @@ func isWord(text string, limit int) bool {
 	return text != "" && len(text) <= limit && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
 }
 
-// IsInTheClear reports whether requests cross a network without TLS.
-func (t *Target) IsInTheClear() bool {
+// IsPlaintext reports whether requests cross a network without TLS.
+func (t *Target) IsPlaintext() bool {
 	u, err := url.Parse(t.Endpoint)
 	return err == nil && u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }

@@ -24,7 +24,7 @@ type Rule struct {
 	SkipMarkers bool              `json:"skip_markers,omitempty"`
 	// Deletes makes the target follow the deletions that destroy data.
 	Deletes bool `json:"deletes,omitempty"`
-	// StorageClass is requested from a store other than Catena.
+	// StorageClass is requested from a foreign target.
 	StorageClass string `json:"storage_class,omitempty"`
 }
 

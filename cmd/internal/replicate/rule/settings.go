@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// This file changes some settings of a replication, and keeps the others. A setting has the name of its flag.
+// This file lets a repeated `catena replicate add` change only the settings whose flags it names, and lists what has changed. A
+// setting has the name of its flag.
 
-// setting is a part of a T.
+// setting copies and prints one field of a rule or a replication.
 type setting[T any] struct {
 	name   string
 	copy   func(to, from *T)
@@ -71,8 +72,9 @@ func SettingNames() []string {
 	return names
 }
 
-// Keep takes the named settings from old. If the prefixes stay, the first rule of r has the other settings for all of them.
-func (r *Replication) Keep(old *Replication, names []string) error {
+// KeepSettings takes the named settings from old. If the prefixes are kept, the first rule of r has the new settings for all of
+// them.
+func (r *Replication) KeepSettings(old *Replication, names []string) error {
 	for _, name := range names {
 		if !slices.Contains(SettingNames(), name) {
 			return fmt.Errorf("keep: unknown setting %q", name)
@@ -92,7 +94,7 @@ func (r *Replication) Keep(old *Replication, names []string) error {
 		return err
 	}
 	if reflect.DeepEqual(r.Rules, old.Rules) {
-		r.Written = old.Written
+		r.ClientDocument = old.ClientDocument
 	}
 	return r.Rules.Check()
 }

@@ -13,27 +13,27 @@ func allBut(name string) []string {
 
 func TestOnlyTheNamedSettingChanges(t *testing.T) {
 	old := Replication{
-		Bandwidth: MinBandwidth, Target: Target{Region: "north", CA: "pem"}, Written: &Written{Document: "of a client"},
+		Bandwidth: MinBandwidth, Target: Target{Region: "north", CA: "pem"}, ClientDocument: &ClientDocument{Document: "of a client"},
 		Rules: Rules{{ID: "one", Prefix: "a/", Tags: map[string]string{"k": "v"}, Deletes: true, SkipMarkers: true, StorageClass: "GLACIER"}},
 	}
 	same := Replication{Rules: Rules{{}}}
-	require.NoError(t, same.Keep(&old, SettingNames()))
+	require.NoError(t, same.KeepSettings(&old, SettingNames()))
 	require.Equal(t, old, same)
 	for _, name := range SettingNames() {
 		r := Replication{Rules: Rules{{}}}
-		require.NoError(t, r.Keep(&old, allBut(name)))
+		require.NoError(t, r.KeepSettings(&old, allBut(name)))
 		changes := r.ChangesSince(&old)
 		require.Len(t, changes, 1, name)
 		require.Contains(t, changes[0], "--"+name+":")
 	}
 	declared := Replication{Rules: Rules{{}}}
-	require.NoError(t, declared.Keep(&old, nil))
+	require.NoError(t, declared.KeepSettings(&old, nil))
 	require.Equal(t, Replication{Rules: Rules{{}}}, declared)
-	require.ErrorContains(t, declared.Keep(&old, []string{"prefixes"}), "unknown")
+	require.ErrorContains(t, declared.KeepSettings(&old, []string{"prefixes"}), "unknown")
 }
 
 func TestNewPrefixesInheritNoAmbiguousSetting(t *testing.T) {
 	old := Replication{Rules: Rules{{Prefix: "a/", Deletes: true}, {Prefix: "b/"}}}
 	r := Replication{Rules: Rules{{Prefix: "c/"}}}
-	require.ErrorContains(t, r.Keep(&old, allBut("prefix")), "--deletes")
+	require.ErrorContains(t, r.KeepSettings(&old, allBut("prefix")), "--deletes")
 }

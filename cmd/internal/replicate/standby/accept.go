@@ -14,6 +14,11 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file makes a site a standby. It checks that the source cannot harm the site, makes the site read-only, and creates the user
+// whose key the source sends with. A pairing is one such relation between a source and a standby.
+//
+// A site "goes back" if it becomes the standby of its own former standby, which has been promoted.
+
 // The key of a source belongs to a user of the standby's first account, with this path and this policy.
 const (
 	pairingPath   = "/catena/standby/"
@@ -22,8 +27,8 @@ const (
 
 func isPairingUser(e *iam.Entity) bool { return e.Path == pairingPath }
 
-// Accept makes this site a standby, and returns the credential for its source. It can be repeated. The earlier credential then works until
-// the source has used the new one, so a pairing that fails half way breaks nothing.
+// Accept makes this site a standby, and returns the key for its source. It can be repeated. The earlier key then works until the
+// source has used the new one, so a pairing that fails half way breaks nothing.
 func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi.StandbyKeys, error) {
 	var keys adminapi.StandbyKeys
 	if err := s.requireUpgrade(); err != nil {
@@ -33,7 +38,7 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	if err != nil {
 		return keys, err
 	}
-	isForgotten, err := s.keepIfForgotten(ctx, &q)
+	isForgotten, err := s.checkForgottenStandby(ctx, &q)
 	if err != nil {
 		return keys, err
 	}
@@ -42,15 +47,16 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	}
 	user := iam.NewEntity(iam.KindUser, iam.AccountID(s.cfg.FirstAccount), pairingPath, "source-"+strings.ToLower(rand.Text()[:8]), now())
 	user.Inline = map[string]string{"replicate": pairingPolicy}
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	if err != nil {
 		return keys, err
 	}
-	in, err := inboundRecord.update(ctx, s.own, func(old *inbound) (*inbound, error) {
+	in, err := inboundRecord.update(ctx, s.records, func(old *inbound) (*inbound, error) {
 		in, err := s.nextInbound(old, &q, hasData)
 		if err == nil {
 			in.User = user.ID
-			in.HasHandedOver = in.HasHandedOver || out != nil && out.MayBeFinal && !in.Shared.IsZero()
+			isBackAfterHandover := out != nil && out.MayHaveSentFinal && !in.SourceHasUpTo.IsZero()
+			in.HasHandedOver = in.HasHandedOver || isBackAfterHandover
 			if q.ShortenKeep {
 				in.Keep = time.Duration(q.KeepSeconds) * time.Second
 			}
@@ -76,14 +82,15 @@ func (s *Service) Accept(ctx context.Context, q adminapi.AcceptSource) (adminapi
 	return keys, nil
 }
 
-// checkAdmin refuses admin credentials that another site knows. An intruder there could discard what this site keeps.
+// checkAdmin returns an error if the other site knows this site's admin credentials. An intruder there could discard what this site
+// keeps.
 func (s *Service) checkAdmin(ctx context.Context, source *adminapi.SiteIdentity) error {
-	exposed, err := s.exposedKeys(ctx)
+	sentKeys, err := s.sentAdminKeys(ctx)
 	if err != nil {
 		return err
 	}
 	key := s.cfg.Admin().ID
-	if key == source.AdminKey || slices.Contains(source.RootKeys, key) || slices.Contains(exposed, key) {
+	if key == source.AdminKey || slices.Contains(source.RootKeys, key) || slices.Contains(sentKeys, key) {
 		return refuse("the other site has the access key %s of this site's admin credentials, so an intruder there could operate the standby. "+
 			"Run `catena secrets replace admin-credentials` here, with a new access key, and repeat this command with the new pair. "+
 			"Clients keep the old pair, which comes from the source as a key for S3", key)
@@ -91,8 +98,8 @@ func (s *Service) checkAdmin(ctx context.Context, source *adminapi.SiteIdentity)
 	return nil
 }
 
-// checkSource refuses a source that would endanger this site, and reports whether the site is in use. Going back skips checks, so the source's
-// word for it counts only if this site has had it as its standby, or the operator consents. Otherwise it is removed from q.
+// checkSource refuses a source that would endanger this site, and reports whether the site has data of its own. It clears
+// q.Source.PromotedFrom if it does not believe that.
 func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (hasData bool, err error) {
 	switch {
 	case q.Source.ID == s.cfg.Site:
@@ -100,11 +107,11 @@ func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (ha
 	case q.Source.FirstAccount == s.cfg.FirstAccount:
 		return false, refuse("both sites were created with the same cluster secret, so an intruder at one would have the other too: give the standby its own")
 	}
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	if err != nil {
 		return false, err
 	}
-	if out != nil && out.Standby != q.Source.ID || out == nil && !q.TakeOver {
+	if !mayHaveBeenStandby(out, q) {
 		q.Source.PromotedFrom = ""
 	}
 	isGoingBack := q.Source.PromotedFrom == s.cfg.Site
@@ -115,7 +122,7 @@ func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (ha
 	if err := s.checkAdmin(ctx, &q.Source); err != nil {
 		return false, err
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return false, err
 	}
@@ -128,6 +135,15 @@ func (s *Service) checkSource(ctx context.Context, q *adminapi.AcceptSource) (ha
 			"It keeps the objects that it loses by that, but not its identities and settings", use)
 	}
 	return use != "" || isGoingBack || q.TakeOver, err
+}
+
+// mayHaveBeenStandby reports whether to believe a new source that says it was this site's standby. Going back skips checks, so this
+// site's own record must name that source. Without a record, the operator must consent with --take-over. out may be nil.
+func mayHaveBeenStandby(out *outbound, q *adminapi.AcceptSource) bool {
+	if out == nil {
+		return q.TakeOver
+	}
+	return out.Standby == q.Source.ID
 }
 
 // describeUse names something that a pairing would remove from this site, or returns "".
@@ -157,7 +173,7 @@ func (s *Service) describeUse(ctx context.Context) (use string, err error) {
 	return use, err
 }
 
-// nextInbound returns the record after an Accept. old may be nil.
+// nextInbound returns the standby's record after an Accept. old may be nil.
 func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bool) (*inbound, error) {
 	keep := time.Duration(q.KeepSeconds) * time.Second
 	switch {
@@ -166,8 +182,8 @@ func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bo
 	case old.isReadOnly() && old.Source != q.Source.ID:
 		return nil, refuse("that site is the standby of another one (%s): promote it first", old.Source)
 	case old.isReadOnly():
-		if !old.Since.IsZero() {
-			old.Since = old.earliest() // a longer time brings nothing back
+		if old.hasCatalog() {
+			old.RestorableSince = old.earliest() // a longer Keep does not bring back what has expired
 		}
 		old.Keep, old.EarlierUsers = max(old.Keep, keep), old.users()
 		return old, nil
@@ -176,23 +192,25 @@ func (s *Service) nextInbound(old *inbound, q *adminapi.AcceptSource, hasData bo
 	if old != nil && !old.earliest().IsZero() {
 		in.Keep = max(old.Keep, keep)
 	}
+	// Choose the source's account that becomes the first account here. A site that goes back gets its own first account again.
 	switch isGoingBack := q.Source.PromotedFrom == s.cfg.Site; {
-	case old != nil && old.Source == q.Source.ID && old.FirstAs == "" && isGoingBack: // the source has never had the first account's keys
-		in.Shared = q.Source.Shared
+	case old != nil && old.Source == q.Source.ID && old.FirstAccountFrom == "" && isGoingBack: // the source has never had the first account's keys
+		in.SourceHasUpTo = q.Source.Shared
 	case isGoingBack && q.Source.FirstAs == s.cfg.FirstAccount:
-		in.Shared, in.FirstAs = q.Source.Shared, q.Source.FirstAccount
+		in.SourceHasUpTo, in.FirstAccountFrom = q.Source.Shared, q.Source.FirstAccount
 	case isGoingBack:
-		in.Shared, in.FirstAs = q.Source.Shared, s.cfg.FirstAccount
+		in.SourceHasUpTo, in.FirstAccountFrom = q.Source.Shared, s.cfg.FirstAccount
 	case q.TakeOver: // a migration has made this site's first account that of the source
-		in.FirstAs = q.Source.FirstAccount
+		in.FirstAccountFrom = q.Source.FirstAccount
 	}
 	if old != nil {
-		in.Unshared = old.Unshared
+		in.LegacyPairings = old.LegacyPairings
 	}
 	return in, nil
 }
 
-// becomeStandby makes the site read-only, and then lets the user write. It returns the user's key.
+// becomeStandby makes the site read-only for its clients, ends its own copying, and creates the user for the source. It returns
+// that user's key.
 func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Entity) (key iam.Key, err error) {
 	if err := s.setSite(ctx, iam.Site{IsReadOnly: true, IsStandby: true, Writer: in.Pairing}); err != nil {
 		return key, err
@@ -203,9 +221,9 @@ func (s *Service) becomeStandby(ctx context.Context, in *inbound, user *iam.Enti
 				return err
 			}
 			switch {
-			case m.State == tablet.ReplicaDeleted: // no source has it, so its only copies stay such
-			case !in.Shared.IsZero():
-				m.Shared = in.Shared.UnixMilli() - 1
+			case m.State == tablet.ReplicaDeleted: // a hidden bucket keeps its time, so the same versions stay only copies
+			case !in.SourceHasUpTo.IsZero():
+				m.Shared = in.SourceHasUpTo.UnixMilli() - 1
 			default:
 				m.Shared = nothingShared
 			}
@@ -248,7 +266,8 @@ func (s *Service) deletePairingUsers(tx *iam.Tx, isStale func(id string) bool) e
 	return nil
 }
 
-// revokeEarlierUsers ends the keys that are older than the caller's. The record changes last, so the next call repeats what has failed.
+// revokeEarlierUsers deletes the source's earlier users, once it has proved that it has the caller's key. The record changes last,
+// so the next call repeats what has failed.
 func (c *call) revokeEarlierUsers(ctx context.Context) error {
 	users := c.in.users()
 	stale := users[:slices.Index(users, c.caller.Entity.ID)]
@@ -260,7 +279,7 @@ func (c *call) revokeEarlierUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = inboundRecord.update(ctx, c.own, func(in *inbound) (*inbound, error) {
+	_, err = inboundRecord.update(ctx, c.records, func(in *inbound) (*inbound, error) {
 		if in != nil {
 			in.EarlierUsers = slices.DeleteFunc(in.EarlierUsers, isStale)
 		}
@@ -275,7 +294,7 @@ func (s *Service) setSite(ctx context.Context, site iam.Site) error {
 
 var errMigrating = errors.New("it is being migrated")
 
-// freeze makes a bucket refuse all writers but a new run. A deleted one stays hidden.
+// freeze gives a bucket a new run, so that it refuses every writer that does not name that number. A deleted bucket stays hidden.
 func (s *Service) freeze(rec *tablet.Record, source string) (err error) {
 	m := &rec.Migration
 	if m.IsUnfinished() && !m.IsReplica() {

@@ -23,7 +23,7 @@ func promotedAfterDeletion(t *testing.T) (b *site, before time.Time) {
 	a.fill("data", "key")
 	a.fill("gone", "old")
 	b.follow(a)
-	_, err := inboundRecord.update(t.Context(), b.own, func(in *inbound) (*inbound, error) {
+	_, err := inboundRecord.update(t.Context(), b.records, func(in *inbound) (*inbound, error) {
 		in.Keep = time.Hour
 		return in, nil
 	})
@@ -32,7 +32,7 @@ func promotedAfterDeletion(t *testing.T) (b *site, before time.Time) {
 	before = now()
 	time.Sleep(10 * time.Millisecond)
 
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "gone", "", true)) // the standby hides the bucket with its object
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "gone", "", true)) // the standby hides the bucket with its object
 	a.remove("gone", "old")
 	require.NoError(t, a.s3.RemoveBucket(t.Context(), "gone"))
 	a.sendUntil(func() bool { return b.contents()["gone"] == nil })

@@ -11,6 +11,12 @@ import (
 	"catena/s3api/kms"
 )
 
+// This file makes a standby agree with a catalog: the source's identities, named keys, buckets and targets. The source has its
+// latest catalog applied, and a promotion to an earlier time applies the catalog of that time.
+//
+// Each change is conditional on the writer that the directory or the bucket names. A promotion replaces that writer, which fences
+// the source and each earlier attempt at a promotion.
+
 // errFenced means that a promotion, or a newer attempt at one, has taken over.
 var errFenced = errors.New("a promotion has taken over")
 
@@ -18,23 +24,24 @@ var errFenced = errors.New("a promotion has taken over")
 type applier struct {
 	*Service
 	in *inbound
-	// shapes is nil unless a promotion has rewound the buckets.
-	shapes   map[chain.BucketID]shape
+	// rewound has the buckets that a promotion has restored to an earlier time. It is nil otherwise.
+	rewound  map[chain.BucketID]bucketNeeds
 	problems problems
 }
 
-// shape is what the versions of a rewound bucket need.
-type shape struct{ needsVersioning, needsLock bool }
+// bucketNeeds has the settings that a bucket must keep because of its versions, whatever the catalog says.
+type bucketNeeds struct{ needsVersioning, needsLock bool }
 
-// writerOf returns the iam.Site.Writer of a standby.
-func writerOf(in *inbound) string {
+// directoryWriter returns who may change the identities of a standby: the latest attempt at a promotion, or else the source. It is
+// stored in iam.Site.Writer.
+func directoryWriter(in *inbound) string {
 	if in.Attempt != 0 {
 		return fmt.Sprint("promotion ", in.Attempt)
 	}
 	return in.Pairing
 }
 
-// apply records the items that the standby refuses as problems, and goes on with the others.
+// apply applies a catalog. It records the items that the standby refuses as problems, and goes on with the others.
 func (a *applier) apply(ctx context.Context, c catalog) error {
 	want := c.decode(&a.problems)
 	if err := a.applyIdentities(ctx, want.entities); err != nil {
@@ -49,8 +56,9 @@ func (a *applier) apply(ctx context.Context, c catalog) error {
 	return a.applyTargets(ctx, want.targets)
 }
 
-// tolerate returns the error of an item if repeating can help, and otherwise records it.
-func (a *applier) tolerate(item string, err error) error {
+// recordIfPermanent returns the error of an item if it should end the work, because it is temporary or the applier is fenced. It
+// records any other error as a problem.
+func (a *applier) recordIfPermanent(item string, err error) error {
 	if err == nil || IsTemporary(err) || errors.Is(err, errFenced) {
 		return err
 	}
@@ -58,17 +66,18 @@ func (a *applier) tolerate(item string, err error) error {
 	return nil
 }
 
-// mapping renames the account that becomes the first one here. It changes nothing if there is none.
+// mapping renames the source's account that becomes the first account here. It changes nothing if there is none.
 func (a *applier) mapping() accounts.Mapping {
-	if a.in.FirstAs == "" {
+	if a.in.FirstAccountFrom == "" {
 		return accounts.Mapping{From: a.cfg.FirstAccount, To: a.cfg.FirstAccount}
 	}
-	return accounts.Mapping{From: a.in.FirstAs, To: a.cfg.FirstAccount}
+	return accounts.Mapping{From: a.in.FirstAccountFrom, To: a.cfg.FirstAccount}
 }
 
-// isFollowed reports whether the source decides about the identities, keys and quotas of an account here.
-func (a *applier) isFollowed(account string) bool {
-	return a.in.FirstAs != "" || account != iam.AccountID(a.cfg.FirstAccount)
+// followsSource reports whether the source decides about the identities, keys and quotas of an account. That holds for all accounts
+// but the standby's own first one, which operates the site.
+func (a *applier) followsSource(account string) bool {
+	return a.in.FirstAccountFrom != "" || account != iam.AccountID(a.cfg.FirstAccount)
 }
 
 // update is like Directory.Update, but commits nothing once the applier has been fenced.
@@ -77,19 +86,28 @@ func (a *applier) update(ctx context.Context, f func(*iam.Tx) error) error {
 		return err
 	}
 	return a.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
-		if tx.Site().Writer != writerOf(a.in) {
+		if tx.Site().Writer != directoryWriter(a.in) {
 			return errFenced
 		}
 		return f(tx)
 	})
 }
 
-// requireRoom precedes a change that a full store would accept. Only a promotion may use that reserve.
+// checkNotFenced returns errFenced if a promotion has taken over. It precedes the changes that cannot check that as they commit.
+func (a *applier) checkNotFenced(ctx context.Context) error {
+	return a.update(ctx, func(*iam.Tx) error { return nil })
+}
+
+// isPromotion reports whether the applier works for a promotion, and not for the source.
+func (a *applier) isPromotion() bool { return a.in.Attempt != 0 }
+
+// requireRoom fails if the site is full. It precedes the changes that may use the space that is reserved for operators, so that a
+// source cannot use up what a promotion needs.
 func (a *applier) requireRoom(ctx context.Context) error {
-	if a.in.Attempt != 0 {
+	if a.isPromotion() {
 		return nil
 	}
-	return roomRecord.write(ctx, a.received, new(now()))
+	return roomRecord.write(ctx, a.sourceRecords, new(now()))
 }
 
 // applyKeys creates, disables and enables named keys. No key is ever deleted.
@@ -107,22 +125,22 @@ func (a *applier) applyKeys(ctx context.Context, want []namedKey) error {
 		k.Account = a.mapping().ID(k.Account)
 		isWanted[k.Key] = true
 		disabled, exists := isDisabled[k.Key]
-		if !a.isFollowed(k.Account) || exists && disabled == k.IsDisabled {
+		if !a.followsSource(k.Account) || exists && disabled == k.IsDisabled {
 			continue
 		}
-		if err := a.tolerate("KMS key "+k.Name, a.applyKey(ctx, k, exists)); err != nil {
+		if err := a.recordIfPermanent("KMS key "+k.Name, a.applyKey(ctx, k, exists)); err != nil {
 			return err
 		}
 	}
-	if a.shapes == nil {
+	if a.rewound == nil {
 		return nil
 	}
 	// The catalog of an earlier time may lack a key that its versions already use.
 	for key, disabled := range isDisabled {
-		if !disabled || isWanted[key] || !a.isFollowed(key.Account) {
+		if !disabled || isWanted[key] || !a.followsSource(key.Account) {
 			continue
 		}
-		if err := a.tolerate("KMS key "+key.Name, a.applyKey(ctx, namedKey{Key: key}, true)); err != nil {
+		if err := a.recordIfPermanent("KMS key "+key.Name, a.applyKey(ctx, namedKey{Key: key}, true)); err != nil {
 			return err
 		}
 	}
@@ -130,7 +148,7 @@ func (a *applier) applyKeys(ctx context.Context, want []namedKey) error {
 }
 
 func (a *applier) applyKey(ctx context.Context, k namedKey, exists bool) error {
-	if err := a.update(ctx, func(*iam.Tx) error { return nil }); err != nil {
+	if err := a.checkNotFenced(ctx); err != nil {
 		return err
 	}
 	if !exists {

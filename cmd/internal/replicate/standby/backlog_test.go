@@ -19,7 +19,7 @@ import (
 	"catena/s3api/s3test"
 )
 
-// These tests change the sites while a store of another make lacks writes.
+// These tests change the sites while a foreign target lacks writes.
 
 // dataAt is the bucket "data" at some store.
 type dataAt struct {
@@ -65,10 +65,10 @@ func newBacklog(t *testing.T, keys ...string) *backlog {
 	w := &backlog{t: t, a: a, b: b, url: store.Endpoint + "/data", there: dialData(t, store.Endpoint, store.AccessKey, store.SecretKey)}
 	w.atA, w.atB = dialData(t, a.endpoint, a.admin.ID, a.admin.Secret), dialData(t, b.endpoint, a.admin.ID, a.admin.Secret)
 	r := rule.Replication{Bucket: "data", Rules: rule.Rules{{Deletes: true}}, Target: rule.Target{Endpoint: store.Endpoint, AccessKey: store.AccessKey}}
-	_, err := a.cfg.Engine.Put(t.Context(), r, store.SecretKey, replicate.PutOptions{})
+	_, err := a.cfg.Replications.Put(t.Context(), r, store.SecretKey, replicate.PutOptions{})
 	require.NoError(t, err)
 	w.awaitState(a, adminapi.ReplicationCurrent)
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "data", w.url, true))
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", w.url, true))
 	return w
 }
 
@@ -77,7 +77,7 @@ func (w *backlog) awaitState(s *site, want string) {
 	w.t.Helper()
 	var got adminapi.ReplicationStatus
 	require.Eventually(w.t, func() bool {
-		all, _ := s.cfg.Engine.Reports(w.t.Context(), "data")
+		all, _ := s.cfg.Replications.Reports(w.t.Context(), "data")
 		for _, r := range all {
 			if r.Site == "" {
 				got = r
@@ -97,14 +97,14 @@ func (w *backlog) promote() {
 func (w *backlog) resolve(discard bool) {
 	q := adminapi.WaitingTargetRequest{Name: "data@" + w.url, IsConfirmed: true, Discard: discard}
 	require.NoError(w.t, w.b.ResolveWaiting(w.t.Context(), q, func(t Waiting) error {
-		_, err := w.b.cfg.Engine.Put(w.t.Context(), replicate.Requested(*t.Replication), t.Replication.SecretKey, t.Options())
+		_, err := w.b.cfg.Replications.Put(w.t.Context(), replicate.Requested(*t.Replication), t.Replication.SecretKey, t.Options())
 		return err
 	}))
 }
 
 func (w *backlog) copyBack() adminapi.ReplicationJob {
 	for in := (adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url}); ; {
-		job, err := w.b.cfg.Engine.Job(w.t.Context(), in)
+		job, err := w.b.cfg.Replications.Job(w.t.Context(), in)
 		require.NoError(w.t, err)
 		if job.IsDone {
 			require.Empty(w.t, job.Error)
@@ -114,8 +114,8 @@ func (w *backlog) copyBack() adminapi.ReplicationJob {
 	}
 }
 
-// overtake writes a key twice. The standby gets both versions, and the target gets the first one after that.
-func (w *backlog) overtake(key string) {
+// writeTwice writes a key twice. The standby gets both versions, and the target gets the first one after that.
+func (w *backlog) writeTwice(key string) {
 	for _, body := range []string{"v1", "v2"} {
 		w.atA.write(key, body)
 		w.b.awaitCopy(w.a)
@@ -125,7 +125,7 @@ func (w *backlog) overtake(key string) {
 
 func TestAPredecessorThatArrivedLateHoldsNoTarget(t *testing.T) {
 	w := newBacklog(t)
-	w.overtake("k")
+	w.writeTwice("k")
 	w.promote()
 	w.resolve(false)
 	w.awaitState(w.b, adminapi.ReplicationCurrent)
@@ -134,7 +134,7 @@ func TestAPredecessorThatArrivedLateHoldsNoTarget(t *testing.T) {
 
 func TestCopyBackAfterAPromotionReplacesNoWriteThatMayBeTheLast(t *testing.T) {
 	w := newBacklog(t, "unknown")
-	w.overtake("known")
+	w.writeTwice("known")
 	w.there.write("unknown", "the standby never had this")
 	w.there.write("missing", "only here")
 	w.promote()
@@ -154,23 +154,23 @@ func TestCopyBackAfterAPromotionReplacesNoWriteThatMayBeTheLast(t *testing.T) {
 func TestAHoldOutlastsAChangeOfSites(t *testing.T) {
 	w := newBacklog(t)
 	w.there.write("lost", "last copy")
-	require.NoError(t, w.a.cfg.Engine.Hold(t.Context()))
-	require.NoError(t, w.a.cfg.Engine.Release(t.Context(), "data", w.b.endpoint))
+	require.NoError(t, w.a.cfg.Replications.HoldReplications(t.Context()))
+	require.NoError(t, w.a.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", w.b.endpoint))
 	w.promote()
 	require.Contains(t, w.b.status().Waiting[0].Held, "held before")
 	w.resolve(false)
 	w.awaitState(w.b, adminapi.ReplicationHeld)
-	require.ErrorContains(t, w.b.cfg.Engine.SetPaused(t.Context(), "data", w.url, false), "--overwrite")
+	require.ErrorContains(t, w.b.cfg.Replications.SetPaused(t.Context(), "data", w.url, false), "--overwrite")
 
 	require.EqualValues(t, 1, w.copyBack().Found)
-	require.NoError(t, w.b.cfg.Engine.Release(t.Context(), "data", w.url))
+	require.NoError(t, w.b.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", w.url))
 	w.awaitState(w.b, adminapi.ReplicationCurrent)
 	require.Equal(t, "last copy", w.atB.read("lost"))
 }
 
 func TestNoAdviceUndoesAReturnToAnEarlierTime(t *testing.T) {
 	w := newBacklog(t, "k")
-	_, err := inboundRecord.update(t.Context(), w.b.own, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
+	_, err := inboundRecord.update(t.Context(), w.b.records, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
 	require.NoError(t, err)
 	w.b.awaitCopy(w.a)
 	before := now()
@@ -178,14 +178,14 @@ func TestNoAdviceUndoesAReturnToAnEarlierTime(t *testing.T) {
 	w.b.promote(adminapi.PromoteRequest{At: before})
 	w.resolve(false)
 	w.awaitState(w.b, adminapi.ReplicationHeld)
-	reports, err := w.b.cfg.Engine.Reports(t.Context(), "data")
+	reports, err := w.b.cfg.Replications.Reports(t.Context(), "data")
 	require.NoError(t, err)
 	require.NotContains(t, reports[0].Reason, "copy-back")
 
-	job, err := w.b.cfg.Engine.Job(t.Context(), adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url})
+	job, err := w.b.cfg.Replications.Job(t.Context(), adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url})
 	require.NoError(t, err)
 	require.Contains(t, job.Error, "would undo the return")
-	require.NoError(t, w.b.cfg.Engine.Release(t.Context(), "data", w.url))
+	require.NoError(t, w.b.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", w.url))
 	require.Eventually(t, func() bool { return w.there.read("k") == "k" }, patience, 10*time.Millisecond)
 }
 
@@ -223,7 +223,7 @@ func TestNothingExpiresWhileAReplicationWaits(t *testing.T) {
 func TestAnEnabledTargetFollowsOnlyTheDeletionsOfClients(t *testing.T) {
 	w := newBacklog(t, "deleted")
 	w.b.awaitCopy(w.a)
-	_, err := inboundRecord.update(t.Context(), w.b.own, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
+	_, err := inboundRecord.update(t.Context(), w.b.records, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
 	require.NoError(t, err)
 	before := now()
 	w.atA.write("hidden", "later")
@@ -234,7 +234,7 @@ func TestAnEnabledTargetFollowsOnlyTheDeletionsOfClients(t *testing.T) {
 	require.NoError(t, w.atB.RemoveObject(t.Context(), "data", "deleted", minio.RemoveObjectOptions{}))
 	w.resolve(false)
 	w.awaitState(w.b, adminapi.ReplicationHeld)
-	require.NoError(t, w.b.cfg.Engine.Release(t.Context(), "data", w.url))
+	require.NoError(t, w.b.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", w.url))
 	w.awaitState(w.b, adminapi.ReplicationCurrent)
 	require.Equal(t, []string{"", "later"}, []string{w.there.read("deleted"), w.there.read("hidden")})
 }

@@ -16,21 +16,27 @@ import (
 	"catena/s3api/objects"
 )
 
-// hiddenMark is in the name of a deleted bucket. No request of a client can have it in a name.
+// This file applies the buckets of a catalog at a standby: it creates them, copies their settings, and hides those that the source
+// has deleted. A hidden bucket is renamed to NAME~DATE and keeps all its rows, so a promotion to an earlier time can bring it back.
+//
+// A bucket's tablet.Migration says who may write to it. Its Source names the pairing or the promotion, and its Run is the random
+// number that each write must name.
+
+// hiddenMark is in the name of a hidden bucket. No request of a client can have it in a name.
 const hiddenMark = "~"
 
 func hiddenName(name string, created int64) string { return fmt.Sprint(name, hiddenMark, created) }
 
 func isHidden(name string) bool { return strings.Contains(name, hiddenMark) }
 
-// inRun returns a context whose writes belong to the run of a replica.
+// inRun returns a context whose writes name a run, so that the bucket accepts them while it has that run.
 func inRun(ctx context.Context, run uint64) context.Context {
 	return objects.WithImport(ctx, objects.Import{Run: run, IsReplication: true})
 }
 
 // owns reports whether the applier may change a bucket.
 func (a *applier) owns(m tablet.Migration) bool {
-	if a.in.Attempt != 0 {
+	if a.isPromotion() {
 		return m.IsReplica() && m.Run == a.in.Attempt
 	}
 	return m.IsReplica() && m.Source == a.in.Pairing
@@ -39,7 +45,7 @@ func (a *applier) owns(m tablet.Migration) bool {
 // newMigration returns the state of a bucket that the applier creates or brings back.
 func (a *applier) newMigration() (m tablet.Migration, err error) {
 	m = tablet.Migration{IsReplication: true, Keep: a.in.Keep.Milliseconds(), Began: now().UnixMilli()}
-	if a.in.Attempt != 0 {
+	if a.isPromotion() {
 		m.State, m.Source, m.Run = tablet.ReplicaRewinding, a.in.promotedSource(), a.in.Attempt
 		return m, nil
 	}
@@ -54,25 +60,26 @@ func (a *applier) applyBuckets(ctx context.Context, want map[string]*bucket) err
 		return err
 	}
 	for name, rec := range records {
-		if a.shapes != nil && !a.owns(rec.Migration) {
+		if a.rewound != nil && !a.owns(rec.Migration) {
 			a.problems.add("bucket %s: it is still visible, because it was being created or migrated. `catena migrate finish` or `abandon` ends a migration", name)
 		}
-		if b := want[name]; isHidden(name) || !a.owns(rec.Migration) || b != nil && b.Created == rec.Created {
+		isAtSource := want[name] != nil && want[name].Created == rec.Created
+		if isAtSource || isHidden(name) || !a.owns(rec.Migration) {
 			continue
 		}
-		if err := a.tolerate("bucket "+name, a.hide(ctx, name, rec.Created)); err != nil {
+		if err := a.recordIfPermanent("bucket "+name, a.hide(ctx, name, rec.Created)); err != nil {
 			return err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
-		if err := a.tolerate("bucket "+name, a.applyBucket(ctx, want[name])); err != nil {
+		if err := a.recordIfPermanent("bucket "+name, a.applyBucket(ctx, want[name])); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hide follows the deletion of a bucket. All its rows stay as they are.
+// hide hides a bucket that the catalog lacks. All its rows stay as they are.
 func (a *applier) hide(ctx context.Context, name string, created int64) error {
 	defer a.cfg.Authorizer.Forget(name)
 	return a.cfg.Backend.RenameReplica(ctx, name, hiddenName(name, created), func(rec *tablet.Record) (err error) {
@@ -81,10 +88,10 @@ func (a *applier) hide(ctx context.Context, name string, created int64) error {
 			return errFenced
 		}
 		m.State, m.Finished = tablet.ReplicaDeleted, now().UnixMilli()
-		if a.in.Since.IsZero() { // no catalog of this source has had the bucket, so nothing shows that a client has deleted it
+		if !a.in.hasCatalog() { // no catalog of this source has had the bucket, so nothing shows that a client has deleted it
 			m.Shared = nothingShared
 		}
-		if a.in.Attempt == 0 { // the source knows the old run
+		if !a.isPromotion() { // fence the source's writes in flight
 			m.Run, err = a.cfg.Backend.NewRun()
 		}
 		return err
@@ -114,9 +121,9 @@ func (a *applier) applyBucket(ctx context.Context, b *bucket) error {
 			return errFenced
 		}
 		run, rec.Owner = rec.Migration.Run, b.Owner
-		needs, isRewound := a.shapes[rec.ID]
+		needs, isRewound := a.rewound[rec.ID]
 		if !isRewound {
-			needs = shape{needsVersioning: rec.Versioning != tablet.Unversioned, needsLock: rec.Lock.Enabled}
+			needs = bucketNeeds{needsVersioning: rec.Versioning != tablet.Unversioned, needsLock: rec.Lock.Enabled}
 		}
 		setVersioning(rec, b.Versioning, b.Lock, needs)
 		return nil
@@ -136,18 +143,19 @@ func (a *applier) applyBucket(ctx context.Context, b *bucket) error {
 	return a.applyQuota(ctx, b)
 }
 
-// applyLeniency fails while keys with a leading slash are here. Their deletion may still be on its way, and the source repeats.
+// applyLeniency copies whether the bucket accepts what S3 would refuse, such as keys with a leading slash. It fails while such keys
+// are here. Their deletion may still be on its way, and the source retries.
 func (a *applier) applyLeniency(ctx context.Context, b *bucket) error {
 	_, err := a.cfg.Backend.SetLenient(ctx, b.Name, b.IsLenient, false)
 	if objects.KindOf(err) == objects.KindNeedsUpgrade {
 		a.problems.add("the compatibility of the bucket %s: run `catena upgrade` at the standby", b.Name)
 		return nil
 	}
-	return a.tolerate("the compatibility of the bucket "+b.Name, err)
+	return a.recordIfPermanent("the compatibility of the bucket "+b.Name, err)
 }
 
-// setVersioning follows the versioning and object lock of a source, as far as the versions of a replica allow.
-func setVersioning(rec *tablet.Record, v tablet.Versioning, lock tablet.BucketLock, needs shape) {
+// setVersioning copies the versioning and object lock of the source, but keeps on what the bucket's versions need.
+func setVersioning(rec *tablet.Record, v tablet.Versioning, lock tablet.BucketLock, needs bucketNeeds) {
 	rec.Versioning, rec.Lock = v, lock
 	if needs.needsVersioning && v == tablet.Unversioned {
 		rec.Versioning = tablet.VersioningSuspended
@@ -174,7 +182,7 @@ func (a *applier) addBucket(ctx context.Context, b *bucket) error {
 	if objects.KindOf(err) != objects.KindNoSuchBucket {
 		return err
 	}
-	if err := a.update(ctx, func(*iam.Tx) error { return nil }); err != nil { // no record can fence a creation
+	if err := a.checkNotFenced(ctx); err != nil { // a new bucket has no run yet that could fence this
 		return err
 	}
 	return a.cfg.Backend.CreateReplica(ctx, tablet.Record{
@@ -219,7 +227,7 @@ func (a *applier) mapAccess(value []byte) []byte {
 
 func (a *applier) applyQuota(ctx context.Context, b *bucket) error {
 	account := iam.AccountID(b.Owner)
-	if _, limit := a.cfg.Directory.SpaceLimits(b.Owner, b.Name); limit == b.Quota || !a.isFollowed(account) {
+	if _, limit := a.cfg.Directory.SpaceLimits(b.Owner, b.Name); limit == b.Quota || !a.followsSource(account) {
 		return nil
 	}
 	return a.update(ctx, func(tx *iam.Tx) error { return tx.SetSpaceQuota(account, b.Name, b.Quota) })

@@ -19,7 +19,11 @@ import (
 	"catena/s3api/route"
 )
 
-// catalog is all that a standby gets besides versions. It has the JSON of each item by name.
+// This file defines the catalog, and reads it at the source. The source sends the items whose digests differ from the standby's, so
+// an item must encode to the same bytes as long as it does not change.
+
+// catalog is all that a standby gets besides versions: buckets with their settings, identities, named keys and targets. It has the
+// JSON of each item by name.
 type catalog map[string][]byte
 
 // The names of items begin with one of these.
@@ -30,7 +34,7 @@ const (
 	targetItem = "target/"
 )
 
-// itemName has no space, which separates the parts of the name of an entry in the history.
+// itemName has no space, because that separates the parts of a catalogEntry.
 var itemName = regexp.MustCompile(`^(bucket|entity|key|target)/[\w./-]{1,300}$`)
 
 // maxItem leaves room for the sealing in a record.
@@ -79,8 +83,8 @@ func totalDigest(digests map[string]string) string {
 	return digestOf(text)
 }
 
-// contents is a decoded catalog.
-type contents struct {
+// decodedCatalog is a decoded catalog.
+type decodedCatalog struct {
 	buckets  map[string]*bucket
 	entities []iam.Portable
 	keys     []namedKey
@@ -88,8 +92,8 @@ type contents struct {
 }
 
 // decode skips the items that are malformed.
-func (c catalog) decode(p *problems) contents {
-	out := contents{buckets: map[string]*bucket{}}
+func (c catalog) decode(p *problems) decodedCatalog {
+	out := decodedCatalog{buckets: map[string]*bucket{}}
 	for _, name := range slices.Sorted(maps.Keys(c)) {
 		var b bucket
 		var e iam.Portable
@@ -128,19 +132,20 @@ func (c catalog) addBucket(b *bucket, found *problems) error {
 	}
 }
 
-// readCatalog returns the catalog of this site, with admin as a key for S3 unless that is zero.
+// readCatalog returns the catalog of this site. records has its buckets. Applications may use the admin credentials, so unless
+// admin is zero, it is added as a key that is limited to S3.
 func (s *Service) readCatalog(ctx context.Context, out *outbound, admin iam.Key, records map[string]tablet.Record, found *problems) (catalog, error) {
 	c := catalog{}
-	snapshot, err := s.cfg.Directory.Latest(ctx) // an account is older than its buckets, so this follows the records
+	snapshot, err := s.cfg.Directory.Latest(ctx) // read after the buckets, so that it has the owner of each
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range snapshot.Export() {
 		isFirst := snapshot.IsFirstAccount(e.Account)
 		switch {
-		case isPairingUser(&e.Entity), isFirst && out.WithholdsFirst && e.Kind != iam.KindAccount:
+		case isPairingUser(&e.Entity), isFirst && out.WithholdsFirstAccount && e.Kind != iam.KindAccount:
 			continue
-		case isFirst && out.WithholdsFirst:
+		case isFirst && out.WithholdsFirstAccount:
 			e.Entity.Keys, e.Secrets = nil, nil
 		case isFirst && e.Kind == iam.KindAccount && admin.ID != "" && e.Entity.KeyIndex(admin.ID) < 0:
 			e.Entity.Keys = append(e.Entity.Keys, iam.AccessKey{ID: admin.ID, Created: e.Entity.Created, Active: true})

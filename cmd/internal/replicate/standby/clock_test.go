@@ -12,7 +12,7 @@ import (
 func TestAClockThatJumpsAheadFreesNothing(t *testing.T) {
 	a, b := newPair(t, "key")
 	// To the sweeper, an old record looks like a jump of the clock.
-	require.NoError(t, sweptRecord.write(t.Context(), b.own, new(now().Add(-time.Hour))))
+	require.NoError(t, sweptRecord.write(t.Context(), b.records, new(now().Add(-time.Hour))))
 	a.remove("data", "key")
 	b.awaitCopy(a)
 	time.Sleep(testKeep)
@@ -28,12 +28,12 @@ func TestAReturnClaimsNothingThatArrivedWhileTheClockWasAhead(t *testing.T) {
 	a.fill("data")
 	b.pairWith(a, time.Hour, false)
 	claimed := b.status().Standby.CompleteUpTo
-	_, err := reportRecord.update(t.Context(), b.own, func(r *progressReport) (*progressReport, error) {
+	_, err := reportRecord.update(t.Context(), b.records, func(r *progressReport) (*progressReport, error) {
 		r.Latest = now().Add(10 * time.Minute)
 		return r, nil
 	})
 	require.NoError(t, err)
-	b.lastReport = progressReport{} // so the history gets the next report
+	b.reports.lastLogged = progressReport{} // so the log gets the next report
 	b.awaitCopy(a)
 	require.True(t, b.status().Standby.CompleteUpTo.After(claimed))
 	require.False(t, b.promote(adminapi.PromoteRequest{At: now()}).CompleteUpTo.After(claimed))

@@ -13,12 +13,14 @@ import (
 	"catena/s3api/objects"
 )
 
-// This file tells an operator what a catalog changes at this site.
+// This file lists what applying a catalog would change in this site's identities, keys and bucket settings. A dry run of a
+// promotion prints that list. A site that becomes a standby with data of its own records it, because it keeps hidden objects, but
+// not the identities and settings that its source replaces.
 
 // maxChanges keeps a list of changes within the size of a record.
 const maxChanges = 2000
 
-// catalogItem is a bucket, an entity, an access key or a named key.
+// catalogItem is a bucket, an entity, an access key or a named key, reduced to what is compared.
 type catalogItem struct {
 	adminapi.SiteChange
 	created    time.Time
@@ -57,8 +59,8 @@ func (a *applier) addBucketItem(all catalogItems, b *bucket) {
 	all.add("bucket", hiddenName(b.Name, b.Created), b.Name, millis(b.Created), false, b.Lock, access, fmt.Sprint(b.Settings))
 }
 
-// readSides returns the items of this site, now and after a catalog has been applied.
-func (a *applier) readSides(ctx context.Context, want contents) (before, after catalogItems, _ error) {
+// readBeforeAndAfter returns the items of this site, now and as they would be after a catalog has been applied.
+func (a *applier) readBeforeAndAfter(ctx context.Context, want decodedCatalog) (before, after catalogItems, _ error) {
 	before, after = catalogItems{}, catalogItems{}
 	snapshot, err := a.cfg.Directory.Latest(ctx)
 	if err != nil {
@@ -84,7 +86,7 @@ func (a *applier) readSides(ctx context.Context, want contents) (before, after c
 	for _, k := range keys { // no named key is ever deleted
 		isDisabled := k.Disabled
 		for _, w := range want.keys {
-			if w.Name == k.Name && a.mapping().ID(w.Account) == k.Account && a.isFollowed(k.Account) {
+			if w.Name == k.Name && a.mapping().ID(w.Account) == k.Account && a.followsSource(k.Account) {
 				isDisabled = w.IsDisabled
 			}
 		}
@@ -114,7 +116,7 @@ func (a *applier) readSides(ctx context.Context, want contents) (before, after c
 
 // differences returns what applying a catalog would change, as far as isWanted selects it. What grants access comes first.
 func (a *applier) differences(ctx context.Context, c catalog, isWanted func(catalogItem) bool) (changes []adminapi.SiteChange, _ error) {
-	before, after, err := a.readSides(ctx, c.decode(new(problems)))
+	before, after, err := a.readBeforeAndAfter(ctx, c.decode(new(problems)))
 	if err != nil {
 		return nil, err
 	}
@@ -154,11 +156,12 @@ func limitChanges(all []adminapi.SiteChange) []adminapi.SiteChange {
 }
 
 // mayUndoChanges reports whether the next catalog can replace identities and settings that its source has never had.
-func (in *inbound) mayUndoChanges() bool { return in.HadData && in.Since.IsZero() && !in.HasHandedOver }
+func (in *inbound) mayUndoChanges() bool { return in.HadData && !in.hasCatalog() && !in.HasHandedOver }
 
-// recordOverrides precedes the first catalog at a site that was in use. That catalog undoes what only this site had, such as the
-// revocation of a key, and nothing else would remember it. promoted is when the source began to have changes of its own, or zero.
-func (a *applier) recordOverrides(ctx context.Context, c catalog, promoted time.Time) error {
+// recordUndoneChanges runs before the first catalog is applied at a site that was in use. That catalog undoes the changes that only
+// this site had, such as the revocation of a key, so they are recorded for the operator. It leaves out what was probably changed at
+// the source. promoted is when the source began to accept changes of its own, or zero.
+func (a *applier) recordUndoneChanges(ctx context.Context, c catalog, promoted time.Time) error {
 	if !a.in.mayUndoChanges() {
 		return nil
 	}
@@ -170,24 +173,24 @@ func (a *applier) recordOverrides(ctx context.Context, c catalog, promoted time.
 			isExpected := it.Kind == string(iam.KindAccount)
 			isNewAtSource := !promoted.IsZero() && it.created.After(promoted)
 			return !isExpected && !isNewAtSource
-		case adminapi.EffectGoes: // the source has had an earlier one, and deleted it. Dates have whole seconds
-			return it.Kind != "bucket" && !it.created.Before(a.in.Shared.Truncate(time.Second))
+		case adminapi.EffectGoes: // the source knew an older item, and has deleted it. Dates have whole seconds
+			return it.Kind != "bucket" && !it.created.Before(a.in.SourceHasUpTo.Truncate(time.Second))
 		}
 		return it.Effect != adminapi.EffectDisabled
 	})
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	earlier, err := a.readOverrides(ctx) // an interrupted attempt has applied some of them
+	earlier, err := a.readUndoneChanges(ctx) // an interrupted attempt has applied some of them
 	if err != nil {
 		return err
 	}
 	earlier = slices.DeleteFunc(earlier, func(e adminapi.SiteChange) bool { return slices.Contains(changes, e) })
-	return overriddenRecord.write(ctx, a.received, new(limitChanges(append(changes, earlier...))))
+	return undoneRecord.write(ctx, a.sourceRecords, new(limitChanges(append(changes, earlier...))))
 }
 
-func (s *Service) readOverrides(ctx context.Context) ([]adminapi.SiteChange, error) {
-	all, err := overriddenRecord.readIntact(ctx, s.own)
+func (s *Service) readUndoneChanges(ctx context.Context) ([]adminapi.SiteChange, error) {
+	all, err := undoneRecord.readIntact(ctx, s.records)
 	if all == nil {
 		return nil, err
 	}

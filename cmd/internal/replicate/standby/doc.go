@@ -1,11 +1,20 @@
-// Package standby receives replicas, pairs two sites, and promotes a standby. DESIGN.md has the states and the reasons.
+// Package standby pairs two sites, receives copies at the second one, and promotes it. DESIGN.md has the states and the reasons.
 //
-// At the source, a [Service] adds a replication to each bucket, and sends a catalog of buckets, identities and named keys. At the standby,
-// it records each catalog in a history, puts it into effect, and frees what has been kept long enough.
+// A standby is a read-only Catena that follows another one, its source. The source adds a replication to each bucket, which sends
+// the versions (package replicate). It also sends a catalog: all its buckets with their settings, its identities, named keys and
+// targets.
+//
+// The standby trusts its source only to add. It hides what the source deletes or replaces, keeps that for a set time, and logs each
+// state of the catalog. So a promotion, which makes the standby writable, can restore the state of an earlier time.
+//
+// The package also serves single replicas: buckets that receive copies at a site that is no standby.
+//
+// Each bucket that receives copies has a run, a random number that each write must name. The directory of identities has a writer
+// for the same purpose. Changing them fences the previous writer: its requests in flight can no longer commit.
 //
 // Invariants:
-//   - No request of the source removes bytes, or an entry of the history, at a standby.
-//   - Each change of a request is conditional on the pairing: on the run of its bucket, or on the writer of the directory. A promotion
+//   - No request of the source frees bytes at a standby, or removes an entry of its catalog log.
+//   - Each change that the source makes is conditional on the run of its bucket, or on the writer of the directory. A promotion
 //     replaces both before it changes anything else.
 //   - A bucket of a standby never accepts a client's write before the promotion has restored all buckets and identities.
 package standby

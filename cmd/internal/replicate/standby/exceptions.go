@@ -11,10 +11,14 @@ import (
 	"catena/cmd/internal/replicate"
 )
 
-// Exceptions name at most maxExceptions keys in maxExceptionBytes of JSON, because a promotion must store them in a full store.
+// This file summarizes the keys that could not be copied to a standby. One failed key stops the time up to which the copy is
+// complete. So the status also has exceptions: some of the failed keys, and the later time up to which all else is copied.
+
+// Exceptions name at most maxExceptions keys in maxExceptionBytes of JSON, because a promotion must store them even if the disks
+// are full.
 const maxExceptions, maxExceptionBytes = 10, 4 << 10
 
-// exceptionsOf returns the failed changes of some reports without a time, or nil if there are none.
+// exceptionsOf returns the failed changes of some reports, or nil if there are none. The caller sets the time.
 func (s *Service) exceptionsOf(ctx context.Context, reports []adminapi.ReplicationStatus) (*adminapi.Exceptions, error) {
 	e := &adminapi.Exceptions{}
 	for _, r := range reports {
@@ -22,7 +26,7 @@ func (s *Service) exceptionsOf(ctx context.Context, reports []adminapi.Replicati
 		if r.Failed == 0 || len(e.Keys) > maxExceptions {
 			continue
 		}
-		detailed, err := s.cfg.Engine.Reports(ctx, r.Bucket)
+		detailed, err := s.cfg.Replications.Reports(ctx, r.Bucket)
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +74,7 @@ func minTime(a, b time.Time) time.Time {
 	return b
 }
 
-// limitTimes makes a status claim nothing after t, and nothing at all if t is zero.
+// limitTimes lowers the times up to which a status calls the copy complete to t. A zero t withdraws them.
 func limitTimes(status *adminapi.SourceStatus, t time.Time) {
 	status.CompleteUpTo = minTime(status.CompleteUpTo, t)
 	if e := status.Except; e != nil {

@@ -86,10 +86,10 @@ func TestWhatASourceLosesWhileItIsPairedIsAnOnlyCopy(t *testing.T) {
 	a.remove("data", "deleted")
 	a.put("data", "replaced")
 	b.awaitCopy(a)
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "data", "", true))
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", true))
 	a.remove("data", "lost")
 	require.NoError(t, a.cfg.Backend.ChangeSubscribers(t.Context(), "data", func([]tablet.Subscriber) ([]tablet.Subscriber, error) { return nil, nil }))
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "data", "", false))
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", false))
 	a.sendUntil(func() bool { return len(b.keys("data")) == 1 })
 	require.Equal(t, []string{"data/lost"}, b.onlyCopies())
 }

@@ -14,7 +14,7 @@ import (
 func TestAHandoverThatCannotEndDoesNotBegin(t *testing.T) {
 	for words, obstruct := range map[string]func(*site){
 		"first copy": func(a *site) { a.fill("new", "key") },
-		"paused":     func(a *site) { require.NoError(a.t, a.cfg.Engine.SetPaused(a.t.Context(), "data", "", true)) },
+		"paused":     func(a *site) { require.NoError(a.t, a.cfg.Replications.SetPaused(a.t.Context(), "data", "", true)) },
 		"held":       func(a *site) { a.recoveries.Add(1) },
 	} {
 		t.Run(words, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestAPromotionCountsWhatAFirstCopyHasMissed(t *testing.T) {
 	b.follow(a)
 	b.promote(adminapi.PromoteRequest{})
 	a.goBack(b)
-	a.isTallyStale.Store(false)
-	require.NoError(t, tallyRecord.write(t.Context(), a.own, nil))
+	a.needsRecount.Store(false)
+	require.NoError(t, keptCountRecord.write(t.Context(), a.records, nil))
 	require.EqualValues(t, 2, a.promote(adminapi.PromoteRequest{}).Kept.OnlyCopies)
 }

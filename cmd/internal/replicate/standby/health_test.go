@@ -37,7 +37,7 @@ func (s *site) awaitState(state string) {
 func (s *site) awaitReport(bucket string, holds func(adminapi.ReplicationStatus) bool) {
 	s.t.Helper()
 	require.Eventually(s.t, func() bool {
-		all, err := s.cfg.Engine.Reports(s.t.Context(), bucket)
+		all, err := s.cfg.Replications.Reports(s.t.Context(), bucket)
 		return err == nil && len(all) == 1 && holds(all[0])
 	}, patience, 20*time.Millisecond)
 }
@@ -84,7 +84,7 @@ func TestAHandoverIsCancelledIfTheStandbyBreaks(t *testing.T) {
 	require.False(t, b.status().Standby.HasHandedOver)
 	require.Equal(t, adminapi.SiteHandingOver, a.status().Source.State)
 
-	a.sender.unfitSince = a.sender.unfitSince.Add(-unfitGrace)
+	a.sender.unhealthySince = a.sender.unhealthySince.Add(-unhealthyGrace)
 	a.awaitState(adminapi.SiteSending)
 	a.put("data", "writable again")
 }
@@ -136,7 +136,7 @@ func TestASingleReplicaReportsItsHealthAndItsLosses(t *testing.T) {
 	a.fillLarge()
 	for _, bucket := range []string{"data", "locked"} {
 		r := rule.Replication{Bucket: bucket, Rules: rule.Rules{{}}, Target: rule.Target{Endpoint: b.endpoint, Bucket: bucket, AccessKey: b.admin.ID}}
-		_, err := a.cfg.Engine.Put(t.Context(), r, b.admin.Secret, replicate.PutOptions{})
+		_, err := a.cfg.Replications.Put(t.Context(), r, b.admin.Secret, replicate.PutOptions{})
 		require.NoError(t, err)
 	}
 	isComplete := func(r adminapi.ReplicationStatus) bool {

@@ -46,7 +46,7 @@ type site struct {
 	admin    iam.Key
 	s3       *minio.Client
 	sender   *sender
-	// recoveries stands for the history of the cluster.
+	// recoveries stands for the recovery id of the cluster.
 	recoveries atomic.Int64
 	// feature is the feature level.
 	feature atomic.Uint32
@@ -91,15 +91,15 @@ func newSiteWith(t *testing.T, name string, disks *idle.Tracker) *site {
 	engine, err := replicate.New(replicate.Config{
 		Backend: backend, Registry: records, Allowed: allowed,
 		Tablets: memory.Tablets, DialPeer: Dialer(records), CheckEvery: 100 * time.Millisecond, Disks: disks,
-		Suspects: func(context.Context) []cluster.ObjectName {
+		SuspectedDamage: func(context.Context) []cluster.ObjectName {
 			_, names := backend.UnrepairedReads(100)
 			return names
 		},
-		History: func() string { return fmt.Sprint(s.recoveries.Load()) },
+		RecoveryID: func() string { return fmt.Sprint(s.recoveries.Load()) },
 	})
 	require.NoError(t, err)
 	s.Service = New(Config{
-		Backend: backend, Directory: directory, Authorizer: authorizer, Keyring: memory.Keys, Engine: engine, Secrets: secrets, Allowed: allowed,
+		Backend: backend, Directory: directory, Authorizer: authorizer, Keyring: memory.Keys, Replications: engine, Secrets: secrets, Allowed: allowed,
 		Disks: disks, Feature: s.feature.Load, Health: func(context.Context) adminapi.SiteHealth { return *s.facts.Load() },
 		Site: name, FirstAccount: first, Admin: func() iam.Key { return s.admin }, IsLeader: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -250,7 +250,7 @@ func (s *site) addUser(name string) (key iam.Key) {
 func (s *site) onlyCopies() (names []string) {
 	s.t.Helper()
 	time.Sleep(testKeep)
-	in, err := inboundRecord.read(s.t.Context(), s.own)
+	in, err := inboundRecord.read(s.t.Context(), s.records)
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.sweep(s.t.Context(), in))
 	for q := (adminapi.KeptRequest{Action: adminapi.ListKept, OnlyCopies: true}); ; {

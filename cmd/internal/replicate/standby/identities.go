@@ -11,6 +11,9 @@ import (
 	"catena/s3api/iam"
 )
 
+// This file applies the identities of a catalog at a standby: accounts, users, groups, roles, policies and their keys. The
+// standby's first account operates the site, so the source may change it only if inbound.FirstAccountFrom is set.
+
 // applyIdentities makes the directory equal to the source's. Changes can wait for each other's names and keys, so it repeats those
 // that fail while any succeeds. A user or role that still fails then, as in a swap of names, is removed and imported again.
 func (a *applier) applyIdentities(ctx context.Context, entities []iam.Portable) error {
@@ -18,12 +21,12 @@ func (a *applier) applyIdentities(ctx context.Context, entities []iam.Portable) 
 	if err != nil {
 		return err
 	}
-	exposed, err := a.exposedKeys(ctx)
+	sentKeys, err := a.sentAdminKeys(ctx)
 	if err != nil {
 		return err
 	}
-	for i := range entities { // earlier admin credentials of this site return, and the source may have lifted their limit
-		limitKeys(&entities[i].Entity, exposed)
+	for i := range entities { // this site's old admin credentials come back as keys, and must stay limited to S3
+		limitKeys(&entities[i].Entity, sentKeys)
 	}
 	failed, reasons, err := a.commitAll(ctx, a.planIdentities(snapshot, entities))
 	if err != nil {
@@ -48,7 +51,7 @@ func (a *applier) applyIdentities(ctx context.Context, entities []iam.Portable) 
 
 // planIdentities leaves out what belongs to this site: the users of pairings, and the first account unless it follows the source's.
 func (a *applier) planIdentities(snapshot *iam.Snapshot, entities []iam.Portable) []protocol.Change {
-	isOwn := func(e iam.Portable) bool { return !a.isFollowed(e.Account) || isPairingUser(&e.Entity) }
+	isOwn := func(e iam.Portable) bool { return !a.followsSource(e.Account) || isPairingUser(&e.Entity) }
 	var wanted []iam.Portable
 	for _, e := range entities {
 		e = a.mapping().Entity(e)
@@ -80,7 +83,7 @@ func (a *applier) localize(snapshot *iam.Snapshot, e *iam.Portable) {
 	e.Secrets = secrets
 }
 
-// commitAll returns the changes that fail although no other one succeeds any more, and their errors.
+// commitAll commits changes in batches, and retries those that fail while any succeeds. It returns the rest with their errors.
 func (a *applier) commitAll(ctx context.Context, changes []protocol.Change) (failed []protocol.Change, reasons []error, _ error) {
 	for batch := range accounts.Batches(changes) {
 		errs := make([]error, len(batch))
@@ -125,7 +128,7 @@ func (a *applier) remove(tx *iam.Tx, id string) error {
 	}
 	contents := []iam.Kind{iam.KindPolicy, iam.KindGroup, iam.KindProvider, iam.KindRole, iam.KindUser}
 	hasContents := func(k iam.Kind) bool { return tx.Count(k, id) > 0 }
-	if !a.isFollowed(e.Account) || isPairingUser(e) || slices.ContainsFunc(contents, hasContents) {
+	if !a.followsSource(e.Account) || isPairingUser(e) || slices.ContainsFunc(contents, hasContents) {
 		return errNotRemovable
 	}
 	return tx.Delete(e)
@@ -138,7 +141,7 @@ func (a *applier) disableKeys(ctx context.Context) error {
 		return err
 	}
 	for _, account := range all {
-		if !a.isFollowed(account.ID) {
+		if !a.followsSource(account.ID) {
 			continue
 		}
 		if err := a.update(ctx, func(tx *iam.Tx) error { return a.disableAccount(tx, account.ID) }); err != nil {
@@ -148,7 +151,8 @@ func (a *applier) disableKeys(ctx context.Context) error {
 	return nil
 }
 
-// disableAccount spares the keys of the pairing. All that they can still do is learn of the promotion, which makes the old site read-only.
+// disableAccount disables all keys of an account but those of the pairing. All that they can still do is learn of the promotion,
+// which makes the old site read-only.
 func (a *applier) disableAccount(tx *iam.Tx, account string) error {
 	if err := tx.DisableAccountKeys(account); err != nil {
 		return err

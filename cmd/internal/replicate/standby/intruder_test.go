@@ -112,7 +112,7 @@ func (s *site) secretOf(accessKey string) string {
 // sweepNow frees what is due, and returns what the site still keeps.
 func (s *site) sweepNow() (kept adminapi.KeptPage) {
 	s.t.Helper()
-	in, err := inboundRecord.read(s.t.Context(), s.own)
+	in, err := inboundRecord.read(s.t.Context(), s.records)
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.sweep(s.t.Context(), in))
 	for q := (adminapi.KeptRequest{Action: adminapi.ListKept}); ; {

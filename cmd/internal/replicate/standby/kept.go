@@ -16,6 +16,12 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file implements `catena replicate kept`. A standby does not free the versions and buckets that its source deletes or
+// replaces. It hides them, and keeps them for a set time. An only copy is a kept version that no client has deleted, and it never
+// expires (onlycopies.go).
+//
+// Some kept rows have no data. They record the earlier tags and locks of a version, and are not listed.
+
 // keptPage is the number of kept rows that one request examines.
 const keptPage = 1000
 
@@ -45,28 +51,28 @@ func (s *Service) Kept(ctx context.Context, q adminapi.KeptRequest) (page admina
 		err = refuse("unknown action %q", q.Action)
 	}
 	if q.Action != adminapi.ListKept && page.Next.Bucket == "" {
-		s.isTallyStale.Store(true)
+		s.needsRecount.Store(true)
 	}
 	if err != nil || q.Bucket != "" || page.Next.Bucket != "" {
 		return page, err
 	}
-	page.Overridden, err = s.readOverrides(ctx)
+	page.Overridden, err = s.readUndoneChanges(ctx)
 	if err == nil && q.Action == adminapi.DiscardKept {
-		err = overriddenRecord.write(ctx, s.own, nil)
+		err = undoneRecord.write(ctx, s.records, nil)
 	}
 	return page, err
 }
 
-// forgetEarlierStates keeps a promotion from returning to a time whose versions are about to be discarded. If the operator discards only
-// a part, the promotion counts what it lacks instead.
+// forgetEarlierStates runs before everything kept is discarded. It moves the earliest time to which a promotion can return to now.
+// If the operator discards only a part, that time stays, and a promotion counts the versions that it lacks.
 func (s *Service) forgetEarlierStates(ctx context.Context, q adminapi.KeptRequest) error {
-	_, err := inboundRecord.update(ctx, s.own, func(in *inbound) (*inbound, error) {
+	_, err := inboundRecord.update(ctx, s.records, func(in *inbound) (*inbound, error) {
 		switch {
 		case in == nil:
 		case in.State == adminapi.SitePromoting:
 			return nil, refuse("a promotion has not ended, and may need what is kept: repeat `catena replicate promote` first")
-		case q.Bucket == "" && !q.OnlyCopies && !in.Since.IsZero():
-			in.Since = now()
+		case q.Bucket == "" && !q.OnlyCopies && in.hasCatalog():
+			in.RestorableSince = now()
 		}
 		return in, nil
 	})
@@ -87,7 +93,7 @@ func describeKept(bucket string, it *cluster.Row) adminapi.KeptVersion {
 	return v
 }
 
-// walkKept lists, restores or discards a page.
+// walkKept lists, restores or discards one page of kept versions, bucket by bucket.
 func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records map[string]tablet.Record, page *adminapi.KeptPage) error {
 	atRisk, err := s.readWindows(ctx)
 	if err != nil {
@@ -119,7 +125,7 @@ func (s *Service) walkKept(ctx context.Context, q adminapi.KeptRequest, records 
 	return nil
 }
 
-// walkRows sets page.Next if the bucket may have more rows.
+// walkRows does the work of walkKept in one bucket. It sets page.Next if the bucket may have more rows.
 func (s *Service) walkRows(ctx context.Context, atRisk riskWindows, q adminapi.KeptRequest, bucket string, after adminapi.KeptCursor, page *adminapi.KeptPage) error {
 	var rows []cluster.Row
 	id, _ := tablet.ParseKeptID(after.ID) // it is zero at the start

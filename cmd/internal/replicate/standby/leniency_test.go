@@ -49,7 +49,7 @@ func TestAReturnToATimeBringsBackItsLeniencyAndItsKeys(t *testing.T) {
 	a.fill("app", "key")
 	a.setLenient("app", true)
 	b.follow(a)
-	_, err := inboundRecord.update(t.Context(), b.own, func(in *inbound) (*inbound, error) {
+	_, err := inboundRecord.update(t.Context(), b.records, func(in *inbound) (*inbound, error) {
 		in.Keep = time.Hour
 		return in, nil
 	})

@@ -86,7 +86,7 @@ func (s *site) requireReadableLike(source *site) {
 func (s *site) verifyData(bucket string) adminapi.ReplicationJob {
 	s.t.Helper()
 	for in := (adminapi.ReplicationJobRequest{Action: adminapi.VerifyReplication, Bucket: bucket, Data: true}); ; {
-		job, err := s.cfg.Engine.Job(s.t.Context(), in)
+		job, err := s.cfg.Replications.Job(s.t.Context(), in)
 		require.NoError(s.t, err)
 		if job.IsDone {
 			return job

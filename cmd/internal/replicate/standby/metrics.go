@@ -31,7 +31,7 @@ func (s *Service) runObserver(ctx context.Context) {
 	}
 }
 
-// roles has a site's status in both roles. One that it does not have is zero.
+// roles has a site's status as a source and as a standby. That of a role that it does not have is zero.
 type roles struct {
 	source  adminapi.SourceStatus
 	standby adminapi.StandbyStatus

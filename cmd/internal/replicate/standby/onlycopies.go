@@ -10,18 +10,22 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// An only copy is what a standby hides although no client has deleted it. It must not expire, because it may exist nowhere else.
-// A source marks such versions as it removes them. It cannot name a bucket that it has lost, and a source of release 0.4 marks nothing.
-// So this file records the times in which all that gets hidden counts as an only copy.
+// This file decides which hidden versions of a standby are only copies. An only copy was hidden because the source lacks it,
+// although no client has deleted it. It may exist nowhere else, so it never expires.
+//
+// The source usually marks such a version as it removes it (native/clientchanges.go). But it cannot do so for a bucket that it has
+// lost, and a source of release 0.4 marks nothing. For those cases the standby records risk windows: whatever had arrived before a
+// window, and is hidden during it, counts as an only copy.
 
 const (
-	// nothingShared is the tablet.Migration.Shared of a bucket of which the source may have nothing.
+	// nothingShared is stored in tablet.Migration.Shared, the time up to which the source has a bucket's writes, if it may have none
+	// of them.
 	nothingShared = math.MinInt64
 	// maxWindows bounds the record that a source can make its standby write.
 	maxWindows = 64
 )
 
-// riskWindow is a time in which a standby cannot tell its source's deletions from its losses.
+// riskWindow is a time during which a standby cannot tell its source's deletions from its losses.
 type riskWindow struct {
 	From time.Time `json:"from"`
 	// Until is zero while the window is open.
@@ -32,7 +36,7 @@ type riskWindow struct {
 	Resumed time.Time `json:"released_at"`
 }
 
-// covers reports whether the source may have lost a version that was visible until a time.
+// covers reports whether the source may have lost a version, which the standby has hidden at the time until.
 func (w riskWindow) covers(o *tablet.Object, until int64) bool {
 	if o.Trace.IsNote || o.Trace.Arrived > w.Arrived.UnixMilli() || until+tablet.ClockTolerance < w.From.UnixMilli() {
 		return false
@@ -40,22 +44,23 @@ func (w riskWindow) covers(o *tablet.Object, until int64) bool {
 	if w.Until.IsZero() || until <= w.Until.UnixMilli()+tablet.ClockTolerance {
 		return true
 	}
-	// The source could not hide a locked version in time.
+	// A version in the mode Compliance could not be hidden during the window, so its later removal may still be due to the loss.
 	retention := o.Meta.Lock.Retention
 	return retention.Mode == tablet.Compliance && retention.Until+tablet.ClockTolerance > w.From.UnixMilli()
 }
 
 type riskWindows []riskWindow
 
+// readWindows returns all risk windows. A pairing that release 0.4 has recorded counts as one that never closes.
 func (s *Service) readWindows(ctx context.Context) (all riskWindows, _ error) {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in == nil {
 		return nil, err
 	}
-	for _, t := range in.Unshared {
+	for _, t := range in.LegacyPairings {
 		all = append(all, riskWindow{From: t, Arrived: t})
 	}
-	stored, err := windowsRecord.read(ctx, s.own)
+	stored, err := windowsRecord.read(ctx, s.records)
 	if err != nil || stored == nil {
 		return all, err
 	}
@@ -66,12 +71,13 @@ func (all riskWindows) cover(o *tablet.Object, until int64) bool {
 	return slices.ContainsFunc(all, func(w riskWindow) bool { return w.covers(o, until) })
 }
 
-// markOnlyCopy completes the trace of a kept row.
+// markOnlyCopy marks a kept row as an only copy if a window covers it. It changes only the row in memory.
 func (all riskWindows) markOnlyCopy(o *tablet.Object) {
 	o.Trace.IsOnlyCopy = o.Trace.IsOnlyCopy || all.cover(o, o.Trace.Until)
 }
 
-// isOnlyCopyIn reports whether a version that is left in a hidden bucket is an only copy.
+// isOnlyCopyIn reports whether a version in a hidden bucket is an only copy: the source never had the bucket, a client wrote the
+// version here too late for it to be copied, or a window covers it.
 func (all riskWindows) isOnlyCopyIn(m tablet.Migration, o *tablet.Object) bool {
 	isUnsentWrite := !o.Trace.IsCopy && o.Modified > m.Shared
 	return m.Shared == nothingShared || isUnsentWrite || all.cover(o, m.Finished)
@@ -85,23 +91,23 @@ func lastWindow(all *[]riskWindow) riskWindow {
 	return (*all)[len(*all)-1]
 }
 
-// openWindowIfDue precedes all that a source hides. It opens a window if the source has gone on after another recovery, or if it
-// is about to compare the sites for the first time, and either site may run release 0.4, which knows no marks.
+// openWindowIfDue runs before the source can hide anything. It opens a window if the source has been resumed after another
+// recovery. It also does for the first copy to a site that has data, if either site may run release 0.4.
 func (c *call) openWindowIfDue(ctx context.Context) error {
 	hasMarks := c.MarksOnlyCopies && c.requireSwitchLevel() == nil
-	isUnmarked := !hasMarks && c.in.HadData && c.in.Since.IsZero()
+	isUnmarked := !hasMarks && c.in.HadData && !c.in.hasCatalog()
 	isDue := func(last riskWindow) bool { return isUnmarked || c.Resumed.After(last.Resumed) }
 	return c.changeWindows(ctx, isDue, func(all []riskWindow) []riskWindow { return openWindow(all, c.Resumed) })
 }
 
-// keepIfForgotten deals with a source that no longer knows its standby. It may have lost that record together with objects, and has
-// nothing left to hold. So the operator must consent, and a window opens.
-func (s *Service) keepIfForgotten(ctx context.Context, q *adminapi.AcceptSource) (isForgotten bool, _ error) {
-	in, err := inboundRecord.read(ctx, s.own)
+// checkForgottenStandby handles the pairing with a source that no longer knows this standby. The source may have lost that record
+// together with objects, and has no replication left that could be held. So the operator must consent, and a window opens.
+func (s *Service) checkForgottenStandby(ctx context.Context, q *adminapi.AcceptSource) (isForgotten bool, _ error) {
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return false, err
 	}
-	hasCopies := in != nil && in.State == adminapi.SiteStandby && in.Source == q.Source.ID && !in.Since.IsZero()
+	hasCopies := in != nil && in.State == adminapi.SiteStandby && in.Source == q.Source.ID && in.hasCatalog()
 	if !hasCopies || q.Source.Standby == s.cfg.Site {
 		return false, nil
 	}
@@ -114,10 +120,11 @@ func (s *Service) keepIfForgotten(ctx context.Context, q *adminapi.AcceptSource)
 	return true, s.changeWindows(ctx, always, func(all []riskWindow) []riskWindow { return openWindow(all, time.Time{}) })
 }
 
+// openWindow appends a window that begins now. It extends the last one instead if that is still open, or there are too many.
 func openWindow(all []riskWindow, resumed time.Time) []riskWindow {
 	last := lastWindow(&all)
 	next := riskWindow{From: now(), Arrived: now(), Resumed: maxTime(resumed, last.Resumed)}
-	if n := len(all); n > 0 && (last.Until.IsZero() || n >= maxWindows) { // extending the last window only keeps more
+	if n := len(all); n > 0 && (last.Until.IsZero() || n >= maxWindows) { // a longer window is safe: it only keeps more
 		next.From, all = last.From, all[:n-1]
 	}
 	return append(all, next)
@@ -137,18 +144,18 @@ func (s *Service) closeWindow(ctx context.Context, copiedUpTo time.Time) error {
 	}
 	return s.changeWindows(ctx, isDue, func(all []riskWindow) []riskWindow {
 		all[len(all)-1].Until = now()
-		s.isTallyStale.Store(true)
+		s.needsRecount.Store(true)
 		return all
 	})
 }
 
 // changeWindows writes windowsRecord only if isDue accepts its last window.
 func (s *Service) changeWindows(ctx context.Context, isDue func(last riskWindow) bool, change func([]riskWindow) []riskWindow) error {
-	stored, err := windowsRecord.read(ctx, s.own)
+	stored, err := windowsRecord.read(ctx, s.records)
 	if err != nil || !isDue(lastWindow(stored)) {
 		return err
 	}
-	_, err = windowsRecord.update(ctx, s.received, func(all *[]riskWindow) (*[]riskWindow, error) {
+	_, err = windowsRecord.update(ctx, s.sourceRecords, func(all *[]riskWindow) (*[]riskWindow, error) {
 		if !isDue(lastWindow(all)) {
 			return all, nil
 		}

@@ -16,7 +16,7 @@ import (
 
 func TestAResumedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
 	a, b := newPair(t, "kept", "lost", "replaced")
-	ctx, engine := t.Context(), a.cfg.Engine
+	ctx, engine := t.Context(), a.cfg.Replications
 	a.fill("history")
 	require.NoError(t, a.s3.EnableVersioning(ctx, "history"))
 	a.put("history", "key")
@@ -25,7 +25,7 @@ func TestAResumedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
 	b.awaitCopy(a)
 
 	// The source loses a key, a version and a bucket, and no row records that.
-	require.NoError(t, engine.Hold(ctx))
+	require.NoError(t, engine.HoldReplications(ctx))
 	a.remove("data", "lost")
 	a.put("data", "replaced")
 	page, err := a.cfg.Backend.ListVersions(ctx, objects.ListVersions{Bucket: "history", Max: 1})
@@ -40,7 +40,7 @@ func TestAResumedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
 	require.Equal(t, []string{"gone"}, a.status().Source.LostBuckets)
 
 	for _, bucket := range []string{"data", "history", "gone"} {
-		require.NoError(t, engine.Release(ctx, bucket, ""))
+		require.NoError(t, engine.ResumeAndOverwrite(ctx, bucket, ""))
 	}
 	b.awaitCopy(a)
 	require.Equal(t, []string{"kept", "replaced"}, b.keys("data"))
@@ -51,7 +51,7 @@ func TestAResumedSourceLeavesWhatItLostAsOnlyCopies(t *testing.T) {
 	require.Empty(t, a.status().Source.LostBuckets)
 	require.EqualValues(t, 4, a.status().Source.StandbyOnlyCopies)
 
-	windows, err := windowsRecord.read(ctx, b.own)
+	windows, err := windowsRecord.read(ctx, b.records)
 	require.NoError(t, err)
 	require.NotZero(t, lastWindow(windows).Until, "later deletions must expire")
 }
@@ -75,7 +75,7 @@ func TestASourceThatHasForgottenItsStandbyLeavesWhatItLostAsOnlyCopies(t *testin
 	require.Equal(t, []string{"kept"}, b.keys("data"))
 	require.ElementsMatch(t, []string{"data/lost", "gone"}, b.onlyCopies())
 
-	windows, err := windowsRecord.read(ctx, b.own)
+	windows, err := windowsRecord.read(ctx, b.records)
 	require.NoError(t, err)
 	require.NotZero(t, lastWindow(windows).Until, "later deletions must expire")
 	b.follow(a) // a source that knows its standby needs no consent
@@ -146,14 +146,14 @@ func TestGoingBackKeepsABucketThatTheSourceHasLost(t *testing.T) {
 
 func TestASourceThatHasGoneBackToNoBucketsLeavesThemAsOnlyCopies(t *testing.T) {
 	a, b := newPair(t, "key")
-	old, err := confirmedRecord.read(t.Context(), a.own)
+	old, err := confirmedRecord.read(t.Context(), a.records)
 	require.NoError(t, err)
 	a.sender.step(t.Context())
 	a.sender.step(t.Context())
 	require.NoError(t, a.removeReplications(t.Context(), func(*rule.Replication) bool { return true }))
 	a.remove("data", "key")
 	require.NoError(t, a.s3.RemoveBucket(t.Context(), "data"))
-	require.NoError(t, confirmedRecord.write(t.Context(), a.own, old))
+	require.NoError(t, confirmedRecord.write(t.Context(), a.records, old))
 	b.awaitCopy(a)
 	require.Equal(t, []string{"data"}, b.onlyCopies())
 }

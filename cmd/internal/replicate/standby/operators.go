@@ -14,8 +14,11 @@ import (
 	"catena/s3api/policy"
 )
 
-// This file finds the keys and roles with which a source could operate this site after a promotion. They exist only if the
-// first account follows the source, as it does at the site that was the source first.
+// This file protects a site from operators that an intruder at its source has added. Only keys and roles of the first account can
+// operate a cluster. After a switch of sites, the old site's first account follows the new source, which can therefore add some.
+//
+// So a site that becomes a standby records a digest of each key and role that can operate it. A promotion lists those with a new
+// digest, and a switch refuses them unless the operator trusts them.
 
 // operatorsRecord has the digests of the keys and roles that could operate the site when it last became a standby. Without it, all are new.
 const operatorsRecord record[[]string] = "operators"
@@ -25,8 +28,9 @@ func isHarmless(p *policy.Policy) bool {
 	return p.AllowsOnly("s3:", "sqs:", "sts:", "iam:get", "iam:list")
 }
 
-// openKeys returns the keys of an entity that work, and that no policy of their own makes harmless. Their sessions have the same limits.
-func openKeys(snapshot *iam.Snapshot, e *iam.Entity) []iam.AccessKey {
+// unrestrictedKeys returns the active keys of an entity that no policy of their own limits to harmless actions. A session has the
+// limits of its key.
+func unrestrictedKeys(snapshot *iam.Snapshot, e *iam.Entity) []iam.AccessKey {
 	return slices.DeleteFunc(slices.Clone(e.Keys), func(k iam.AccessKey) bool {
 		return !k.IsActive(snapshot.Generation(e.Account)) || slices.ContainsFunc(append(slices.Clip(k.Inherited), k.Policy), func(text string) bool {
 			p, err := policy.Parse(text, policy.IdentityPolicy)
@@ -58,7 +62,7 @@ func digestOfRights(snapshot *iam.Snapshot, e *iam.Entity) string {
 	return digest
 }
 
-// digestOfKey has the epoch in place of the secret, with which it changes.
+// digestOfKey covers a key and the rights of its owner. The key's epoch stands in for its secret, since both change together.
 func digestOfKey(snapshot *iam.Snapshot, e *iam.Entity, k iam.AccessKey) string {
 	return digestOfAll(k.ID, k.Epoch, k.KeyOptions, digestOfRights(snapshot, e))
 }
@@ -72,7 +76,7 @@ func digestOfCallers(snapshot *iam.Snapshot, isWebOnly bool) string {
 		case e.Kind == iam.KindProvider, e.Kind == iam.KindRole:
 			digests = append(digests, digestOfRights(snapshot, e))
 		default:
-			for _, k := range openKeys(snapshot, e) {
+			for _, k := range unrestrictedKeys(snapshot, e) {
 				digests = append(digests, digestOfKey(snapshot, e, k))
 			}
 		}
@@ -89,7 +93,7 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 	}
 	first, found := iam.AccountID(s.cfg.FirstAccount), map[string]adminapi.NewOperator{}
 	addKeys := func(e *iam.Entity) {
-		for _, k := range openKeys(snapshot, e) {
+		for _, k := range unrestrictedKeys(snapshot, e) {
 			found[digestOfKey(snapshot, e, k)] = adminapi.NewOperator{ID: k.ID, Owner: e.ARN()}
 		}
 	}
@@ -133,9 +137,9 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 	return found, nil
 }
 
-// recordOperators precedes the step that makes a site a standby.
+// recordOperators records the current operators, before the site becomes a standby.
 func (s *Service) recordOperators(ctx context.Context) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in.isReadOnly() {
 		return err
 	}
@@ -144,7 +148,7 @@ func (s *Service) recordOperators(ctx context.Context) error {
 		return err
 	}
 	digests := slices.Sorted(maps.Keys(found))
-	return operatorsRecord.write(ctx, s.own, new(digests[:min(len(digests), maxOperators)]))
+	return operatorsRecord.write(ctx, s.records, new(digests[:min(len(digests), maxOperators)]))
 }
 
 // maxOperators keeps the record within its size. Further ones count as new.
@@ -152,15 +156,15 @@ const maxOperators = 10_000
 
 // newOperators returns those that have arrived or changed since the site became a standby.
 func (s *Service) newOperators(ctx context.Context) ([]adminapi.NewOperator, error) {
-	in, err := inboundRecord.read(ctx, s.own)
-	if err != nil || in == nil || in.FirstAs == "" {
+	in, err := inboundRecord.read(ctx, s.records)
+	if err != nil || in == nil || in.FirstAccountFrom == "" {
 		return nil, err
 	}
 	found, err := s.findOperators(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known, err := operatorsRecord.readIntact(ctx, s.own)
+	known, err := operatorsRecord.readIntact(ctx, s.records)
 	for _, digest := range *cmp.Or(known, new([]string)) {
 		delete(found, digest)
 	}

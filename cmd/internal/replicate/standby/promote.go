@@ -15,6 +15,14 @@ import (
 	"catena/s3api/iam"
 )
 
+// This file promotes a standby, which makes it writable. It needs no answer from the source. The steps are:
+//   - Record an attempt, a random number. The source's calls fail from then on.
+//   - Fence the source: make the attempt the only writer of the directory and of each bucket, which also ends requests in flight.
+//   - If a time is given, restore each key (rewind.go) and the catalog of buckets and identities to that time.
+//   - Open the buckets, record the promotion, and let clients write.
+//
+// Each step can be repeated. A new attempt begins at the first step, and fences the earlier one.
+
 // promoteWait is how long Promote waits for the end.
 const promoteWait = 5 * time.Second
 
@@ -28,13 +36,14 @@ type promotion struct {
 	problems []string
 	changes  []adminapi.SiteChange
 
+	// These count the keys that were examined, and the versions that were restored, were hidden, or have lost their bytes.
 	keys, restored, removed, lost atomic.Int64
-	// postdated counts the versions whose time of arrival is still in the future.
-	postdated atomic.Int64
+	// futureDated counts the versions whose time of arrival is in the future, because this site's clock was ahead.
+	futureDated atomic.Int64
 }
 
-// Promote makes a single replica or the whole standby writable. It needs no answer from the source. If the result is not done, the
-// same request follows the work. After a crash or an error, it begins again without harm.
+// Promote makes a single replica or the whole standby writable. If the result is not done yet, repeating the request polls the same
+// attempt. After a crash or an error, it begins again without harm.
 func (s *Service) Promote(ctx context.Context, q adminapi.PromoteRequest) (out adminapi.Promotion, err error) {
 	if err := s.requireUpgrade(); err != nil {
 		return out, err
@@ -46,7 +55,7 @@ func (s *Service) Promote(ctx context.Context, q adminapi.PromoteRequest) (out a
 		if !q.At.IsZero() || q.DisableKeys || q.Again {
 			return out, refuse("a single replica keeps no earlier states and has no copied keys, so --bucket goes with no other option")
 		}
-		return adminapi.Promotion{IsDone: true, Health: health.Bound(health.OfBucket(s.ownHealth(ctx), q.Bucket))}, s.promoteSingle(ctx, q.Bucket)
+		return adminapi.Promotion{IsDone: true, Health: health.Sanitize(health.OfBucket(s.health.get(ctx), q.Bucket))}, s.promoteSingle(ctx, q.Bucket)
 	}
 	q.At = q.At.UTC().Truncate(time.Millisecond)
 	p, err := s.joinPromotion(q)
@@ -83,7 +92,8 @@ func (s *Service) Promote(ctx context.Context, q adminapi.PromoteRequest) (out a
 	return out, err
 }
 
-// joinPromotion returns this gateway's attempt for a request. It replaces that for another one.
+// joinPromotion returns this gateway's attempt for a request, and starts one if there is none. It cancels the attempt for a
+// different request.
 func (s *Service) joinPromotion(q adminapi.PromoteRequest) (*promotion, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,12 +124,12 @@ func (s *Service) joinPromotion(q adminapi.PromoteRequest) (*promotion, error) {
 	return p, nil
 }
 
-// countOnlyCopies renews the count after a promotion. The command waits for that only at a site to which clients have written,
-// or if it would otherwise say that no write is missing.
+// countOnlyCopies counts again the hidden versions that may exist nowhere else. That is slow, so the command waits for it only if
+// its output depends on it: clients have written to this site, or it is about to say that no write is missing.
 func (s *Service) countOnlyCopies(ctx context.Context, q adminapi.PromoteRequest) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err == nil && in != nil && !in.HadData && !q.Again && !in.Report.IsFinal {
-		s.isTallyStale.Store(true)
+		s.needsRecount.Store(true)
 		return nil
 	}
 	if err := s.recount(ctx); err != nil {
@@ -154,7 +164,7 @@ func (s *Service) promote(ctx context.Context, p *promotion) error {
 	if in, err = s.fenceSource(ctx, in); err != nil {
 		return err
 	}
-	if err := s.checkOperators(ctx, p.request); err != nil { // only now can the source add none
+	if err := s.checkOperators(ctx, p.request); err != nil { // check again, now that the source can add no more
 		return err
 	}
 	a := &applier{Service: s, in: in}
@@ -162,10 +172,10 @@ func (s *Service) promote(ctx context.Context, p *promotion) error {
 		if err := s.stopRecording(ctx); err != nil {
 			return err
 		}
-		if a.shapes, err = s.rewindAll(ctx, in, p); err != nil {
+		if a.rewound, err = s.rewindAll(ctx, in, p); err != nil {
 			return err
 		}
-		if n := p.postdated.Load(); n > 0 {
+		if n := p.futureDated.Load(); n > 0 {
 			a.problems.add("%d versions arrived while a clock of this site was ahead, so they count as later. `catena replicate kept list` has them", n)
 		}
 		if err := a.apply(ctx, past); err != nil {
@@ -188,26 +198,26 @@ func (s *Service) promote(ctx context.Context, p *promotion) error {
 	if err != nil {
 		return err
 	}
-	s.cfg.Logger.Warn("promoted this standby", "at", in.At, "complete_up_to", in.Report.CompleteUpTo, "keys_disabled", in.DisableKeys)
+	s.cfg.Logger.Warn("promoted this standby", "at", in.RestoreTo, "complete_up_to", in.Report.CompleteUpTo, "keys_disabled", in.DisableKeys)
 	return s.endPromotion(ctx, in)
 }
 
-// beginPromotion records the attempt, from when on the source's calls fail. It returns the catalog to return to, or nil.
-// If there is nothing to do, the state of the record is promoted.
+// beginPromotion records the attempt, which makes the source's calls fail. It returns the catalog of the time to restore, or nil.
+// If the request repeats a promotion that has ended, it changes nothing, and the state of the result is promoted.
 func (s *Service) beginPromotion(ctx context.Context, q adminapi.PromoteRequest) (in *inbound, past catalog, err error) {
 	attempt, err := s.cfg.Backend.NewRun()
 	if err != nil {
 		return nil, nil, err
 	}
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	if err != nil {
 		return nil, nil, err
 	}
-	in, err = inboundRecord.update(ctx, s.own, func(in *inbound) (*inbound, error) {
+	in, err = inboundRecord.update(ctx, s.records, func(in *inbound) (*inbound, error) {
 		if in == nil {
-			return s.lostInbound(ctx, q, attempt)
+			return s.rebuildInbound(ctx, q, attempt)
 		}
-		isRepeated := !q.Again && (q.At.IsZero() || q.At.Equal(in.At)) && (!q.DisableKeys || in.DisableKeys)
+		isRepeated := !q.Again && (q.At.IsZero() || q.At.Equal(in.RestoreTo)) && (!q.DisableKeys || in.DisableKeys)
 		if in.State == adminapi.SitePromoted && isRepeated && out == nil {
 			return in, nil
 		}
@@ -216,23 +226,26 @@ func (s *Service) beginPromotion(ctx context.Context, q adminapi.PromoteRequest)
 		}
 		in.State, in.Attempt, in.DisableKeys = adminapi.SitePromoting, attempt, in.DisableKeys || q.DisableKeys
 		if !q.At.IsZero() {
-			in.At = q.At
+			in.RestoreTo = q.At
 		}
 		var err error
-		past, err = s.catalogAt(ctx, in.At) // before any change, because the history may be unreadable
+		past, err = s.catalogs.catalogAt(ctx, in.RestoreTo) // before any change, because the log may be unreadable
 		return in, err
 	})
 	return in, past, err
 }
 
-// lostInbound returns the record for a standby that has lost its own, as in a salvage.
-func (s *Service) lostInbound(ctx context.Context, q adminapi.PromoteRequest, attempt uint64) (*inbound, error) {
+// rebuildInbound returns the record for a standby that has lost its own in a recovery. It infers the pairing from a bucket.
+func (s *Service) rebuildInbound(ctx context.Context, q adminapi.PromoteRequest, attempt uint64) (*inbound, error) {
 	records, err := s.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, rec := range records {
-		if m := rec.Migration; m.State == tablet.ReplicaFollowing && m.Keep > 0 && m.Source != handoverSource && q.At.IsZero() {
+		m := rec.Migration
+		// A single replica keeps nothing, and a bucket that is frozen for a handover belongs to a source.
+		isOfStandby := m.State == tablet.ReplicaFollowing && m.Keep > 0 && m.Source != handoverSource
+		if isOfStandby && q.At.IsZero() {
 			keep := time.Duration(m.Keep) * time.Millisecond
 			return &inbound{State: adminapi.SitePromoting, Pairing: m.Source, Keep: keep, Attempt: attempt, DisableKeys: q.DisableKeys}, nil
 		}
@@ -240,6 +253,7 @@ func (s *Service) lostInbound(ctx context.Context, q adminapi.PromoteRequest, at
 	return nil, refuse("this site is not a standby, or has lost its history. Name a single replica with --bucket")
 }
 
+// checkPromotion returns why a promotion is refused. out is nil unless this site has a standby of its own.
 func checkPromotion(in *inbound, out *outbound, q adminapi.PromoteRequest) error {
 	isPromoted, earliest := in.State == adminapi.SitePromoted, in.earliest()
 	switch {
@@ -247,17 +261,17 @@ func checkPromotion(in *inbound, out *outbound, q adminapi.PromoteRequest) error
 		return refuse("this site is not a standby: it has one at %s. To correct the time of its own promotion, run `catena replicate unpair` first", out.Endpoint)
 	case isPromoted && q.Again && q.At.IsZero():
 		return refuse("--again needs the time to return to: pass --at")
-	case isPromoted && !q.Again && (q.At.IsZero() || q.At.Equal(in.At)):
+	case isPromoted && !q.Again && (q.At.IsZero() || q.At.Equal(in.RestoreTo)):
 		return refuse("this site has been promoted already. Disable keys with `catena account disable-keys`")
 	case isPromoted && !q.Again:
 		return refuse("this site has been promoted already. With --again it returns to the other time. The objects and buckets that clients have " +
 			"added since are then hidden and kept, but their changes of identities and settings are lost")
-	case !isPromoted && (q.At.IsZero() || q.At.Equal(in.At)):
+	case !isPromoted && (q.At.IsZero() || q.At.Equal(in.RestoreTo)):
 		return nil
 	case q.At.After(now()):
 		return refuse("%s is in the future: the standby's clock shows %s", formatTime(q.At), formatTime(now()))
-	case !in.Fenced.IsZero() && q.At.After(in.Fenced):
-		return refuse("the last state that came from the source is that of %s", formatTime(in.Fenced))
+	case !in.FencedAt.IsZero() && q.At.After(in.FencedAt):
+		return refuse("the last state that came from the source is that of %s", formatTime(in.FencedAt))
 	case earliest.IsZero():
 		return refuse("this site has no earlier states: it has never had the source's whole catalog, or has freed what it had kept")
 	case q.At.Before(earliest):
@@ -266,22 +280,9 @@ func checkPromotion(in *inbound, out *outbound, q adminapi.PromoteRequest) error
 	return nil
 }
 
-// catalogAt returns nil for the zero time.
-func (s *Service) catalogAt(ctx context.Context, t time.Time) (catalog, error) {
-	if t.IsZero() {
-		return nil, nil
-	}
-	states, err := s.statesAt(ctx, t.UnixMilli())
-	if err != nil {
-		return nil, err
-	}
-	c, _, err := s.openStates(ctx, states, nil)
-	return c, err
-}
-
 // changeAttempt changes the record unless another attempt has begun.
 func (s *Service) changeAttempt(ctx context.Context, mine *inbound, change func(*inbound)) (*inbound, error) {
-	return inboundRecord.update(ctx, s.own, func(in *inbound) (*inbound, error) {
+	return inboundRecord.update(ctx, s.records, func(in *inbound) (*inbound, error) {
 		if in == nil || in.Attempt != mine.Attempt {
 			return nil, errFenced
 		}
@@ -290,23 +291,24 @@ func (s *Service) changeAttempt(ctx context.Context, mine *inbound, change func(
 	})
 }
 
-// checkAttempt returns errFenced if another attempt has begun. A change that has read its own record before this check can commit
-// only before that attempt's fence.
+// checkAttempt returns errFenced if another attempt has begun. Callers use it inside the compare-and-set of another record. If it
+// succeeds, their change either commits before the newer attempt fences that record, or fails.
 func (s *Service) checkAttempt(ctx context.Context, mine *inbound) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err == nil && (in == nil || in.Attempt != mine.Attempt) {
 		return errFenced
 	}
 	return err
 }
 
-// fenceSource takes the directory and all buckets from the source, from clients and from earlier attempts.
+// fenceSource makes the attempt the only writer of the directory and of all buckets. That shuts out the source, clients and earlier
+// attempts. It then stores the last progress report, which can no longer change.
 func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error) {
 	err := s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
 		if err := s.checkAttempt(ctx, in); err != nil {
 			return err
 		}
-		return tx.SetSite(iam.Site{IsReadOnly: true, IsStandby: true, Writer: writerOf(in)})
+		return tx.SetSite(iam.Site{IsReadOnly: true, IsStandby: true, Writer: directoryWriter(in)})
 	})
 	if err != nil {
 		return nil, err
@@ -314,7 +316,7 @@ func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error
 	// A request in flight can rename a bucket that a pass has listed, so passes repeat until one finds nothing to change.
 	for isChanged := true; isChanged; {
 		var changes atomic.Int64
-		err := s.eachReplicaChange(ctx, in.isFenced, func(rec *tablet.Record) error {
+		err := s.eachReplicaChange(ctx, in.isTakenByPromotion, func(rec *tablet.Record) error {
 			m := &rec.Migration
 			if m.Run != in.Attempt {
 				changes.Add(1)
@@ -333,46 +335,47 @@ func (s *Service) fenceSource(ctx context.Context, in *inbound) (*inbound, error
 		}
 		isChanged = changes.Load() > 0
 	}
-	last, err := s.reportAt(ctx, in, in.At)
+	last, err := s.reports.at(ctx, in, in.RestoreTo)
 	if err != nil {
 		return nil, err
 	}
 	return s.changeAttempt(ctx, in, func(in *inbound) {
 		in.Report = last
-		if in.Fenced.IsZero() {
-			in.Fenced = now()
+		if in.FencedAt.IsZero() {
+			in.FencedAt = now()
 		}
 	})
 }
 
-// isFenced reports whether a promotion takes a bucket. A return to a time also takes those that were added here, so that it can hide them.
-// An unfinished migration cannot become a replica.
-func (in *inbound) isFenced(m tablet.Migration) bool {
-	if in.At.IsZero() {
+// isTakenByPromotion reports whether a promotion fences a bucket. One to an earlier time also takes the buckets that were added
+// here, so that it can hide them, except those of an unfinished migration.
+func (in *inbound) isTakenByPromotion(m tablet.Migration) bool {
+	if in.RestoreTo.IsZero() {
 		return m.Source == in.Pairing || m.Source == in.promotedSource()
 	}
 	return m.IsReplica() || !m.IsUnfinished()
 }
 
-// rewindAll returns all buckets to the time of the promotion. Deleted ones are included, so that no lock of a later version holds them.
-func (s *Service) rewindAll(ctx context.Context, in *inbound, p *promotion) (map[chain.BucketID]shape, error) {
+// rewindAll restores all buckets to the time of the promotion. It includes hidden ones, or the lock of a later version could keep
+// them from being freed.
+func (s *Service) rewindAll(ctx context.Context, in *inbound, p *promotion) (map[chain.BucketID]bucketNeeds, error) {
 	records, err := s.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
 		return nil, err
 	}
-	shapes := map[chain.BucketID]shape{}
+	rewound := map[chain.BucketID]bucketNeeds{}
 	for name, rec := range records {
 		if rec.Migration.Run != in.Attempt {
 			continue
 		}
-		if shapes[rec.ID], err = s.rewindBucket(ctx, in, p, name); err != nil {
+		if rewound[rec.ID], err = s.rewindBucket(ctx, in, p, name); err != nil {
 			return nil, fmt.Errorf("bucket %s: %w", name, err)
 		}
 	}
-	return shapes, nil
+	return rewound, nil
 }
 
-// openAll lets clients write to the buckets, as far as tablets are concerned.
+// openAll makes the tablets of all buckets accept the writes of clients. The gateways refuse those until endPromotion.
 func (s *Service) openAll(ctx context.Context, in *inbound) error {
 	records, err := s.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
@@ -392,7 +395,7 @@ func (s *Service) openAll(ctx context.Context, in *inbound) error {
 // endPromotion lets clients write.
 func (s *Service) endPromotion(ctx context.Context, in *inbound) error {
 	return s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
-		if tx.Site().Writer != writerOf(in) {
+		if tx.Site().Writer != directoryWriter(in) {
 			return nil
 		}
 		return tx.SetSite(iam.Site{})

@@ -27,7 +27,13 @@ import (
 	"catena/s3api/sigv4"
 )
 
-// Attach adds the calls of package replica, and the refusals of a read-only site, to a server that already has imports.
+// This file serves the calls of another site (package replica) on the S3 port. It authorizes and dispatches them, and handles those
+// with which a source sends its catalog and its progress to its standby. replicacalls.go has the calls about one bucket.
+//
+// The catalog has all that a standby gets besides versions. The source asks for the digests of its items, sends those that differ,
+// and then asks to apply it.
+
+// Attach adds the calls of package replica to a server that already serves imports. It also makes a read-only site refuse writes.
 func (s *Service) Attach(inner edge.Config) edge.Config {
 	outer := inner
 	outer.IsExtension = func(h *head.Head) bool {
@@ -63,8 +69,8 @@ func isCallRequest(req *edge.Request) bool {
 	return req.Op == route.Extension && isCall(req.Method, req.RawPath+"?"+req.RawQuery)
 }
 
-// checkWrite refuses a client's change of a read-only site. The directory refuses changes of identities itself. Tablets refuse
-// those of objects, so the cached state suffices to let these pass.
+// checkWrite refuses a client's write at a read-only site. The directory refuses changes of identities itself. Tablets refuse those
+// of objects, so a stale cache is harmless for them. Only changes of buckets need the latest state.
 func (s *Service) checkWrite(ctx context.Context, req *edge.Request) error {
 	isImport := req.Header.Has(protocol.RunHeader) && req.Header.Has(protocol.ReplicaHeader)
 	if req.Method == http.MethodGet || req.Method == http.MethodHead || req.Op == route.QueryAPI || req.Op == route.Extension || isImport {
@@ -82,7 +88,7 @@ func (s *Service) checkWrite(ctx context.Context, req *edge.Request) error {
 	return snapshot.Site().CheckWrite()
 }
 
-// operations is read-only.
+// operations has the handler of each operation. The map is read-only.
 var operations = map[replica.Op]struct {
 	needsPairing, needsBucket bool
 	serve                     func(*call, context.Context) error
@@ -101,7 +107,7 @@ var operations = map[replica.Op]struct {
 	replica.OpProgress:  {needsPairing: true, serve: (*call).progress},
 }
 
-// call is an operation that is being served, and its permit.
+// call is an operation that is being served. It is also the edge.Permit of its request.
 type call struct {
 	*Service
 	replica.Call
@@ -181,7 +187,7 @@ func (c *call) serve(ctx context.Context) (*edge.Response, error) {
 		err = operations[c.op].serve(c, ctx)
 	}
 	switch {
-	case errors.Is(err, errFenced): // only the record proves a promotion, which makes the source read-only
+	case errors.Is(err, errFenced): // report a promotion only if the record shows one, since it makes the source read-only
 		cause := cmp.Or(c.checkPairing(ctx), errBehind("The standby has changed meanwhile. If this lasts, run `catena replicate pair` again."))
 		return nil, s3api.BackendError(c.req, cause)
 	case err != nil:
@@ -219,7 +225,8 @@ func (c *call) read() error {
 	return nil
 }
 
-// identify sets c.in. The key of a pairing works only for that, and no other key works at a standby.
+// identify sets c.in if the caller is this standby's source. A standby serves no other caller, and the key of a pairing works only
+// while that lasts.
 func (c *call) identify(ctx context.Context) error {
 	switch {
 	case isPairingUser(c.caller.Entity):
@@ -234,7 +241,7 @@ func (c *call) identify(ctx context.Context) error {
 
 // checkPairing reads the record of the standby, and returns an error unless the caller is still its source.
 func (c *call) checkPairing(ctx context.Context) (err error) {
-	if c.in, err = inboundRecord.read(ctx, c.own); err != nil {
+	if c.in, err = inboundRecord.read(ctx, c.records); err != nil {
 		return err
 	}
 	switch {
@@ -246,21 +253,22 @@ func (c *call) checkPairing(ctx context.Context) (err error) {
 	return nil
 }
 
+// probe tells the source the standby's position, health and abilities. Another caller learns only which site this is.
 func (c *call) probe(ctx context.Context) error {
 	if c.in == nil {
 		return nil
 	}
-	c.reply.Health = health.NewMessage(c.ownHealth(ctx), now())
+	c.reply.Health = health.NewMessage(c.health.get(ctx), now())
 	c.reply.TakesTargets, c.reply.TakesRenewals = c.requireSwitchLevel() == nil, true
-	c.reply.Position.History = c.history()
-	tally, err := tallyRecord.readIntact(ctx, c.own)
+	c.reply.Position.RecoveryID = c.recoveryID()
+	kept, err := keptCountRecord.readIntact(ctx, c.records)
 	if err != nil {
 		return err
 	}
-	if tally != nil {
-		c.reply.OnlyCopies = tally.OnlyCopies
+	if kept != nil {
+		c.reply.OnlyCopies = kept.OnlyCopies
 	}
-	last, err := reportRecord.readIntact(ctx, c.own)
+	last, err := reportRecord.readIntact(ctx, c.records)
 	if last != nil && last.Pairing == c.in.Pairing {
 		c.reply.Position.Reports = last.Number
 	}
@@ -268,11 +276,12 @@ func (c *call) probe(ctx context.Context) error {
 }
 
 func (c *call) digests(ctx context.Context) error {
-	states, err := c.statesAt(ctx, present)
-	c.reply.Digests = digestsOf(states)
+	entries, err := c.catalogs.entriesAt(ctx, present)
+	c.reply.Digests = digestsOf(entries)
 	return err
 }
 
+// update adds the items that the source sends to the catalog log. They take effect only with apply.
 func (c *call) update(ctx context.Context) error {
 	credential, err := c.cfg.Directory.Lookup(c.req.Principal.AccessKey, "")
 	if err != nil {
@@ -290,60 +299,61 @@ func (c *call) update(ctx context.Context) error {
 			return invalid("An item has an invalid name, or is too large.")
 		}
 	}
-	return c.addStates(ctx, items)
+	return c.catalogs.add(ctx, items)
 }
 
-// apply puts the catalog into effect if it is whole. Otherwise it could take what has not arrived for deleted.
+// apply puts the latest catalog into effect if its digest equals the source's. Otherwise an item that has not arrived would count
+// as deleted.
 func (c *call) apply(ctx context.Context) error {
 	c.receiving.Lock()
 	defer c.receiving.Unlock()
-	states, err := c.statesAt(ctx, present)
+	entries, err := c.catalogs.entriesAt(ctx, present)
 	if err != nil {
 		return err
 	}
-	if totalDigest(digestsOf(states)) != c.Digest {
+	if totalDigest(digestsOf(entries)) != c.Digest {
 		return errBehind("The standby has another catalog.")
 	}
-	items, opened, err := c.openStates(ctx, states, c.opened)
+	items, err := c.catalogs.openLatest(ctx, entries)
 	if err != nil {
 		return err
 	}
-	c.opened = opened
 	if err := c.openWindowIfDue(ctx); err != nil {
 		return err
 	}
 	a := &applier{Service: c.Service, in: c.in}
-	if err := a.recordOverrides(ctx, items, c.Promoted); err != nil {
+	if err := a.recordUndoneChanges(ctx, items, c.Promoted); err != nil {
 		return err
 	}
 	if err := a.apply(ctx, items); err != nil {
 		return err
 	}
 	c.reply.Problems = a.problems
-	if !c.in.Since.IsZero() {
+	if c.in.hasCatalog() {
 		return nil
 	}
-	_, err = inboundRecord.update(ctx, c.own, func(in *inbound) (*inbound, error) {
+	_, err = inboundRecord.update(ctx, c.records, func(in *inbound) (*inbound, error) {
 		if in == nil || in.Pairing != c.in.Pairing || in.State != adminapi.SiteStandby {
 			return nil, errFenced
 		}
-		if in.Since.IsZero() {
-			in.Since = now()
+		if !in.hasCatalog() {
+			in.RestorableSince = now()
 		}
 		return in, nil
 	})
 	return err
 }
 
-// progress checks the state again after the write. So if it succeeds, a later promotion sees the report.
+// progress stores a progress report. It checks for a promotion again after the write, so if it succeeds, any promotion sees the
+// report.
 func (c *call) progress(ctx context.Context) error {
 	c.receiving.Lock()
 	defer c.receiving.Unlock()
 	p := c.Progress
-	if p.After.History != c.history() {
+	if p.After.RecoveryID != c.recoveryID() {
 		return errOtherPosition()
 	}
-	if p.Health == nil && p.HasHandedOver && health.Readable(c.ownHealth(ctx), now()) == adminapi.ReadableNo { // release 0.4 does not ask
+	if p.Health == nil && p.HasHandedOver && health.Readable(c.health.get(ctx), now()) == adminapi.ReadableNo { // release 0.4 does not ask
 		return errBehind("The standby cannot read some of its objects, so the handover cannot end.")
 	}
 	// A source probes with a new key before it stores it, so only a progress report proves that it has the key.
@@ -351,15 +361,15 @@ func (c *call) progress(ctx context.Context) error {
 		return err
 	}
 	next := progressReport{
-		Pairing: c.in.Pairing, Number: p.After.Reports + 1, History: p.After.History,
+		Pairing: c.in.Pairing, Number: p.After.Reports + 1, RecoveryID: p.After.RecoveryID,
 		Received: now(), CompleteUpTo: p.CompleteUpTo.UTC(), IsFinal: p.IsFinal, HasHandedOver: p.HasHandedOver, Except: p.Except,
-		IsHeld: p.IsHeld, OnlyCopies: p.OnlyCopies, Health: p.Health.Open(now()),
+		IsHeld: p.IsHeld, OnlyCopies: p.OnlyCopies, Health: p.Health.Receive(now()),
 	}
 	trimExceptions(next.Except)
 	if p.IsRenewal {
 		next.Number = p.After.Reports
 	}
-	if err := c.addReport(ctx, next, p.IsRenewal); err != nil {
+	if err := c.reports.add(ctx, next, p.IsRenewal); err != nil {
 		return err
 	}
 	if err := c.closeWindow(ctx, next.copiedUpTo()); err != nil {

@@ -12,36 +12,45 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
+// This file has the records of a site in the registry (package events/registry). A standby has an inbound record, and a source an
+// outbound one. The code calls them in and out. A promoted site that has a standby of its own has both.
+
 // inbound is the record of a site that is or was a standby.
 type inbound struct {
 	// State is one of adminapi.StandbyStatus.
 	State string `json:"state"`
-	// Pairing is random. It is the source of all buckets that follow, and the writer of the directory.
+	// Pairing is the random id of this relation with a source. Each bucket that follows the source, and the directory, name it as
+	// their writer.
 	Pairing string `json:"pairing"`
-	// Source is the id of the other site, and User that of the user whose key it has.
+	// Source is the id of the other site, and User that of the user whose key it has. Keep is how long deleted and replaced versions
+	// are kept.
 	Source string        `json:"source"`
 	User   string        `json:"user"`
 	Keep   time.Duration `json:"keep"`
 	// EarlierUsers has the users that User is to replace, the oldest first. Their keys work until the source has used a later one.
 	EarlierUsers []string `json:"earlier_users,omitempty"`
-	// FirstAs is the canonical id of the source's account that becomes the first account here. Without it, that account gets nothing.
-	FirstAs string `json:"first_as,omitempty"`
-	// HadData is set if the site was in use before, and Shared is up to when the source has its writes.
-	HadData bool      `json:"had_data,omitempty"`
-	Shared  time.Time `json:"shared,omitzero"`
-	// HasHandedOver is set if the source has all identities and settings that the site had then.
+	// FirstAccountFrom is the canonical id of the source's account that becomes the first account here. If it is empty, the source
+	// cannot change this site's first account.
+	FirstAccountFrom string `json:"first_as,omitempty"`
+	// HadData is set if the site was in use before the pairing. SourceHasUpTo is the time up to which the source has its writes, or
+	// zero.
+	HadData       bool      `json:"had_data,omitempty"`
+	SourceHasUpTo time.Time `json:"shared,omitzero"`
+	// HasHandedOver is set if the site has handed over to its source, which therefore has all its identities and settings.
 	HasHandedOver bool `json:"handed_over,omitempty"`
-	// Unshared has the times at which release 0.4 has made the site a standby without knowing what its source had. Later pairings inherit them.
-	Unshared []time.Time `json:"unshared,omitempty"`
-	// Since is when the first whole catalog had arrived, or when the operator last discarded what was kept.
-	Since time.Time `json:"since,omitzero"`
+	// LegacyPairings has the times at which release 0.4 made the site a standby without knowing what its source had. Later pairings
+	// inherit them. See readWindows.
+	LegacyPairings []time.Time `json:"unshared,omitempty"`
+	// RestorableSince is when the first whole catalog had arrived, or when the operator last discarded what was kept.
+	RestorableSince time.Time `json:"since,omitzero"`
 
-	// Attempt is the run of the newest promotion. Fenced is when the last bucket had refused the source.
+	// Attempt identifies the newest attempt at a promotion, and is the run of its buckets. FencedAt is when the last bucket had shut
+	// out the source. RestoreTo is the time to which the promotion restores the site, or zero.
 	Attempt     uint64    `json:"attempt,omitempty"`
-	Fenced      time.Time `json:"fenced,omitzero"`
-	At          time.Time `json:"at,omitzero"`
+	FencedAt    time.Time `json:"fenced,omitzero"`
+	RestoreTo   time.Time `json:"at,omitzero"`
 	DisableKeys bool      `json:"disable_keys,omitempty"`
-	// Report is the source's last progress report before At or Fenced.
+	// Report is the source's last progress report before RestoreTo or FencedAt.
 	Report progressReport `json:"claim,omitzero"`
 	// Problems has what the last promotion could not restore, so that a repeated request reports it too.
 	Problems []string `json:"problems,omitempty"`
@@ -49,6 +58,9 @@ type inbound struct {
 
 // isReadOnly reports whether the site is still a standby. in may be nil.
 func (in *inbound) isReadOnly() bool { return in != nil && in.State != adminapi.SitePromoted }
+
+// hasCatalog reports whether the standby has applied a whole catalog of its current source.
+func (in *inbound) hasCatalog() bool { return !in.RestorableSince.IsZero() }
 
 // users returns the users whose keys the source may have, the oldest first.
 func (in *inbound) users() []string { return append(slices.Clip(in.EarlierUsers), in.User) }
@@ -59,11 +71,13 @@ func (in *inbound) promotedSource() string { return in.Pairing + " promoted" }
 // earliest returns the earliest time to which a promotion can return, or zero if there is none.
 func (in *inbound) earliest() time.Time {
 	t := now().Add(-in.Keep)
+	// The source's last state is that of FencedAt. Nothing is left to restore once that state has expired or was discarded.
+	isLastStateGone := !in.FencedAt.IsZero() && (t.After(in.FencedAt) || in.RestorableSince.After(in.FencedAt))
 	switch {
-	case in.Since.IsZero(), !in.Fenced.IsZero() && (t.After(in.Fenced) || in.Since.After(in.Fenced)):
+	case !in.hasCatalog(), isLastStateGone:
 		return time.Time{}
-	case t.Before(in.Since):
-		return in.Since
+	case t.Before(in.RestorableSince):
+		return in.RestorableSince
 	}
 	return t
 }
@@ -79,16 +93,16 @@ type outbound struct {
 	CA        string `json:"ca,omitempty"`
 	AccessKey string `json:"access_key"`
 	Bandwidth int64  `json:"bandwidth,omitempty"`
-	// WithholdsFirst keeps the keys and users of the first account from the site whose standby this one was. An intruder there
+	// WithholdsFirstAccount keeps the keys and users of the first account from the site whose standby this one was. An intruder there
 	// could otherwise operate this site when it is the standby again.
-	WithholdsFirst bool `json:"withholds_first,omitempty"`
+	WithholdsFirstAccount bool `json:"withholds_first,omitempty"`
 
-	// Frozen is when the last bucket had become read-only for a handover.
-	Frozen time.Time `json:"frozen,omitzero"`
-	// MayBeFinal is set before the standby is told that no write is missing.
-	MayBeFinal bool `json:"may_be_final,omitempty"`
-	// LeavesFailed lets the handover end without the changes that have failed.
-	LeavesFailed bool `json:"leaves_failed,omitempty"`
+	// FrozenAt is when the last bucket had become read-only for a handover.
+	FrozenAt time.Time `json:"frozen,omitzero"`
+	// MayHaveSentFinal is set before the standby is told that no write is missing. Cancelling the handover then needs its answer.
+	MayHaveSentFinal bool `json:"may_be_final,omitempty"`
+	// SkipsFailed lets the handover end without the changes that have failed.
+	SkipsFailed bool `json:"leaves_failed,omitempty"`
 }
 
 // progressReport is what a source has told its standby about the copy.
@@ -99,23 +113,23 @@ type progressReport struct {
 	IsFinal       bool                 `json:"final,omitempty"`
 	HasHandedOver bool                 `json:"handed_over,omitempty"`
 	Except        *adminapi.Exceptions `json:"except,omitempty"`
-	// Number counts the reports of the pairing. History identifies the standby's recoveries and losses before this one.
-	Number  uint64 `json:"number,omitempty"`
-	History string `json:"history,omitempty"`
-	// Latest is the latest time that the clock has shown at any report of the pairing. What arrived then bears that time, even if the
-	// clock has been set back since. So the report holds only for a return to Latest or later.
+	// Number counts the reports of the pairing. RecoveryID is that of the standby when the report arrived. See rollback.go.
+	Number     uint64 `json:"number,omitempty"`
+	RecoveryID string `json:"history,omitempty"`
+	// Latest is the latest time that the standby's clock has shown at any report of the pairing. Versions that arrived then bear that
+	// time, even if the clock has been set back since. So the report is true only for a promotion to Latest or later.
 	Latest time.Time `json:"latest,omitzero"`
-	// OnlyCopies counts those that the source keeps.
+	// OnlyCopies counts the hidden versions at the source that may exist nowhere else.
 	OnlyCopies int64 `json:"only_copies,omitempty"`
-	// WasCompleteUpTo is the last copiedUpTo of the pairing, if this one is zero.
+	// WasCompleteUpTo is the last time that the pairing has reported, if this report has none.
 	WasCompleteUpTo time.Time `json:"was_complete_up_to,omitzero"`
 	// IsHeld and Health describe the source. Only the last report of a standby has them.
 	IsHeld bool                 `json:"held,omitempty"`
 	Health *adminapi.SiteHealth `json:"health,omitempty"`
 }
 
-// copiedUpTo returns the time before which all but the exceptions has arrived, or zero.
-func (c *progressReport) copiedUpTo() time.Time { return c.Except.UpTo(c.CompleteUpTo) }
+// copiedUpTo returns the time before which all changes have arrived, except those that have failed, or zero.
+func (r *progressReport) copiedUpTo() time.Time { return r.Except.UpTo(r.CompleteUpTo) }
 
 // siteSpace is the namespace of the single records.
 const siteSpace = "standby"
@@ -127,18 +141,19 @@ const (
 	inboundRecord   record[inbound]               = "inbound"
 	outboundRecord  record[outbound]              = "outbound"
 	reportRecord    record[progressReport]        = "claim"
-	sentRecord      record[adminapi.SourceStatus] = "sent"
-	confirmedRecord record[confirmed]             = "confirmed"
-	tallyRecord     record[adminapi.KeptTally]    = "tally"
-	// windowsRecord outlasts pairings, like the only copies that follow from it.
+	lastRoundRecord record[adminapi.SourceStatus] = "sent"
+	confirmedRecord record[confirmedPosition]     = "confirmed"
+	keptCountRecord record[adminapi.KeptTally]    = "tally"
+	// windowsRecord outlasts pairings, like the only copies that follow from it. See onlycopies.go.
 	windowsRecord record[[]riskWindow] = "releases"
-	// exposedRecord has the access keys of all admin credentials that this site has sent to a standby.
-	exposedRecord record[[]string] = "exposed"
-	// overriddenRecord has what the first catalogs of pairings have undone, until the operator discards it.
-	overriddenRecord record[[]adminapi.SiteChange] = "overridden"
+	// sentAdminKeysRecord has the access keys of all admin credentials that this site has sent to a standby.
+	sentAdminKeysRecord record[[]string] = "exposed"
+	// undoneRecord lists the changes of identities and settings that a pairing has undone at this site, until the operator discards
+	// it.
+	undoneRecord record[[]adminapi.SiteChange] = "overridden"
 	// sweptRecord has the time up to which the last sweep has freed.
 	sweptRecord record[time.Time] = "swept"
-	// roomRecord is never read. Writing it shows that the store is not full.
+	// roomRecord is never read. Writing it shows that the disks are not full.
 	roomRecord record[time.Time] = "room"
 	// keyRecord has the secret of outbound.AccessKey.
 	keyRecord = "key"

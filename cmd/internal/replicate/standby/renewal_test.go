@@ -39,11 +39,11 @@ func newSinglePair(t *testing.T) (a, b *site) {
 }
 
 func (s *site) awaitRest(source *site) {
-	source.sendUntil(func() bool { return source.sender.reportsDue == 0 && s.unsavedReport.Load() != nil })
+	source.sendUntil(func() bool { return source.sender.reportsDue == 0 && s.reports.unsaved.Load() != nil })
 }
 
 func (s *site) storedReport() *progressReport {
-	c, err := reportRecord.read(s.t.Context(), s.own)
+	c, err := reportRecord.read(s.t.Context(), s.records)
 	require.NoError(s.t, err)
 	return c
 }
@@ -67,13 +67,13 @@ func TestIdleSitesAdvanceTheirClaimWithoutAWrite(t *testing.T) {
 
 func TestARollbackOfASourceToItsLastRestIsNoticed(t *testing.T) {
 	a, b := newSinglePair(t)
-	older, err := confirmedRecord.read(t.Context(), a.own)
+	older, err := confirmedRecord.read(t.Context(), a.records)
 	require.NoError(t, err)
 	a.addUser("late") // this change causes no others
 	a.sender.step(t.Context())
 	b.awaitRest(a)
 
-	require.NoError(t, confirmedRecord.write(t.Context(), a.own, older))
+	require.NoError(t, confirmedRecord.write(t.Context(), a.records, older))
 	a.sender.step(t.Context())
 	require.Equal(t, adminapi.ReplicationHeld, a.report().State)
 }
@@ -85,9 +85,9 @@ func TestARollbackOfAStandbyToItsLastRestIsNoticed(t *testing.T) {
 	b.awaitCopy(a)
 	b.awaitRest(a)
 
-	require.NoError(t, reportRecord.write(t.Context(), b.own, older))
-	b.unsavedReport.Store(nil)
-	m, err := checkPosition(t.Context(), a.own, a.sender.client, a.sender.connected.Pairing)
+	require.NoError(t, reportRecord.write(t.Context(), b.records, older))
+	b.reports.unsaved.Store(nil)
+	m, err := checkPosition(t.Context(), a.records, a.sender.client, a.sender.connected.Pairing)
 	require.NoError(t, err)
 	require.True(t, m.isStandbyOlder)
 }
@@ -96,10 +96,10 @@ func TestARenewalThatWithdrawsAClaimIsStored(t *testing.T) {
 	_, b := newSinglePair(t)
 	c := *b.storedReport()
 	c.CompleteUpTo, c.Received = time.Time{}, now()
-	require.NoError(t, b.addReport(t.Context(), c, true))
+	require.NoError(t, b.reports.add(t.Context(), c, true))
 	require.Zero(t, b.storedReport().CompleteUpTo)
 	require.Zero(t, b.status().Standby.CompleteUpTo)
 
 	c.Number++
-	require.Error(t, b.addReport(t.Context(), c, true))
+	require.Error(t, b.reports.add(t.Context(), c, true))
 }

@@ -15,11 +15,12 @@ import (
 	"catena/s3api/s3err"
 )
 
-// This file lets the source of a replica send the bytes that the replica cannot read. The backend decides what is damaged, and which
-// bytes are right. So a source can only restore what was there.
+// This file lets a source repair the copies that this site cannot read. The source asks for the next damaged range of a version,
+// and sends its bytes. The backend accepts only bytes that match the version's checksums, so a source can only restore what was
+// there.
 
 func (c *call) damage(ctx context.Context) (err error) {
-	if _, err := c.record(ctx); err != nil {
+	if _, err := c.replicaRecord(ctx); err != nil {
 		return err
 	}
 	if c.Key == "" || c.Version == "" || c.Offset < 0 {
@@ -51,7 +52,7 @@ func (s *Service) repair(ctx context.Context, req *edge.Request) (*edge.Response
 	case err != nil:
 		return nil, s3api.BackendError(req, err)
 	}
-	s.cfg.Engine.ForgetDamage(cluster.ObjectName{Bucket: req.Bucket, Key: req.Key}, id)
+	s.cfg.Replications.ForgetDamage(cluster.ObjectName{Bucket: req.Bucket, Key: req.Key}, id)
 	s.cfg.Logger.Info("repaired an object with bytes from its source", "bucket", req.Bucket, "key", req.Key, "version", id)
 	return &edge.Response{}, nil
 }

@@ -65,7 +65,7 @@ func (w *rewriter) write() {
 	}
 }
 
-// migrate fills a bucket with versions that have the ids and ETags of another store.
+// migrate fills a bucket with versions that have the ids and ETags of another S3 service.
 func (w *rewriter) migrate() {
 	ctx, s := w.t.Context(), w.source
 	run, err := (&imports.Client{Endpoint: s.endpoint, AccessKey: s.admin.ID, SecretKey: s.admin.Secret}).Begin(ctx, "migrated", "elsewhere", time.Time{})

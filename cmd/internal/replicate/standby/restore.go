@@ -15,7 +15,8 @@ import (
 	"catena/s3api/objects"
 )
 
-// This file brings back each only copy of a bucket or a site.
+// This file implements `catena replicate kept restore --only-copies`. An only copy is a version that this site has hidden as a
+// standby because its source lacked it, although no client had deleted it.
 
 // restoreOnlyCopies restores a page. Deleted buckets come first, because their kept versions need them.
 func (s *Service) restoreOnlyCopies(ctx context.Context, q adminapi.KeptRequest, records map[string]tablet.Record, page *adminapi.KeptPage) error {
@@ -42,9 +43,9 @@ func (s *Service) restoreDeleted(ctx context.Context, records map[string]tablet.
 		if !isHidden(name) {
 			continue
 		}
-		var tally adminapi.KeptTally
-		err := s.countBucket(ctx, atRisk, name, records[name].Migration, &tally)
-		if err == nil && tally.OnlyCopies > 0 {
+		var kept adminapi.KeptTally
+		err := s.countBucket(ctx, atRisk, name, records[name].Migration, &kept)
+		if err == nil && kept.OnlyCopies > 0 {
 			err = s.restoreBucket(ctx, name, page)
 		}
 		if refusal, ok := errors.AsType[*adminapi.Refusal](err); ok {

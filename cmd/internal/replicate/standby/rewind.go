@@ -9,13 +9,16 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"catena/chain/tablet"
-	"catena/cmd/internal/replicate/standby/moment"
+	"catena/cmd/internal/replicate/standby/pointintime"
 	"catena/s3api/cluster"
 	"catena/s3api/objects"
 )
 
-// rewindBucket returns each key of a bucket to the time of the promotion.
-func (s *Service) rewindBucket(ctx context.Context, in *inbound, p *promotion, name string) (needs shape, err error) {
+// This file restores the keys of a bucket to an earlier time, for `catena replicate promote --at`. It reads each key's versions and
+// its kept rows, which have its earlier states. Package pointintime plans the steps.
+
+// rewindBucket restores each key of a bucket to the time of the promotion. It returns the settings that the restored versions need.
+func (s *Service) rewindBucket(ctx context.Context, in *inbound, p *promotion, name string) (needs bucketNeeds, err error) {
 	var before tablet.Versioning
 	err = s.changeRewinding(ctx, in, name, func(rec *tablet.Record) {
 		rec.Migration.State, before = tablet.ReplicaRewinding, rec.Versioning
@@ -26,7 +29,7 @@ func (s *Service) rewindBucket(ctx context.Context, in *inbound, p *promotion, n
 	if err != nil {
 		return needs, err
 	}
-	if needs, err = s.rewindKeys(inRun(ctx, in.Attempt), p, name, in.At.UnixMilli()); err != nil {
+	if needs, err = s.rewindKeys(inRun(ctx, in.Attempt), p, name, in.RestoreTo.UnixMilli()); err != nil {
 		return needs, err
 	}
 	return needs, s.changeRewinding(ctx, in, name, func(rec *tablet.Record) {
@@ -49,8 +52,9 @@ func (s *Service) changeRewinding(ctx context.Context, in *inbound, name string,
 	})
 }
 
-// rewindKeys merges the versions with the kept rows. It changes a key only after both cursors have passed it.
-func (s *Service) rewindKeys(ctx context.Context, p *promotion, bucket string, at int64) (needs shape, err error) {
+// rewindKeys merges the versions with the kept rows, and restores each key, or only previews that. It changes a key only after both
+// cursors have passed it, so they never see its own changes.
+func (s *Service) rewindKeys(ctx context.Context, p *promotion, bucket string, at int64) (needs bucketNeeds, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	live := newCursor(s.cfg.Backend.VersionRows(ctx, bucket))
@@ -62,10 +66,10 @@ func (s *Service) rewindKeys(ctx context.Context, p *promotion, bucket string, a
 		if !live.hasRow || kept.hasRow && kept.row.Key < key {
 			key = kept.row.Key
 		}
-		rows := moment.NewKey(at)
+		rows := pointintime.NewKeyRows(at)
 		live.take(key, func(o *tablet.Object) {
 			if o.Trace.Since > now().UnixMilli()+tablet.ClockTolerance {
-				p.postdated.Add(1)
+				p.futureDated.Add(1)
 			}
 			rows.AddLive(o)
 		})
@@ -73,27 +77,27 @@ func (s *Service) rewindKeys(ctx context.Context, p *promotion, bucket string, a
 		if live.err != nil || kept.err != nil {
 			break
 		}
-		plan := rows.Plan()
-		needs.needsVersioning, needs.needsLock = needs.needsVersioning || plan.NeedsVersioning, needs.needsLock || plan.NeedsLock
+		steps := rows.Steps()
+		needs.needsVersioning, needs.needsLock = needs.needsVersioning || steps.NeedsVersioning, needs.needsLock || steps.NeedsLock
 		p.keys.Add(1)
-		p.lost.Add(int64(plan.Lost))
+		p.lost.Add(int64(steps.Lost))
 		if p.request.DryRun {
-			p.preview(bucket, key, plan)
-		} else if len(plan.Remove)+len(plan.Reinstate) > 0 {
-			g.Go(func() error { return s.rewindKey(ctx, p, bucket, key, plan) })
+			p.preview(bucket, key, steps)
+		} else if len(steps.Remove)+len(steps.Reinstate) > 0 {
+			g.Go(func() error { return s.rewindKey(ctx, p, bucket, key, steps) })
 		}
 	}
 	return needs, cmp.Or(g.Wait(), live.err, kept.err)
 }
 
-func (s *Service) rewindKey(ctx context.Context, p *promotion, bucket, key string, plan moment.Plan) error {
-	for _, id := range plan.Remove {
+func (s *Service) rewindKey(ctx context.Context, p *promotion, bucket, key string, steps pointintime.Steps) error {
+	for _, id := range steps.Remove {
 		if _, err := s.cfg.Backend.Delete(ctx, objects.Delete{Bucket: bucket, Key: key, Version: id, Bypass: true}); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}
 		p.removed.Add(1)
 	}
-	for _, step := range plan.Reinstate {
+	for _, step := range steps.Reinstate {
 		if err := s.cfg.Backend.Reinstate(ctx, bucket, key, step); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}

@@ -19,6 +19,15 @@ import (
 	"catena/s3api/iam"
 )
 
+// This file has the background work of a source. One gateway runs a round every few seconds:
+//   - It carries out or cancels a handover, which makes this site read-only so that the standby can take over without a loss.
+//   - It checks that neither site has been rolled back (rollback.go).
+//   - It sends the changes of the catalog, which has all that a standby gets besides versions.
+//   - It gives each bucket a replication to the standby. Package replicate then sends the versions.
+//   - It sends a progress report, which tells the standby up to which time it is complete.
+//
+// A round ends with errFenced if the site's outbound record has changed since it was read. The next one starts from the new record.
+
 const (
 	// Rounds follow each other after sendPause, or after handoverPause while clients wait. They take at most one part in sendShare of the time.
 	sendPause, handoverPause = 2 * time.Second, 200 * time.Millisecond
@@ -33,7 +42,8 @@ const (
 	maxBatch = 1 << 20
 )
 
-// sender is the state of the rounds at a source. Each round compares whole states, so a new sender needs none of it.
+// sender has what a source remembers between rounds. It is only a cache: each round compares whole states, so a new sender needs
+// none of it.
 type sender struct {
 	*Service
 	// client belongs to the record connected. closeClient is nil without one.
@@ -41,24 +51,27 @@ type sender struct {
 	closeClient func()
 	connected   outbound
 	secret      string
-	// applied is the digest of the catalog that the standby put into effect at appliedAt, with the result refused.
+	// applied is the digest of the catalog that the standby has applied at appliedAt, or empty. refused has the items that it has
+	// refused.
 	applied   string
 	appliedAt time.Time
 	refused   []string
 	// seen is the position of the standby after this sender's last probe or report.
 	seen replica.Position
-	// standbyHealth is from the last probe that has succeeded. unfitSince is when it began to hold up a handover, or zero.
-	standbyHealth *adminapi.SiteHealth
-	unfitSince    time.Time
-	// wentBack is when this site was found to have an older state than its standby. It may have no replication left to hold.
-	wentBack time.Time
-	// changes is the site's number of changes at the start of the last round, or nil. reportsDue counts the numbered reports that must follow it.
+	// standbyHealth is from the last probe that has succeeded. unhealthySince is when it began to block a handover, or zero.
+	standbyHealth  *adminapi.SiteHealth
+	unhealthySince time.Time
+	// rolledBackAt is when this site was found to be older than its standby. The standby must learn that even if no replication is
+	// left to be held and resumed.
+	rolledBackAt time.Time
+	// changes is the site's count of changes at the start of the last round, or nil. reportsDue counts the numbered reports that must
+	// still follow. See renewal.go.
 	changes    *uint64
 	reportsDue int
-	// takesTargets, takesRenewals and onlyCopies are from the last probe too.
-	takesTargets, takesRenewals bool
-	onlyCopies                  int64
-	// isUnpaired is set once the reports have been withdrawn for a standby that lacks the key.
+	// acceptsTargets, acceptsRenewals and onlyCopies are from the last probe too.
+	acceptsTargets, acceptsRenewals bool
+	onlyCopies                      int64
+	// isUnpaired is set once a resync has been started for a standby that lacks this site's key.
 	isUnpaired bool
 	// lastError keeps the log free of repetitions.
 	lastError string
@@ -101,9 +114,10 @@ func (x *sender) disconnect() {
 	x.closeClient, x.connected, x.applied, x.standbyHealth, x.onlyCopies = nil, outbound{}, "", nil, 0
 }
 
-// step runs a round if the site has a standby, and publishes its result. It reports whether a handover is under way.
+// step runs a round if the site has a standby, and stores its result for the status. It reports whether the next round should
+// follow soon.
 func (x *sender) step(ctx context.Context) (isUrgent bool) {
-	out, err := outboundRecord.read(ctx, x.own)
+	out, err := outboundRecord.read(ctx, x.records)
 	if err != nil { // the status reports a record that cannot be read
 		return false
 	}
@@ -114,8 +128,8 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 		}
 		return false
 	}
-	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint, LeavesFailed: out.LeavesFailed}
-	hasChanged := x.noteChanges()
+	status := &adminapi.SourceStatus{State: out.State, Standby: out.Standby, Endpoint: out.Endpoint, LeavesFailed: out.SkipsFailed}
+	hasChanged := x.detectChanges()
 	err = x.round(ctx, out, status)
 	if errors.Is(err, replica.ErrPromoted) {
 		x.cfg.Logger.Warn("the standby has been promoted, so this site becomes read-only", "standby", out.Endpoint)
@@ -139,16 +153,23 @@ func (x *sender) step(ctx context.Context) (isUrgent bool) {
 	hasChanged, x.lastError = hasChanged || text != x.lastError, text
 	status.Checked = now()
 	if !hasChanged {
-		x.unsavedSent.Store(status)
-	} else if err := x.writeSent(ctx, status); err != nil && ctx.Err() == nil {
+		x.lastRound.keepInMemory(status)
+	} else if err := x.lastRound.write(ctx, status); err != nil && ctx.Err() == nil {
 		x.cfg.Logger.Warn("cannot record the state of the standby", "err", err)
 	}
-	return err == nil && status.State == adminapi.SiteHandingOver && (status.Failed == 0 || status.LeavesFailed) && len(status.Problems) == 0
+	return err == nil && isHandoverAboutToEnd(status)
 }
 
-// lastConfirmed returns the time to show after a failed round. It never advances, because nothing is known of the standby now.
+// isHandoverAboutToEnd reports whether a handover only waits for pending changes. Clients cannot write meanwhile, so rounds then
+// follow each other quickly. That would not help a handover that needs the operator.
+func isHandoverAboutToEnd(status *adminapi.SourceStatus) bool {
+	return status.State == adminapi.SiteHandingOver && (status.Failed == 0 || status.LeavesFailed) && len(status.Problems) == 0
+}
+
+// lastConfirmed returns the time up to which the status calls the copy complete after a failed round. It never advances, because
+// nothing is known of the standby now.
 func (x *sender) lastConfirmed(ctx context.Context, status *adminapi.SourceStatus) time.Time {
-	last, err := x.readSent(ctx)
+	last, err := x.lastRound.read(ctx)
 	if err != nil || last == nil || last.Standby != status.Standby || status.NeedsPairing {
 		return time.Time{}
 	}
@@ -160,7 +181,7 @@ func (x *sender) lastConfirmed(ctx context.Context, status *adminapi.SourceStatu
 
 // change changes the record, unless an operator has done so since it was read.
 func (x *sender) change(ctx context.Context, read *outbound, change func(*outbound)) (*outbound, error) {
-	return outboundRecord.update(ctx, x.own, func(out *outbound) (*outbound, error) {
+	return outboundRecord.update(ctx, x.records, func(out *outbound) (*outbound, error) {
 		if out == nil || *out != *read {
 			return nil, errFenced
 		}
@@ -192,24 +213,24 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	if err := x.connect(ctx, out); err != nil {
 		return err
 	}
-	out, position, alignErr := x.advance(ctx, out) // without the standby, the round still counts and records changes
-	if errors.Is(alignErr, errFenced) {
-		return alignErr
+	out, position, rollbackErr := x.applyHandoverState(ctx, out) // without the standby, the round still counts and records changes
+	if errors.Is(rollbackErr, errFenced) {
+		return rollbackErr
 	}
 	status.Health, status.StandbyOnlyCopies = x.standbyHealth, x.onlyCopies
-	if err := x.cancelIfUnfit(ctx, out); err != nil {
+	if err := x.cancelIfUnhealthy(ctx, out); err != nil {
 		return err
 	}
 	began := now()
-	c, err := x.readCopies(ctx, out)
+	c, err := x.readCopyState(ctx, out)
 	if err != nil {
 		return err
 	}
-	c.sumUp(status, began) // the catalog is no newer
+	c.sumUp(status, began) // the catalog that follows has all changes up to began
 	var found problems
 	switch {
-	case alignErr != nil:
-		err, x.applied = alignErr, "" // the standby may return with another release
+	case rollbackErr != nil:
+		err, x.applied = rollbackErr, "" // the standby may return with another release
 	case c.isHeld():
 		found.add("this site has been recovered, so it sends nothing until all buckets are resumed: see `catena replicate status`. " +
 			"The standby then hides the buckets and removes the users that only it has, so promote it instead if you need those")
@@ -218,7 +239,7 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 		err = x.sendCatalog(ctx, out, &c, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)
 	}
-	err = errors.Join(err, x.followBuckets(ctx, out, c.all, c.records, &found))
+	err = errors.Join(err, x.syncReplications(ctx, out, c.replications, c.buckets, &found))
 	status.Problems = found
 	if len(found) > 0 {
 		limitTimes(status, time.Time{})
@@ -229,29 +250,31 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 	return x.sendProgress(ctx, out, position, status, c.isHeld())
 }
 
-// advance carries out a handover or its cancellation, and then aligns the sites. It returns the record even with an error.
-func (x *sender) advance(ctx context.Context, out *outbound) (_ *outbound, at replica.Position, err error) {
+// applyHandoverState makes the site read-only for a handover, or writable again after its cancellation. It then calls
+// checkRollback. It returns the outbound record even with an error.
+func (x *sender) applyHandoverState(ctx context.Context, out *outbound) (_ *outbound, at replica.Position, err error) {
 	next := out
 	switch out.State {
 	case adminapi.SiteResuming:
-		next, err = x.resume(ctx, out)
+		next, err = x.cancelHandover(ctx, out)
 	case adminapi.SiteHandingOver:
 		next, err = x.freezeSite(ctx, out)
 	}
 	if err != nil {
 		return out, at, err
 	}
-	at, err = x.align(ctx, next)
+	at, err = x.checkRollback(ctx, next)
 	return next, at, err
 }
 
 // isCurrent reports whether a replication copies an existing bucket to the standby.
 func isCurrent(r *rule.Replication, out *outbound, records map[string]tablet.Record) bool {
-	return r.Site == out.Pairing && r.BucketID == records[r.Bucket].ID && r.Target.Endpoint == out.Endpoint
+	return r.Pairing == out.Pairing && r.BucketID == records[r.Bucket].ID && r.Target.Endpoint == out.Endpoint
 }
 
-// followBuckets adds a replication to each bucket, and removes the others. A held one stays, because its bucket may have been lost.
-func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record, found *problems) error {
+// syncReplications gives each bucket a replication to the standby, and removes the others. A held one stays, because its bucket may
+// have been lost here rather than deleted.
+func (x *sender) syncReplications(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record, found *problems) error {
 	isDone := map[string]bool{}
 	for i := range all {
 		if r := &all[i]; isCurrent(r, out, records) && r.Target.AccessKey == out.AccessKey && r.Target.CA == out.CA && r.Bandwidth == out.Bandwidth {
@@ -263,14 +286,14 @@ func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Re
 			continue
 		}
 		r := rule.Replication{
-			Bucket: name, Site: out.Pairing, Prune: true, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
+			Bucket: name, Pairing: out.Pairing, Prune: true, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
 			Target: rule.Target{Endpoint: out.Endpoint, Bucket: name, AccessKey: out.AccessKey, CA: out.CA},
 		}
 		if err := x.putReplication(ctx, r, all); err != nil {
 			found.add("bucket %s: %v", name, err)
 		}
 	}
-	isStale := func(r *rule.Replication) bool { return r.Site != "" && !isCurrent(r, out, records) && !r.IsPaused }
+	isStale := func(r *rule.Replication) bool { return r.IsToStandby() && !isCurrent(r, out, records) && !r.IsPaused }
 	if !slices.ContainsFunc(all, func(r rule.Replication) bool { return isStale(&r) }) {
 		return nil
 	}
@@ -280,28 +303,29 @@ func (x *sender) followBuckets(ctx context.Context, out *outbound, all []rule.Re
 // putReplication first removes the replication of an earlier pairing, which may have the same target.
 func (x *sender) putReplication(ctx context.Context, r rule.Replication, all []rule.Replication) error {
 	for _, old := range all {
-		if old.Bucket == r.Bucket && old.Site != "" && old.Site != r.Site {
-			if err := x.cfg.Engine.Remove(ctx, old.Bucket, old.ID); err != nil {
+		if old.Bucket == r.Bucket && old.IsToStandby() && old.Pairing != r.Pairing {
+			if err := x.cfg.Replications.Remove(ctx, old.Bucket, old.ID); err != nil {
 				return err
 			}
 		}
 	}
-	_, err := x.cfg.Engine.Put(ctx, r, x.secret, replicate.PutOptions{})
+	_, err := x.cfg.Replications.Put(ctx, r, x.secret, replicate.PutOptions{})
 	return err
 }
 
-// sendCatalog sends the items that the standby lacks, and has it put them into effect.
-func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, found *problems) error {
+// sendCatalog sends the items that the standby lacks, and has it apply the catalog. It does nothing if the standby has applied the
+// same catalog recently.
+func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copyState, found *problems) error {
 	admin, err := x.adminToSend(ctx, out)
 	if err != nil {
 		return err
 	}
-	c, err := x.readCatalog(ctx, out, admin, of.records, found)
+	c, err := x.readCatalog(ctx, out, admin, of.buckets, found)
 	if err != nil {
 		return err
 	}
-	if x.takesTargets {
-		if err := x.addTargets(ctx, c, of.records, found); err != nil {
+	if x.acceptsTargets {
+		if err := x.addTargets(ctx, c, of.buckets, found); err != nil {
 			return err
 		}
 	}
@@ -311,7 +335,7 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, fou
 		every = retryEvery
 	}
 	// A handover applies the catalog once more. The standby may have been upgraded, and know settings that it has skipped.
-	if total == x.applied && time.Since(x.appliedAt) < every && !x.appliedAt.Before(out.Frozen) {
+	if total == x.applied && time.Since(x.appliedAt) < every && !x.appliedAt.Before(out.FrozenAt) {
 		return nil
 	}
 	x.applied = ""
@@ -319,8 +343,8 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, fou
 	if err != nil {
 		return err
 	}
-	if admin.ID != "" { // only now, because a promoted standby gets nothing more
-		if err := x.recordExposed(ctx, admin.ID); err != nil {
+	if admin.ID != "" { // only after a call has succeeded, because a promoted standby never gets the key
+		if err := x.recordSentAdminKey(ctx, admin.ID); err != nil {
 			return err
 		}
 	}
@@ -334,13 +358,13 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, fou
 	if err := x.sendItems(ctx, c); err != nil {
 		return err
 	}
-	in, err := inboundRecord.read(ctx, x.own)
+	in, err := inboundRecord.read(ctx, x.records)
 	if err != nil {
 		return err
 	}
-	apply := replica.Call{Digest: total, Resumed: maxTime(of.lastResumed(), x.wentBack), MarksOnlyCopies: true}
+	apply := replica.Call{Digest: total, Resumed: maxTime(of.lastResumed(), x.rolledBackAt), MarksOnlyCopies: true}
 	if in != nil {
-		apply.Promoted = in.Fenced
+		apply.Promoted = in.FencedAt
 	}
 	reply, err = x.client.Call(ctx, replica.OpApply, apply)
 	if err != nil {
@@ -354,12 +378,12 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copies, fou
 	return nil
 }
 
-// recordExposed records an access key of the admin credentials, before another site gets its secret.
-func (x *sender) recordExposed(ctx context.Context, accessKey string) error {
-	if keys, err := exposedRecord.read(ctx, x.own); err != nil || keys != nil && slices.Contains(*keys, accessKey) {
+// recordSentAdminKey records an access key of the admin credentials, before another site gets its secret.
+func (x *sender) recordSentAdminKey(ctx context.Context, accessKey string) error {
+	if keys, err := sentAdminKeysRecord.read(ctx, x.records); err != nil || keys != nil && slices.Contains(*keys, accessKey) {
 		return err
 	}
-	_, err := exposedRecord.update(ctx, x.own, func(keys *[]string) (*[]string, error) {
+	_, err := sentAdminKeysRecord.update(ctx, x.records, func(keys *[]string) (*[]string, error) {
 		if keys == nil {
 			keys = new([]string)
 		}
@@ -399,40 +423,40 @@ func (x *sender) sendItems(ctx context.Context, items catalog) error {
 	return nil
 }
 
-// sendProgress tells the standby up to when it is complete. That ends a handover once it covers all writes.
+// sendProgress tells the standby up to which time it is complete. That ends a handover once it covers all writes.
 func (x *sender) sendProgress(ctx context.Context, out *outbound, at replica.Position, status *adminapi.SourceStatus, isHeld bool) (err error) {
-	isCopied := status.Except.UpTo(status.CompleteUpTo).After(out.Frozen.Add(settleTime)) && status.Pending == 0
-	isDrained := out.State == adminapi.SiteHandingOver && isCopied && (status.Failed == 0 || out.LeavesFailed) && x.mayEndHandover(out, status)
-	if isDrained {
-		if out, err = x.change(ctx, out, func(o *outbound) { o.MayBeFinal = true }); err != nil {
+	isCopied := status.Except.UpTo(status.CompleteUpTo).After(out.FrozenAt.Add(settleTime)) && status.Pending == 0
+	isFinished := out.State == adminapi.SiteHandingOver && isCopied && (status.Failed == 0 || out.SkipsFailed) && x.mayEndHandover(out, status)
+	if isFinished {
+		if out, err = x.change(ctx, out, func(o *outbound) { o.MayHaveSentFinal = true }); err != nil {
 			return err
 		}
 	}
-	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, Except: status.Except, HasHandedOver: isDrained || out.State == adminapi.SiteHandedOver}
+	progress := replica.Progress{CompleteUpTo: status.CompleteUpTo, Except: status.Except, HasHandedOver: isFinished || out.State == adminapi.SiteHandedOver}
 	progress.IsHeld = isHeld
-	tally, err := tallyRecord.readIntact(ctx, x.own)
+	kept, err := keptCountRecord.readIntact(ctx, x.records)
 	if err != nil {
 		return err
 	}
-	if tally != nil {
-		progress.OnlyCopies = tally.OnlyCopies
+	if kept != nil {
+		progress.OnlyCopies = kept.OnlyCopies
 	}
 	progress.IsFinal = progress.HasHandedOver && status.Pending+status.Failed == 0
-	progress.IsRenewal = x.takesRenewals && x.reportsDue == 0
-	if err := x.sendReport(ctx, out, at, progress); err != nil || !isDrained {
+	progress.IsRenewal = x.acceptsRenewals && x.reportsDue == 0
+	if err := x.sendReport(ctx, out, at, progress); err != nil || !isFinished {
 		return err
 	}
 	// A command that sees the new state must also see what was left behind.
 	status.Checked = now()
-	if err := x.writeSent(ctx, status); err != nil {
+	if err := x.lastRound.write(ctx, status); err != nil {
 		return err
 	}
 	_, err = x.change(ctx, out, func(o *outbound) { o.State = adminapi.SiteHandedOver })
 	return err
 }
 
-// freezeSite makes the directory and all buckets read-only. Each round repeats it, because a bucket may have been in the making.
-// A replica of a third site has its own writer, and is an error, like an unfinished migration.
+// freezeSite makes the directory and all buckets read-only. Each round repeats it, because a client may have been creating a
+// bucket. It fails for a bucket that a third site or a migration writes to.
 func (x *sender) freezeSite(ctx context.Context, out *outbound) (*outbound, error) {
 	err := x.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
 		if err := x.checkUnchanged(ctx, out); err != nil || tx.Site().IsReadOnly {
@@ -457,15 +481,15 @@ func (x *sender) freezeSite(ctx context.Context, out *outbound) (*outbound, erro
 		}
 		return x.freeze(rec, handoverSource)
 	})
-	if err != nil || changes.Load() == 0 && !out.Frozen.IsZero() {
+	if err != nil || changes.Load() == 0 && !out.FrozenAt.IsZero() {
 		return out, err
 	}
-	return x.change(ctx, out, func(o *outbound) { o.Frozen = now() })
+	return x.change(ctx, out, func(o *outbound) { o.FrozenAt = now() })
 }
 
 // checkUnchanged keeps a slow round from undoing what an operator has done since.
 func (x *sender) checkUnchanged(ctx context.Context, read *outbound) error {
-	out, err := outboundRecord.read(ctx, x.own)
+	out, err := outboundRecord.read(ctx, x.records)
 	if err == nil && (out == nil || *out != *read) {
 		return errFenced
 	}
@@ -478,10 +502,11 @@ func (x *sender) retire(ctx context.Context, out *outbound) error {
 	return err
 }
 
-// resume cancels a handover. A standby that may believe it to be final must first confirm that it has not been promoted.
-func (x *sender) resume(ctx context.Context, out *outbound) (*outbound, error) {
-	if out.MayBeFinal {
-		at, err := x.align(ctx, out)
+// cancelHandover makes the site writable again. A standby that may have been told that no write is missing must first accept a
+// report that withdraws this, which it does only if it has not been promoted.
+func (x *sender) cancelHandover(ctx context.Context, out *outbound) (*outbound, error) {
+	if out.MayHaveSentFinal {
+		at, err := x.checkRollback(ctx, out)
 		if err != nil {
 			return nil, err
 		}
@@ -492,5 +517,5 @@ func (x *sender) resume(ctx context.Context, out *outbound) (*outbound, error) {
 	if err := x.thaw(ctx); err != nil {
 		return nil, err
 	}
-	return x.change(ctx, out, func(o *outbound) { o.State, o.Frozen, o.MayBeFinal = adminapi.SiteSending, time.Time{}, false })
+	return x.change(ctx, out, func(o *outbound) { o.State, o.FrozenAt, o.MayHaveSentFinal = adminapi.SiteSending, time.Time{}, false })
 }

@@ -24,11 +24,11 @@ import (
 
 // Config has the parts of a gateway that a Service calls. All but Health, Events, Feature and Disks are required.
 type Config struct {
-	Backend    *cluster.Cluster
-	Directory  *iam.Directory
-	Authorizer *access.Authorizer
-	Keyring    *kms.Keyring
-	Engine     *replicate.Service
+	Backend      *cluster.Cluster
+	Directory    *iam.Directory
+	Authorizer   *access.Authorizer
+	Keyring      *kms.Keyring
+	Replications *replicate.Service
 	// Secrets and Allowed are those of registry.Config.
 	Secrets func() [][32]byte
 	Allowed func() bool
@@ -53,8 +53,9 @@ type Config struct {
 // request that repeating does not help.
 type Service struct {
 	cfg Config
-	// own has the records of the operator, which a full store accepts. received has those of the source, which it refuses.
-	own, received *registry.Registry
+	// records and sourceRecords reach the same registry. Writes through records may use the space that is reserved for operators.
+	// Writes for the source go through sourceRecords, which fails when the disks are full.
+	records, sourceRecords *registry.Registry
 	// wake ends the pause of the sender.
 	wake chan struct{}
 	// lifetime ends when Run returns.
@@ -64,20 +65,16 @@ type Service struct {
 	// observed is the result of LastStatus.
 	observed atomic.Pointer[adminapi.Site]
 	health   healthCache
-	// isTallyStale asks the sweeper of this gateway to count what is kept.
-	isTallyStale atomic.Bool
-	// unsavedSent and unsavedReport are newer than sentRecord and reportRecord, or nil.
-	unsavedSent   atomic.Pointer[adminapi.SourceStatus]
-	unsavedReport atomic.Pointer[progressReport]
+	// needsRecount asks the sweeper of this gateway to count again what is kept.
+	needsRecount atomic.Bool
 	// lastSweep has the monotonic time of this gateway's last sweep, or of its start.
 	lastSweep atomic.Pointer[time.Time]
 
-	// receiving serializes the changes of the catalog that this gateway receives. It guards the next two fields.
+	// receiving serializes the calls of the source that change catalogs or reports.
 	receiving sync.Mutex
-	// opened has the items of the last catalog, by the names of their entries.
-	opened map[string][]byte
-	// lastReport is the last progress report that this gateway has added to the history.
-	lastReport progressReport
+	catalogs  catalogLog
+	reports   reportLog
+	lastRound lastRound
 
 	mu sync.Mutex
 	// promotions has the last real promotion and the last dry run that this gateway has begun, by DryRun.
@@ -88,11 +85,18 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, wake: make(chan struct{}, 1), promotions: map[bool]*promotion{},
-		own:      registry.New(registry.Config{Records: cfg.Backend, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
-		received: registry.New(registry.Config{Records: withoutReserve{cfg.Backend}, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
+		records:       registry.New(registry.Config{Records: cfg.Backend, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
+		sourceRecords: registry.New(registry.Config{Records: withoutReserve{cfg.Backend}, Secrets: cfg.Secrets, Allowed: cfg.Allowed}),
 	}
 	s.lastSweep.Store(new(time.Now()))
 	s.lifetime, s.stop = context.WithCancel(context.Background())
+	s.health = healthCache{source: cfg.Health, lifetime: s.lifetime}
+	s.catalogs = catalogLog{records: s.records, sourceRecords: s.sourceRecords}
+	s.reports = reportLog{
+		records: s.records, sourceRecords: s.sourceRecords, isSingleServer: cfg.Disks != nil, recoveryID: s.recoveryID,
+		onComplete: func() { s.needsRecount.Store(true) },
+	}
+	s.lastRound = lastRound{records: s.records}
 	return s
 }
 

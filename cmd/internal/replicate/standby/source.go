@@ -17,9 +17,11 @@ import (
 	"catena/s3api/iam"
 )
 
-// This file has the operator's commands at a source.
+// This file has the operator's commands at a source: pair it with a standby, begin or cancel a handover, and unpair. They only
+// change the outbound record. The rounds in send.go then do the work.
 
-// handoverSource is the source of the buckets that a handover or a promotion of the standby has made read-only.
+// handoverSource is stored as the writer of the buckets that are read-only because of a handover, or because the standby has been
+// promoted. No site writes under that name.
 const handoverSource = "handover"
 
 // connect returns a client for a standby, and a function that closes its connections.
@@ -34,7 +36,7 @@ func connect(out *outbound, secret string) (*replica.Client, func(), error) {
 
 // readKey returns the secret of outbound.AccessKey.
 func (s *Service) readKey(ctx context.Context) (string, error) {
-	e, err := s.own.Get(ctx, siteSpace, keyRecord)
+	e, err := s.records.Get(ctx, siteSpace, keyRecord)
 	if err = errors.Join(err, e.Err); err != nil {
 		return "", fmt.Errorf("read the key for the standby; `catena replicate pair` replaces it: %w", err)
 	}
@@ -55,7 +57,7 @@ func (s *Service) Pair(ctx context.Context, q adminapi.Pairing) error {
 	case q.Keys.Pairing == "":
 		return refuse("the id of the pairing is missing")
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return err
 	}
@@ -64,12 +66,12 @@ func (s *Service) Pair(ctx context.Context, q adminapi.Pairing) error {
 	}
 	next := outbound{
 		State: adminapi.SiteSending, Pairing: q.Keys.Pairing, Standby: q.Keys.Standby, Endpoint: endpoint, CA: q.CA, AccessKey: q.Keys.AccessKey,
-		Bandwidth: q.Bandwidth, WithholdsFirst: in != nil && in.Source == q.Keys.Standby && in.FirstAs == "",
+		Bandwidth: q.Bandwidth, WithholdsFirstAccount: in != nil && in.Source == q.Keys.Standby && in.FirstAccountFrom == "",
 	}
 	if err := probe(ctx, &next, q.Keys.SecretKey); err != nil {
 		return err
 	}
-	_, err = outboundRecord.update(ctx, s.own, func(old *outbound) (*outbound, error) {
+	_, err = outboundRecord.update(ctx, s.records, func(old *outbound) (*outbound, error) {
 		if old != nil && old.State != adminapi.SiteSending && old.Pairing != next.Pairing {
 			return nil, refuse("this site is read-only (%s): make it the standby of the other one, or run `catena replicate unpair --force`", old.State)
 		}
@@ -77,14 +79,15 @@ func (s *Service) Pair(ctx context.Context, q adminapi.Pairing) error {
 			return nil, refuse("this site has a standby at %s: run `catena replicate unpair` first", old.Endpoint)
 		}
 		if old != nil && old.Pairing == next.Pairing {
-			next.State, next.Frozen, next.MayBeFinal, next.LeavesFailed = old.State, old.Frozen, old.MayBeFinal, old.LeavesFailed
+			next.State, next.FrozenAt, next.MayHaveSentFinal, next.SkipsFailed = old.State, old.FrozenAt, old.MayHaveSentFinal, old.SkipsFailed
 		}
-		return &next, put(ctx, s.own, siteSpace, keyRecord, &registry.Entry{Secret: []byte(q.Keys.SecretKey)})
+		return &next, put(ctx, s.records, siteSpace, keyRecord, &registry.Entry{Secret: []byte(q.Keys.SecretKey)})
 	})
 	s.wakeSender()
 	return err
 }
 
+// probe returns an error unless the key works, and the address is that of the standby.
 func probe(ctx context.Context, out *outbound, secret string) error {
 	client, closeAll, err := connect(out, secret)
 	if err != nil {
@@ -115,7 +118,7 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 			return err
 		}
 	}
-	_, err := outboundRecord.update(ctx, s.own, func(out *outbound) (*outbound, error) {
+	_, err := outboundRecord.update(ctx, s.records, func(out *outbound) (*outbound, error) {
 		switch {
 		case out == nil:
 			return nil, errNoStandby
@@ -125,11 +128,11 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteResuming:
 			return nil, refuse("the last handover is still being cancelled")
 		case q.Action == adminapi.HandOver && out.State == adminapi.SiteSending:
-			out.State, out.LeavesFailed = adminapi.SiteHandingOver, q.LeaveFailed
+			out.State, out.SkipsFailed = adminapi.SiteHandingOver, q.LeaveFailed
 		case q.Action == adminapi.HandOver && q.LeaveFailed:
-			out.LeavesFailed = true
+			out.SkipsFailed = true
 		case q.Action == adminapi.CancelHandover && out.State != adminapi.SiteSending:
-			out.State, out.LeavesFailed = adminapi.SiteResuming, false
+			out.State, out.SkipsFailed = adminapi.SiteResuming, false
 		case q.Action != adminapi.HandOver && q.Action != adminapi.CancelHandover:
 			return nil, refuse("unknown action %q", q.Action)
 		}
@@ -141,7 +144,7 @@ func (s *Service) ChangeSource(ctx context.Context, q adminapi.ChangeSource) err
 var errNoStandby = refuse("this site has no standby")
 
 func (s *Service) unpair(ctx context.Context, force bool) error {
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	if err != nil && !force {
 		return err
 	}
@@ -164,10 +167,10 @@ func (s *Service) unpair(ctx context.Context, force bool) error {
 
 // forgetStandby ends the copying to a standby, if there is one.
 func (s *Service) forgetStandby(ctx context.Context) error {
-	if err := outboundRecord.write(ctx, s.own, nil); err != nil {
+	if err := outboundRecord.write(ctx, s.records, nil); err != nil {
 		return err
 	}
-	if err := put(ctx, s.own, siteSpace, keyRecord, nil); err != nil {
+	if err := put(ctx, s.records, siteSpace, keyRecord, nil); err != nil {
 		return err
 	}
 	return s.removeReplications(ctx, func(*rule.Replication) bool { return true })
@@ -175,10 +178,10 @@ func (s *Service) forgetStandby(ctx context.Context) error {
 
 // removeReplications removes those replications to a standby that isStale selects.
 func (s *Service) removeReplications(ctx context.Context, isStale func(*rule.Replication) bool) error {
-	all, err := s.cfg.Engine.List(ctx, "")
+	all, err := s.cfg.Replications.List(ctx, "")
 	errs := []error{err}
 	for i := range all {
-		if r := &all[i]; r.Site != "" && isStale(r) {
+		if r := &all[i]; r.IsToStandby() && isStale(r) {
 			errs = append(errs, s.removeReplication(ctx, r))
 		}
 	}
@@ -187,11 +190,11 @@ func (s *Service) removeReplications(ctx context.Context, isStale func(*rule.Rep
 
 // removeReplication succeeds if the replication is gone. The sender and an operator's command may remove it at the same time.
 func (s *Service) removeReplication(ctx context.Context, r *rule.Replication) error {
-	err := s.cfg.Engine.Remove(ctx, r.Bucket, r.ID)
+	err := s.cfg.Replications.Remove(ctx, r.Bucket, r.ID)
 	if err == nil {
 		return nil
 	}
-	left, listErr := s.cfg.Engine.List(ctx, r.Bucket)
+	left, listErr := s.cfg.Replications.List(ctx, r.Bucket)
 	if listErr != nil || slices.ContainsFunc(left, func(other rule.Replication) bool { return other.ID == r.ID }) {
 		return err
 	}

@@ -87,7 +87,7 @@ func TestDeletionsWithoutARecordReachTheStandby(t *testing.T) {
 	b.awaitCopy(a)
 	require.Equal(t, a.keys("data"), b.keys("data"))
 
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "data", "", true))
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", true))
 	require.NoError(t, a.cfg.Backend.ChangeSubscribers(t.Context(), "data", func(all []tablet.Subscriber) ([]tablet.Subscriber, error) {
 		all[0].MaxRows = 1
 		return all, nil
@@ -95,7 +95,7 @@ func TestDeletionsWithoutARecordReachTheStandby(t *testing.T) {
 	for _, key := range a.keys("data")[:3] {
 		a.remove("data", key)
 	}
-	require.NoError(t, a.cfg.Engine.SetPaused(t.Context(), "data", "", false))
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", false))
 	b.awaitCopy(a)
 	require.Equal(t, []string{"stays"}, b.keys("data"))
 }
@@ -105,7 +105,7 @@ func TestARecoveryDestroysNothingAtTheStandby(t *testing.T) {
 	a.recoveries.Add(1)
 	a.remove("data", "lost")
 	require.NoError(t, a.cfg.Backend.ChangeSubscribers(t.Context(), "data", func([]tablet.Subscriber) ([]tablet.Subscriber, error) { return nil, nil }))
-	require.NoError(t, a.cfg.Engine.Release(t.Context(), "data", ""))
+	require.NoError(t, a.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", ""))
 	b.awaitCopy(a)
 	require.Equal(t, []string{"stays"}, b.keys("data"))
 	require.Equal(t, []string{"data/lost"}, b.onlyCopies())

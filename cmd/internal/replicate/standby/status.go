@@ -11,6 +11,8 @@ import (
 	"catena/s3api/iam"
 )
 
+// This file computes the status of a site as a source and as a standby, from its own records and health.
+
 // Status describes this site. It does not contact the other site.
 func (s *Service) Status(ctx context.Context) (adminapi.Site, error) {
 	site, err := s.pairStatus(ctx)
@@ -35,7 +37,7 @@ func (s *Service) Replicas(ctx context.Context, bucket string) (all []adminapi.S
 	}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		m := records[name].Migration
-		o, isSingle := parseOrigin(m.Source, singleSource)
+		o, isSingle := parseReplicaOwner(m.Source, singleSource)
 		if !isSingle || !m.IsReplica() || bucket != "" && bucket != name {
 			continue
 		}
@@ -52,7 +54,7 @@ func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error
 	if !site.CanPair {
 		return site, nil
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return site, err
 	}
@@ -64,7 +66,7 @@ func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error
 		site.Identity.RootKeys = append(site.Identity.RootKeys, k.ID)
 	}
 	if in != nil && in.State == adminapi.SitePromoted {
-		site.Identity.PromotedFrom, site.Identity.FirstAs, site.Identity.Shared = in.Source, in.FirstAs, in.Report.CompleteUpTo
+		site.Identity.PromotedFrom, site.Identity.FirstAs, site.Identity.Shared = in.Source, in.FirstAccountFrom, in.Report.CompleteUpTo
 	}
 	if site.Standby, err = s.standbyStatus(ctx, time.Time{}); err != nil {
 		return site, err
@@ -81,13 +83,13 @@ func (s *Service) pairStatus(ctx context.Context) (site adminapi.Site, err error
 
 // standbyStatus returns nil if the site has never been a standby. Unless at is zero, it describes the copy of that time.
 func (s *Service) standbyStatus(ctx context.Context, at time.Time) (*adminapi.StandbyStatus, error) {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in == nil {
 		return nil, err
 	}
 	last := in.Report
 	if in.State == adminapi.SiteStandby || !at.IsZero() {
-		if last, err = s.reportAt(ctx, in, at); err != nil {
+		if last, err = s.reports.at(ctx, in, at); err != nil {
 			return nil, err
 		}
 	}
@@ -95,41 +97,41 @@ func (s *Service) standbyStatus(ctx context.Context, at time.Time) (*adminapi.St
 		State: in.State, Source: in.Source, KeepSeconds: int64(in.Keep / time.Second), Earliest: in.earliest(),
 		CompleteUpTo: last.CompleteUpTo, WasCompleteUpTo: last.WasCompleteUpTo, IsFinal: last.IsFinal, LastContact: last.Received,
 		HasHandedOver: last.HasHandedOver, Except: last.Except, SourceHealth: last.Health, IsSourceHeld: last.IsHeld,
-		Promoted: in.Fenced, At: in.At, KeysDisabled: in.DisableKeys, SourceOnlyCopies: last.OnlyCopies,
+		Promoted: in.FencedAt, At: in.RestoreTo, KeysDisabled: in.DisableKeys, SourceOnlyCopies: last.OnlyCopies,
 	}
-	if st.Overridden, err = s.readOverrides(ctx); err != nil {
+	if st.Overridden, err = s.readUndoneChanges(ctx); err != nil {
 		return nil, err
 	}
 	s.assessStandby(ctx, st)
-	tally, err := tallyRecord.read(ctx, s.own)
-	if tally != nil {
-		st.Kept = *tally
+	kept, err := keptCountRecord.read(ctx, s.records)
+	if kept != nil {
+		st.Kept = *kept
 	}
 	return st, err
 }
 
 // sourceStatus returns nil if the site has no standby.
 func (s *Service) sourceStatus(ctx context.Context) (*adminapi.SourceStatus, error) {
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	if err != nil || out == nil {
 		return nil, err
 	}
-	st, err := s.readSent(ctx)
+	st, err := s.lastRound.read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if st == nil || st.Standby != out.Standby {
 		st = &adminapi.SourceStatus{}
 	}
-	st.State, st.Standby, st.Endpoint, st.LeavesFailed = out.State, out.Standby, out.Endpoint, out.LeavesFailed
+	st.State, st.Standby, st.Endpoint, st.LeavesFailed = out.State, out.Standby, out.Endpoint, out.SkipsFailed
 	assessSource(st)
-	if out.WithholdsFirst {
+	if out.WithholdsFirstAccount {
 		st.UncopiedUsers, err = s.ownUsers(ctx)
 	}
 	return st, err
 }
 
-// ownUsers returns the names of the first users of this site's first account.
+// ownUsers returns the names of some users of this site's first account, to warn that the standby does not get them.
 func (s *Service) ownUsers(ctx context.Context) (names []string, _ error) {
 	snapshot, err := s.cfg.Directory.Latest(ctx)
 	if err != nil {

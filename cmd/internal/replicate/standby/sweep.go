@@ -15,15 +15,19 @@ import (
 	"catena/s3api/objects"
 )
 
+// This file frees what a standby has kept long enough: the versions and buckets that its source has deleted or replaced, and the
+// old entries of its logs. It never frees an only copy, a hidden version that no client has deleted (onlycopies.go). Each sweep
+// also counts what is left, for the status.
+
 const (
 	// A sweep follows after a thirtieth of the time to keep, within these limits. It takes at most one part in sweepShare of the time.
 	minSweepPause, maxSweepPause = 2 * time.Second, 10 * time.Minute
 	sweepShare                   = 50
-	// idleAfterCount is how much longer than it has counted the sweeper rests before it counts again.
+	// idleAfterCount makes the sweeper pause after a count, for this multiple of the time that the count took.
 	idleAfterCount = 4
-	// maxClockStep bounds the time that one sweep credits, since another gateway may have swept meanwhile.
+	// maxClockStep bounds the elapsed time that one sweep takes into account, since another gateway may have swept meanwhile.
 	maxClockStep = 24 * time.Hour
-	// staleUpload is the age at which the upload of a source counts as left behind.
+	// staleUpload is the age at which an upload of the source counts as abandoned.
 	staleUpload = 7 * 24 * time.Hour
 )
 
@@ -32,21 +36,22 @@ func (s *Service) runSweeper(ctx context.Context) {
 	var last, nextCount time.Time
 	var took time.Duration
 	for retry.Pause(ctx, minSweepPause) {
-		if began := time.Now(); began.After(nextCount) && s.isTallyStale.Swap(false) {
+		if began := time.Now(); began.After(nextCount) && s.needsRecount.Swap(false) {
 			if err := s.recount(ctx); err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Warn("cannot count what this site has kept", "err", err)
 			}
 			nextCount = time.Now().Add(idleAfterCount * time.Since(began))
 		}
-		if !s.isLeader() || !s.cfg.Disks.IsBusy() { // a sweep can wait for the daily check
+		if !s.isLeader() || !s.cfg.Disks.IsBusy() { // do not wake sleeping disks: their daily check does
 			continue
 		}
-		in, err := inboundRecord.read(ctx, s.own)
+		in, err := inboundRecord.read(ctx, s.records)
 		wait := maxSweepPause
 		if in != nil {
 			wait = min(in.Keep/30, maxSweepPause)
 		}
-		if err != nil || time.Since(last) < max(wait, sweepShare*took) || in != nil && in.State == adminapi.SitePromoting {
+		isPromoting := in != nil && in.State == adminapi.SitePromoting // it may need what has just expired
+		if err != nil || isPromoting || time.Since(last) < max(wait, sweepShare*took) {
 			continue // the status reports a record that cannot be read
 		}
 		began := time.Now()
@@ -57,7 +62,8 @@ func (s *Service) runSweeper(ctx context.Context) {
 	}
 }
 
-// sweep goes on after the error of a bucket. in is nil at a site that has only single replicas.
+// sweep frees and counts in all buckets. It goes on after the error of a bucket. in is nil at a site that is no standby, but may
+// have single replicas.
 func (s *Service) sweep(ctx context.Context, in *inbound) error {
 	records, err := s.cfg.Backend.AllBuckets(ctx)
 	if err != nil {
@@ -67,30 +73,31 @@ func (s *Service) sweep(ctx context.Context, in *inbound) error {
 	if err != nil {
 		return err
 	}
-	tally := adminapi.KeptTally{Counted: now()}
+	kept := adminapi.KeptTally{Counted: now()}
 	var errs []error
 	for name, rec := range records {
 		if !rec.Migration.IsReplication || rec.Migration.State == tablet.ReplicaRewinding {
 			continue
 		}
-		if err := s.sweepBucket(ctx, in, upTo, name, rec.Migration, &tally); err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
+		if err := s.sweepBucket(ctx, in, upTo, name, rec.Migration, &kept); err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 			errs = append(errs, fmt.Errorf("bucket %s: %w", name, err))
 		}
 	}
 	if in == nil {
 		return errors.Join(errs...)
 	}
-	errs = append(errs, tallyRecord.write(ctx, s.own, &tally), s.trimHistory(ctx, upTo.Add(-in.Keep)))
+	horizon := upTo.Add(-in.Keep)
+	errs = append(errs, keptCountRecord.write(ctx, s.records, &kept), s.catalogs.trim(ctx, horizon), s.reports.trim(ctx, horizon))
 	return errors.Join(errs...)
 }
 
-// sweepTime returns the time up to which a sweep frees. It follows the clock at most twice as fast as time passes in this process.
-// So a clock that jumps ahead frees nothing, and the sweeps catch up after an outage.
+// sweepTime returns the time up to which a sweep frees. That time follows the clock at most twice as fast as real time passes in
+// this process. So a clock that jumps ahead frees nothing at once, and the sweeps still catch up after an outage.
 func (s *Service) sweepTime(ctx context.Context, in *inbound) (time.Time, error) {
 	if in == nil {
 		return now(), nil
 	}
-	last, err := sweptRecord.readIntact(ctx, s.own)
+	last, err := sweptRecord.readIntact(ctx, s.records)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -99,10 +106,10 @@ func (s *Service) sweepTime(ctx context.Context, in *inbound) (time.Time, error)
 	if last != nil {
 		next = maxTime(*last, minTime(next, last.Add(2*min(passed, maxClockStep))))
 	}
-	return minTime(next, now()), sweptRecord.write(ctx, s.own, &next)
+	return minTime(next, now()), sweptRecord.write(ctx, s.records, &next)
 }
 
-func (s *Service) sweepBucket(ctx context.Context, in *inbound, upTo time.Time, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
+func (s *Service) sweepBucket(ctx context.Context, in *inbound, upTo time.Time, name string, m tablet.Migration, kept *adminapi.KeptTally) error {
 	if m.State == tablet.ReplicaFollowing && m.Source != handoverSource {
 		if in != nil && m.Source == in.Pairing && in.State == adminapi.SitePromoted { // it was being created during the promotion
 			return s.promoteSingle(ctx, name)
@@ -115,7 +122,7 @@ func (s *Service) sweepBucket(ctx context.Context, in *inbound, upTo time.Time, 
 	if err != nil {
 		return err
 	}
-	left, err := s.dropExpired(ctx, atRisk, upTo, name, tally)
+	left, err := s.dropExpired(ctx, atRisk, upTo, name, kept)
 	if err != nil || m.State != tablet.ReplicaDeleted {
 		return err
 	}
@@ -128,13 +135,13 @@ func (s *Service) sweepBucket(ctx context.Context, in *inbound, upTo time.Time, 
 			return err
 		}
 	}
-	addDeleted(tally, contents)
+	addDeleted(kept, contents)
 	return nil
 }
 
 // recount counts like a sweep, but frees nothing.
 func (s *Service) recount(ctx context.Context) error {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in == nil {
 		return err
 	}
@@ -146,52 +153,53 @@ func (s *Service) recount(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	tally := adminapi.KeptTally{Counted: now()}
+	kept := adminapi.KeptTally{Counted: now()}
 	for name, rec := range records {
 		if !rec.Migration.IsReplication {
 			continue
 		}
-		err := s.countBucket(ctx, atRisk, name, rec.Migration, &tally)
+		err := s.countBucket(ctx, atRisk, name, rec.Migration, &kept)
 		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 			return fmt.Errorf("bucket %s: %w", name, err)
 		}
 	}
-	return tallyRecord.write(ctx, s.own, &tally)
+	return keptCountRecord.write(ctx, s.records, &kept)
 }
 
-func (s *Service) countBucket(ctx context.Context, atRisk riskWindows, name string, m tablet.Migration, tally *adminapi.KeptTally) error {
+func (s *Service) countBucket(ctx context.Context, atRisk riskWindows, name string, m tablet.Migration, kept *adminapi.KeptTally) error {
 	for it, err := range s.cfg.Backend.KeptRows(ctx, name, "", tablet.KeptID{}) {
 		if err != nil {
 			return err
 		}
 		atRisk.markOnlyCopy(&it.Row)
 		if t := it.Row.Trace; !t.IsNote {
-			count(tally, &it.Row, t.IsOnlyCopy)
+			count(kept, &it.Row, t.IsOnlyCopy)
 		}
 	}
 	if m.State != tablet.ReplicaDeleted {
 		return nil
 	}
 	contents, err := s.countDeleted(ctx, atRisk, name, m)
-	addDeleted(tally, contents)
+	addDeleted(kept, contents)
 	return err
 }
 
-func addDeleted(tally *adminapi.KeptTally, contents adminapi.KeptTally) {
-	tally.Buckets++
-	tally.Versions, tally.Bytes, tally.OnlyCopies = tally.Versions+contents.Versions, tally.Bytes+contents.Bytes, tally.OnlyCopies+contents.OnlyCopies
+func addDeleted(kept *adminapi.KeptTally, contents adminapi.KeptTally) {
+	kept.Buckets++
+	kept.Versions, kept.Bytes, kept.OnlyCopies = kept.Versions+contents.Versions, kept.Bytes+contents.Bytes, kept.OnlyCopies+contents.OnlyCopies
 }
 
-func count(tally *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {
-	tally.Versions++
-	tally.Bytes += o.Size
+func count(kept *adminapi.KeptTally, o *tablet.Object, isOnlyCopy bool) {
+	kept.Versions++
+	kept.Bytes += o.Size
 	if isOnlyCopy {
-		tally.OnlyCopies++
+		kept.OnlyCopies++
 	}
 }
 
-// dropExpired returns the number of kept rows whose time is not over. The head decides with its own clocks.
-func (s *Service) dropExpired(ctx context.Context, atRisk riskWindows, upTo time.Time, bucket string, tally *adminapi.KeptTally) (left int, err error) {
+// dropExpired frees the kept rows of a bucket that have expired by upTo, and counts the others in kept. It returns the number of
+// those. The tablet's head checks each expiry again with its own clocks.
+func (s *Service) dropExpired(ctx context.Context, atRisk riskWindows, upTo time.Time, bucket string, kept *adminapi.KeptTally) (left int, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for it, err := range s.cfg.Backend.KeptRows(ctx, bucket, "", tablet.KeptID{}) {
@@ -202,7 +210,7 @@ func (s *Service) dropExpired(ctx context.Context, atRisk riskWindows, upTo time
 		if t := it.Row.Trace; t.IsOnlyCopy || t.Expires > upTo.UnixMilli() {
 			left++
 			if !t.IsNote {
-				count(tally, &it.Row, t.IsOnlyCopy)
+				count(kept, &it.Row, t.IsOnlyCopy)
 			}
 			continue
 		}
@@ -218,14 +226,14 @@ func (s *Service) dropExpired(ctx context.Context, atRisk riskWindows, upTo time
 }
 
 // countDeleted counts the versions of a deleted bucket.
-func (s *Service) countDeleted(ctx context.Context, atRisk riskWindows, name string, m tablet.Migration) (tally adminapi.KeptTally, err error) {
+func (s *Service) countDeleted(ctx context.Context, atRisk riskWindows, name string, m tablet.Migration) (kept adminapi.KeptTally, err error) {
 	for it, err := range s.cfg.Backend.VersionRows(ctx, name) {
 		if err != nil {
-			return tally, err
+			return kept, err
 		}
-		count(&tally, &it.Row, atRisk.isOnlyCopyIn(m, &it.Row))
+		count(&kept, &it.Row, atRisk.isOnlyCopyIn(m, &it.Row))
 	}
-	return tally, nil
+	return kept, nil
 }
 
 // dropBucket removes a deleted bucket for good, unless it has kept rows or the mode Compliance protects a version. Bringing the

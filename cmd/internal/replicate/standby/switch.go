@@ -14,7 +14,11 @@ import (
 	"catena/s3api/iam"
 )
 
-// This file has what a site needs to change its role: the address of the other site, and admin credentials that stay here.
+// This file prepares a site for a switch, in which the source and its standby exchange their roles. The site needs the other's
+// address, and admin credentials that the other does not know.
+//
+// A source sends its admin credentials to its standby as a limited key, because applications may use them. It must replace them
+// before it becomes a standby itself, or an intruder at the other site could operate it.
 
 const (
 	otherRecord record[adminapi.OtherSite] = "other"
@@ -26,6 +30,7 @@ const (
 // The API of queues only consumes events: even CreateQueue changes nothing.
 const copiedKeyPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*","sqs:*","sts:*","iam:Get*","iam:List*"],"Resource":"*"}]}`
 
+// requireSwitchLevel returns an error until the cluster has been upgraded to the feature level that allows switches.
 func (s *Service) requireSwitchLevel() error {
 	if s.cfg.Feature != nil && s.cfg.Feature() < chain.FeatureSwitch {
 		return refuse("this needs feature level %d: update all nodes of this site, and run `catena upgrade`", chain.FeatureSwitch)
@@ -35,12 +40,12 @@ func (s *Service) requireSwitchLevel() error {
 
 // describeSwitch adds the fields for a switch to a status that has the others.
 func (s *Service) describeSwitch(ctx context.Context, site *adminapi.Site) error {
-	exposed, err := s.exposedKeys(ctx)
+	sentKeys, err := s.sentAdminKeys(ctx)
 	if err != nil {
 		return err
 	}
-	site.CanSwitch, site.AdminIsCopied = s.requireSwitchLevel() == nil, slices.Contains(exposed, site.Identity.AdminKey)
-	out, err := outboundRecord.read(ctx, s.own)
+	site.CanSwitch, site.AdminIsCopied = s.requireSwitchLevel() == nil, slices.Contains(sentKeys, site.Identity.AdminKey)
+	out, err := outboundRecord.read(ctx, s.records)
 	switch {
 	case err != nil:
 		return err
@@ -56,8 +61,8 @@ func (s *Service) describeSwitch(ctx context.Context, site *adminapi.Site) error
 			return err
 		}
 	}
-	site.Health = health.Bound(s.ownHealth(ctx))
-	stored, err := otherRecord.readIntact(ctx, s.own)
+	site.Health = health.Sanitize(s.health.get(ctx))
+	stored, err := otherRecord.readIntact(ctx, s.records)
 	if stored != nil && stored.ID == site.Other.ID {
 		site.Other = stored
 	}
@@ -77,7 +82,7 @@ func (s *Service) Remember(ctx context.Context, other adminapi.OtherSite) error 
 			return refuse("this site cannot reach the S3 API of the other one at %s: %v", other.Endpoint, err)
 		}
 	}
-	return otherRecord.write(ctx, s.own, &other)
+	return otherRecord.write(ctx, s.records, &other)
 }
 
 // checkEndpoint finds a wrong address or CA before a switch begins. This site has no key there yet, so a refusal of its key counts as success.
@@ -99,9 +104,9 @@ func checkEndpoint(ctx context.Context, other *adminapi.OtherSite) error {
 	return err
 }
 
-// exposedKeys returns the access keys of all admin credentials that this site has sent to a standby.
-func (s *Service) exposedKeys(ctx context.Context) ([]string, error) {
-	keys, err := exposedRecord.read(ctx, s.own)
+// sentAdminKeys returns the access keys of all admin credentials that this site has sent to a standby.
+func (s *Service) sentAdminKeys(ctx context.Context) ([]string, error) {
+	keys, err := sentAdminKeysRecord.read(ctx, s.records)
 	if keys == nil {
 		return nil, err
 	}
@@ -114,25 +119,25 @@ func (s *Service) WithholdAdmin(ctx context.Context) error {
 	if err := s.requireSwitchLevel(); err != nil {
 		return err
 	}
-	exposed, err := s.exposedKeys(ctx)
+	sentKeys, err := s.sentAdminKeys(ctx)
 	if err != nil {
 		return err
 	}
-	if admin := s.cfg.Admin(); slices.Contains(exposed, admin.ID) {
+	if admin := s.cfg.Admin(); slices.Contains(sentKeys, admin.ID) {
 		err := s.cfg.Directory.Update(ctx, nil, func(tx *iam.Tx) error {
 			root := tx.ByID(iam.AccountID(s.cfg.FirstAccount)).Clone()
 			if root.KeyIndex(admin.ID) < 0 {
 				root.Keys = append(root.Keys, iam.AccessKey{ID: admin.ID, Created: root.Created, Active: true, Generation: tx.Generation(root.ID)})
 			}
 			tx.SetSecret(root, &root.Keys[root.KeyIndex(admin.ID)], admin.Secret)
-			limitKeys(root, exposed)
+			limitKeys(root, sentKeys)
 			return tx.Put(root)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return withheldRecord.write(ctx, s.own, &struct{}{})
+	return withheldRecord.write(ctx, s.records, &struct{}{})
 }
 
 // limitKeys adds copiedKeyPolicy to some keys of an entity. No request can remove an inherited policy.
@@ -146,25 +151,26 @@ func limitKeys(e *iam.Entity, accessKeys []string) {
 
 // adminToSend returns the admin credentials, or zero if the standby does not get them.
 func (s *Service) adminToSend(ctx context.Context, out *outbound) (iam.Key, error) {
-	admin := s.cfg.Admin() // first, because the record precedes the credentials that it protects
-	withheld, err := withheldRecord.read(ctx, s.own)
-	if err != nil || withheld != nil || out.WithholdsFirst {
+	admin := s.cfg.Admin() // read first: the record is written before new credentials, so those are never sent
+	withheld, err := withheldRecord.read(ctx, s.records)
+	if err != nil || withheld != nil || out.WithholdsFirstAccount {
 		return iam.Key{}, err
 	}
 	return admin, nil
 }
 
-// checkFinal returns an error unless the source has handed over, and no write is missing. A source withdraws that report before it
-// accepts writes again, and can do so only until the promotion has begun. So a check after that beginning is final.
+// checkFinal returns an error if the request demands a finished handover, and the last report does not show one. A source withdraws
+// that report before it accepts writes again, and can do so only until the promotion has begun. So a check after that beginning
+// stays true.
 func (s *Service) checkFinal(ctx context.Context, q adminapi.PromoteRequest) error {
 	if !q.IfFinal {
 		return nil
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || !in.isReadOnly() {
 		return err
 	}
-	last, err := s.reportAt(ctx, in, time.Time{})
+	last, err := s.reports.at(ctx, in, time.Time{})
 	if err == nil && !last.IsFinal {
 		return refuse("the source has not handed over all its writes, or has taken the handover back")
 	}

@@ -60,7 +60,7 @@ func TestATokenAllowsOnlyWhatItsMakerHas(t *testing.T) {
 	_, err = a.CallWithToken(ctx, id, adminapi.TokenCall{Action: adminapi.AcceptSite, IsForSwitch: true, Caller: liar})
 	require.ErrorContains(t, err, "has not learned of the promotion")
 
-	_, err = tokenRecord.update(ctx, a.own, func(t *token) (*token, error) {
+	_, err = tokenRecord.update(ctx, a.records, func(t *token) (*token, error) {
 		t.Expires = now().Add(-time.Second)
 		return t, nil
 	})

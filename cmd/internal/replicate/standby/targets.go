@@ -17,12 +17,14 @@ import (
 	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/replicate/rule"
 	"catena/cmd/internal/replicate/waiting"
-	"catena/s3api/iam"
 	"catena/s3api/s3xml"
 )
 
-// This file keeps the targets of replication and events that wait for the operator. Nothing that sends reads their namespace, so
-// none of them is contacted, whatever the role of the site.
+// This file keeps waiting targets. A source sends its replications and its targets of events to its standby, so that they survive a
+// change of sites. But they name addresses, and an intruder at the source could choose those. So the standby only stores them, in a
+// namespace that no sending code reads. After a promotion, the operator enables each one.
+//
+// A site that becomes a standby makes its own targets wait too.
 
 // waitingSpace has a sealed waitingEntry for each target, under the digest of its name.
 const waitingSpace = "standby-targets"
@@ -39,7 +41,7 @@ type waitingEntry struct {
 
 // readWaiting returns the entries by name. It skips those that cannot be opened, as after the loss of the cluster secret.
 func (s *Service) readWaiting(ctx context.Context) (map[string]waitingEntry, error) {
-	entries, err := s.own.List(ctx, waitingSpace)
+	entries, err := s.records.List(ctx, waitingSpace)
 	all := map[string]waitingEntry{}
 	for _, e := range entries {
 		var w waitingEntry
@@ -63,8 +65,8 @@ func putWaiting(ctx context.Context, r *registry.Registry, name string, w *waiti
 }
 
 // eventTargets returns the usable targets of events with their secrets, by id.
-func (s *Service) eventTargets(ctx context.Context) (map[target.ID]waiting.Here, error) {
-	all := map[target.ID]waiting.Here{}
+func (s *Service) eventTargets(ctx context.Context) (map[target.ID]waiting.Existing, error) {
+	all := map[target.ID]waiting.Existing{}
 	if s.cfg.Events == nil {
 		return all, nil
 	}
@@ -75,14 +77,14 @@ func (s *Service) eventTargets(ctx context.Context) (map[target.ID]waiting.Here,
 			return nil, err
 		}
 		t.Created = time.Time{}
-		all[t.ID()] = waiting.Here{Events: &t, IsFixed: info.FromEnvironment}
+		all[t.ID()] = waiting.Existing{Events: &t, IsFixed: info.FromEnvironment}
 	}
 	return all, err
 }
 
 // activeTargets returns the targets that are in use at this site, by name. records has its buckets.
 func (s *Service) activeTargets(ctx context.Context, records map[string]tablet.Record) (map[string]waiting.Target, error) {
-	replications, err := s.cfg.Engine.Export(ctx)
+	replications, err := s.cfg.Replications.Export(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +185,7 @@ func (a *applier) applyTargets(ctx context.Context, want []waiting.Target) error
 		}
 	}
 	for name, w := range changes {
-		if err := a.tolerate("the target "+name, a.putTarget(ctx, name, w)); err != nil {
+		if err := a.recordIfPermanent("the target "+name, a.putTarget(ctx, name, w)); err != nil {
 			return err
 		}
 	}
@@ -191,14 +193,14 @@ func (a *applier) applyTargets(ctx context.Context, want []waiting.Target) error
 }
 
 func (a *applier) putTarget(ctx context.Context, name string, w *waitingEntry) error {
-	if err := a.update(ctx, func(*iam.Tx) error { return nil }); err != nil { // it fails once a promotion has taken over
+	if err := a.checkNotFenced(ctx); err != nil {
 		return err
 	}
-	return putWaiting(ctx, a.own, name, w)
+	return putWaiting(ctx, a.records, name, w)
 }
 
-// suspendTargets makes the targets of a site wait that becomes a standby. It saves before it removes, so it can be repeated.
-// A target of events stays defined without its rules, and so still gets the events that were recorded before.
+// suspendTargets turns the active targets of a site that becomes a standby into waiting ones. It saves before it removes, so it can
+// be repeated. A target of events stays defined without its rules, and so still gets the events that were recorded before.
 func (s *Service) suspendTargets(ctx context.Context) error {
 	if s.requireSwitchLevel() != nil { // release 0.4 could not enable them again
 		return nil
@@ -223,15 +225,15 @@ func (s *Service) suspendTargets(ctx context.Context) error {
 		if len(t.Buckets) == 0 {
 			continue
 		}
-		if err := putWaiting(ctx, s.own, name, &waitingEntry{Target: withWaitingRules(t, entries[name]), IsOwn: true}); err != nil {
+		if err := putWaiting(ctx, s.records, name, &waitingEntry{Target: withWaitingRules(t, entries[name]), IsOwn: true}); err != nil {
 			return err
 		}
 		for bucket := range t.Buckets {
 			sending[bucket] = sending[bucket] || t.Events != nil
 		}
 	}
-	all, err := s.cfg.Engine.List(ctx, "")
-	for _, r := range slices.DeleteFunc(all, func(r rule.Replication) bool { return r.Site != "" }) {
+	all, err := s.cfg.Replications.List(ctx, "")
+	for _, r := range slices.DeleteFunc(all, func(r rule.Replication) bool { return r.IsToStandby() }) {
 		err = errors.Join(err, s.removeReplication(ctx, &r))
 	}
 	for bucket, hasRules := range sending {
@@ -242,24 +244,26 @@ func (s *Service) suspendTargets(ctx context.Context) error {
 	return err
 }
 
-// recordFor starts or stops to record the changes for a target that waits, if it is a replication.
+// recordFor starts or stops recording change rows for a waiting target, if it is a replication.
 func (s *Service) recordFor(ctx context.Context, w Waiting, isOn bool) error {
 	if w.Replication == nil {
 		return nil
 	}
-	return s.cfg.Engine.RecordWaiting(ctx, *w.Replication, isOn)
+	return s.cfg.Replications.RecordWaiting(ctx, *w.Replication, isOn)
 }
 
-// startRecording precedes the opening of the buckets, or lifecycle rules could expire what a waiting target has never got.
+// startRecording makes the buckets record their changes for the waiting replications. A promotion calls it before clients can
+// write, or lifecycle rules could expire what such a target has never got.
 func (a *applier) startRecording(ctx context.Context) error {
 	all, err := a.waitingTargets(ctx)
 	for _, w := range all {
-		err = errors.Join(err, a.tolerate("objects can expire before they reach "+w.Shown.Name, a.recordFor(ctx, w, true)))
+		err = errors.Join(err, a.recordIfPermanent("objects can expire before they reach "+w.Shown.Name, a.recordFor(ctx, w, true)))
 	}
 	return err
 }
 
-// stopRecording precedes the steps that hide versions which no client has deleted. A target would take those for deletions.
+// stopRecording undoes startRecording. It precedes each step that hides versions which no client has deleted, because a target
+// would get those as deletions.
 func (s *Service) stopRecording(ctx context.Context) error {
 	all, err := s.waitingTargets(ctx)
 	for _, w := range all {
@@ -272,7 +276,7 @@ func (s *Service) stopRecording(ctx context.Context) error {
 type Waiting struct {
 	waiting.Target
 	Shown adminapi.WaitingTarget
-	// KeepsOwn is set if only its rules are to be added.
+	// KeepsOwn is set if this site has a target of events with that name already, so that only the rules are added.
 	KeepsOwn bool
 	// IsHandedOver is set if this site has got all writes of the last source.
 	IsHandedOver bool
@@ -280,7 +284,7 @@ type Waiting struct {
 
 // Options returns those with which a replication that has waited is added.
 func (w Waiting) Options() replicate.PutOptions {
-	return replicate.PutOptions{Hold: w.Hold, IsHandedOver: w.IsHandedOver}
+	return replicate.PutOptions{HoldCause: w.HoldCause, IsHandedOver: w.IsHandedOver}
 }
 
 // waitingTargets returns what waits, sorted by name. It leaves out the buckets that are gone, and the replications that the operator has added since.
@@ -297,17 +301,17 @@ func (s *Service) waitingTargets(ctx context.Context) (all []Waiting, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return nil, err
 	}
-	hasReturned, isHandedOver := in != nil && !in.At.IsZero(), in != nil && in.Report.IsFinal
+	hasReturned, isHandedOver := in != nil && !in.RestoreTo.IsZero(), in != nil && in.Report.IsFinal
 	events, err := s.eventTargets(ctx)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		w, here := entries[name], events[target.ID(name)]
 		here.HadReplication = w.IsOwn
-		if hasReturned && w.Replication != nil && w.Hold == "" {
-			w.Hold = rule.HoldReturned
+		if hasReturned && w.Replication != nil && w.HoldCause == "" {
+			w.HoldCause = rule.HoldRestored
 		}
 		maps.DeleteFunc(w.Buckets, func(bucket string, b waiting.Bucket) bool {
 			return b.Created == 0 || b.Created != records[bucket].Created
@@ -361,5 +365,5 @@ func (s *Service) ResolveWaiting(ctx context.Context, q adminapi.WaitingTargetRe
 	if err != nil {
 		return err
 	}
-	return putWaiting(ctx, s.own, q.Name, nil)
+	return putWaiting(ctx, s.records, q.Name, nil)
 }

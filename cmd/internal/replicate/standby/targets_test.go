@@ -22,7 +22,7 @@ import (
 func (s *site) copyTo(other *site, bucket string) string {
 	s.t.Helper()
 	r := rule.Replication{Bucket: "data", Rules: rule.Rules{{}}, Target: rule.Target{Endpoint: other.endpoint, Bucket: bucket, AccessKey: other.admin.ID}}
-	_, err := s.cfg.Engine.Put(s.t.Context(), r, other.admin.Secret, replicate.PutOptions{})
+	_, err := s.cfg.Replications.Put(s.t.Context(), r, other.admin.Secret, replicate.PutOptions{})
 	require.NoError(s.t, err)
 	return "data@" + other.endpoint + "/" + bucket
 }
@@ -36,20 +36,20 @@ func (s *site) waitingNames() (names []string) {
 
 func TestTargetsWaitAsTheyWereAtTheTimeOfThePromotion(t *testing.T) {
 	a, b := newPair(t, "key")
-	_, err := inboundRecord.update(t.Context(), b.own, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
+	_, err := inboundRecord.update(t.Context(), b.records, func(in *inbound) (*inbound, error) { in.Keep = time.Hour; return in, nil })
 	require.NoError(t, err)
 	c := newSite(t, "c")
 	first := a.copyTo(c, "first")
 	b.awaitCopy(a)
 	before := now()
-	require.NoError(t, a.cfg.Engine.Remove(t.Context(), "data", c.endpoint))
+	require.NoError(t, a.cfg.Replications.Remove(t.Context(), "data", c.endpoint))
 	second := a.copyTo(c, "second")
 	b.awaitCopy(a)
 	require.Equal(t, []string{second}, b.waitingNames())
 
 	b.promote(adminapi.PromoteRequest{At: before})
 	require.Equal(t, []string{first}, b.waitingNames())
-	active, err := b.cfg.Engine.List(t.Context(), "")
+	active, err := b.cfg.Replications.List(t.Context(), "")
 	require.NoError(t, err)
 	require.Empty(t, active)
 }
@@ -76,7 +76,7 @@ func TestGoingBackLosesNoTargetAndRunsNone(t *testing.T) {
 	unsent := a.copyTo(c, "unsent")
 	a.goBack(b)
 	require.Equal(t, []string{sent, unsent}, a.waitingNames())
-	active, err := a.cfg.Engine.List(t.Context(), "")
+	active, err := a.cfg.Replications.List(t.Context(), "")
 	require.NoError(t, err)
 	require.Empty(t, active)
 
@@ -98,7 +98,7 @@ func TestAStandbyGetsTargetsOnlyAfterItsUpgrade(t *testing.T) {
 
 func TestAStandbyStoresOnlySoManyTargets(t *testing.T) {
 	_, b := newPair(t)
-	in, err := inboundRecord.read(t.Context(), b.own)
+	in, err := inboundRecord.read(t.Context(), b.records)
 	require.NoError(t, err)
 	var many []waiting.Target
 	for i := range 10 {

@@ -9,30 +9,35 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
-// This file lets the operator of another site pair with this one, or take over from it, without its admin credentials.
+// This file lets the operator of another site pair with this one, or switch roles with it, without its admin credentials. The
+// operator here makes a short-lived token, and the other site signs its calls with that.
+//
+// A token for a pairing can only make this site send to a standby. One for a switch can also make it hand over, and become the
+// standby of the other site.
 
 const (
 	tokenLife = time.Hour
-	// usedTokenLife counts from the first change. It leaves time for a copy, and for repeating an interrupted command.
+	// usedTokenLife replaces tokenLife once the token has changed something. It leaves time for a copy, and for repeating an
+	// interrupted command.
 	usedTokenLife = 24 * time.Hour
 )
 
 // tokenRecord has the site's only token.
 const tokenRecord record[token] = "token"
 
-// token has no secret. The admin listener derives that from the id, and checks the signature.
+// token is the stored part of a token. The admin listener derives the secret from the id, and checks the signature.
 type token struct {
 	ID          string    `json:"id"`
 	Expires     time.Time `json:"expires"`
 	IsInUse     bool      `json:"in_use,omitempty"`
 	IsForSwitch bool      `json:"switch,omitempty"`
-	// Other is the only site that may use the token. That of a pairing gets it with its first change.
+	// Other is the only site that may use the token. A token for a pairing is tied to its caller by its first change.
 	Other string `json:"other,omitempty"`
-	// KeepSeconds is chosen here, so that the next source cannot shorten it.
+	// KeepSeconds is how long this site will keep versions as a standby. It is chosen here, so that the next source cannot shorten it.
 	KeepSeconds int64 `json:"keep_seconds,omitempty"`
 	// Endpoint is the only address with which the token of a switch pairs this site. It is empty if this site knows none.
 	Endpoint string `json:"endpoint,omitempty"`
-	// PastPairing is the pairing in which this site had been promoted when it made the token, if any.
+	// PastPairing is the pairing in which this site had been promoted before it made the token, if any. See hasSwitched.
 	PastPairing string `json:"past_pairing,omitempty"`
 }
 
@@ -48,7 +53,7 @@ func (s *Service) NewToken(ctx context.Context, q adminapi.SiteTokenRequest) (no
 	if err := s.requireSwitchLevel(); err != nil {
 		return none, err
 	}
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return none, err
 	}
@@ -71,7 +76,7 @@ func (s *Service) NewToken(ctx context.Context, q adminapi.SiteTokenRequest) (no
 		}
 		t.Other, t.Endpoint = other.ID, other.Endpoint
 	}
-	return adminapi.SiteToken{Token: s.deriveToken(t.ID).Text(), Expires: t.Expires, Endpoint: t.Endpoint}, tokenRecord.write(ctx, s.own, t)
+	return adminapi.SiteToken{Token: s.deriveToken(t.ID).Text(), Expires: t.Expires, Endpoint: t.Endpoint}, tokenRecord.write(ctx, s.records, t)
 }
 
 // prepareToFollow returns the site whose standby this one becomes in a switch. It saves that site's address, which a standby forgets.
@@ -90,13 +95,13 @@ func (s *Service) prepareToFollow(ctx context.Context, endpoint string) (*admina
 		return nil, err
 	}
 	site.Other.Endpoint = cmp.Or(endpoint, site.Other.Endpoint)
-	return site.Other, otherRecord.write(ctx, s.own, site.Other)
+	return site.Other, otherRecord.write(ctx, s.records, site.Other)
 }
 
 // hasSwitched reports whether the site has become a standby since it made the token, and has heard from its source. That ends the
 // token without a last request, which could get lost. in may be nil.
 func (t *token) hasSwitched(in *inbound) bool {
-	return in != nil && in.Pairing != t.PastPairing && (!in.Since.IsZero() || in.State != adminapi.SiteStandby)
+	return in != nil && in.Pairing != t.PastPairing && (in.hasCatalog() || in.State != adminapi.SiteStandby)
 }
 
 // check returns an error unless the token with an id allows a call. t and in may be nil.
@@ -108,26 +113,31 @@ func (t *token) check(id string, q *adminapi.TokenCall, in *inbound) error {
 		return refuse("the token is for another site")
 	case t.IsForSwitch && !q.IsForSwitch:
 		return refuse("the token is for a switch: run `catena replicate token` there without --switch")
-	case !t.IsForSwitch && (q.IsForSwitch || q.Action != adminapi.DescribeSite && q.Action != adminapi.PairSite):
+	case !t.IsForSwitch && !isPartOfPairing(q):
 		return refuse("the token is only for a pairing: run `catena replicate token --switch` there")
 	}
 	return nil
 }
 
+// isPartOfPairing reports whether a call is one of the two that `catena replicate pair` makes. Neither makes this site read-only.
+func isPartOfPairing(q *adminapi.TokenCall) bool {
+	return !q.IsForSwitch && (q.Action == adminapi.DescribeSite || q.Action == adminapi.PairSite)
+}
+
 // useToken returns the record of a token that allows a call. The first change ties the token to its caller.
 func (s *Service) useToken(ctx context.Context, id string, q *adminapi.TokenCall) (*token, error) {
-	in, err := inboundRecord.read(ctx, s.own)
+	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return nil, err
 	}
-	t, err := tokenRecord.read(ctx, s.own)
+	t, err := tokenRecord.read(ctx, s.records)
 	if err != nil {
 		return nil, err
 	}
 	if err := t.check(id, q, in); err != nil || t.IsInUse || q.Action == adminapi.DescribeSite {
 		return t, err
 	}
-	return tokenRecord.update(ctx, s.own, func(t *token) (*token, error) {
+	return tokenRecord.update(ctx, s.records, func(t *token) (*token, error) {
 		if err := t.check(id, q, in); err != nil {
 			return nil, err
 		}
@@ -167,10 +177,11 @@ func (s *Service) CallWithToken(ctx context.Context, id string, q adminapi.Token
 	return reply, err
 }
 
-// pairWithToken ends the token of a pairing. That of a switch keeps to the address that this site knows, if any. It pairs to go back, or
-// renews the key of a standby that has lost it.
+// pairWithToken pairs this site with the caller, which uses up a token for a pairing. A token for a switch stays valid, but can
+// pair only with the address that this site knows, if any. It does so to go back, or to renew the key of a standby that has lost
+// it.
 func (s *Service) pairWithToken(ctx context.Context, t *token, q adminapi.Pairing) error {
-	out, err := outboundRecord.read(ctx, s.own)
+	out, err := outboundRecord.read(ctx, s.records)
 	switch {
 	case err != nil:
 		return err
@@ -184,7 +195,7 @@ func (s *Service) pairWithToken(ctx context.Context, t *token, q adminapi.Pairin
 	if err := s.Pair(ctx, q); err != nil || t.IsForSwitch {
 		return err
 	}
-	return tokenRecord.write(ctx, s.own, nil)
+	return tokenRecord.write(ctx, s.records, nil)
 }
 
 // acceptWithToken makes this site a standby, but only after its own standby has told it of the promotion. The caller's word does not count.

@@ -21,9 +21,9 @@ import (
 type Target struct {
 	Replication *adminapi.AddReplication `json:"replication,omitempty"`
 	IsPaused    bool                     `json:"paused,omitempty"`
-	// Hold is the cause of the rule.Hold that the replication has once it is enabled, or empty.
-	Hold   string         `json:"hold,omitempty"`
-	Events *target.Target `json:"events,omitempty"`
+	// HoldCause is set if the replication is to be held once it is enabled. It is a value for rule.HoldReason.Cause.
+	HoldCause string         `json:"hold,omitempty"`
+	Events    *target.Target `json:"events,omitempty"`
 	// Buckets has the bucket of a replication, or those with rules for the events.
 	Buckets map[string]Bucket `json:"buckets,omitempty"`
 }
@@ -63,8 +63,8 @@ func (t *Target) Name() string {
 	return ""
 }
 
-// Here is what a site has of its own under the name of a target.
-type Here struct {
+// Existing is what a site already has of its own under the name of a waiting target.
+type Existing struct {
 	// HadReplication is set if its operator had added this replication before the site became a standby.
 	HadReplication bool
 	// Events is its target of events, or nil. IsFixed is set if that comes from its environment.
@@ -73,28 +73,28 @@ type Here struct {
 }
 
 // KeepsOwn reports whether enabling adds only the rules, and leaves the site's own target of events as it is.
-func (t *Target) KeepsOwn(here Here) bool {
+func (t *Target) KeepsOwn(here Existing) bool {
 	return here.Events != nil && (here.IsFixed || len(fileOptions(t.Events)) > 0 || here.Events.Equal(*t.Events))
 }
 
 const localCaution = "its address means this machine or its link, and so another service than at the other site"
 
 // Describe returns what the operator sees of a target that has a name.
-func (t *Target) Describe(here Here) adminapi.WaitingTarget {
+func (t *Target) Describe(here Existing) adminapi.WaitingTarget {
 	out := adminapi.WaitingTarget{Name: t.Name(), Buckets: slices.Sorted(maps.Keys(t.Buckets))}
 	if t.Events != nil {
 		out.Address, out.Caution, out.Problem = t.describeEvents(here)
 	} else {
 		out.Address, out.Caution, out.Problem = t.describeReplication(here)
 	}
-	if t.Hold != "" {
-		out.Held = rule.Hold{Cause: t.Hold}.String()
+	if t.HoldCause != "" {
+		out.Held = rule.HoldReason{Cause: t.HoldCause}.String()
 	}
 	out.Address, out.Problem = phrase.Printable(out.Address, ""), phrase.Printable(out.Problem, "")
 	return out
 }
 
-func (t *Target) describeReplication(here Here) (address, caution, problem string) {
+func (t *Target) describeReplication(here Existing) (address, caution, problem string) {
 	switch r := t.Replication; {
 	case r.SecretKey == "": // adding it would take a secret that this site has stored
 		problem = "its secret key is missing"
@@ -106,7 +106,7 @@ func (t *Target) describeReplication(here Here) (address, caution, problem strin
 	return t.Replication.To, caution, problem
 }
 
-func (t *Target) describeEvents(here Here) (address, caution, problem string) {
+func (t *Target) describeEvents(here Existing) (address, caution, problem string) {
 	events, err := t.Events.Normalize()
 	if err != nil {
 		return "", "", err.Error()

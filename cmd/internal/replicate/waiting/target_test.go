@@ -36,28 +36,28 @@ func changed(t Target, change func(*Target)) Target {
 func TestOnlyAPlainRemoteTargetIsEnabledWithAllOthers(t *testing.T) {
 	const remote = "https://other.example.com"
 	files := map[string]string{"client_cert": "cert.pem", "client_key": "key.pem"}
-	own := Here{Events: hookAt("https://own.example.com", nil).Events}
+	own := Existing{Events: hookAt("https://own.example.com", nil).Events}
 	for name, c := range map[string]struct {
 		target           Target
-		here             Here
+		here             Existing
 		caution, problem string
 		keepsOwn         bool
 	}{
 		"replication":       {target: replicationTo(remote + "/copy")},
 		"private address":   {target: replicationTo("http://10.0.0.5:9000/copy")},
 		"loopback":          {target: replicationTo("http://127.0.0.1:9000/copy"), caution: "this machine"},
-		"own loopback":      {target: replicationTo("http://127.0.0.1:9000/copy"), here: Here{HadReplication: true}},
+		"own loopback":      {target: replicationTo("http://127.0.0.1:9000/copy"), here: Existing{HadReplication: true}},
 		"paused":            {target: changed(replicationTo(remote+"/copy"), func(t *Target) { t.IsPaused = true }), caution: "paused"},
 		"no secret":         {target: changed(replicationTo(remote+"/copy"), func(t *Target) { t.Replication.SecretKey = "" }), problem: "secret"},
 		"hook":              {target: hookAt(remote, nil)},
 		"localhost":         {target: hookAt("http://LocalHost.:8080", nil), caution: "this machine"},
 		"link":              {target: hookAt("http://[fe80::1]", nil), caution: "this machine"},
 		"mapped loopback":   {target: hookAt("http://[::ffff:127.0.0.1]", nil), caution: "this machine"},
-		"own local hook":    {target: hookAt("http://localhost", nil), here: Here{Events: hookAt("http://localhost", nil).Events}, keepsOwn: true},
+		"own local hook":    {target: hookAt("http://localhost", nil), here: Existing{Events: hookAt("http://localhost", nil).Events}, keepsOwn: true},
 		"files":             {target: hookAt(remote, files), problem: "client_cert, client_key"},
 		"files, added here": {target: hookAt(remote, files), here: own, keepsOwn: true},
 		"same name":         {target: hookAt(remote, nil), here: own, caution: "replace"},
-		"environment":       {target: hookAt(remote, nil), here: Here{Events: own.Events, IsFixed: true}, keepsOwn: true},
+		"environment":       {target: hookAt(remote, nil), here: Existing{Events: own.Events, IsFixed: true}, keepsOwn: true},
 		"unknown option":    {target: hookAt(remote, map[string]string{"newer": "x"}), problem: "unknown"},
 		"rule for another": {
 			target: changed(hookAt(remote, nil), func(t *Target) { t.Buckets["photos"].Rules[0].ARN = "arn:minio:sqs::audit:webhook" }), problem: "malformed",
@@ -97,7 +97,7 @@ func FuzzTarget(f *testing.F) {
 		if json.Unmarshal(text, &w) != nil || w.Name() == "" {
 			return
 		}
-		shown := w.Describe(Here{})
+		shown := w.Describe(Existing{})
 		all := shown.Name + shown.Address + shown.Caution + shown.Problem + strings.Join(shown.Buckets, "")
 		require.False(t, strings.ContainsFunc(all, func(r rune) bool { return !unicode.IsPrint(r) }), all)
 		if w.Events != nil && len(fileOptions(w.Events)) > 0 {

@@ -21,16 +21,17 @@ type Record struct {
 	Version string `json:"-"`
 }
 
-// State is what a site knows about the records at one target. It is zero for a replication from before such records.
+// State is what a site expects of the writer records at one target. It is zero for a replication from release 0.4, which had none.
 type State struct {
-	// IsAdded is set if an operator has asked for the target since it was last read, and MayOverwrite if also for the loss of newer copies.
+	// IsAdded is set if an operator has added the target since it was last read, which allows taking it from another writer.
+	// MayOverwrite is set if the operator has also agreed to lose newer copies.
 	IsAdded      bool `json:"added,omitempty"`
 	MayOverwrite bool `json:"overwrite,omitempty"`
 
 	// Writer is chosen at random whenever the site takes the target over. Prefixes has those whose records it has written since.
 	Writer   string   `json:"writer,omitempty"`
 	Prefixes []string `json:"prefixes,omitempty"`
-	// Since is when it has begun its first position.
+	// Since is when this writer began its first position.
 	Since time.Time `json:"since,omitzero"`
 	// Position is the last one that was begun, and Confirmed the last one that the target has stored.
 	Position  uint64 `json:"position,omitempty"`
@@ -45,8 +46,8 @@ type State struct {
 	AdvancedAt time.Time `json:"advanced_at,omitzero"`
 	Until      time.Time `json:"until,omitzero"`
 	IsOpen     bool      `json:"open,omitempty"`
-	// PaidUntil is when the positions so far would have been used up at Pace.Average.
-	PaidUntil time.Time `json:"paid_until,omitzero"`
+	// BudgetUsedUntil limits the rate of new positions like a token bucket. Each position moves it ahead by Pace.Average.
+	BudgetUsedUntil time.Time `json:"paid_until,omitzero"`
 }
 
 // Verdict is what the records of a target mean for a site. Of several, the greatest applies.
@@ -54,16 +55,16 @@ type Verdict int
 
 // The verdicts.
 const (
-	// Own means that the site is the writer, and up to date.
-	Own Verdict = iota
-	// Older means that the target has gone back in time.
-	Older
-	// Adopt means that the replication is older than the records, and the target has none yet.
-	Adopt
-	// Unknown means that only a comparison can tell whether the target has newer objects.
-	Unknown
-	// Behind means that the target has a position that this site has never reached.
-	Behind
+	// Current means that the site is the writer, and up to date.
+	Current Verdict = iota
+	// TargetRolledBack means that the target has gone back in time.
+	TargetRolledBack
+	// NoRecordYet means that the replication is from release 0.4, and the target has no record yet. The site writes one.
+	NoRecordYet
+	// NeedsSearch means that the record proves nothing, so the site must search the target for newer objects.
+	NeedsSearch
+	// SiteRolledBack means that the target has a position that this site has never reached.
+	SiteRolledBack
 	// Replaced means that the target has another writer.
 	Replaced
 )
@@ -71,11 +72,11 @@ const (
 // Check returns the verdict for the records of all prefixes. There are none if the target does not reveal them.
 func (s *State) Check(records []Record) Verdict {
 	if s.IsAdded && s.Writer == "" || s.MayOverwrite {
-		return Unknown
+		return NeedsSearch
 	}
-	verdict := Own
+	verdict := Current
 	if s.Writer == "" {
-		verdict = Adopt
+		verdict = NoRecordYet
 	}
 	for _, r := range records {
 		verdict = max(verdict, s.check(r))
@@ -86,34 +87,35 @@ func (s *State) Check(records []Record) Verdict {
 func (s *State) check(r Record) Verdict {
 	switch {
 	case s.Writer == "" && r.Token == "":
-		return Adopt
+		return NoRecordYet
 	case !slices.Contains(s.Prefixes, r.Prefix), r.Token == "" && s.Confirmed > 0:
-		return Unknown
+		return NeedsSearch
 	case r.Token == "", slices.Contains(s.Seen, r.Token), slices.Contains(s.Sent, r.Token):
-		return Own
+		return Current
 	case r.Writer != s.Writer && s.IsAdded:
-		return Unknown
+		return NeedsSearch
 	case r.Writer != s.Writer:
 		return Replaced
 	case r.Position < s.Confirmed:
-		return Older
+		return TargetRolledBack
 	}
-	return Behind
+	return SiteRolledBack
 }
 
 // TakeOver makes the site a new writer, so that its own snapshots and all earlier writers find another one.
 func (s *State) TakeOver(writer string) {
-	*s = State{Writer: writer, AdvancedAt: s.AdvancedAt, PaidUntil: s.PaidUntil}
+	*s = State{Writer: writer, AdvancedAt: s.AdvancedAt, BudgetUsedUntil: s.BudgetUsedUntil}
 }
 
-// Pace bounds how often a position advances. Stores bill each write, keep each version, or allow one write a second to a name.
+// Pace bounds how often a position advances. S3 services bill each write, keep each version, or allow one write a second to a name.
 type Pace struct {
 	// A batch lasts for Shortest. After Burst more positions than Average allows, it lasts for Average.
 	Shortest, Average time.Duration
 	Burst             int
 }
 
-// Advance begins the position that replaces the records. The state must be stored before the target gets it.
+// Advance begins the next position, with a new token. records are those that it will replace. The state must be stored before the
+// target gets the position.
 func (s *State) Advance(prefixes []string, records []Record, token string, now time.Time) {
 	if len(records) > 0 {
 		s.Seen = nil
@@ -138,8 +140,8 @@ func (s *State) Finish(r Record, refusal string, pace Pace, now time.Time) {
 		s.Confirmed, s.Seen, s.Sent = r.Position, []string{r.Token}, nil
 	}
 	credit := time.Duration(pace.Burst) * pace.Average
-	owed := min(max(s.PaidUntil.Sub(now), 0), credit) + pace.Average // the upper bound undoes a clock that was ahead
-	s.PaidUntil, s.Until = now.Add(owed), now.Add(max(pace.Shortest, owed-credit))
+	owed := min(max(s.BudgetUsedUntil.Sub(now), 0), credit) + pace.Average // the upper bound undoes a clock that was ahead
+	s.BudgetUsedUntil, s.Until = now.Add(owed), now.Add(max(pace.Shortest, owed-credit))
 	s.AdvancedAt, s.IsOpen, s.Refusal = now, false, refusal
 }
 

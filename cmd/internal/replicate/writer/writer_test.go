@@ -32,9 +32,9 @@ func TestASiteWritesExactlyIfItHasBegunTheTargetsPosition(t *testing.T) {
 				sites = append(sites, s.clone())
 			}
 			verdict := s.Check([]Record{target})
-			require.Equal(t, target.Token == "" || slices.Contains(s.begun, target.Token), verdict == Own, "seed %d, step %d", seed, step)
-			if verdict != Own {
-				require.Equal(t, Behind, verdict)
+			require.Equal(t, target.Token == "" || slices.Contains(s.begun, target.Token), verdict == Current, "seed %d, step %d", seed, step)
+			if verdict != Current {
+				require.Equal(t, SiteRolledBack, verdict)
 				continue
 			}
 			token := fmt.Sprint(step)

@@ -61,7 +61,7 @@ func TestARecoveryHoldsReplication(t *testing.T) {
 		}
 
 		require.NoError(t, c.Start(ctx))
-		require.NoError(t, c.Process().manageReplication(func(s *replicate.Service) error { return s.Release(ctx, copiedBucket, "") }))
+		require.NoError(t, c.Process().manageReplication(func(s *replicate.Service) error { return s.ResumeAndOverwrite(ctx, copiedBucket, "") }))
 		awaitCopy("older")
 		require.NoError(t, c.Stop())
 	})

@@ -80,7 +80,7 @@ func StartSite() (*Site, error) {
 	}
 	receiver := standby.New(standby.Config{
 		Backend: backend, Directory: directory, Authorizer: authorizer, Keyring: memory.Keys, Secrets: clusterSecrets,
-		Allowed: func() bool { return true }, Site: "site", Engine: engine, Logger: slog.New(slog.DiscardHandler),
+		Allowed: func() bool { return true }, Site: "site", Replications: engine, Logger: slog.New(slog.DiscardHandler),
 	})
 	front := importer.Attach(importer.Config{Backend: backend, Directory: directory, Authorizer: authorizer}, api.Attach(edge.Config{}))
 	server, err := edge.New(receiver.Attach(front))
@@ -160,7 +160,7 @@ func (p *Process) startReplication() (err error) {
 // command could meet that work at a mutex, which stops the clock of a bubble.
 func (p *Process) manageReplication(command func(*replicate.Service) error) error {
 	service, err := replicate.New(replicate.Config{
-		Backend: p.Backend, Registry: p.Registry, Allowed: p.ChangesAllowed, History: p.replication.History,
+		Backend: p.Backend, Registry: p.Registry, Allowed: p.ChangesAllowed, RecoveryID: p.replication.RecoveryID,
 		Tablets: func() []chain.Tablet { return nil }, DialPeer: dialPeer, Connect: p.c.cfg.Site.connect(p),
 	})
 	if err != nil {

@@ -1,0 +1,77 @@
+package standby
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/manage/adminapi"
+	"catena/s3api/objects"
+)
+
+func TestARecoveryOfTheStandbyReopensAHandover(t *testing.T) {
+	a, b := newPair(t, "key")
+	require.NoError(t, a.ChangeSource(t.Context(), adminapi.ChangeSource{Action: adminapi.HandOver}))
+	isFinal := func() bool { return b.status().Standby.IsFinal }
+	a.sendUntil(isFinal)
+
+	recovered := time.Now()
+	b.recoveries.Add(1)
+	require.False(t, isFinal())
+	require.Zero(t, b.status().Standby.CompleteUpTo)
+	require.NotZero(t, b.status().Standby.WasCompleteUpTo)
+	a.sender.step(t.Context())
+	require.Equal(t, adminapi.SiteHandingOver, a.status().Source.State)
+
+	a.sendUntil(isFinal)
+	require.True(t, a.report().Compared.Started.After(recovered))
+}
+
+func TestAnOlderSourceSendsNothingBeforeItsFirstRound(t *testing.T) {
+	a, b := newPair(t, "key")
+	older, err := confirmedRecord.read(t.Context(), a.records)
+	require.NoError(t, err)
+	b.awaitCopy(a)
+	b.awaitCopy(a)
+
+	// A pause replaces the copier, as a restart does.
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", true))
+	require.NoError(t, confirmedRecord.write(t.Context(), a.records, older))
+	a.remove("data", "key")
+	require.NoError(t, a.cfg.Replications.SetPaused(t.Context(), "data", "", false))
+	require.Eventually(t, func() bool { return strings.Contains(a.report().Error, "older state") }, patience, 20*time.Millisecond)
+
+	a.sender.step(t.Context())
+	require.Equal(t, adminapi.ReplicationHeld, a.report().State)
+	require.Equal(t, []string{"key"}, b.keys("data"))
+}
+
+// report returns the state of the site's only replication.
+func (s *site) report() adminapi.ReplicationStatus {
+	reports, err := s.cfg.Replications.Reports(s.t.Context(), "")
+	require.NoError(s.t, err)
+	require.Len(s.t, reports, 1)
+	return reports[0]
+}
+
+func TestASenderThatReturnsUndoesTheCatalogOfAnother(t *testing.T) {
+	a, b := newPair(t)
+	require.NoError(t, a.s3.SuspendVersioning(t.Context(), "data"))
+	b.awaitCopy(a)
+
+	other := &sender{Service: a.Service}
+	defer other.disconnect()
+	require.NoError(t, a.s3.EnableVersioning(t.Context(), "data"))
+	other.step(t.Context())
+	copied, err := b.cfg.Backend.Bucket(t.Context(), "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningEnabled, copied.Versioning)
+
+	require.NoError(t, a.s3.SuspendVersioning(t.Context(), "data"))
+	b.awaitCopy(a)
+	copied, err = b.cfg.Backend.Bucket(t.Context(), "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningSuspended, copied.Versioning)
+}
