@@ -101,7 +101,9 @@ func TestProvisionByCommand(t *testing.T) {
 	require.NotContains(t, c.applyAsPreviewed(manualDeclaration(t)), declaredPair.secret)
 	c.requireManualDeclaration()
 
-	require.Equal(t, unchanged, c.run("apply "+declaration(t, "buckets: [site, backups]\nusers: [{name: backup, keys: [], policies: []}]")))
+	out := c.run("apply " + declaration(t, "buckets: [site, backups]\nusers: [{name: backup, keys: [], policies: []}]"))
+	require.Contains(t, out, unchanged)
+	require.Contains(t, out, "user backup keeps what the file does not declare")
 	c.requireManualDeclaration()
 
 	config, err := clientOf(t, c.srv).GetBucketLifecycle(t.Context(), "backups")

@@ -43,7 +43,8 @@ func newProvisioned(t *testing.T) *provisioned {
 	var err error
 	p.dir, err = iam.New(iam.Config{
 		Records: model.New(model.Config{}), MasterKey: [32]byte{1}, KeyOptionsAllowed: func() bool { return p.upgraded },
-		Root: sigv4.Credential{SecretKey: "root-secret", Principal: sigv4.Principal{AccessKey: "root", ID: ring.FirstAccount()}},
+		PeopleAllowed: func() bool { return p.upgraded },
+		Root:          sigv4.Credential{SecretKey: "root-secret", Principal: sigv4.Principal{AccessKey: "root", ID: ring.FirstAccount()}},
 	})
 	require.NoError(t, err)
 	service, err := query.New(query.Config{Directory: p.dir})

@@ -157,6 +157,7 @@ func (a *Addition) addIdentity(ctx context.Context, t *task, kind iamclient.Kind
 	if u.stored.Disabled {
 		a.Warn(u.id.String() + " is disabled, and stays so")
 	}
+	a.warnOfUndeclared(u, want, policies)
 	a.planRights(u, want, policies)
 	return nil
 }
