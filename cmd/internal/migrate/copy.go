@@ -77,7 +77,7 @@ func (t *versionCopy) importVerified(ctx context.Context) error {
 	sum, err := hex.DecodeString(digits)
 	v.VerifyETag = err == nil && len(sum) == md5.Size && isMultipart == (len(parts) > 0) && !t.e.IgnoreETags
 	if v.Encryption != "" {
-		t.e.note(t.e.Carrier.EncryptionNotes()...)
+		t.e.note(t.e.Carrier.EncryptionNotes(t.name)...)
 	}
 	if v.Encryption == "aws:kms" {
 		v.VerifyETag, v.KMSContext = false, t.e.Carrier.KMSContext()

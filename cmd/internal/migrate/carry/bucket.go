@@ -19,6 +19,7 @@ import (
 	"catena/cmd/internal/manage/bucketspec"
 	"catena/cmd/internal/minio/dialect"
 	"catena/s3api/bucketsetting"
+	"catena/s3api/policy"
 	"catena/s3api/s3xml"
 )
 
@@ -142,12 +143,29 @@ func (c *Carrier) Bucket(ctx context.Context, mode Mode, name string) (_ Result,
 	if r.source[bucketsetting.Website].normalize(bucketsetting.Website) != nil { // at Garage, the setting alone publishes the files
 		r.note("Bucket %s is a website. Here it needs --website-address, and serves only public files: see docs/websites.md.", name)
 	}
-	if r.source[bucketsetting.Encryption].normalize(bucketsetting.Encryption) != nil {
-		r.Notes = append(r.Notes, c.EncryptionNotes()...)
+	hasDefault := r.source[bucketsetting.Encryption].normalize(bucketsetting.Encryption) != nil
+	c.lacksDefault.Store(name, !hasDefault && r.here[bucketsetting.Encryption].normalize(bucketsetting.Encryption) == nil)
+	if hasDefault {
+		r.Notes = append(r.Notes, c.EncryptionNotes(name)...)
 	}
+	r.noteAccountBlock()
 	r.noteProxies("The policy of bucket "+name, r.source[bucketsetting.Policy].policy)
 	r.compareRegions(ctx)
 	return r.Result, nil
+}
+
+// noteAccountBlock warns of a bucket that may be private at the source only through its account's public access block, which S3 does not show.
+func (r *bucketRun) noteAccountBlock() {
+	if r.from == minIO || r.from == catena || r.source[bucketsetting.AccessBlock].isUnsupported {
+		return
+	}
+	p, err := policy.Parse(r.source[bucketsetting.Policy].policy, policy.BucketPolicy)
+	hasPublicPolicy := err == nil && p.IsPublic()
+	hasPublicACL := r.source[bucketsetting.ACL].normalize(bucketsetting.ACL) != nil
+	if hasPublicPolicy || hasPublicACL {
+		r.note("Bucket %s has a public policy or ACL. A public access block of the source's whole account does not move. "+
+			"If the bucket relies on one, give it its own at the source.", r.bucket)
+	}
 }
 
 // carryAll ends the compatibility with MinIO first and begins it last, because ACLs cannot be enabled during it.

@@ -255,3 +255,28 @@ func TestEncryptedBucketsNeedAnOutsideRootKey(t *testing.T) {
 	f.cfg.HasOutsideRootKey = true
 	require.Empty(t, f.converge(f.bucket).Notes)
 }
+
+func TestEncryptedObjectsWithoutADefaultGetANote(t *testing.T) {
+	const advice = "start Catena with --encrypt-all"
+	f := newFixture(t, "MinIO")
+	require.Empty(t, f.converge(f.bucket).Notes)
+	require.Contains(t, fmt.Sprint(f.EncryptionNotes("data")), advice)
+	f.answers["encryption"] = in("ServerSideEncryptionConfiguration/Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm", "AES256")
+	require.NotContains(t, fmt.Sprint(f.converge(f.bucket).Notes), advice)
+	delete(f.answers, "encryption") // the bucket keeps its default here
+	f.converge(f.bucket)
+	require.NotContains(t, fmt.Sprint(f.EncryptionNotes("data")), advice)
+}
+
+func TestAPublicBucketAtAmazonGetsANote(t *testing.T) {
+	const advice = "public access block of the source's whole account"
+	f := newFixture(t, "AmazonS3")
+	require.Empty(t, f.converge(f.bucket).Notes)
+	for _, query := range []string{"policy", "acl"} {
+		f.answers[query] = samples[query]
+		require.Contains(t, fmt.Sprint(f.converge(f.bucket).Notes), advice, query)
+		delete(f.answers, query)
+	}
+	f.answers["policy"], f.answers["publicAccessBlock"] = samples["policy"], failure(501, "NotImplemented")
+	require.NotContains(t, fmt.Sprint(f.converge(f.bucket).Notes), advice)
+}

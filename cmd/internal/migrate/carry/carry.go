@@ -74,6 +74,8 @@ type Carrier struct {
 	keys                 sync.Map // has the named keys that exist here
 	// defaults has the buckets for which storeDefault has succeeded.
 	defaults sync.Map
+	// lacksDefault has, for each bucket, whether neither store has a default encryption for it.
+	lacksDefault sync.Map
 	// refusals has Catena's error for each document that Apply could not store. Otherwise Compare would take it for a pending change.
 	refusals sync.Map
 	// targetsTurn is held while a bucket adds the targets of its rules.

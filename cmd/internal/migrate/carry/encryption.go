@@ -58,13 +58,17 @@ func (c *Carrier) ensureKey(ctx context.Context, account, id string) (string, er
 	return name, err
 }
 
-// EncryptionNotes returns the notes for a migration that copies encrypted data.
-func (c *Carrier) EncryptionNotes() []string {
-	if c.cfg.HasOutsideRootKey {
-		return nil
+// EncryptionNotes returns the notes for a migration that copies encrypted data into a bucket. It is valid after a call of Bucket.
+func (c *Carrier) EncryptionNotes(bucket string) (notes []string) {
+	if !c.cfg.HasOutsideRootKey {
+		notes = append(notes, "The source has encrypted data. Here its KMS root key is on the same disks, so a stolen disk can be read. "+
+			"--kms-key-file or Vault keeps it elsewhere: see docs/kms.md.")
 	}
-	return []string{"The source has encrypted data. Here its KMS root key is on the same disks, so a stolen disk can be read. " +
-		"--kms-key-file or Vault keeps it elsewhere: see docs/kms.md."}
+	if lacksDefault, _ := c.lacksDefault.Load(bucket); lacksDefault == true {
+		notes = append(notes, "A bucket has encrypted objects, but no default encryption. Here its new objects are encrypted only if their clients ask for it. "+
+			"If the source encrypts everything, as with MINIO_KMS_AUTO_ENCRYPTION, start Catena with --encrypt-all.")
+	}
+	return notes
 }
 
 // KMSContext returns the encryption context for the source's SSE-KMS objects. It is valid after a call of Bucket.

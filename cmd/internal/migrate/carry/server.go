@@ -181,6 +181,7 @@ func (r *serverRun) advise(export *identities.Export, sourceKey string, hasSameR
 	if !export.IsEmpty() {
 		r.note("MinIO's keys work here, except temporary ones. They need s3:ListAllMyBuckets to list buckets, s3:PutObjectTagging to upload with tags, " +
 			"and s3:ListBucket to get 404 for a missing object: see docs/reference/mc.md#differences-in-rights.")
+		r.note("MinIO's users join the first account. Their policies for all buckets, such as readwrite, also cover its buckets that did not come from MinIO.")
 	}
 	r.noteProxies("A policy of a user or key", export.PolicyText())
 }

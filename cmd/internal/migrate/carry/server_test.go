@@ -87,7 +87,7 @@ func TestIdentitiesFollowTheSource(t *testing.T) {
 	f.key("of-root", "root", nil)
 	f.key("disabled", "root", object{"status": "off"})
 	f.key("expired", "ann", object{"expiration": time.Unix(1, 0)})
-	require.Contains(t, fmt.Sprint(f.converge(f.identities).Notes), "The admin credentials differ")
+	require.Regexp(t, "The admin credentials differ.*buckets that did not come from MinIO", fmt.Sprint(f.converge(f.identities).Notes))
 	f.requireRights("ann=ab bob=a off= narrow=a of-bob=a of-root=ab disabled= expired=")
 	keys, err := f.here.IAM.Keys(t.Context(), "ann")
 	require.NoError(t, err)
