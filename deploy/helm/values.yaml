@@ -49,7 +49,7 @@ guard:
 persistence:
   # Without persistence, a pod's data is deleted with the pod.
   enabled: true
-  # Each volume is one store. A standalone server keeps a copy on each, up to three.
+  # Each volume is one store. A standalone server keeps a copy on each of up to three, and uses an erasure code from four on.
   volumes: 1
   size: 20Gi
   # The default is the default class. "-" means no class.
