@@ -44,9 +44,6 @@ func (o *Operator) Fsck(ctx context.Context, in adminapi.FsckRequest) (out admin
 	report := check.Report()
 	out = fsckFor(&report)
 	out.Job, out.Done = in.Job, isDone
-	if isDone {
-		srv.fscks.Remove(in.Job)
-	}
 	if isDone && len(report.Findings) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, bucketNamesTimeout)
 		defer cancel()
