@@ -59,6 +59,12 @@ func (p *Progress) ShowBar(fraction float64, text string) {
 	p.Show(text)
 }
 
+// Note prints a text that stays, and that a terminal does not cut off at its width.
+func (p *Progress) Note(text string) {
+	p.Clear()
+	fmt.Fprintln(p.w, phrase.Printable(text, ""))
+}
+
 // Clear erases the line on a terminal. Call it before any other output.
 func (p *Progress) Clear() {
 	if p.isTerminal && !p.shownAt.IsZero() {

@@ -85,6 +85,8 @@ type Waiter struct {
 	copiedAt time.Time
 	// mostWork is the largest WorkLeft so far. It is the total of the progress bar.
 	mostWork int64
+	// damage is the last note about damaged files.
+	damage string
 }
 
 // Run returns nil once the goal is reached. If the deadline of ctx passes first, the error describes the remaining work.
@@ -187,6 +189,9 @@ func (w *Waiter) checkBlocked() error {
 		return nil
 	}
 	text := fmt.Sprintf("the work is blocked: %s, and nothing has changed for %s", w.Outcome.Pending, phrase.CountOf(int(limit.Minutes()), "minute"))
+	if damage := status.DamageWait(st); damage != "" {
+		text += "\n  " + damage
+	}
 	for _, note := range waitReasons(st) {
 		text += "\n  " + note
 	}
@@ -196,9 +201,6 @@ func (w *Waiter) checkBlocked() error {
 // waitReasons returns the masters' notes, and what the first chain with a problem waits for.
 func waitReasons(st adminapi.Status) []string {
 	reasons := slices.Concat(status.MoveWaits(st), st.PlanNotes)
-	if len(st.DamagedObjects) > 0 {
-		reasons = slices.Insert(reasons, 0, "damaged data stays on its disks until it is repaired, or --release-grace after its deletion: see `catena status`")
-	}
 	if len(st.Trouble) > 0 {
 		reasons = append(reasons, fmt.Sprintf("chain %d: %s", st.Trouble[0].ID, st.Trouble[0].Next))
 	}
@@ -215,6 +217,10 @@ func awaitedStore(st adminapi.Status) *adminapi.Store {
 
 func (w *Waiter) show() {
 	st, text := w.last, w.Outcome.Pending
+	if damage := status.DamageWait(st); damage != "" && damage != w.damage {
+		w.damage = damage
+		w.Progress.Note(damage)
+	}
 	if s := awaitedStore(st); s != nil {
 		text += fmt.Sprintf("; the masters wait for disk %s until %s", status.DiskArgument(st, *s), s.WaitedUntil.Format(time.RFC3339))
 	}

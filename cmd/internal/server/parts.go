@@ -126,7 +126,7 @@ func (srv *server) startMasters(context.Context) error {
 	}
 	srv.reviewWitness()
 	srv.System = wiring.New(cfg)
-	return explainQuorum(srv.StartMasters(), srv.Identity.Plan())
+	return explainNoSpace(explainQuorum(srv.StartMasters(), srv.Identity.Plan()))
 }
 
 // checkPlan returns an error if the masters or stores could not start with a plan that is not recorded yet.
@@ -194,6 +194,9 @@ func MasterDir(u datadir.Use, held vfs.FS) (master.Dir, error) {
 func explainQuorum(err error, p datadir.Plan) error {
 	var e *master.QuorumError
 	if !errors.As(err, &e) {
+		return err
+	}
+	if err := fullVoters(e, p.Record.Stores); err != nil { // the advice below could make an operator give up intact logs
 		return err
 	}
 	text := fmt.Sprintf("only %d of the %d recorded masters can run, but a start needs %d", e.Running, e.Recorded, e.Recorded/2+1)
@@ -338,7 +341,7 @@ func (srv *server) startStores(context.Context) error {
 		srv.markMissing()
 	}
 	if err := srv.StartStores(); err != nil {
-		return err
+		return explainNoSpace(err)
 	}
 	srv.Metrics.MustRegister(
 		flagGauge("catena_node_disks_awaited", "1 while so many disks hang or are inaccessible that requests wait for them.", srv.awaitsDisks),

@@ -71,6 +71,9 @@ func (s *subject) faults() (out []Finding) {
 	if worst == diskMissing && s.view.Lost.State == datadir.Unmounted {
 		worst = diskUnmounted
 	}
+	if worst == diskMissing && s.view.Failure.Starved {
+		worst = diskOutOfUse
+	}
 	add(diskRefilled, s.isRefilledInOutage())
 	add(worst, worst != KindFull || !isTooSmall(s.st, s.api) || lacksReserve(s.api.Space))
 	add(damageFault(s.st, s.api), true)

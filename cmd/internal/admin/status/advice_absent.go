@@ -169,7 +169,7 @@ func (s *subject) wayBack() string {
 	case failure.Gone:
 		return "Bring the disk back at " + path + " with its data, and restart the server. `findmnt -T " + path + "` shows which disk is there now."
 	case failure.Starved:
-		return "Free space on the disk, check that with `df`, and restart."
+		return "Free space on the disk, check that with `df`, and restart. It is only full, and has lost nothing. On ZFS or btrfs, you may have to delete a snapshot."
 	case s.store.Away.Broken, lost.State == datadir.Dead:
 		return "Repair or remount the disk, and restart with " + path + " as it is."
 	case s.view.Used:

@@ -98,6 +98,7 @@ func TestAdviceAboutADiskThatIsAway(t *testing.T) {
 		{"hung twice", hungDisk(adminapi.Hung{NotBefore: time.Unix(1<<32, 0)}), "not return by itself before .*restart the server when", "returns by itself"},
 		{"hung, with an error", hungDisk(adminapi.Hung{Refusal: "why"}), "not return by itself: why.*restart the server when", "returns by itself"},
 		{"starved", failed(failure{Starved: true}), "Free space on the disk, check that with `df`", ""},
+		{"starved at the start", seen(func(v *StoreView) { v.Failure.Starved = true }), "^Disk /d3 is out of use.*has lost nothing.*delete a snapshot", "is missing"},
 		{"no room for its log", seen(func(v *StoreView) { v.Used, v.Space = true, &adminapi.Space{Total: gib} }), "is out of use.*Other files take 1.0GiB.*log has room", empties},
 		{"given up", seen(func(v *StoreView) { v.Lost.Store.GivenUp = true }), "another history.*Move everything in /d3", ""},
 		{"force gave up writes", func(w *world) { w.st.Stores[3].GivenUp = 2 }, "`catena force` gave up.*first copy its directory.*Next:", ""},
@@ -157,6 +158,10 @@ func TestAdviceAboutADiskInUse(t *testing.T) {
 			"^All files.*Warning: Disk /d3 has returned damaged data.*needs replacing if that recurs", "scrub --wait"},
 		{"damaged files", all(resolved, func(w *world) { w.then(func(st *adminapi.Status) { st.DamagedObjects[0].Resolved = false }) }),
 			"^Files are damaged on all disks in use. Some files cannot be read.*Do not empty or replace any", "has damaged data|Wait"},
+		{"damaged files hold up a repair", all(resolved, func(w *world) {
+			w.then(func(st *adminapi.Status) { st.DamagedObjects[0].Resolved, st.Below = false, 1 })
+		}),
+			"They can hold up repairs and drains.*Next: Bring back", ""},
 		{"damage of deleted files", resolved, "^All files can be read.*no current file needs", "has damaged data|Bring back|Wait"},
 		{"damage of kept versions", all(resolved, func(w *world) {
 			w.then(func(st *adminapi.Status) {

@@ -35,6 +35,7 @@ const (
 	kindHostDown     Kind = "host_down"
 	kindLastCopy     Kind = "last_copy"
 	kindObstacle     Kind = "obstacle"
+	kindCopying      Kind = "copying"
 	kindFilesDamaged Kind = "files_damaged"
 	kindOldDamage    Kind = "old_data_damaged"
 	kindMalformed    Kind = "records_malformed"

@@ -49,7 +49,7 @@ func repairFindings(st adminapi.Status, causes []Finding) (out findings) {
 	level, _ := effectOf(st)
 	level = max(level, Warning)
 
-	progress := caution("copying", progressText(st))
+	progress := caution(kindCopying, progressText(st))
 	if c := CopiesIn(st); c.Repairs+c.Moves > 0 {
 		estimate := cmp.Or(WhyNoEstimate(st), EstimateText(st.CopySeconds, &c))
 		progress.Details = sentences(phrase.CountOf(c.Repairs, "repair") + " and " + phrase.CountOf(c.Moves, "move") + ": " + estimate)
@@ -180,7 +180,8 @@ func lossFindings(st adminapi.Status) (out findings) {
 	files := Finding{
 		Kind: kindFilesDamaged, Level: Danger, IsAwaited: len(damaged) > 0, Title: "Files are damaged on all disks in use.", Stores: disks,
 		Lines: slices.Concat(damaged, repairs, nonEmpty(when(isFull, "There may be more."),
-			when(isUnchecked, "Some of them cannot be checked now, and may already be replaced or deleted."), keepAllDisks)),
+			when(isUnchecked, "Some of them cannot be checked now, and may already be replaced or deleted."),
+			when(len(damaged) > 0 && hasDataToMove(st), heldByDamage), keepAllDisks)),
 		Step: "Bring back any absent or replaced disk that may have them. Only if there is none, upload them again or delete them.",
 		Details: []string{"`catena object BUCKET KEY --version-id ID` shows the copies. " + damageWaysOut,
 			"In a bucket that keeps versions, also delete the damaged version by its id. The files leave this list after `--release-grace` at the latest."},
@@ -195,7 +196,7 @@ func lossFindings(st adminapi.Status) (out findings) {
 	old := Finding{
 		Kind: kindOldDamage, Level: Notice, IsAwaited: !keepsVersions, EndsByItself: true, Stores: disks, Details: damagedKeys(st.DamagedObjects, true),
 		Title: "Some damaged data is left that no current file needs.",
-		Lines: nonEmpty("It is repaired, or removed after `--release-grace`.", when(isFull, "There may be more damaged files."),
+		Lines: nonEmpty("It is repaired, or removed after `--release-grace`.", when(hasDataToMove(st), heldByOldDamage), when(isFull, "There may be more damaged files."),
 			when(keepsVersions, "If it belongs to an earlier version that this standby keeps, that version cannot be restored, and stays until it expires.")),
 	}
 	out.addIf(len(old.Details) > 0, old)

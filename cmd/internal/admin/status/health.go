@@ -34,7 +34,8 @@ func CheckHealth(st adminapi.Status, except ...Kind) error {
 	}
 	f := awaited[max(slices.IndexFunc(awaited, Finding.IsNews), 0)]
 	level, effect := effectOf(st)
-	return UnhealthyError(strings.Join(nonEmpty(f.Title, when(level == Danger, effect), when(f.Kind == kindObstacle, f.Step)), " "))
+	damage := when(f.Kind == kindCopying, DamageWait(st))
+	return UnhealthyError(strings.Join(nonEmpty(damage, f.Title, when(level == Danger, effect), when(f.Kind == kindObstacle, f.Step)), " "))
 }
 
 // IsHopeless reports whether a wait cannot succeed, because the disks that a single server has lack the room for its files. A script

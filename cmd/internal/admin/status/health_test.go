@@ -39,6 +39,7 @@ func TestWaitCanIgnoreDamagedObjects(t *testing.T) {
 	require.NoError(t, CheckAwaited(st, true))
 	st.Below = 1
 	require.ErrorContains(t, CheckAwaited(st, true), "not in place")
+	require.ErrorContains(t, CheckAwaited(st, false), `"k". They can hold up repairs`)
 }
 
 // Regression: `status --wait` succeeded with all disks full. The runbook then restarts the server, which does not start.

@@ -86,6 +86,22 @@ func TestWaitSaysWhatItWaitsFor(t *testing.T) {
 	require.ErrorContains(t, r.err, reason)
 }
 
+// Regression: a drain that one undecodable chunk held up named neither the file nor the way out.
+func TestWaitNamesTheDamagedFile(t *testing.T) {
+	for want, damaged := range map[string][]adminapi.DamagedObject{
+		`photos "cat", and 1 more file .*hold up repairs and drains.*Bring back any absent or replaced disk`: {{Bucket: "photos", Key: "cat"}, {Bucket: "photos", Key: "dog"}},
+		"no current file needs.*removed after `--release-grace`.*drain":                             {{Bucket: "photos", Key: "cat", Resolved: true}},
+	} {
+		r := waitForDrain(t, false, func(st *adminapi.Status, _ time.Duration) error {
+			st.DamagedObjects = damaged
+			return copyFor(time.Hour)(st, 0)
+		})
+		require.Regexp(t, want, r.shown)
+		require.Equal(t, 1, strings.Count(r.shown, "hold up repairs"), "the note is printed once")
+		require.Regexp(t, want, r.err.Error())
+	}
+}
+
 func TestWaitSurvivesAnElectionAndARestart(t *testing.T) {
 	r := waitForDrain(t, false, func(st *adminapi.Status, elapsed time.Duration) error {
 		switch elapsed / time.Minute {
