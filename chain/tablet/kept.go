@@ -13,8 +13,12 @@ import (
 // bucket does not destroy a version that is removed or replaced. It moves the version to a kept row, which no client sees. A change of
 // a version's tags, lock or ACL leaves a kept row too, with the old attributes and without the bytes.
 //
-// A promotion makes the standby writable. It can first rewind each key to an earlier time, with Reinstate. The commands of the source
-// and of a rewind have a Run, and those of this site's clients have none. See "Kept versions" in DESIGN.md.
+// A promotion makes the standby writable. It can first rewind each key to an earlier time, with Reinstate. Migration.Finished is the time
+// of the promotion. The source and a rewind name a Run in their commands: a random number, which the bucket replaces to shut out the
+// previous writer. This site's clients name none. See "Kept versions" in DESIGN.md.
+//
+// Three times occur (clock.go). creationTime dates what happens, and follows the head's clock. eval.time is the tablet's own time, which
+// never goes back. agreedTime decides what has ended, and needs the clocks of two replicas.
 //
 // Invariants, while a bucket keeps versions:
 //   - Each state that a version has had is in exactly one row: its current or version row, or a kept row.
@@ -165,7 +169,7 @@ func (x *eval) removesOnlyCopy(o *Object) bool {
 		return true
 	}
 	// A client of the source has deleted or replaced the key. That is no consent to the loss of a version that the source has never
-	// had.
+	// had. Shared is the time up to which it has got the writes of this site's clients.
 	neverReachedSource := o.Trace.wasWrittenHere() && o.Modified > x.bucket.Migration.Shared
 	return neverReachedSource
 }
@@ -190,6 +194,7 @@ func (x *eval) keepBeforeChange(o *Object) {
 		return
 	}
 	m := &x.bucket.Migration
+	// Finished comes from a gateway's clock, and Since from the head's. The margin keeps a state if the head's is ahead.
 	beganBeforePromotion := o.Trace.Since <= m.Finished+ClockTolerance
 	if m.IsReplica() || beganBeforePromotion {
 		x.keep(x.c.Key, withoutBytes(o))
@@ -208,7 +213,7 @@ func (x *eval) reinstate(a *Reinstate) Answer {
 		return Answer{Status: s}
 	}
 	o.Meta.Tags, o.Meta.Lock, o.Meta.ACL = a.Tags, a.Lock, a.ACL
-	x.recordCreation(ChangeCopy, o)
+	x.recordCreation(ChangeCopy, o) // subscribers see it like the result of CopyObject
 	return x.linkNewest(o)
 }
 
@@ -230,12 +235,13 @@ func (x *eval) takeVersion(a *Reinstate) (*Object, Status) {
 	}
 	row := keptKey(x.c.Bucket, key, a.From)
 	o := load(x, row, decObject)
+	const bypassGovernance = false
 	switch {
 	case o == nil || !o.Trace.ownsBytes() || o.Birth() != a.Birth || o.VersionID != a.Version:
 		return nil, NotFound
 	case x.bucket.Versioning == Unversioned && (o.VersionID != NullVersion || o.DeleteMarker):
 		return nil, NoVersioning
-	case live.Object != nil && x.lockOf(live, false).Protects(x.timeFor(live.Meta.Lock.Retention), false):
+	case live.Object != nil && x.lockOf(live, bypassGovernance).Protects(x.timeFor(live.Meta.Lock.Retention), bypassGovernance):
 		return nil, Locked
 	}
 	if live.Object != nil {
@@ -272,8 +278,9 @@ func (x *eval) hasExpired(t *Trace) bool { return !t.IsOnlyCopy && x.agreedTime(
 // isLockedOriginal reports whether a retention in the mode Compliance protects the bytes of a kept row. It protects only versions
 // that were written at this site. Otherwise an intruder at the source could fill this site's disks with locked versions.
 func (x *eval) isLockedOriginal(o *Object) bool {
+	const bypassGovernance = true
 	retention := o.Meta.Lock.Retention
-	return o.Trace.ownsBytes() && o.Trace.wasWrittenHere() && retention.binds(x.timeFor(retention), true)
+	return o.Trace.ownsBytes() && o.Trace.wasWrittenHere() && retention.binds(x.timeFor(retention), bypassGovernance)
 }
 
 // kept answers AskKept.
@@ -292,7 +299,7 @@ func (x *queryRun) kept(a AskKept) {
 		}
 		o, err := decObject(value)
 		x.fail(keyErr, err)
-		left.bytes -= len(value) / rowsPerKeyBytes
+		left.bytes -= len(value) / rowsPerKeyBytes // the rows share the page's limit with the keys
 		x.res.Kept = append(x.res.Kept, KeptItem{Key: k.key, Row: *o})
 		return x.err == nil
 	}))
@@ -319,7 +326,8 @@ func (x *rowFinder) keepsUpload(id chain.ID128) bool {
 // rows, so they stay even if a lost entry may have removed them.
 //
 // A lost entry may also have moved a version's bytes to another row, so that two rows now claim them. A version that clients see then
-// owns the bytes, or else the kept row with the highest rev. The other rows keep only their attributes.
+// owns the bytes, or else the kept row with the highest rev. The other rows keep only their attributes. A row whose
+// content is missing is dropped, unless other damage to the key makes it unclear what belongs to which row.
 func (x *keySalvage) salvageKeptRows() {
 	var found []foundVersion
 	x.eachRow(func(row, value []byte) {

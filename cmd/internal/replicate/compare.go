@@ -44,8 +44,7 @@ const (
 // errComparisonChanged means that another gateway has advanced the comparison, or that a new resync has replaced it.
 var errComparisonChanged = errors.New("the comparison has been taken over")
 
-// mergeListings lists both sides after a key, and returns the versions of each key. Package plan names the sides as a migration
-// sees them, so Pair.Source has the versions of this site, and Pair.Here those at the target.
+// mergeListings lists both sides after a key, and returns the versions of each key.
 func (c *copier) mergeListings(ctx context.Context, after string, s remote.Depth) iter.Seq2[plan.Pair, error] {
 	prefix := c.Rules.Prefix()
 	return plan.Merge(c.source.List(ctx, prefix, after), c.listCopies(ctx, after, s))
@@ -302,7 +301,7 @@ func (w *comparisonStep) add(pair plan.Pair, depth remote.Depth) {
 	}
 	switch {
 	case !w.remote.MayDiffer(pair, depth):
-	case len(pair.Here) == 0 && w.from.ResyncReason != "": // a resync expects missing keys, so it queues them unchecked
+	case len(pair.Target) == 0 && w.from.ResyncReason != "": // a resync expects missing keys, so it queues them unchecked
 		w.toQueue = append(w.toQueue, pair.Key)
 		w.result.Differences++
 	default:

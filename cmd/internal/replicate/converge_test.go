@@ -24,7 +24,7 @@ import (
 
 // rarely keeps routine comparisons out of a test. Other work follows its causes.
 func rarely(c *replicate.Config) {
-	c.CheckEvery, c.Idle = time.Second, replicate.Schedule{Check: time.Second, Compare: 6 * time.Second}
+	c.CheckEvery, c.ForeignSchedule = time.Second, replicate.Schedule{Check: time.Second, Compare: 6 * time.Second}
 }
 
 func TestChangesOutlastAnOutageAndARestart(t *testing.T) {

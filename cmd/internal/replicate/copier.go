@@ -31,7 +31,7 @@ import (
 // versions and makes the target agree, so rows can be handled twice or out of order.
 //
 // The result tells the pump what to do: remove the rows, retry them, set them aside as failed (pump.SetAside), or pause because the
-// whole target is unavailable (pump.Away).
+// whole target is unavailable (pump.Unavailable).
 
 const (
 	// maxFailures is how often a key may fail while others succeed. Its rows are then set aside, and the status lists it as failed.
@@ -239,7 +239,7 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task, why trigger) error 
 		return nil
 	}
 	if err := c.ensureTarget(ctx, 2*c.service.cfg.CheckEvery); err != nil {
-		return pump.Away(err)
+		return pump.Unavailable(err)
 	}
 	err := c.sync(ctx, t, why)
 	if errors.Is(err, local.ErrGone) { // a version was deleted before it was sent
@@ -256,7 +256,7 @@ func (c *copier) copyKey(ctx context.Context, t remote.Task, why trigger) error 
 		c.service.metrics.countFailure(&c.Replication)
 	}
 	if errors.Is(err, errMayNotSend) {
-		return pump.Away(err)
+		return pump.Unavailable(err)
 	}
 	if err != nil {
 		return c.resultForPump(ctx, t.Key, err)
@@ -280,7 +280,7 @@ func (c *copier) resultForPump(ctx context.Context, key string, err error) error
 	_, isLocal := errors.AsType[local.Error](err)
 	if !isLocal {
 		if err := c.ensureTarget(ctx, checkTargetAfter); err != nil {
-			return pump.Away(err)
+			return pump.Unavailable(err)
 		}
 		if !imports.IsAny(err, imports.ErrRetry, imports.ErrFull, imports.ErrNotFound, imports.ErrMismatch, remote.ErrFenced) {
 			return setAside() // the target works, and denies this key
@@ -295,7 +295,7 @@ func (c *copier) resultForPump(ctx context.Context, key string, err error) error
 	}
 	c.recordOutcome(keyError, key, fmt.Errorf("%q: %w", key, err))
 	if failures == 0 && !isLocal { // no other key has succeeded since, so the target may be full or busy
-		return pump.Away(err)
+		return pump.Unavailable(err)
 	}
 	return err
 }

@@ -39,10 +39,10 @@ func (j *job) copyBack(ctx context.Context) error {
 	}
 	j.update(func(s *adminapi.ReplicationJob) { s.Unlisted = omission })
 	return j.eachKey(ctx, func(ctx context.Context, pair plan.Pair) error {
-		if len(pair.Here) == 0 {
+		if len(pair.Target) == 0 {
 			return nil
 		}
-		there := pair.Here[len(pair.Here)-1]
+		there := pair.Target[len(pair.Target)-1]
 		reason, err := j.reasonToFetch(ctx, pair.Source, there)
 		if err != nil || reason == "" {
 			return err

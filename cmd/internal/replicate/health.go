@@ -38,7 +38,7 @@ func (c *copier) recordHealth(ctx context.Context, p progress) (progress, error)
 	p, err := c.service.changeProgress(ctx, c.ID, func(p *progress) error {
 		isLost = !c.IsToStandby() && p.TargetRecoveryID != "" && h.RecoveryID != "" && p.TargetRecoveryID != h.RecoveryID
 		if isLost {
-			p.restartResync(resyncLost, true)
+			p.restartResync(resyncLost, deep)
 		}
 		p.TargetHealth, p.TargetRecoveryID = h.Health, cmp.Or(h.RecoveryID, p.TargetRecoveryID)
 		return nil

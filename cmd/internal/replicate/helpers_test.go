@@ -311,8 +311,8 @@ func (w *world) startGateway(change func(*replicate.Config)) (_ *replicate.Servi
 	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
 	cfg := replicate.Config{
 		Backend: w.from.backend, Registry: records, Allowed: allowed, Tablets: w.from.memory.Tablets, DialPeer: replica.Dial, CheckEvery: checkEvery,
-		Idle:       replicate.Schedule{Check: checkEvery, Compare: 6 * checkEvery},
-		RecoveryID: func() string { return fmt.Sprint(w.history.Load()) },
+		ForeignSchedule: replicate.Schedule{Check: checkEvery, Compare: 6 * checkEvery},
+		RecoveryID:      func() string { return fmt.Sprint(w.history.Load()) },
 	}
 	if change != nil {
 		change(&cfg)

@@ -241,7 +241,7 @@ func (s *Service) probe(ctx context.Context, r *rule.Replication, secret string,
 		notes = append(notes, "A Catena stores the copies in the default class of its bucket.")
 	}
 	if !r.Target.IsCatena {
-		notes = append(notes, s.cfg.Idle.estimate())
+		notes = append(notes, s.cfg.ForeignSchedule.estimate())
 	}
 	if len(r.Rules) > 0 && !r.Rules.HasDeletes() {
 		notes = append(notes, "What is deleted here for good stays at the target.")

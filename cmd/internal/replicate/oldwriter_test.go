@@ -41,7 +41,7 @@ func TestASiteThatMayNoLongerWriteEndsItsUploads(t *testing.T) {
 			w := newWorld(t, plain)
 			var isReadOnly atomic.Bool
 			w.restart(func(c *replicate.Config) {
-				c.Idle = replicate.Schedule{}
+				c.ForeignSchedule = replicate.Schedule{}
 				c.IsReadOnly = func(context.Context) (bool, error) { return isReadOnly.Load(), nil }
 			})
 			w.copied("old", rule.Rule{Prefix: "a"}, rule.Rule{Prefix: "k"})
@@ -68,7 +68,7 @@ func TestASiteThatMayNoLongerWriteEndsItsUploads(t *testing.T) {
 
 func TestALateUploadOfTheEarlierWriterIsReplaced(t *testing.T) {
 	w := newWorld(t, plain)
-	w.restart(func(c *replicate.Config) { c.Idle, c.CheckEvery = replicate.Schedule{}, time.Second })
+	w.restart(func(c *replicate.Config) { c.ForeignSchedule, c.CheckEvery = replicate.Schedule{}, time.Second })
 	w.from.do("PUT a-sample", "s")
 	w.from.do("PUT k", "v2")
 	w.add(rule.Rule{})

@@ -108,12 +108,15 @@ func (p *progress) resetIfOutdated(r *rule.Replication, subscriber uint64) {
 	switch {
 	case p.Subscriber != subscriber:
 		p.Last = nil
-		p.restartResync(resyncFirstCopy, true)
+		p.restartResync(resyncFirstCopy, deep)
 	case p.Revision < r.Revision:
-		p.restartResync(resyncRevision, true)
+		p.restartResync(resyncRevision, deep)
 	}
 	p.Subscriber, p.Revision = subscriber, max(p.Revision, r.Revision)
 }
+
+// A deep resync inspects each key that a listing cannot prove equal. A shallow one relies on what earlier comparisons have inspected.
+const deep, shallow = true, false
 
 // restartResync requests a resync, and abandons the comparison that is under way.
 func (p *progress) restartResync(reason string, isDeep bool) {

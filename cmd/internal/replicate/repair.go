@@ -46,6 +46,7 @@ func isTransient(err error) bool {
 }
 
 // repairPause returns the next backoff. Its limit is higher if the copy did not help, because each attempt may download it again.
+// Otherwise it has the limits of the backoff for failed change rows.
 func (s *Service) repairPause(last time.Duration, failure error) time.Duration {
 	limit := maxRepairPause * s.cfg.CheckEvery
 	if failure == nil || isTransient(failure) {

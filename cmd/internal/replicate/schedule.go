@@ -41,13 +41,13 @@ func (c *copier) checkPause() time.Duration {
 	if c.Target.IsCatena {
 		return 0
 	}
-	return c.service.cfg.Idle.Check
+	return c.service.cfg.ForeignSchedule.Check
 }
 
 // comparisonPause returns the time between two routine comparisons.
 func (c *copier) comparisonPause(keys int64) time.Duration {
 	if !c.Target.IsCatena {
-		return c.service.cfg.Idle.Compare
+		return c.service.cfg.ForeignSchedule.Compare
 	}
 	return time.Duration(min(max(keys/keysPerCheck, minComparisonPause), maxComparisonPause)) * c.service.cfg.CheckEvery
 }

@@ -27,7 +27,7 @@ func TestAnIdleMonthStaysWithinTheEstimate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, plain)
-			w.restart(func(c *replicate.Config) { c.Idle = replicate.Schedule{} })
+			w.restart(func(c *replicate.Config) { c.ForeignSchedule = replicate.Schedule{} })
 			w.from.enableLock()
 			w.from.do("PUT a/sample", "s", "X-Amz-Tagging", "a=b")
 			w.refuseIf(http.StatusForbidden, "AccessDenied", isRefused)
@@ -37,7 +37,9 @@ func TestAnIdleMonthStaysWithinTheEstimate(t *testing.T) {
 			require.LessOrEqual(t, estimate, 3000)
 			require.Contains(t, notes, "every 7 days")
 
-			w.restart(func(c *replicate.Config) { c.Idle = replicate.Schedule{Check: 2 * checkEvery, Compare: time.Hour} })
+			w.restart(func(c *replicate.Config) {
+				c.ForeignSchedule = replicate.Schedule{Check: 2 * checkEvery, Compare: time.Hour}
+			})
 			w.awaitComparison()
 			w.awaitRest()
 			first := w.count("HEAD /data/a/sample") + 2
@@ -78,7 +80,7 @@ func (w *world) awaitQuiet(d time.Duration) {
 func TestAKeyThatFailsForGoodCostsEverFewerRequests(t *testing.T) {
 	const every = 10 * time.Millisecond
 	w := newWorld(t, plain)
-	w.restart(func(c *replicate.Config) { c.Idle, c.CheckEvery = replicate.Schedule{}, every })
+	w.restart(func(c *replicate.Config) { c.ForeignSchedule, c.CheckEvery = replicate.Schedule{}, every })
 	w.copied("v", rule.Rule{})
 	w.refuseIf(http.StatusForbidden, "AccessDenied", isPut)
 	w.from.do("PUT denied", "d")
@@ -90,7 +92,7 @@ func TestAKeyThatFailsForGoodCostsEverFewerRequests(t *testing.T) {
 
 func TestAnIdleTargetIsLeftAloneUntilThereIsWork(t *testing.T) {
 	w := newWorld(t, plain)
-	w.restart(func(c *replicate.Config) { c.Idle = replicate.Schedule{} })
+	w.restart(func(c *replicate.Config) { c.ForeignSchedule = replicate.Schedule{} })
 	w.copied("v", rule.Rule{})
 	w.awaitRest()
 	w.awaitQuiet(10 * checkEvery)
@@ -110,7 +112,7 @@ func TestAChangeOfTheSampleCausesAtMostOneComparison(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, plain)
-			w.restart(func(c *replicate.Config) { c.Idle.Compare = time.Hour })
+			w.restart(func(c *replicate.Config) { c.ForeignSchedule.Compare = time.Hour })
 			w.copied("v", rule.Rule{})
 			awaitChecks := func() status {
 				heads := w.count("HEAD /data/k")

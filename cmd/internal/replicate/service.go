@@ -33,11 +33,16 @@ import (
 
 const (
 	// refreshEvery is how often a gateway reads the replications. It stops copying once its last reading is older than staleAfter.
+	// So a pause or a removal takes effect within that time, even at a gateway that cannot read it.
 	refreshEvery = time.Second
 	staleAfter   = 3 * time.Second
 	// parallelKeys is the number of keys of a tablet that are copied at once. It hides the round trips of small objects on a long
 	// link.
 	parallelKeys = 128
+	// parallelComparisons is the number of comparisons that may list buckets of one server at once.
+	parallelComparisons = 4
+	// lossCheckEvery is how often fetchLost runs, in multiples of Config.CheckEvery.
+	lossCheckEvery = 3
 )
 
 // Config configures a Service. Fields are required unless a default is given.
@@ -52,12 +57,13 @@ type Config struct {
 	Tablets func() []chain.Tablet
 	// RecoveryID returns a text that changes with each recovery or forced start of the cluster, which may lose writes.
 	RecoveryID func() string
-	// HasRolledBack is set if this process was started with --older-state. That takes the recovery id back too, so it cannot show
-	// this.
+	// HasRolledBack is set if this process was started with --older-state. All replications are then held. RecoveryID cannot reveal
+	// such a start, because it goes back with the rest of the state.
 	HasRolledBack bool
 	// IsReadOnly reports whether the site refuses the writes of its clients. By default it never does.
 	IsReadOnly func(context.Context) (bool, error)
-	// SuspectedDamage returns keys that may have data without an intact copy. Without it, only data that was given up is repaired.
+	// SuspectedDamage returns keys that may have data without an intact copy. Without it, only the objects whose loss an
+	// operator has accepted are repaired.
 	SuspectedDamage func(context.Context) []cluster.ObjectName
 	// DialPeer reaches another Catena. Without it, that is treated like any S3 service.
 	DialPeer remote.Dial
@@ -65,8 +71,9 @@ type Config struct {
 	Connect remote.Connect
 	// CheckEvery is how often a target is checked; the default is 10 s. The other intervals of the background work are multiples of it.
 	CheckEvery time.Duration
-	// Idle applies to foreign targets. The default is a check every 3 hours, and a comparison every week.
-	Idle Schedule
+	// ForeignSchedule applies to a target that is no Catena, while nothing changes. Such a target may bill each request. The default is
+	// a check every 3 hours, and a comparison every week.
+	ForeignSchedule Schedule
 	// Disks is set on a single server, whose disks may sleep. Routine work then waits until they are in use, and the only gateway
 	// keeps in memory what it would otherwise publish to the others.
 	Disks *idle.Tracker
@@ -87,7 +94,8 @@ type Service struct {
 	workers sync.WaitGroup
 	metrics *metrics
 
-	// mustHold is set after a start from an older state, until all replications have been stored as held.
+	// mustHold is set after a start from an older state, until all replications have been stored as held. A held replication
+	// sends nothing until an operator agrees, because its target may have newer data.
 	mustHold atomic.Bool
 	// isReadOnly is the last result of Config.IsReadOnly, or nil.
 	isReadOnly atomic.Pointer[bool]
@@ -141,7 +149,7 @@ type access struct {
 // New returns a Service. It copies nothing before Run.
 func New(cfg Config) (*Service, error) {
 	cfg.CheckEvery = cmp.Or(cfg.CheckEvery, 10*time.Second)
-	cfg.Idle = cmp.Or(cfg.Idle, defaultSchedule)
+	cfg.ForeignSchedule = cmp.Or(cfg.ForeignSchedule, defaultSchedule)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Service{
 		cfg: cfg, gatewayID: rand.Text()[:8], started: time.Now(),
@@ -170,7 +178,7 @@ func (s *Service) Run(ctx context.Context) {
 	loops.Go(func() { repeat(ctx, s.cfg.CheckEvery/2, s.checkDamage) })
 	scans := map[string]*lossScan{}
 	loops.Go(func() {
-		repeat(ctx, firstResend*s.cfg.CheckEvery, func(ctx context.Context) { s.fetchLost(ctx, scans) })
+		repeat(ctx, lossCheckEvery*s.cfg.CheckEvery, func(ctx context.Context) { s.fetchLost(ctx, scans) })
 	})
 	loops.Wait()
 	s.mu.Lock()
@@ -180,8 +188,8 @@ func (s *Service) Run(ctx context.Context) {
 	s.workers.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.servers {
-		l.pool.CloseIdleConnections()
+	for _, server := range s.servers {
+		server.pool.CloseIdleConnections()
 	}
 }
 
@@ -201,8 +209,8 @@ func (s *Service) spawn(work func()) {
 	}
 }
 
-// tablets returns the tablets for the pump, and records when they change. It returns none in a cluster without replications, which
-// spares that the pump's queries.
+// tablets returns the tablets for the pump, and records when they change. It returns none in a cluster without replications, so
+// that the pump sends no queries there.
 func (s *Service) tablets() []chain.Tablet {
 	tablets := s.cfg.Tablets()
 	if !slices.EqualFunc(tablets, s.served.Load().tablets, func(a, b chain.Tablet) bool { return a.ID == b.ID }) {
@@ -274,6 +282,8 @@ func (s *Service) refresh(ctx context.Context) {
 	s.view.Store(next)
 }
 
+// mayWriteWriterRecords reports whether the feature level allows the record that tells a target which site writes to it. See
+// writerrecord.go.
 func (s *Service) mayWriteWriterRecords() bool {
 	return s.cfg.Feature == nil || s.cfg.Feature() >= chain.FeatureSwitch
 }
@@ -315,23 +325,24 @@ func (s *Service) accessTo(r rule.Replication, secret string) (access, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := serverID{r.Target.Endpoint, r.Target.CA}
-	l := s.servers[id]
-	if l == nil {
+	server := s.servers[id]
+	if server == nil {
 		pool, err := remote.NewPool(id.ca, s.cfg.Connect)
 		if err != nil {
 			return access{}, err
 		}
-		l = &serverPool{pool: pool, streams: remote.NewStreams(), comparing: make(chan struct{}, 4)}
-		s.servers[id] = l
+		server = &serverPool{pool: pool, streams: remote.NewStreams(), comparing: make(chan struct{}, parallelComparisons)}
+		s.servers[id] = server
 	}
 	group := bandwidthGroup(&r)
 	if s.limiters[group] == nil {
 		s.limiters[group] = &traffic.Limiter{}
 	}
-	a := access{serverPool: *l}
+	a := access{serverPool: *server}
 	a.streams.Limiter = s.limiters[group]
-	a.Access = remote.Access{Replication: r, Secret: secret, Transport: traffic.Transport{Pool: l.pool, Limiter: a.streams.Limiter}}
-	a.ThrottledFor = min(10*s.cfg.CheckEvery, 10*time.Second) // it ends before the timeout of a check
+	a.Access = remote.Access{Replication: r, Secret: secret, Transport: traffic.Transport{Pool: server.pool, Limiter: a.streams.Limiter}}
+	// The retries of a throttled request must end before the timeout of a check.
+	a.ThrottledFor = min(10*s.cfg.CheckEvery, 10*time.Second)
 	return a, nil
 }
 

@@ -19,7 +19,7 @@ func (s *Service) ResyncStandby(ctx context.Context, pairing string) error {
 			continue
 		}
 		_, err := s.changeProgress(ctx, r.ID, func(p *progress) error {
-			p.restartResync(resyncLost, true)
+			p.restartResync(resyncLost, deep)
 			return nil
 		})
 		if err != nil {

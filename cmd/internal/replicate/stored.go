@@ -26,8 +26,8 @@ const (
 	writerSpace      = "copy-writer"
 )
 
-// heldRecoveryID is a recovery id that no cluster has. Storing it in a replication holds that, so it sends nothing. See
-// Service.isHeld.
+// heldRecoveryID is a recovery id that no cluster has. A replication sends only while its stored recovery id equals the cluster's.
+// So storing this one holds the replication: it sends nothing until an operator agrees. See Service.isHeld.
 const heldRecoveryID = "older state"
 
 // storedReplication is a replication with its entry in the registry.
@@ -154,11 +154,11 @@ func (s *Service) holdAll(ctx context.Context) error {
 		return err
 	}
 	for _, r := range records {
-		if r.err != nil { // it cannot run, and adding it again holds it
+		if r.err != nil { // it cannot run, and Put holds a replication that replaces an unreadable one
 			continue
 		}
 		err := s.changeReplication(ctx, &r, func(r *rule.Replication) error {
-			r.RecoveryID, r.HoldReason = heldRecoveryID, rule.HoldReason{}
+			r.RecoveryID, r.HoldReason = heldRecoveryID, rule.HoldReason{} // the zero reason stands for a recovery
 			return nil
 		})
 		if err != nil {

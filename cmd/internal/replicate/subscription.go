@@ -30,7 +30,7 @@ func subscriberFor(r *rule.Replication, p progress, old tablet.Subscriber) table
 	slices.Sort(prefixes)
 	prefixes = slices.Compact(prefixes)
 	if len(prefixes) > maxFilters {
-		prefixes = []string{r.Rules.Prefix()}
+		prefixes = []string{r.Rules.Prefix()} // their common prefix
 	}
 	next := old
 	next.Name, next.IsReplica, next.Filters, next.Settings = r.ID, true, nil, nil
@@ -38,7 +38,8 @@ func subscriberFor(r *rule.Replication, p progress, old tablet.Subscriber) table
 		next.Filters = append(next.Filters, tablet.Filter{Kinds: tablet.AllChanges, Prefix: prefix})
 	}
 	p.resetIfOutdated(r, old.ID)
-	next.IsIncomplete = old.ID == 0 || p.ResyncReason != ""
+	isNew := old.ID == 0
+	next.IsIncomplete = isNew || p.ResyncReason != ""
 	return next
 }
 
@@ -90,6 +91,7 @@ func (s *Service) dropOrphan(ctx context.Context, feed *tablet.Feed) error {
 	if r, err := s.readReplication(ctx, feed.Subscriber.Name); err != nil || r != nil {
 		return err
 	}
+	// EditDiscard removes the rows that are set aside, and EditRemove the pending ones.
 	if _, err := s.cfg.Backend.EditAllChanges(ctx, feed.ID(), tablet.EditDiscard); err != nil {
 		return err
 	}

@@ -27,8 +27,6 @@ import (
 // The site compares both listings while it sends nothing. If copying would overwrite an object that may be newer than its own, it
 // holds the replication, so that the operator decides. Otherwise it takes the target over: it writes a record with a new writer id,
 // which stops each earlier writer.
-//
-// In a plan.Pair, Source has the versions of this site, and Here those at the target.
 
 // takeOver makes this site the writer of the target if that overwrites no newer copy. Otherwise it holds the replication.
 func (c *copier) takeOver(ctx context.Context) error {
@@ -119,7 +117,7 @@ func (c *copier) searchNewer(ctx context.Context, prefix string, isOtherBucket, 
 		switch {
 		case errors.Is(err, local.ErrGone): // the bucket is deleted here, so only its last deletions are left to copy
 			return inner, g.Wait()
-		case err != nil, len(pair.Here) == 0:
+		case err != nil, len(pair.Target) == 0:
 		case isRecord && pair.Key != prefix+plan.WriterName:
 			inner, err = c.appendRecord(ctx, inner, strings.TrimSuffix(pair.Key, plan.WriterName))
 		case !isRecord && !mayOverwrite && c.Rules.Covers(pair.Key):
@@ -150,14 +148,14 @@ func (c *copier) holdIfAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket
 
 // isAtRisk reports whether copying a key would destroy a copy that is neither equal to the version here, nor known to be older.
 func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket bool) (bool, error) {
-	there, versions := pair.Here[len(pair.Here)-1], pair.Source
+	there, versions := pair.Target[len(pair.Target)-1], pair.Source
 	if c.Target.IsCatena { // a Catena can lose only a version with the id "null", since no other id is used twice
 		isNull := func(v plan.Version) bool { return v.ID == plan.NullID }
-		i := slices.IndexFunc(pair.Here, isNull)
+		i := slices.IndexFunc(pair.Target, isNull)
 		if i < 0 {
 			return false, nil
 		}
-		there, versions = pair.Here[i], slices.DeleteFunc(slices.Clone(versions), func(v plan.Version) bool { return !isNull(v) })
+		there, versions = pair.Target[i], slices.DeleteFunc(slices.Clone(versions), func(v plan.Version) bool { return !isNull(v) })
 	}
 	if there.Marker || there.Modified.Before(c.ResumedAt) { // with `resume --overwrite`, the operator has given up all older copies
 		return false, nil

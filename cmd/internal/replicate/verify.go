@@ -47,7 +47,7 @@ func (j *job) verify(ctx context.Context) error {
 func (v *verification) requestResync(ctx context.Context) error {
 	p, err := v.service.changeProgress(ctx, v.ID, func(p *progress) error {
 		if p.ResyncReason != resyncFirstCopy {
-			p.restartResync(resyncLost, true)
+			p.restartResync(resyncLost, deep)
 		}
 		return nil
 	})
@@ -111,7 +111,7 @@ func (v *verification) inspectExtraVersions(ctx context.Context, key string, ver
 		if there.Key != key {
 			break
 		}
-		pair.Here = append(pair.Here, there)
+		pair.Target = append(pair.Target, there)
 	}
 	ids := v.extraVersionIDs(pair)
 	if len(ids) == 0 {

@@ -89,7 +89,7 @@ func (w *watcher) maintainWriterRecord(ctx context.Context) {
 	hasEnded := at != nil && time.Now().After(*at) && w.gate.batchEndsAt.CompareAndSwap(at, nil)
 	isSendingUnchecked := w.isBusy() && time.Since(time.UnixMilli(w.gate.readAt.Load())) >= 2*w.service.cfg.CheckEvery
 	if hasEnded || isSendingUnchecked {
-		_ = w.checkWriter(ctx, false) // it records its error, which makes the next check repeat this
+		_ = w.checkWriter(ctx, routineCheck) // it records its error, which makes the next check repeat this
 	}
 	if !w.gate.needsTakeOver.Load() {
 		return
@@ -221,7 +221,7 @@ func (w *watcher) checkTarget(ctx context.Context, b *cluster.FeedBacklog, p pro
 	if err != nil {
 		return p, err
 	}
-	if err := w.checkWriter(ctx, false); err != nil {
+	if err := w.checkWriter(ctx, routineCheck); err != nil {
 		return p, fmt.Errorf("%w: %w", errMayNotSend, err)
 	}
 	w.askedAt = time.Now()
@@ -244,7 +244,7 @@ func (w *watcher) resyncAfterLocalChanges(ctx context.Context, b *cluster.FeedBa
 		p, err = s.changeProgress(ctx, w.ID, func(p *progress) error {
 			p.resetIfOutdated(&w.Replication, b.Subscriber.ID)
 			if hasDrops {
-				p.requestResync(resyncDropped, true)
+				p.requestResync(resyncDropped, deep)
 			}
 			return nil
 		})
@@ -281,7 +281,7 @@ func (w *watcher) checkSample(ctx context.Context, b *cluster.FeedBacklog, p pro
 	p, err := w.service.changeProgress(ctx, w.ID, func(p *progress) error {
 		p.Error = nil // it may be from before a restart, and a gateway that still has it writes it again
 		if isLost {
-			p.restartResync(resyncLost, false)
+			p.restartResync(resyncLost, shallow)
 		} else {
 			p.Requests++
 		}
@@ -314,7 +314,7 @@ func (c *copier) inspectSample(ctx context.Context, key string, versions []plan.
 // resyncRolledBackTarget starts a resync, because the writer record shows that the target has lost recent writes.
 func (c *copier) resyncRolledBackTarget(ctx context.Context) error {
 	_, err := c.service.changeProgress(ctx, c.ID, func(p *progress) error {
-		p.restartResync(resyncLost, false)
+		p.restartResync(resyncLost, shallow)
 		return nil
 	})
 	if err != nil {

@@ -120,7 +120,7 @@ func (c *copier) awaitPermission(ctx context.Context) error {
 	if c.isGateOpen() {
 		return nil
 	}
-	if err := c.checkWriter(ctx, true); err != nil {
+	if err := c.checkWriter(ctx, beforeWrite); err != nil {
 		return fmt.Errorf("%w: %w", errMayNotSend, err)
 	}
 	return nil
@@ -130,6 +130,9 @@ func (c *copier) isGateOpen() bool {
 	until := c.gate.openUntil.Load()
 	return until != nil && time.Now().Before(*until)
 }
+
+// These are the values of isWriting for checkWriter.
+const beforeWrite, routineCheck = true, false
 
 // checkWriter reads the writer record, and advances the position if that is due. It holds the replication if this site is outdated.
 // isWriting is set if the caller is about to send, and unset for a routine check.

@@ -229,7 +229,7 @@ func TestATargetThatLosesItsRecordIsCompared(t *testing.T) {
 	for name, lose := range losses {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, plain)
-			w.restart(func(c *replicate.Config) { c.Idle.Compare = time.Hour })
+			w.restart(func(c *replicate.Config) { c.ForeignSchedule.Compare = time.Hour })
 			w.copied("sample", rule.Rule{})
 			w.awaitRest()
 			earlier, _ := w.to().try("HEAD "+recordName, "")

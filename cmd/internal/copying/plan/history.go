@@ -6,24 +6,24 @@ package plan
 // A version that cannot be imported displaces nothing.
 type History struct {
 	pair  Pair
-	index map[string]int // of pair.Here, by id
+	index map[string]int // of pair.Target, by id
 	// next is the lowest index at which a copy is newer than all versions that have been kept or placed.
 	next int
 }
 
 // NewHistory starts the plan for a key.
 func NewHistory(p Pair) *History {
-	h := &History{pair: p, index: make(map[string]int, len(p.Here))}
-	for i, v := range p.Here {
+	h := &History{pair: p, index: make(map[string]int, len(p.Target))}
+	for i, v := range p.Target {
 		h.index[v.ID] = i
 	}
 	return h
 }
 
-// Copy returns the version here that has an id, or nil.
+// Copy returns the version at the target that has an id, or nil.
 func (h *History) Copy(id string) *Version {
 	if i, ok := h.index[id]; ok {
-		return &h.pair.Here[i]
+		return &h.pair.Target[i]
 	}
 	return nil
 }
@@ -44,10 +44,10 @@ func (h *History) Offer(v Version) (_ Action, reason string) {
 	if !ok {
 		return Import, "it is missing here"
 	}
-	if h.pair.Here[i].IsLost {
+	if h.pair.Target[i].IsLost {
 		return Import, "the data of its copy is lost"
 	}
-	if what := Difference(v, h.pair.Here[i]); what != "" {
+	if what := Difference(v, h.pair.Target[i]); what != "" {
 		return Import, "its " + what + " differs"
 	}
 	if i < h.next {
@@ -58,17 +58,17 @@ func (h *History) Offer(v Version) (_ Action, reason string) {
 }
 
 // Placed records that the version offered last has been imported or moved.
-func (h *History) Placed() { h.next = len(h.pair.Here) }
+func (h *History) Placed() { h.next = len(h.pair.Target) }
 
-// Unlisted returns the versions here that the source has not listed. That does not prove their deletion.
+// Unlisted returns the versions at the target that the source has not listed. That does not prove their deletion.
 func (h *History) Unlisted() (unlisted []Version) {
-	listed := make([]bool, len(h.pair.Here))
+	listed := make([]bool, len(h.pair.Target))
 	for _, v := range h.pair.Source {
 		if i, ok := h.index[v.ID]; ok {
 			listed[i] = true
 		}
 	}
-	for i, v := range h.pair.Here {
+	for i, v := range h.pair.Target {
 		if !listed[i] {
 			unlisted = append(unlisted, v)
 		}

@@ -7,9 +7,9 @@ const (
 	manyLosses = 100
 )
 
-// Losses divides the versions here by what the source lists under their ids.
+// Losses divides the versions at the target by what the source lists under their ids.
 type Losses struct {
-	// Kept versions have the same date there, Replaced ones a later, and Reverted ones an earlier. Gone ones are not listed.
+	// Kept versions have the same date at the source, Replaced ones a later, and Reverted ones an earlier. Gone ones are not listed.
 	Kept, Replaced, Reverted, Gone int64
 	// Added counts the versions that only the source has.
 	Added int64
@@ -32,13 +32,13 @@ func (l *Losses) Add(p Pair) (isDestructive bool) {
 	history := NewHistory(p)
 	var kept, listed int64
 	for _, v := range p.Source {
-		here := history.Copy(v.ID)
-		if here == nil {
+		copied := history.Copy(v.ID)
+		if copied == nil {
 			l.Added++
 			continue
 		}
 		listed++
-		switch v.Modified.Compare(here.Modified) {
+		switch v.Modified.Compare(copied.Modified) {
 		case 0:
 			kept++
 		case 1:
@@ -48,11 +48,11 @@ func (l *Losses) Add(p Pair) (isDestructive bool) {
 		}
 	}
 	l.Kept += kept
-	l.Gone += int64(len(p.Here)) - listed
-	return kept < int64(len(p.Here))
+	l.Gone += int64(len(p.Target)) - listed
+	return kept < int64(len(p.Target))
 }
 
-// Total returns the number of versions here.
+// Total returns the number of versions at the target.
 func (l Losses) Total() int64 { return l.Kept + l.Replaced + l.Reverted + l.Gone }
 
 // IsSuspicious reports whether the source looks as if it had lost data, had returned to an older state, or had been set up again.

@@ -11,10 +11,10 @@ func TestLossesOfAKey(t *testing.T) {
 	version := func(id string, date int64) Version { return Version{ID: id, Modified: time.Unix(date, 0)} }
 	var l Losses
 	require.False(t, l.Add(Pair{Source: []Version{version("new", 1)}}))
-	require.False(t, l.Add(Pair{Source: []Version{version("a", 1), version("new", 2)}, Here: []Version{version("a", 1)}}))
-	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 2)}, Here: []Version{version(NullID, 1)}}))
-	require.True(t, l.Add(Pair{Source: []Version{version("b", 2)}, Here: []Version{version("a", 1), version("b", 2), version("c", 3)}}))
-	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 1)}, Here: []Version{version(NullID, 2)}}))
+	require.False(t, l.Add(Pair{Source: []Version{version("a", 1), version("new", 2)}, Target: []Version{version("a", 1)}}))
+	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 2)}, Target: []Version{version(NullID, 1)}}))
+	require.True(t, l.Add(Pair{Source: []Version{version("b", 2)}, Target: []Version{version("a", 1), version("b", 2), version("c", 3)}}))
+	require.True(t, l.Add(Pair{Source: []Version{version(NullID, 1)}, Target: []Version{version(NullID, 2)}}))
 	require.Equal(t, Losses{Kept: 2, Replaced: 1, Reverted: 1, Gone: 2, Added: 2}, l)
 }
 

@@ -15,39 +15,39 @@ var ErrOrder = errors.New("the listing is out of order")
 
 // Pair has the versions of one key on both sides, oldest first.
 type Pair struct {
-	Key          string
-	Source, Here []Version
+	Key            string
+	Source, Target []Version
 }
 
 // Merge yields each key that either listing has. It yields a key only when both listings have passed it or have ended without an error.
-func Merge(source, here Listing) iter.Seq2[Pair, error] {
+func Merge(source, target Listing) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		nextSource, stopSource := iter.Pull2(byKey(source))
 		defer stopSource()
-		nextHere, stopHere := iter.Pull2(byKey(here))
-		defer stopHere()
-		var s, h []Version
+		nextTarget, stopTarget := iter.Pull2(byKey(target))
+		defer stopTarget()
+		var s, t []Version
 		for {
 			var err error
 			if s == nil {
 				s, err, _ = nextSource()
 			}
-			if h == nil && err == nil {
-				h, err, _ = nextHere()
+			if t == nil && err == nil {
+				t, err, _ = nextTarget()
 			}
 			var p Pair
 			switch {
 			case err != nil:
 				yield(p, err)
 				return
-			case s == nil && h == nil:
+			case s == nil && t == nil:
 				return
-			case h == nil || s != nil && s[0].Key < h[0].Key:
+			case t == nil || s != nil && s[0].Key < t[0].Key:
 				p, s = Pair{s[0].Key, s, nil}, nil
-			case s == nil || h[0].Key < s[0].Key:
-				p, h = Pair{h[0].Key, nil, h}, nil
+			case s == nil || t[0].Key < s[0].Key:
+				p, t = Pair{t[0].Key, nil, t}, nil
 			default:
-				p, s, h = Pair{s[0].Key, s, h}, nil, nil
+				p, s, t = Pair{s[0].Key, s, t}, nil, nil
 			}
 			if !yield(p, nil) {
 				return

@@ -36,8 +36,8 @@ func ids(versions []Version) (text string) {
 
 func TestMerge(t *testing.T) {
 	for _, c := range []struct {
-		source, here, want string
-		err                error
+		source, target, want string
+		err                  error
 	}{
 		{"", "", "", nil},
 		{"a:2 a:1 c:1", "a:1 b:1 d:2 d:1", "a=12/1 b=/1 c=1/ d=/12", nil},
@@ -49,9 +49,9 @@ func TestMerge(t *testing.T) {
 	} {
 		var got []string
 		var last error
-		for p, err := range Merge(listing(c.source), listing(c.here)) {
+		for p, err := range Merge(listing(c.source), listing(c.target)) {
 			if last = err; err == nil {
-				got = append(got, p.Key+"="+ids(p.Source)+"/"+ids(p.Here))
+				got = append(got, p.Key+"="+ids(p.Source)+"/"+ids(p.Target))
 			}
 		}
 		require.ErrorIs(t, last, c.err, c)
@@ -69,25 +69,25 @@ func TestHistoryConverges(t *testing.T) {
 	}
 	const unmovable = "3"
 	rapid.Check(t, func(t *rapid.T) {
-		source, here := versions.Draw(t, "source"), without(versions.Draw(t, "here"), unmovable)
+		source, target := versions.Draw(t, "source"), without(versions.Draw(t, "target"), unmovable)
 		pass := func() (changes int) {
-			h := NewHistory(Pair{Source: source, Here: here})
+			h := NewHistory(Pair{Source: source, Target: target})
 			for _, v := range source {
 				if action, _ := h.Offer(v); action != Keep && v.ID != unmovable {
 					if action == Move {
 						v = *h.Copy(v.ID)
 					}
-					here, changes = append(without(here, v.ID), v), changes+1
+					target, changes = append(without(target, v.ID), v), changes+1
 					h.Placed()
 				}
 			}
 			for _, v := range h.Unlisted() {
-				here, changes = without(here, v.ID), changes+1
+				target, changes = without(target, v.ID), changes+1
 			}
 			return changes
 		}
 		pass()
-		require.Equal(t, without(source, unmovable), here)
+		require.Equal(t, without(source, unmovable), target)
 		require.Zero(t, pass())
 	})
 }

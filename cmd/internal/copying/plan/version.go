@@ -70,29 +70,29 @@ func (a Attributes) Equal(b Attributes) bool {
 	return maps.Equal(a.Tags, b.Tags) && a.LockMode == b.LockMode && a.RetainUntil.Equal(b.RetainUntil) && a.Hold == b.Hold && a.ACL == b.ACL
 }
 
-// Difference names what makes here an unusable copy of source, or returns "". It ignores the attributes, and details that are unknown.
+// Difference names what makes target an unusable copy of source, or returns "". It ignores the attributes, and details that are unknown.
 // A copy may add encryption and a checksum.
-func Difference(source, here Version) string {
+func Difference(source, target Version) string {
 	switch {
-	case source.Marker != here.Marker:
+	case source.Marker != target.Marker:
 		return "kind"
-	case !source.Modified.Equal(here.Modified):
+	case !source.Modified.Equal(target.Modified):
 		return "date"
 	case source.Marker:
 		return ""
-	case source.Size != here.Size:
+	case source.Size != target.Size:
 		return "size"
-	case source.ETag != here.ETag:
+	case source.ETag != target.ETag:
 		return "ETag"
-	case source.Details == nil || here.Details == nil:
+	case source.Details == nil || target.Details == nil:
 		return ""
-	case !maps.Equal(source.Headers, here.Headers):
+	case !maps.Equal(source.Headers, target.Headers):
 		return "metadata"
-	case source.Encryption != "" && source.Encryption != here.Encryption:
+	case source.Encryption != "" && source.Encryption != target.Encryption:
 		return "encryption"
-	case here.Encryption == "aws:kms" && here.Checksum.IsZero(): // it is sealed, and a listing without the key omits it
+	case target.Encryption == "aws:kms" && target.Checksum.IsZero(): // it is sealed, and a listing without the key omits it
 		return ""
-	case !source.Checksum.IsZero() && !source.Checksum.SameSum(here.Checksum):
+	case !source.Checksum.IsZero() && !source.Checksum.SameSum(target.Checksum):
 		return "checksum"
 	}
 	return ""

@@ -201,7 +201,7 @@ func (snd *sender) fail(a attempt, cause error) error {
 	case setAside:
 		return pump.SetAside(err)
 	case pauseTarget:
-		return pump.Away(err)
+		return pump.Unavailable(err)
 	}
 	return err
 }

@@ -57,7 +57,7 @@ func hashOf(key string) uint16 { return uint16(crc32.ChecksumIEEE([]byte(key))) 
 
 func (e *evictions) isEmpty() bool { return len(e.hashes) == 0 }
 
-// mayHave reports whether a key may be evicted. It is never wrong about a key that is.
+// mayHave reports whether a key may have been evicted. It errs only towards true, if two keys have the same hash.
 func (e *evictions) mayHave(key string) bool {
 	if e.isEmpty() {
 		return false

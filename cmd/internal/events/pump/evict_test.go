@@ -73,7 +73,7 @@ func TestMoreFailingKeysThanFitBlockNoOthersAndKeepTheirOrder(t *testing.T) {
 }
 
 func TestEachTargetHasItsOwnBoundedMemory(t *testing.T) {
-	for name, failure := range map[string]error{"away": Away(errRefused), "failing": errRefused} {
+	for name, failure := range map[string]error{"unavailable": Unavailable(errRefused), "failing": errRefused} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				const buckets, events, budget = 20, 100, 100 * rowSize

@@ -19,7 +19,7 @@ type Route struct {
 }
 
 // Handler handles changes. It returns one result for each, or nil if all have succeeded. A change whose result is nil is removed. See
-// SetAside and Away for special results. After any other error, the change and the later ones of its key are tried again with backoff.
+// SetAside and Unavailable for special results. After any other error, the change and the later ones of its key are tried again with backoff.
 //
 // A call may take as long as it needs. ctx ends if the pump gives up the tablet, or if the subscriber is removed. The handler must not
 // modify its arguments.
@@ -29,24 +29,24 @@ type Handler func(ctx context.Context, feed *tablet.Feed, changes []tablet.Chang
 // until an operator retries or discards it. Later changes of the key go on.
 func SetAside(cause error) error { return &asideError{cause} }
 
-// Away returns the result for a change that has failed because the whole target is unavailable. The pump then pauses the feed, and
+// Unavailable returns the result for a change that has failed because the whole target is unavailable. The pump then pauses the feed, and
 // tries one batch from time to time.
-func Away(cause error) error { return &awayError{cause} }
+func Unavailable(cause error) error { return &unavailableError{cause} }
 
 type (
-	asideError struct{ error }
-	awayError  struct{ error }
+	asideError       struct{ error }
+	unavailableError struct{ error }
 )
 
-func (e *asideError) Unwrap() error { return e.error }
-func (e *awayError) Unwrap() error  { return e.error }
+func (e *asideError) Unwrap() error       { return e.error }
+func (e *unavailableError) Unwrap() error { return e.error }
 
 func isAside(err error) bool {
 	_, ok := errors.AsType[*asideError](err)
 	return ok
 }
 
-func isAway(err error) bool {
-	_, ok := errors.AsType[*awayError](err)
+func isUnavailable(err error) bool {
+	_, ok := errors.AsType[*unavailableError](err)
 	return ok
 }

@@ -60,7 +60,7 @@ func runRandom(t *testing.T, w *world, seed uint64) {
 	s := &target{fail: func(ctx context.Context, _ *tablet.Change) error {
 		n := calls.Add(1)
 		retry.Pause(ctx, time.Duration(n%7)*time.Millisecond)
-		return map[uint64]error{3: errRefused, 4: errRefused, 20: Away(errRefused)}[n%53]
+		return map[uint64]error{3: errRefused, 4: errRefused, 20: Unavailable(errRefused)}[n%53]
 	}}
 	routes := map[string]Route{"hook": {Handle: s.handle, BatchSize: 1 + int(seed%3), Parallel: 3, WholeKeys: seed%2 == 0}}
 	stop := w.start(routes)
@@ -154,7 +154,7 @@ func TestADeadTargetCostsLittleAndDelaysNoOther(t *testing.T) {
 			if isBack.Load() {
 				return nil
 			}
-			return Away(errRefused)
+			return Unavailable(errRefused)
 		}}
 		addMarkers(t, w.Cluster, "k", 2000)
 		w.start(map[string]Route{"hook": {Handle: dead.handle, Parallel: 8}, "live": {Handle: live.handle}})
@@ -165,7 +165,7 @@ func TestADeadTargetCostsLittleAndDelaysNoOther(t *testing.T) {
 		require.Less(t, dead.calls.Load(), int64(30))
 		require.Equal(t, reads, w.reads.Load())
 		isBack.Store(true)
-		time.Sleep(maxAwayPause + time.Second)
+		time.Sleep(maxOutagePause + time.Second)
 		require.Equal(t, 2000, dead.count())
 		require.EqualValues(t, 2000, w.backlog("unknown").Rows)
 	})

@@ -16,8 +16,8 @@ const (
 	maxBackoff = 30 * time.Second
 	// retryPause is the pause after a failed retry. It limits the rate of retries, however many keys fail.
 	retryPause = 100 * time.Millisecond
-	// maxAwayPause limits the pause between the batches for a target that is unavailable.
-	maxAwayPause = 5 * time.Second
+	// maxOutagePause limits the pause between the batches for a target that is unavailable.
+	maxOutagePause = 5 * time.Second
 	// After maxFailedInARow batches whose first tries have all failed, the target probably fails every key. Each parallel call then
 	// gets only one batch in slowPause.
 	maxFailedInARow = 64
@@ -26,6 +26,9 @@ const (
 
 // schedule has the change rows that a worker has read, and decides which of them the handler gets next. It has no I/O, clock or
 // goroutine. The result of a handled row is an edit, which tells the tablet to remove the row or to set it aside.
+//
+// Most rows come from the worker's cursor, which scans the tablet by key, and then follows the new rows. It does not go back for a row
+// that the schedule has skipped or forgotten. The schedule reads such rows by key (toRead), or with a rescan (evict.go).
 //
 // Invariant: each key is in exactly one of the queues ready, failed and toRead, or in one running batch. So the handler never has a key
 // in two calls at once.
@@ -38,12 +41,13 @@ type schedule struct {
 	// with no rows in memory, and more in the tablet.
 	ready, failed, toRead []*keyState
 	// edits has the edits that have not committed, oldest first.
-	edits   []tablet.Edit
+	edits []tablet.Edit
+	// evicted has the hashes of failing keys that were dropped from memory. Their rows stay in the tablet.
 	evicted evictions
 
-	// awayPause is the pause between batches while the target is unavailable, and otherwise 0. No batch starts before batchAt, and no
+	// outagePause is the pause between batches while the target is unavailable, and otherwise 0. No batch starts before batchAt, and no
 	// retry before retryAt.
-	awayPause        time.Duration
+	outagePause      time.Duration
 	batchAt, retryAt time.Time
 	failedInARow     int
 	// retrying is the number of running retries. wasRetry reports whether the last batch was one.
@@ -138,7 +142,7 @@ func (s *schedule) add(c *tablet.Change) {
 	s.bytes += size
 }
 
-// addKey adds a key without rows. If it may be evicted, it may have older rows, so it is first read from its beginning.
+// addKey adds a key without rows. If it may have been evicted, the tablet may have older rows, which must be read first.
 func (s *schedule) addKey(name string) *keyState {
 	k := &keyState{name: name, hasUnloadedRows: s.evicted.mayHave(name)}
 	s.keys[name] = k
@@ -188,7 +192,7 @@ func pop(queue *[]*keyState) *keyState {
 // enqueue puts a key into the queue for its state, or forgets it.
 func (s *schedule) enqueue(k *keyState) {
 	switch {
-	case k.backoff >= evictAtBackoff && !s.evicted.isEmpty():
+	case k.backoff >= evictAtBackoff && !s.evicted.isEmpty(): // it has had its tries, and evicted keys wait for theirs
 		s.evict(k)
 	case k.backoff > 0:
 		i, _ := slices.BinarySearchFunc(s.failed, k.due, func(f *keyState, due time.Time) int { return f.due.Compare(due) })
@@ -243,9 +247,9 @@ func (s *schedule) take(r Route, now time.Time) *batch {
 		}
 	}
 	switch {
-	case s.awayPause > 0:
-		s.awayPause = retry.Backoff(s.awayPause, minBackoff, maxAwayPause)
-		s.batchAt = now.Add(s.awayPause)
+	case s.outagePause > 0:
+		s.outagePause = retry.Backoff(s.outagePause, minBackoff, maxOutagePause)
+		s.batchAt = now.Add(s.outagePause)
 	case s.failedInARow >= maxFailedInARow:
 		s.batchAt = now.Add(slowPause / time.Duration(max(r.Parallel, 1)))
 	}
@@ -273,20 +277,20 @@ func (s *schedule) finish(b *batch, now time.Time) {
 	hasProgress := len(s.edits) > edits
 	if b.isRetry {
 		s.retrying--
-		s.evicted.retries++
+		s.evicted.retries++ // retries set the pace of the rescan
 		s.evicted.hasRetryWorked = hasProgress
 	}
 	switch {
 	case hasProgress:
-		s.awayPause, s.batchAt, s.failedInARow = 0, time.Time{}, 0
-	case slices.ContainsFunc(b.results, isAway):
-		if s.awayPause == 0 {
-			s.awayPause, s.batchAt = minBackoff, now.Add(minBackoff)
+		s.outagePause, s.batchAt, s.failedInARow = 0, time.Time{}, 0
+	case slices.ContainsFunc(b.results, isUnavailable):
+		if s.outagePause == 0 {
+			s.outagePause, s.batchAt = minBackoff, now.Add(minBackoff)
 		}
 	case b.isRetry:
-		s.awayPause, s.retryAt = 0, now.Add(retryPause)
+		s.outagePause, s.retryAt = 0, now.Add(retryPause)
 	default:
-		s.awayPause = 0
+		s.outagePause = 0
 		s.failedInARow++
 	}
 }
@@ -304,7 +308,7 @@ func (s *schedule) finishKey(changes []tablet.Change, results []error, now time.
 		default:
 			k.waiting = slices.Concat(changes[i:], k.waiting)
 			slices.SortFunc(k.waiting, func(a, b tablet.Change) int { return a.Sequencer.Compare(b.Sequencer) })
-			if !isAway(err) {
+			if !isUnavailable(err) {
 				s.postpone(k, now)
 			}
 			return

@@ -55,21 +55,21 @@ func Share(m *chain.Map, self chain.NodeID, isAlive func(chain.NodeID) bool) []c
 	return slices.DeleteFunc(slices.Clone(m.Tablets), func(t chain.Tablet) bool { return ownerAmong(gateways, m, &t) != self })
 }
 
-// History is a value that changes whenever a tablet may have gone back to an older state, and so may have lost change rows. That
+// RollbackMark is a value that changes whenever a tablet may have gone back to an older state, and so may have lost change rows. That
 // happens when an operator recovers the cluster, forces a tablet to start without all its replicas, or accepts a loss.
-type History struct {
+type RollbackMark struct {
 	Recovery uint32 `json:"recovery"`
 	// Forced is the sum of the epochs in which tablets last had a forced start.
 	Forced uint64 `json:"forced"`
 }
 
-// HistoryOf returns the history of a map.
-func HistoryOf(m *chain.Map) History {
-	h := History{Recovery: chain.RecoveryOf(m.Version)}
+// RollbackMarkOf returns the mark of a map.
+func RollbackMarkOf(m *chain.Map) RollbackMark {
+	mark := RollbackMark{Recovery: chain.RecoveryOf(m.Version)}
 	for id, start := range m.Forced {
 		if m.Chains[id].Kind == chain.KindIndex {
-			h.Forced += start.Epoch.N
+			mark.Forced += start.Epoch.N
 		}
 	}
-	return h
+	return mark
 }

@@ -35,15 +35,15 @@ func TestGatewaysShareTheTablets(t *testing.T) {
 	require.Empty(t, Share(m, chain.NodeID{}, nil))
 }
 
-func TestHistoryChangesIfATabletMayHaveGoneBack(t *testing.T) {
+func TestRollbackMarkChangesIfATabletMayHaveGoneBack(t *testing.T) {
 	m := mapWithGateways()
-	before := HistoryOf(m)
+	before := RollbackMarkOf(m)
 	m.Version, m.Chains[99] = 7, chain.Config{Kind: chain.KindData}
 	m.Forced = map[chain.ChainID]chain.ForcedStart{99: {Epoch: chain.Epoch{N: 3}}}
-	require.Equal(t, before, HistoryOf(m))
+	require.Equal(t, before, RollbackMarkOf(m))
 	m.Forced[1] = chain.ForcedStart{Epoch: chain.Epoch{N: 3}}
-	forced := HistoryOf(m)
+	forced := RollbackMarkOf(m)
 	require.NotEqual(t, before, forced)
 	m.Version = chain.FirstOfRecovery(1)
-	require.NotEqual(t, forced, HistoryOf(m))
+	require.NotEqual(t, forced, RollbackMarkOf(m))
 }

@@ -52,6 +52,9 @@ type Config struct {
 }
 
 // Service serves the queues at one gateway. It is safe for concurrent use.
+//
+// The messages that consumers have received, and that are hidden from others, are known only in memory. So all gateways send the calls
+// for a queue to one of them, its owner. See owners for how they choose it.
 type Service struct {
 	cfg     Config
 	limits  limits
@@ -86,7 +89,7 @@ func New(cfg Config) (*Service, error) {
 
 // Close stops the service. Other gateways then take over its queues.
 func (s *Service) Close() {
-	s.mu.Lock()
+	s.mu.Lock() // own starts no goroutine afterwards
 	s.cancel()
 	s.mu.Unlock()
 	s.running.Wait()

@@ -19,11 +19,11 @@ func Start(sys *wiring.System, c replicate.Config) (_ *replicate.Service, stop f
 	c.Disks = sys.Idle
 	c.Feature = func() uint32 { return cmp.Or(sys.Map(), &chain.Map{}).Feature }
 	c.RecoveryID = func() string {
-		var h pump.History
+		var mark pump.RollbackMark
 		if m := sys.Map(); m != nil {
-			h = pump.HistoryOf(m)
+			mark = pump.RollbackMarkOf(m)
 		}
-		return fmt.Sprintf("%d.%d", h.Recovery, h.Forced)
+		return fmt.Sprintf("%d.%d", mark.Recovery, mark.Forced)
 	}
 	service, err := replicate.New(c)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // clockSlack covers the error in the measured offset of the target's clock, and dates that are rounded to seconds.
 const clockSlack = 5 * time.Second
 
-// MayDiffer implements remote.Bucket. p.Here has the copy. If only the ETags differ, a HEAD is needed once after either side has
+// MayDiffer implements remote.Bucket. If only the ETags differ, a HEAD is needed once after either side has
 // been written, because the last comparison has inspected all that is older.
 func (s *Bucket) MayDiffer(p plan.Pair, depth remote.Depth) bool {
 	v, r := s.current(p.Source)
@@ -26,13 +26,13 @@ func (s *Bucket) MayDiffer(p plan.Pair, depth remote.Depth) bool {
 	case r == nil:
 		return false
 	case v.Marker:
-		return len(p.Here) > 0
-	case len(p.Here) == 0, depth.IsDeep, p.Here[0].Size != v.Size:
+		return len(p.Target) > 0
+	case len(p.Target) == 0, depth.IsDeep, p.Target[0].Size != v.Size:
 		return true
-	case p.Here[0].ETag == v.ETag:
+	case p.Target[0].ETag == v.ETag:
 		return false
 	}
-	written, checked := p.Here[0].Modified, depth.CheckedUpTo.Add(-clockSlack)
+	written, checked := p.Target[0].Modified, depth.CheckedUpTo.Add(-clockSlack)
 	isStale := written.Add(clockSlack).Before(v.Modified)
 	return isStale || !written.Before(checked) || !v.Modified.Before(checked)
 }

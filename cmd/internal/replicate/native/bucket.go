@@ -55,7 +55,7 @@ func (s *Bucket) versions(ctx context.Context, key string) ([]plan.Version, erro
 
 // MayDiffer implements remote.Bucket. The listings show all properties, so the depth makes no difference.
 func (s *Bucket) MayDiffer(p plan.Pair, _ remote.Depth) bool {
-	return s.difference(p.Source, p.Here) != ""
+	return s.difference(p.Source, p.Target) != ""
 }
 
 // Inspect implements remote.Bucket.
@@ -65,7 +65,7 @@ func (s *Bucket) Inspect(ctx context.Context, key string, versions []plan.Versio
 		return "", err
 	}
 	k := &keySync{Bucket: s, Task: remote.Task{Key: key, Versions: slices.Clone(versions)}}
-	index := plan.NewHistory(plan.Pair{Here: copies})
+	index := plan.NewHistory(plan.Pair{Target: copies})
 	for i, v := range versions {
 		if k.Versions[i], err = k.withLocks(ctx, v, index.Copy(v.ID)); err != nil {
 			return "", err
@@ -76,7 +76,7 @@ func (s *Bucket) Inspect(ctx context.Context, key string, versions []plan.Versio
 
 // difference returns the first thing that Sync would add or change, or "".
 func (s *Bucket) difference(versions, copies []plan.Version) string {
-	index := plan.NewHistory(plan.Pair{Here: copies})
+	index := plan.NewHistory(plan.Pair{Target: copies})
 	for _, v := range s.wanted(versions, copies) {
 		there := index.Copy(v.ID)
 		action, reason := index.Offer(v)

@@ -54,7 +54,7 @@ func (k *keySync) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	index := plan.NewHistory(plan.Pair{Here: copies})
+	index := plan.NewHistory(plan.Pair{Target: copies})
 	wanted, removals := k.wanted(k.Versions, copies), k.removals(copies)
 	if err := k.repairCopies(ctx, wanted, copies); err != nil {
 		return err

@@ -48,7 +48,7 @@ func (s *site) contents() map[string][]string {
 	require.NoError(s.t, err)
 	all := map[string][]string{}
 	for name := range records {
-		if !isHidden(name) {
+		if !isDeletedBucket(name) {
 			all[name] = append([]string{}, s.keys(name)...)
 		}
 	}
@@ -84,7 +84,7 @@ func TestPromotingAgainUndoesAllThatWasAddedSince(t *testing.T) {
 				records, err := b.cfg.Backend.AllBuckets(b.t.Context())
 				require.NoError(b.t, err)
 				names := slices.Collect(maps.Keys(records))
-				_, err = b.Kept(b.t.Context(), adminapi.KeptRequest{Action: adminapi.RestoreKept, Bucket: names[slices.IndexFunc(names, isHidden)]})
+				_, err = b.Kept(b.t.Context(), adminapi.KeptRequest{Action: adminapi.RestoreKept, Bucket: names[slices.IndexFunc(names, isDeletedBucket)]})
 				require.NoError(b.t, err)
 				b.put("gone", "new")
 			},

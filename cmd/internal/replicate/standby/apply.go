@@ -93,8 +93,9 @@ func (a *applier) update(ctx context.Context, f func(*iam.Tx) error) error {
 	})
 }
 
-// checkNotFenced returns errFenced if a promotion has taken over. It precedes the changes that cannot check that as they commit.
-func (a *applier) checkNotFenced(ctx context.Context) error {
+// checkMayChange returns errFenced if a promotion has taken over. For the source, it also fails if the site is full. It precedes the
+// changes that cannot check either as they commit.
+func (a *applier) checkMayChange(ctx context.Context) error {
 	return a.update(ctx, func(*iam.Tx) error { return nil })
 }
 
@@ -148,7 +149,7 @@ func (a *applier) applyKeys(ctx context.Context, want []namedKey) error {
 }
 
 func (a *applier) applyKey(ctx context.Context, k namedKey, exists bool) error {
-	if err := a.checkNotFenced(ctx); err != nil {
+	if err := a.checkMayChange(ctx); err != nil {
 		return err
 	}
 	if !exists {

@@ -27,7 +27,9 @@ const hiddenMark = "~"
 
 func hiddenName(name string, created int64) string { return fmt.Sprint(name, hiddenMark, created) }
 
-func isHidden(name string) bool { return strings.Contains(name, hiddenMark) }
+// isDeletedBucket reports whether a name is that of a hidden bucket. A standby does not delete a bucket that the catalog lacks. It
+// renames it, so that a promotion can bring it back.
+func isDeletedBucket(name string) bool { return strings.Contains(name, hiddenMark) }
 
 // inRun returns a context whose writes name a run, so that the bucket accepts them while it has that run.
 func inRun(ctx context.Context, run uint64) context.Context {
@@ -64,7 +66,7 @@ func (a *applier) applyBuckets(ctx context.Context, want map[string]*bucket) err
 			a.problems.add("bucket %s: it is still visible, because it was being created or migrated. `catena migrate finish` or `abandon` ends a migration", name)
 		}
 		isAtSource := want[name] != nil && want[name].Created == rec.Created
-		if isAtSource || isHidden(name) || !a.owns(rec.Migration) {
+		if isAtSource || isDeletedBucket(name) || !a.owns(rec.Migration) {
 			continue
 		}
 		if err := a.recordIfPermanent("bucket "+name, a.hide(ctx, name, rec.Created)); err != nil {
@@ -182,7 +184,7 @@ func (a *applier) addBucket(ctx context.Context, b *bucket) error {
 	if objects.KindOf(err) != objects.KindNoSuchBucket {
 		return err
 	}
-	if err := a.checkNotFenced(ctx); err != nil { // a new bucket has no run yet that could fence this
+	if err := a.checkMayChange(ctx); err != nil { // a new bucket has no run yet that could fence this
 		return err
 	}
 	return a.cfg.Backend.CreateReplica(ctx, tablet.Record{

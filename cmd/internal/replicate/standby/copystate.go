@@ -31,7 +31,7 @@ func (s *Service) readCopyState(ctx context.Context, out *outbound) (c copyState
 	if err != nil {
 		return c, err
 	}
-	maps.DeleteFunc(c.buckets, func(name string, _ tablet.Record) bool { return isHidden(name) })
+	maps.DeleteFunc(c.buckets, func(name string, _ tablet.Record) bool { return isDeletedBucket(name) })
 	c.replications, err = s.cfg.Replications.List(ctx, "")
 	if err != nil {
 		return c, err

@@ -99,7 +99,7 @@ func (a *applier) readBeforeAndAfter(ctx context.Context, want decodedCatalog) (
 		return nil, nil, err
 	}
 	for name, rec := range records {
-		if isHidden(name) {
+		if isDeletedBucket(name) {
 			continue
 		}
 		b, err := a.describeBucket(ctx, name, &rec)

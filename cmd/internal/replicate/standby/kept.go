@@ -214,9 +214,9 @@ func (s *Service) restore(ctx context.Context, q adminapi.KeptRequest, records m
 	switch {
 	case snapshot.Site().IsReadOnly:
 		return refuse("this site is read-only, and its source would undo the change: switch to this site first, or use `catena export --versions`")
-	case isHidden(q.Bucket) && q.Key == "":
+	case isDeletedBucket(q.Bucket) && q.Key == "":
 		return s.restoreBucket(ctx, q.Bucket, page)
-	case isHidden(q.Bucket):
+	case isDeletedBucket(q.Bucket):
 		return refuse("the bucket is deleted: restore it first, without a key")
 	case q.OnlyCopies && q.Key == "":
 		return s.restoreOnlyCopies(ctx, q, records, page)

@@ -14,8 +14,9 @@ import (
 	"catena/s3api/policy"
 )
 
-// This file protects a site from operators that an intruder at its source has added. Only keys and roles of the first account can
-// operate a cluster. After a switch of sites, the old site's first account follows the new source, which can therefore add some.
+// This file protects a site from operators that an intruder at its source has added. An operator is here a key, role, person or group
+// that may manage the cluster. Only those of the first account can. In a switch, the source and its standby exchange their parts. The
+// old source's first account then follows the new source, which can therefore add operators to it.
 //
 // So a site that becomes a standby records a digest of each key and role that can operate it. A promotion lists those with a new
 // digest, and a switch refuses them unless the operator trusts them.
@@ -23,7 +24,8 @@ import (
 // operatorsRecord has the digests of the keys and roles that could operate the site when it last became a standby. Without it, all are new.
 const operatorsRecord record[[]string] = "operators"
 
-// isHarmless reports whether a policy allows no more than copiedKeyPolicy. Any change of identities may lead to further rights.
+// isHarmless reports whether a policy allows only the use of data and the reading of identities, as copiedKeyPolicy does. A right to
+// change identities is never harmless, because it may lead to further rights.
 func isHarmless(p *policy.Policy) bool {
 	return p.AllowsOnly("s3:", "sqs:", "sts:", "iam:get", "iam:list")
 }
@@ -101,6 +103,7 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 		return slices.ContainsFunc(snapshot.PoliciesOf(e), func(p policy.Named) bool { return !isHarmless(p.Policy) })
 	}
 	isPowerful := func(e *iam.Entity) bool {
+		// If its ARN does not lead back to the entity, its rights are unknown, so it counts as an operator.
 		id, err := snapshot.IdentityOf(e.ARN())
 		return err != nil || id.Entity.ID != e.ID || hasPowers(e)
 	}
@@ -126,7 +129,9 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 	everyone := sync.OnceValue(func() string { return digestOfCallers(snapshot, false) })
 	for _, role := range snapshot.List(iam.KindRole, first, "") {
 		trust, callers := role.TrustPolicy().Policy, everyone
-		if role.Generation != snapshot.Generation(first) || trust.AllowsOnly() || !isPowerful(role) {
+		isDisabled := role.Generation != snapshot.Generation(first) // see iam.Tx.DisableAccountKeys
+		trustsNobody := trust.AllowsOnly()
+		if isDisabled || trustsNobody || !isPowerful(role) {
 			continue
 		}
 		if trust.AllowsOnly("sts:assumerolewithwebidentity", "sts:tagsession", "sts:setsourceidentity") {
@@ -137,7 +142,8 @@ func (s *Service) findOperators(ctx context.Context) (map[string]adminapi.NewOpe
 	return found, nil
 }
 
-// recordOperators records the current operators, before the site becomes a standby.
+// recordOperators records the current operators, before the site becomes a standby. A site that is one already keeps its record,
+// since its source may have added operators by now.
 func (s *Service) recordOperators(ctx context.Context) error {
 	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in.isReadOnly() {
@@ -154,7 +160,8 @@ func (s *Service) recordOperators(ctx context.Context) error {
 // maxOperators keeps the record within its size. Further ones count as new.
 const maxOperators = 10_000
 
-// newOperators returns those that have arrived or changed since the site became a standby.
+// newOperators returns those that have arrived or changed since the site became a standby. There are none if the source cannot change
+// this site's first account.
 func (s *Service) newOperators(ctx context.Context) ([]adminapi.NewOperator, error) {
 	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil || in == nil || in.FirstAccountFrom == "" {
@@ -172,6 +179,7 @@ func (s *Service) newOperators(ctx context.Context) ([]adminapi.NewOperator, err
 }
 
 // checkOperators keeps a switch from giving the site to operators whom the request does not trust. Other promotions only name them.
+// IfFinal marks the promotion of a switch, which goes ahead only if the source has stopped and has sent all its writes.
 func (s *Service) checkOperators(ctx context.Context, q adminapi.PromoteRequest) error {
 	if !q.IfFinal {
 		return nil

@@ -382,7 +382,7 @@ func (s *Service) openAll(ctx context.Context, in *inbound) error {
 		return err
 	}
 	for name, rec := range records {
-		if rec.Migration.Run != in.Attempt || isHidden(name) {
+		if rec.Migration.Run != in.Attempt || isDeletedBucket(name) {
 			continue
 		}
 		if err := s.openForClients(ctx, name, in.Attempt); err != nil {

@@ -40,7 +40,7 @@ func (s *Service) restoreDeleted(ctx context.Context, records map[string]tablet.
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
-		if !isHidden(name) {
+		if !isDeletedBucket(name) {
 			continue
 		}
 		var kept adminapi.KeptTally
@@ -92,7 +92,7 @@ func (s *Service) restoreRows(ctx context.Context, bucket string, rows []cluster
 
 // restoreIfNewest returns why a version stays hidden, or "" if it has restored it. A write that races with it is kept if it is displaced.
 func (s *Service) restoreIfNewest(ctx context.Context, bucket string, it *cluster.Row) (obstacle string, err error) {
-	if isHidden(bucket) {
+	if isDeletedBucket(bucket) {
 		return "its bucket is deleted", nil
 	}
 	page, err := s.cfg.Backend.ListVersions(ctx, objects.ListVersions{Bucket: bucket, Prefix: it.Key, Max: 1})

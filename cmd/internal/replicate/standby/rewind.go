@@ -36,7 +36,7 @@ func (s *Service) rewindBucket(ctx context.Context, in *inbound, p *promotion, n
 		if !needs.needsVersioning {
 			rec.Versioning = before
 		}
-		if isHidden(name) {
+		if isDeletedBucket(name) {
 			rec.Migration.State = tablet.ReplicaDeleted
 		}
 	})

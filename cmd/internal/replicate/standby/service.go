@@ -40,7 +40,8 @@ type Config struct {
 	Site, FirstAccount string
 	// Admin returns the admin credentials.
 	Admin func() iam.Key
-	// Health returns what the status says about the data of the cluster. Without it, the site reports none, like release 0.4.
+	// Health returns what the status says about the data of the cluster. Without it, the site tells the other nothing about
+	// its health.
 	Health func(context.Context) adminapi.SiteHealth
 	// IsLeader reports whether this gateway does the background work. Two may do so for a short time.
 	IsLeader func() bool
@@ -54,7 +55,8 @@ type Config struct {
 type Service struct {
 	cfg Config
 	// records and sourceRecords reach the same registry. Writes through records may use the space that is reserved for operators.
-	// Writes for the source go through sourceRecords, which fails when the disks are full.
+	// The source must not use that space. So a write for it goes through sourceRecords, which fails when the disks are full, or it
+	// follows applier.requireRoom.
 	records, sourceRecords *registry.Registry
 	// wake ends the pause of the sender.
 	wake chan struct{}
@@ -72,8 +74,11 @@ type Service struct {
 
 	// receiving serializes the calls of the source that change catalogs or reports.
 	receiving sync.Mutex
-	catalogs  catalogLog
-	reports   reportLog
+	// At a standby, catalogs has each state of the source's buckets, identities, keys and targets. reports has the source's messages
+	// about the time up to which the copy is complete.
+	catalogs catalogLog
+	reports  reportLog
+	// At a source, lastRound has the outcome of the last attempt to send both.
 	lastRound lastRound
 
 	mu sync.Mutex
@@ -108,7 +113,8 @@ func (r withoutReserve) CommitRecordsInReserve(ctx context.Context, expect objec
 	return r.CommitRecords(ctx, expect, changes)
 }
 
-// Run does the background work until ctx ends. It is called once.
+// Run does the background work until ctx ends. It is called once. The sender sends a source's catalog and progress reports, the
+// sweeper frees the kept versions that have expired, and the observer refreshes LastStatus.
 func (s *Service) Run(ctx context.Context) {
 	s.workers.Go(func() { s.runSender(ctx) })
 	s.workers.Go(func() { s.runSweeper(ctx) })

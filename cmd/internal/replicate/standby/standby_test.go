@@ -186,7 +186,7 @@ func FuzzCatalog(f *testing.F) {
 		require.Equal(t, 1, len(found)+len(c.buckets)+len(c.entities)+len(c.keys), "an item is either taken or reported")
 		for bucket := range c.buckets {
 			require.Equal(t, name, bucketItem+bucket)
-			require.False(t, isHidden(bucket))
+			require.False(t, isDeletedBucket(bucket))
 		}
 	})
 }

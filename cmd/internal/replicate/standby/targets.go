@@ -76,7 +76,7 @@ func (s *Service) eventTargets(ctx context.Context) (map[target.ID]waiting.Exist
 		if err != nil {
 			return nil, err
 		}
-		t.Created = time.Time{}
+		t.Created = time.Time{} // each site dates its own targets
 		all[t.ID()] = waiting.Existing{Events: &t, IsFixed: info.FromEnvironment}
 	}
 	return all, err
@@ -104,7 +104,7 @@ func (s *Service) activeTargets(ctx context.Context, records map[string]tablet.R
 			for _, r := range rules.Document([]tablet.Subscriber{sub}).Rules {
 				b.Rules = append(b.Rules, waiting.Rule(r))
 			}
-			if t := all[sub.Name]; t.Events != nil && len(b.Rules) > 0 && !isHidden(name) {
+			if t := all[sub.Name]; t.Events != nil && len(b.Rules) > 0 && !isDeletedBucket(name) {
 				t.Buckets[name] = b
 			}
 		}
@@ -193,10 +193,10 @@ func (a *applier) applyTargets(ctx context.Context, want []waiting.Target) error
 }
 
 func (a *applier) putTarget(ctx context.Context, name string, w *waitingEntry) error {
-	if err := a.checkNotFenced(ctx); err != nil {
+	if err := a.checkMayChange(ctx); err != nil {
 		return err
 	}
-	return putWaiting(ctx, a.records, name, w)
+	return putWaiting(ctx, a.records, name, w) // it may use the reserve, but checkMayChange has refused a source at a full site
 }
 
 // suspendTargets turns the active targets of a site that becomes a standby into waiting ones. It saves before it removes, so it can
@@ -220,7 +220,7 @@ func (s *Service) suspendTargets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sending := map[string]bool{}
+	withEventRules := map[string]bool{}
 	for name, t := range active {
 		if len(t.Buckets) == 0 {
 			continue
@@ -229,14 +229,14 @@ func (s *Service) suspendTargets(ctx context.Context) error {
 			return err
 		}
 		for bucket := range t.Buckets {
-			sending[bucket] = sending[bucket] || t.Events != nil
+			withEventRules[bucket] = withEventRules[bucket] || t.Events != nil
 		}
 	}
 	all, err := s.cfg.Replications.List(ctx, "")
 	for _, r := range slices.DeleteFunc(all, func(r rule.Replication) bool { return r.IsToStandby() }) {
 		err = errors.Join(err, s.removeReplication(ctx, &r))
 	}
-	for bucket, hasRules := range sending {
+	for bucket, hasRules := range withEventRules {
 		if hasRules {
 			err = errors.Join(err, s.cfg.Events.EditRules(ctx, bucket, func(n *s3xml.Notification) error { n.Rules = nil; return nil }))
 		}
@@ -244,8 +244,8 @@ func (s *Service) suspendTargets(ctx context.Context) error {
 	return err
 }
 
-// recordFor starts or stops recording change rows for a waiting target, if it is a replication.
-func (s *Service) recordFor(ctx context.Context, w Waiting, isOn bool) error {
+// setRecording starts or stops recording change rows for a waiting target, if it is a replication.
+func (s *Service) setRecording(ctx context.Context, w Waiting, isOn bool) error {
 	if w.Replication == nil {
 		return nil
 	}
@@ -257,17 +257,17 @@ func (s *Service) recordFor(ctx context.Context, w Waiting, isOn bool) error {
 func (a *applier) startRecording(ctx context.Context) error {
 	all, err := a.waitingTargets(ctx)
 	for _, w := range all {
-		err = errors.Join(err, a.recordIfPermanent("objects can expire before they reach "+w.Shown.Name, a.recordFor(ctx, w, true)))
+		err = errors.Join(err, a.recordIfPermanent("objects can expire before they reach "+w.Shown.Name, a.setRecording(ctx, w, true)))
 	}
 	return err
 }
 
-// stopRecording undoes startRecording. It precedes each step that hides versions which no client has deleted, because a target
-// would get those as deletions.
+// stopRecording undoes startRecording. It precedes a restore to an earlier time, and the step that makes the site a standby. Both
+// hide versions that no client has deleted, and a target would get those as deletions.
 func (s *Service) stopRecording(ctx context.Context) error {
 	all, err := s.waitingTargets(ctx)
 	for _, w := range all {
-		err = errors.Join(err, s.recordFor(ctx, w, false))
+		err = errors.Join(err, s.setRecording(ctx, w, false))
 	}
 	return err
 }
@@ -305,12 +305,13 @@ func (s *Service) waitingTargets(ctx context.Context) (all []Waiting, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	hasReturned, isHandedOver := in != nil && !in.RestoreTo.IsZero(), in != nil && in.Report.IsFinal
+	isRestoredToEarlierTime := in != nil && !in.RestoreTo.IsZero()
+	isHandedOver := in != nil && in.Report.IsFinal
 	events, err := s.eventTargets(ctx)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		w, here := entries[name], events[target.ID(name)]
 		here.HadReplication = w.IsOwn
-		if hasReturned && w.Replication != nil && w.HoldCause == "" {
+		if isRestoredToEarlierTime && w.Replication != nil && w.HoldCause == "" { // its target may have what was written after that time
 			w.HoldCause = rule.HoldRestored
 		}
 		maps.DeleteFunc(w.Buckets, func(bucket string, b waiting.Bucket) bool {
@@ -354,7 +355,7 @@ func (s *Service) ResolveWaiting(ctx context.Context, q adminapi.WaitingTargetRe
 	case i < 0:
 		err = refuse("no target %.200q waits", q.Name)
 	case q.Discard:
-		err = s.recordFor(ctx, all[i], false)
+		err = s.setRecording(ctx, all[i], false)
 	case all[i].Shown.Problem != "":
 		err = refuse("%s", all[i].Shown.Problem)
 	case all[i].Shown.Caution != "" && !q.IsConfirmed:

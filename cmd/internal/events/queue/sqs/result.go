@@ -13,7 +13,7 @@ import (
 	"catena/s3api/s3err"
 )
 
-// Result is the outcome of a call. Each action sets only its own fields.
+// Result is the outcome of a call. Each action sets only its own fields. The method XML writes those with the tag xml:"-" itself.
 type Result struct {
 	URL        string     `json:"QueueUrl,omitempty" xml:"-"`
 	URLs       []string   `json:"QueueUrls,omitempty" xml:"-"`
@@ -78,7 +78,7 @@ func ResultOf(r *Request) (*Result, error) {
 // Attributes are those of a queue or of a message.
 type Attributes map[string]string
 
-// Select returns the attributes that the client has asked for.
+// Select deletes from all the attributes that the client has not asked for, and returns it.
 func (r *Request) Select(all Attributes) Attributes {
 	maps.DeleteFunc(all, func(name, _ string) bool { return !r.Wants(name) })
 	return all
