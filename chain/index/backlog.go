@@ -15,10 +15,9 @@ type backlog struct {
 	holding Holding
 }
 
-func (r *Replica) readEntries(l *downLink, from, to uint64) {
-	r.readID++
-	l.backlog.id = r.readID
-	r.emit(ReadEntries{ID: r.readID, From: from, To: to})
+func (b *backlog) startRead(out *outbox, from, to uint64) {
+	b.id = out.newRead()
+	out.emit(ReadEntries{ID: b.id, From: from, To: to})
 }
 
 // search resumes from the newest of the joiner's marks that this log has too. On the disk, a mark is in the entry that follows it.
@@ -27,13 +26,13 @@ func (r *Replica) search(l *downLink) {
 	for ; len(b.marks) > 0; b.marks = b.marks[:len(b.marks)-1] {
 		have := b.marks[len(b.marks)-1]
 		if own, ok := r.log.mark(have.Seq); ok && own == have {
-			r.resume(l, own)
+			l.resume(&r.out, own)
 			return
 		}
 		// An empty joiner needs fewer bytes from a snapshot than from the whole log.
 		if r.cfg.ReadsEntries && have.Seq < r.log.base.Seq && b.holding != HoldsNothing {
 			l.state = linkSearching
-			r.readEntries(l, have.Seq+1, have.Seq+1)
+			b.startRead(&r.out, have.Seq+1, have.Seq+1)
 			return
 		}
 	}
@@ -67,7 +66,7 @@ func (r *Replica) compareMark(l *downLink, following []*Entry) {
 	case len(following) == 0:
 		r.offerSnapshot(l, b.holding)
 	case following[0].markBefore() == b.marks[newest]:
-		r.resume(l, b.marks[newest])
+		l.resume(&r.out, b.marks[newest])
 	default:
 		b.marks = b.marks[:newest]
 		r.search(l)
@@ -75,20 +74,20 @@ func (r *Replica) compareMark(l *downLink, following []*Entry) {
 }
 
 // nextBatch returns the next entries of a link, up to a position. It returns nil while they are read from the disk.
-func (r *Replica) nextBatch(l *downLink, to uint64) []*Entry {
+func (l *downLink) nextBatch(out *outbox, inMemory *log, to uint64, maxBytes int) []*Entry {
 	read := &l.backlog.read
 	if read.base.Seq < l.next && l.next <= read.last().Seq {
-		return read.batch(l.next, min(to, read.last().Seq), r.cfg.BatchBytes)
+		return read.batch(l.next, min(to, read.last().Seq), maxBytes)
 	}
 	if l.next > read.last().Seq && l.received < read.base.Seq {
 		return nil // two reads are in flight, and more would delay the other messages between the hosts
 	}
 	read.reset(Mark{})
-	if l.next > r.log.base.Seq {
-		return r.log.batch(l.next, to, r.cfg.BatchBytes)
+	if l.next > inMemory.base.Seq {
+		return inMemory.batch(l.next, to, maxBytes)
 	}
 	if l.backlog.id == 0 && !l.backlog.paused {
-		r.readEntries(l, l.next, r.log.base.Seq)
+		l.backlog.startRead(out, l.next, inMemory.base.Seq)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (r *Replica) tooFarAhead(e *Entry) bool {
 		return false
 	}
 	r.up.deferredTime = e.Time
-	return !r.isJoiner()
+	return !r.state.isJoiner()
 }
 
 // compareClocks records how far the clock of a successor or joiner is ahead. A delayed message makes it look behind
@@ -43,12 +43,12 @@ func (r *Replica) compareClocks(from chain.ReplicaID, wallMs int64) {
 // the commit path, it would delay every write. A chain that cannot commit needs it anyway.
 func (r *Replica) wouldDefer(l *downLink) bool {
 	theirs := r.now.WallMs + l.skewMs
-	return l.joiner && r.writable() && min(r.now.WallMs, r.lastTime()) > theirs+r.cfg.ClockSlackMs
+	return l.joiner && r.state.writable() && min(r.now.WallMs, r.lastTime()) > theirs+r.cfg.ClockSlackMs
 }
 
 // behindMs returns how far the clock is behind the entry that was deferred last or, on the head, behind the tablet's time.
 func (r *Replica) behindMs() int64 {
-	if r.isHead() {
+	if r.state.isHead() {
 		return r.lastTime() - r.now.WallMs // new entries repeat that time until the clock has caught up
 	}
 	return r.up.deferredTime - r.now.WallMs
@@ -57,11 +57,13 @@ func (r *Replica) behindMs() int64 {
 // reportClocks reports the clock faults that hold now.
 func (r *Replica) reportClocks() {
 	if d := r.behindMs(); d > r.cfg.ClockSlackMs {
-		r.emitReport(chain.ReportClockSkew, r.cfg.Self, fmt.Sprintf("the tablet's time is %d ms ahead of this clock", d))
+		detail := fmt.Sprintf("the tablet's time is %d ms ahead of this clock", d)
+		r.reports.emit(&r.out, &r.state.Config, chain.Report{Kind: chain.ReportClockSkew, Replica: r.cfg.Self, BehindMs: d, Detail: detail})
 	}
 	for _, l := range []*downLink{r.down, r.join} {
 		if l != nil && max(l.skewMs, -l.skewMs) > r.cfg.ClockSlackMs {
-			r.emitReport(chain.ReportClockSkew, l.to, fmt.Sprintf("its clock differs by %+d ms", l.skewMs))
+			detail := fmt.Sprintf("its clock differs by %+d ms", l.skewMs)
+			r.reports.emit(&r.out, &r.state.Config, chain.Report{Kind: chain.ReportClockSkew, Replica: l.to, Detail: detail})
 		}
 	}
 }

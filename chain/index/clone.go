@@ -14,14 +14,14 @@ import (
 func (r *Replica) Clone(m Machine) *Replica {
 	n := *r
 	n.machine, n.cfg.Machine = m, m
-	n.out = nil
+	n.out.effects = nil
 	n.log.recs = slices.Clone(r.log.recs)
-	n.writes = slices.Clone(r.writes)
+	n.writes.pending = slices.Clone(r.writes.pending)
 	n.grants = slices.Clone(r.grants)
 	n.down, n.join = r.down.clone(), r.join.clone()
 	n.mismatch = cloneOf(r.mismatch)
-	n.proposed = slices.Clone(r.proposed)
-	n.waiters = slices.Clone(r.waiters)
+	n.requests.proposed = slices.Clone(r.requests.proposed)
+	n.requests.waiters = slices.Clone(r.requests.waiters)
 	n.reports.sent = maps.Clone(r.reports.sent)
 	return &n
 }

@@ -27,7 +27,7 @@ var immutable = map[reflect.Type]bool{
 
 // notCopied lists the fields that a clone does not copy.
 var notCopied = map[string]bool{
-	".machine": true, ".cfg.Machine": true, ".out": true,
+	".machine": true, ".cfg.Machine": true, ".out.effects": true,
 	".cfg.Recovered": true, // cleared when the replica is created
 }
 
@@ -100,9 +100,7 @@ func filled(visit func(leaf)) *Replica {
 	v := reflect.ValueOf(r).Elem()
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
-		if f.Name != "out" {
-			fill("."+f.Name, "Replica", f.Name, v.Field(i), &n, visit)
-		}
+		fill("."+f.Name, "Replica", f.Name, v.Field(i), &n, visit)
 	}
 	r.cfg.Recovered = Recovered{}
 	return r
@@ -153,7 +151,7 @@ func TestFingerprintSeesEveryField(t *testing.T) {
 	var leaves []leaf
 	r := filled(func(l leaf) { leaves = append(leaves, l) })
 	r.now.Mono = 0
-	r.writes[0].token, r.token = 5, 1000
+	r.writes.pending[0].token, r.writes.last = 5, 1000
 	print := func() Hash {
 		var h Hash
 		r.Fingerprint(&h)
@@ -168,7 +166,7 @@ func TestFingerprintSeesEveryField(t *testing.T) {
 		l.v.SetZero()
 		changed := print() != before
 		l.v.Set(old)
-		if strings.HasPrefix(l.path, ".cfg.") || l.path == ".token" {
+		if strings.HasPrefix(l.path, ".cfg.") || l.path == ".writes.last" {
 			continue // cfg is the same in every state; other tokens are relative to token
 		}
 		if hidden(l) {

@@ -10,15 +10,15 @@ import (
 // on every disk upstream (as reported on the current stream) and on the disk of a joiner on the
 // commit path. Below MinAck, only a sole copy commits.
 func (r *Replica) tailCommit() {
-	if !r.isTail() {
+	if !r.state.isTail() {
 		return
 	}
 	if r.probe > r.confirmed {
 		r.confirmed = r.probe
 		r.ackDue = true
-		r.releaseWaiters()
+		r.requests.releaseWaiters(&r.out, r.confirmed, r.applied.Seq)
 	}
-	if !r.mayCommit() {
+	if !r.state.mayCommit() {
 		return
 	}
 	n := r.durablePrefix()
@@ -43,13 +43,13 @@ func (r *Replica) commitTo(n uint64) {
 	for r.applied.Seq < n {
 		rec := r.log.at(r.applied.Seq + 1)
 		r.applied = rec.applied()
-		r.emit(Apply{Entry: rec.e, After: r.applied})
+		r.out.emit(Apply{Entry: rec.e, After: r.applied})
 	}
 	if !r.state.Installing {
 		r.machine.Commit(n)
 	}
-	r.answerProposals()
-	r.releaseWaiters()
+	r.requests.answerProposals(&r.out, r.applied.Seq)
+	r.requests.releaseWaiters(&r.out, r.confirmed, r.applied.Seq)
 	r.trim()
 	r.ackDue = true
 }
@@ -85,12 +85,12 @@ func (r *Replica) sendAck() {
 		Channel: r.up.ch, Received: r.log.last().Seq, Durable: r.durable,
 		Committed: r.applied.Seq, Confirmed: r.confirmed, Free: r.leastFree(), Gap: gap,
 	}
-	if r.isJoiner() {
+	if r.state.isJoiner() {
 		a.WallMs = r.now.WallMs
 		a.HasBase, a.Installing, a.Paused = r.up.resumed, r.state.Installing, r.paused
 		a.Complete = r.isComplete() && r.install.truncated == 0
 	}
-	r.send(r.up.from, a)
+	r.out.send(r.up.from, a)
 }
 
 // onAck learns from downstream what is committed and confirmed.
@@ -102,7 +102,7 @@ func (r *Replica) onAck(from chain.ReplicaID, m *Ack) {
 	l.heard = r.now.Mono
 	l.free = m.Free
 	if l.joiner {
-		r.onJoinerAck(l, m)
+		l.onJoinerAck(m, r.log.last().Seq)
 		return
 	}
 	if l.state != linkStreaming {
@@ -121,7 +121,7 @@ func (r *Replica) onAck(from chain.ReplicaID, m *Ack) {
 	if m.Confirmed > r.confirmed {
 		r.confirmed = m.Confirmed
 		r.ackDue = true
-		r.releaseWaiters()
+		r.requests.releaseWaiters(&r.out, r.confirmed, r.applied.Seq)
 	}
 }
 

@@ -24,7 +24,7 @@ func (r *Replica) deliver(env *chain.Envelope) {
 	case r.state.Config.Epoch.Less(epoch):
 		if !r.epochSent {
 			r.epochSent = true
-			r.send(env.From, &ConfigRequest{Epoch: r.state.Config.Epoch})
+			r.out.send(env.From, &ConfigRequest{Epoch: r.state.Config.Epoch})
 		}
 	case r.phase != phaseActive:
 		r.hold(env.From, msg)
@@ -40,7 +40,7 @@ func (r *Replica) sendConfig(to chain.ReplicaID) {
 		return
 	}
 	r.epochSent = true
-	r.send(to, &ConfigUpdate{Config: r.state.Config})
+	r.out.send(to, &ConfigUpdate{Config: r.state.Config})
 }
 
 // hold keeps messages of this epoch whose loss would cost a tick.
@@ -80,7 +80,7 @@ func (r *Replica) dispatch(from chain.ReplicaID, msg Message) {
 	case *Offer:
 		r.onOffer(from, m)
 	case *PageRequest:
-		r.onPageRequest(from, m)
+		r.join.onPageRequest(&r.out, from, m, r.applied, r.now.Mono)
 	case *PageReply:
 		r.onPageReply(from, m)
 	case *LeaseRequest:

@@ -21,7 +21,7 @@ type mismatch struct {
 
 // onDigestMismatch handles a digest that does not match this replica's log.
 func (r *Replica) onDigestMismatch(at Mark) {
-	if r.isJoiner() || r.state.Config.Position(r.cfg.Self) != 1 {
+	if r.state.isJoiner() || r.state.Config.Position(r.cfg.Self) != 1 {
 		r.leaveDiverged(at)
 		return
 	}
@@ -29,7 +29,7 @@ func (r *Replica) onDigestMismatch(at Mark) {
 		return
 	}
 	r.mismatch = &mismatch{at: at, own: true}
-	if r.isTail() {
+	if r.state.isTail() {
 		r.resolveMismatch(at, false)
 		return
 	}
@@ -61,7 +61,7 @@ func (r *Replica) resolveMismatch(at Mark, agrees bool) {
 
 func (r *Replica) queryDownstream() {
 	if l := r.down; l != nil && l.state == linkStreaming && r.mismatch != nil {
-		r.send(l.to, &DigestQuery{Channel: l.ch, At: r.mismatch.at})
+		r.out.send(l.to, &DigestQuery{Channel: l.ch, At: r.mismatch.at})
 	}
 }
 
@@ -89,7 +89,7 @@ func (r *Replica) onDigestQuery(from chain.ReplicaID, m *DigestQuery) {
 		}
 	case own.Digest == m.At.Digest:
 		r.sendDigestReply(m.At, true)
-	case r.isTail():
+	case r.state.isTail():
 		r.sendDigestReply(m.At, false)
 	default:
 		r.mismatch = &mismatch{at: m.At}
@@ -99,7 +99,7 @@ func (r *Replica) onDigestQuery(from chain.ReplicaID, m *DigestQuery) {
 
 func (r *Replica) sendDigestReply(at Mark, agrees bool) {
 	r.mismatch = nil
-	r.send(r.up.from, &DigestReply{Channel: r.up.ch, At: at, Agrees: agrees})
+	r.out.send(r.up.from, &DigestReply{Channel: r.up.ch, At: at, Agrees: agrees})
 }
 
 func (r *Replica) onDigestReply(from chain.ReplicaID, m *DigestReply) {

@@ -66,9 +66,9 @@ func ruleOf(owner, field string) fieldRule {
 		switch field {
 		case "cfg", "machine": // identical in all states of an exploration, or up to the caller
 			return ignored
-		case "now", "out": // up to the caller
+		case "now": // up to the caller
 			return ignored
-		case "token", "readID": // only number later events
+		case "out": // has the caller's effects, copies of cfg, and a counter that only numbers later events
 			return ignored
 		case "heldLease": // only for reports
 			return ignored
@@ -76,6 +76,10 @@ func ruleOf(owner, field string) fieldRule {
 			return token
 		case "waitUntil":
 			return deadline
+		}
+	case "writeQueue":
+		if field == "last" { // only numbers later events
+			return ignored
 		}
 	case "write":
 		if field == "token" {
@@ -149,10 +153,10 @@ func (f *fingerprint) pending(t uint64) uint64 {
 	switch {
 	case t == 0:
 		return 0
-	case len(f.r.writes) == 0 || t < f.r.writes[0].token:
+	case len(f.r.writes.pending) == 0 || t < f.r.writes.pending[0].token:
 		return 1 // on disk
 	}
-	return 2 + f.r.token - t
+	return 2 + f.r.writes.last - t
 }
 
 func (f *fingerprint) value(v reflect.Value) {

@@ -90,7 +90,7 @@ func (r *Replica) appendEntry(e *Entry) bool {
 	}
 	r.log.append(e)
 	r.up.gapReported = false
-	r.persistEntry(e)
+	r.out.emit(PersistEntry{Token: r.writes.add(writeEntry, e.Seq), Entry: e})
 	return true
 }
 
@@ -99,10 +99,10 @@ func (r *Replica) onAppend(from chain.ReplicaID, m *Append) {
 	if !r.checkStream(from, m.Channel) {
 		return
 	}
-	if r.isJoiner() && !r.up.resumed {
+	if r.state.isJoiner() && !r.up.resumed {
 		return
 	}
-	if r.isJoiner() {
+	if r.state.isJoiner() {
 		r.sourceCommitted = max(r.sourceCommitted, m.Committed)
 	}
 	for _, e := range m.Entries {
@@ -114,7 +114,7 @@ func (r *Replica) onAppend(from chain.ReplicaID, m *Append) {
 		return
 	}
 	r.up.durable = max(r.up.durable, m.Durable)
-	if !r.isHead() {
+	if !r.state.isHead() {
 		r.probe = max(r.probe, m.Probe)
 	}
 	if r.log.last().Seq < m.Sent {
@@ -155,7 +155,7 @@ func (r *Replica) reportGap() {
 // durablePrefix returns the position up to which this replica and all before it have the log on
 // disk.
 func (r *Replica) durablePrefix() uint64 {
-	if r.isHead() {
+	if r.state.isHead() {
 		return r.durable
 	}
 	return min(r.durable, r.up.durable)
@@ -175,7 +175,7 @@ func (r *Replica) pump(l *downLink) {
 		window = 0 // the one batch is on its way
 	}
 	for last := r.sendable(l); l.next <= last && l.next-l.received <= window; {
-		batch := r.nextBatch(l, min(last, l.received+window))
+		batch := l.nextBatch(&r.out, &r.log, min(last, l.received+window), r.cfg.BatchBytes)
 		if batch == nil {
 			break
 		}
@@ -196,7 +196,7 @@ func (r *Replica) pump(l *downLink) {
 // truncates its log. Two Serving logs would then differ permanently.
 func (r *Replica) sendable(l *downLink) uint64 {
 	if l.joiner {
-		return min(r.durable, r.joinerLimit(l))
+		return min(r.durable, l.joinerLimit(r.cfg.Window, r.applied.Seq))
 	}
 	return r.log.last().Seq
 }
@@ -225,7 +225,7 @@ func (r *Replica) hasUpdate(l *downLink) bool {
 	if r.durablePrefix() > l.sentDurable {
 		return true
 	}
-	return r.probe > l.sentProbe && (!r.isHead() || l.sentProbe <= r.confirmed)
+	return r.probe > l.sentProbe && (!r.state.isHead() || l.sentProbe <= r.confirmed)
 }
 
 func (r *Replica) sendAppend(l *downLink, batch []*Entry, poll bool) {
@@ -238,7 +238,7 @@ func (r *Replica) sendAppend(l *downLink, batch []*Entry, poll bool) {
 	if poll && l.stalled {
 		m.Sent = l.next - 1
 	}
-	r.send(l.to, m)
+	r.out.send(l.to, m)
 }
 
 // tickLink resends lost messages. Entries are resent only when the receiver reports a gap, which the poll
@@ -254,19 +254,19 @@ func (r *Replica) tickLink(l *downLink) {
 	l.awaitingAcks = awaitingAcks
 	switch l.state {
 	case linkHello:
-		r.send(l.to, &Hello{Config: r.state.Config, Stream: l.ch.Stream})
+		r.out.send(l.to, &Hello{Config: r.state.Config, Stream: l.ch.Stream})
 	case linkFetching:
-		r.send(l.to, &FetchRequest{Channel: l.ch, From: r.log.last().Seq + 1})
+		r.out.send(l.to, &FetchRequest{Channel: l.ch, From: r.log.last().Seq + 1})
 	case linkResuming:
-		r.send(l.to, &Resume{Channel: l.ch, At: l.at})
+		r.out.send(l.to, &Resume{Channel: l.ch, At: l.at})
 	case linkOffering:
-		r.send(l.to, &Offer{Channel: l.ch})
+		r.out.send(l.to, &Offer{Channel: l.ch})
 	case linkStreaming:
 		if l.received == l.receivedAtTick && l.next > l.received+1 {
 			l.stalled = true
 		}
 		l.receivedAtTick, l.resent = l.received, false
-		if awaitingAcks || r.withholdsLease() { // or the successor would report this replica as silent
+		if awaitingAcks || r.lease.isWithheld(r.now.Mono, r.cfg.UnreachableAfter/4) { // or the successor would report this replica as silent
 			r.sendAppend(l, nil, awaitingAcks)
 		}
 	}

@@ -19,6 +19,17 @@ type waiter struct {
 	probe     uint64
 }
 
+// requests holds the commands and barriers that the head has accepted and not yet answered.
+//
+// Invariant: each gets exactly one reply, and leaves with it. proposed is in the order of the log.
+type requests struct {
+	proposed []proposal
+	waiters  []waiter
+}
+
+// refuseFunc replies to a request with a refusal.
+type refuseFunc func(id uint64, kind chain.RefusalKind, detail string)
+
 // propose evaluates a command against the head's latest state.
 func (r *Replica) propose(p *Propose) {
 	if kind, ok := r.mayOrder(); !ok {
@@ -43,7 +54,7 @@ func (r *Replica) propose(p *Propose) {
 	e := v.Entry
 	e.Epoch, e.Seq = r.state.Config.Epoch, last.Seq+1
 	e.PrevEpoch, e.PrevSeq, e.Digest = last.Epoch, last.Seq, last.Digest
-	r.proposed = append(r.proposed, proposal{id: p.ID, seq: e.Seq, answer: v.Answer})
+	r.requests.proposed = append(r.requests.proposed, proposal{id: p.ID, seq: e.Seq, answer: v.Answer})
 	r.appendEntry(e)
 }
 
@@ -53,7 +64,7 @@ func (r *Replica) nextPosition() Position {
 	at := Position{Epoch: r.state.Config.Epoch, Seq: r.log.last().Seq + 1, WallMs: r.now.WallMs, IsFull: r.leastFree() <= 0}
 	at.Spare = SpareOf(r.leastFree(), r.headroom)
 	switch {
-	case r.isTail():
+	case r.state.isTail():
 	case r.down == nil || r.down.wallMs == 0:
 		at.SkewUnknown = true
 	default:
@@ -65,13 +76,13 @@ func (r *Replica) nextPosition() Position {
 // mayOrder reports whether this replica accepts commands now, and if not, why.
 func (r *Replica) mayOrder() (chain.RefusalKind, bool) {
 	switch {
-	case !r.hasConfig():
+	case !r.state.hasConfig():
 		return chain.RefusedNotReady, false
-	case !r.isHead():
+	case !r.state.isHead():
 		return chain.RefusedNotHead, false
 	case r.phase != phaseActive || !r.agreed:
 		return chain.RefusedNotReady, false
-	case !r.writable():
+	case !r.state.writable():
 		return chain.RefusedBelowMinAck, false
 	case r.windowFull():
 		return chain.RefusedBusy, false
@@ -81,7 +92,7 @@ func (r *Replica) mayOrder() (chain.RefusalKind, bool) {
 
 func (r *Replica) windowFull() bool {
 	pending := r.log.last().Seq - r.applied.Seq
-	return pending >= uint64(r.cfg.Window) || len(r.waiters) >= 4*r.cfg.Window ||
+	return pending >= uint64(r.cfg.Window) || len(r.requests.waiters) >= 4*r.cfg.Window ||
 		pending > 0 && r.log.bytes > r.cfg.WindowBytes && r.log.size(r.applied.Seq+1) >= r.cfg.WindowBytes
 }
 
@@ -92,67 +103,66 @@ func (r *Replica) awaitConfirmation(id uint64, answer Answer, dependsOn uint64) 
 		return
 	}
 	if r.probeSent >= r.probe {
-		r.probes++
-		r.probe = packNumber(r.state.Boot, r.probes)
+		r.probe = r.probes.next(r.state.Boot)
 	}
-	if r.isTail() {
+	if r.state.isTail() {
 		r.confirmed = r.probe // the only member confirms itself
 	}
-	r.waiters = append(r.waiters, waiter{id: id, answer: answer, dependsOn: dependsOn, probe: r.probe})
-	r.releaseWaiters()
+	r.requests.waiters = append(r.requests.waiters, waiter{id: id, answer: answer, dependsOn: dependsOn, probe: r.probe})
+	r.requests.releaseWaiters(&r.out, r.confirmed, r.applied.Seq)
 }
 
 // releaseWaiters sends the answers that are committed and confirmed.
-func (r *Replica) releaseWaiters() {
-	if len(r.waiters) == 0 {
+func (q *requests) releaseWaiters(out *outbox, confirmed, applied uint64) {
+	if len(q.waiters) == 0 {
 		return
 	}
-	rest := r.waiters[:0]
-	for _, w := range r.waiters {
-		if w.probe <= r.confirmed && w.dependsOn <= r.applied.Seq {
-			r.emit(Reply{ID: w.id, Answer: w.answer})
+	rest := q.waiters[:0]
+	for _, w := range q.waiters {
+		if w.probe <= confirmed && w.dependsOn <= applied {
+			out.emit(Reply{ID: w.id, Answer: w.answer})
 		} else {
 			rest = append(rest, w)
 		}
 	}
-	clear(r.waiters[len(rest):])
-	r.waiters = rest
+	clear(q.waiters[len(rest):])
+	q.waiters = rest
 }
 
 // answerProposals answers the proposals whose entries are applied.
-func (r *Replica) answerProposals() {
+func (q *requests) answerProposals(out *outbox, applied uint64) {
 	n := 0
-	for n < len(r.proposed) && r.proposed[n].seq <= r.applied.Seq {
-		r.emit(Reply{ID: r.proposed[n].id, Answer: r.proposed[n].answer})
+	for n < len(q.proposed) && q.proposed[n].seq <= applied {
+		out.emit(Reply{ID: q.proposed[n].id, Answer: q.proposed[n].answer})
 		n++
 	}
 	if n > 0 {
-		rest := copy(r.proposed, r.proposed[n:])
-		clear(r.proposed[rest:])
-		r.proposed = r.proposed[:rest]
+		rest := copy(q.proposed, q.proposed[n:])
+		clear(q.proposed[rest:])
+		q.proposed = q.proposed[:rest]
 	}
 }
 
 // failProposals fails all requests. The outcome of ordered ones is unknown, because another head
 // may still commit their entries.
-func (r *Replica) failProposals(kind chain.RefusalKind, detail string) {
-	for _, p := range r.proposed {
-		r.refuse(p.id, chain.RefusedUnknown, detail)
+func (q *requests) failProposals(refuse refuseFunc, kind chain.RefusalKind, detail string) {
+	for _, p := range q.proposed {
+		refuse(p.id, chain.RefusedUnknown, detail)
 	}
-	r.proposed = nil
-	r.failWaiters(kind)
+	q.proposed = nil
+	q.failWaiters(refuse, kind)
 }
 
 // failWaiters fails the requests that ordered no entry and therefore had no effect.
-func (r *Replica) failWaiters(kind chain.RefusalKind) {
-	for _, w := range r.waiters {
-		r.refuse(w.id, kind, "")
+func (q *requests) failWaiters(refuse refuseFunc, kind chain.RefusalKind) {
+	for _, w := range q.waiters {
+		refuse(w.id, kind, "")
 	}
-	r.waiters = nil
+	q.waiters = nil
 }
 
 func (r *Replica) refuse(id uint64, kind chain.RefusalKind, detail string) {
-	r.emit(Reply{ID: id, Err: &chain.Refusal{
+	r.out.emit(Reply{ID: id, Err: &chain.Refusal{
 		Kind: kind, Chain: r.cfg.Chain, Newest: r.state.Config.Clone(), Detail: detail,
 	}})
 }

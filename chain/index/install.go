@@ -33,7 +33,7 @@ type install struct {
 // holding returns what this replica has, so that its source knows how to bring it up to date.
 func (r *Replica) holding() Holding {
 	switch {
-	case r.state.Installing && r.hasBase():
+	case r.state.Installing && r.state.hasBase():
 		return HoldsPartial
 	case r.state.Installing:
 		return HoldsPartialNoBase
@@ -44,11 +44,6 @@ func (r *Replica) holding() Holding {
 	}
 	return HoldsRows
 }
-
-// hasBase reports whether the snapshot's first page has set the position where the log continues.
-// That position is never zero: a source offers a snapshot only if its log does not reach back to
-// the start.
-func (r *Replica) hasBase() bool { return r.state.SnapshotAt != Applied{} }
 
 // isComplete reports whether this replica has, on disk, rows and log entries that together cover
 // everything up to the log's end. Rows of a fuzzy snapshot may be ahead of their position, but only
@@ -74,7 +69,7 @@ func (r *Replica) waitsForPages(e *Entry) bool {
 // onResume truncates the log to match the source's. Only joiners truncate, and only entries that
 // the source does not have. The source has every acknowledged entry.
 func (r *Replica) onResume(from chain.ReplicaID, m *Resume) {
-	if !r.isJoiner() || !r.checkStream(from, m.Channel) {
+	if !r.state.isJoiner() || !r.checkStream(from, m.Channel) {
 		return
 	}
 	r.ackDue = true
@@ -98,9 +93,9 @@ func (r *Replica) truncate(seq uint64) {
 	first := r.log.at(seq + 1).e
 	r.log.truncate(seq)
 	r.durable = min(r.durable, seq)
-	r.ignoreWrites(seq)
-	r.install.truncated = r.newWrite(writeOther, 0)
-	r.emit(PersistTruncate{Token: r.install.truncated, Seq: seq, Rev: first.Rev})
+	r.writes.ignoreAbove(seq)
+	r.install.truncated = r.writes.add(writeOther, 0)
+	r.out.emit(PersistTruncate{Token: r.install.truncated, Seq: seq, Rev: first.Rev})
 	if !r.state.Installing {
 		r.machine.Truncate(seq)
 	}
@@ -108,7 +103,7 @@ func (r *Replica) truncate(seq uint64) {
 
 // onOffer starts a snapshot, unless this replica has rows.
 func (r *Replica) onOffer(from chain.ReplicaID, m *Offer) {
-	if !r.isJoiner() || !r.checkStream(from, m.Channel) {
+	if !r.state.isJoiner() || !r.checkStream(from, m.Channel) {
 		return
 	}
 	if r.up.resumed {
@@ -117,10 +112,10 @@ func (r *Replica) onOffer(from chain.ReplicaID, m *Offer) {
 	}
 	if r.holding() == HoldsRows {
 		// The snapshot was completed in the meantime, so the source must compare logs again.
-		r.send(from, &Reset{Channel: m.Channel})
+		r.out.send(from, &Reset{Channel: m.Channel})
 		return
 	}
-	if r.hasBase() || !r.install.cleared {
+	if r.state.hasBase() || !r.install.cleared {
 		r.beginInstall()
 		r.requestPage() // only once, although the offer is repeated; see tickInstall
 	}
@@ -135,11 +130,11 @@ func (r *Replica) beginInstall() {
 	r.state.Installing = true
 	r.state.SnapshotFrom, r.state.SnapshotAt, r.state.SnapshotMax = nil, Applied{}, 0
 	r.persistState()
-	r.ignoreWrites(0)
+	r.writes.ignoreAbove(0)
 	r.log.reset(Mark{})
 	r.applied, r.durable, r.sourceCommitted = Applied{}, 0, 0
 	r.install = install{cleared: true}
-	r.emit(BeginInstall{Token: r.newWrite(writeOther, 0)})
+	r.out.emit(BeginInstall{Token: r.writes.add(writeOther, 0)})
 }
 
 // requestPage requests the next page, so that it is read and sent while the previous one is written. If two are being written,
@@ -150,28 +145,28 @@ func (r *Replica) requestPage() {
 }
 
 func (r *Replica) sendPageRequest(poll bool) {
-	if !r.state.Installing || r.install.hasLast || r.up.ch.Accept == 0 || r.hasBase() && !r.up.resumed {
+	if !r.state.Installing || r.install.hasLast || r.up.ch.Accept == 0 || r.state.hasBase() && !r.up.resumed {
 		return
 	}
-	r.send(r.up.from, &PageRequest{
-		Channel: r.up.ch, From: r.state.SnapshotFrom, First: !r.hasBase(), AtLeast: r.log.last().Seq,
+	r.out.send(r.up.from, &PageRequest{
+		Channel: r.up.ch, From: r.state.SnapshotFrom, First: !r.state.hasBase(), AtLeast: r.log.last().Seq,
 		Poll: poll, Round: r.install.round,
 	})
 }
 
 // tickInstall polls for a page that did not arrive. It may only be slow, and a second copy would delay the next one.
 func (r *Replica) tickInstall() {
-	if r.isJoiner() && r.install.cleared || r.up.resumed {
+	if r.state.isJoiner() && r.install.cleared || r.up.resumed {
 		r.sendPageRequest(true)
 	}
 }
 
 // onPageReply accepts the next page, if the entries that have overtaken it are still in memory.
 func (r *Replica) onPageReply(from chain.ReplicaID, m *PageReply) {
-	if !r.isJoiner() || !r.checkStream(from, m.Channel) || !r.state.Installing || r.install.earlier != 0 || r.install.hasLast {
+	if !r.state.isJoiner() || !r.checkStream(from, m.Channel) || !r.state.Installing || r.install.earlier != 0 || r.install.hasLast {
 		return
 	}
-	if m.First == r.hasBase() || !bytes.Equal(m.From, r.state.SnapshotFrom) {
+	if m.First == r.state.hasBase() || !bytes.Equal(m.From, r.state.SnapshotFrom) {
 		return
 	}
 	switch {
@@ -197,11 +192,10 @@ func (r *Replica) installPage(m *PageReply) {
 		r.ackDue = true
 	}
 	r.persistState()
-	r.token++
 	in := &r.install
-	in.earlier, in.page, in.hasLast = in.page, r.token, m.Page.Next == nil
+	in.earlier, in.page, in.hasLast = in.page, r.writes.newToken(), m.Page.Next == nil
 	newer := r.log.batch(m.At.Seq+1, r.log.last().Seq, math.MaxInt)
-	r.emit(InstallPage{ID: in.page, Page: m.Page, Newer: newer})
+	r.out.emit(InstallPage{ID: in.page, Page: m.Page, Newer: newer})
 	if !in.hasLast {
 		r.state.SnapshotFrom = m.Page.Next // every state record from now on follows the page
 	}
@@ -230,7 +224,7 @@ func (r *Replica) onPageInstalled(id uint64) {
 // recorded: a crash may keep that record, and lose the rows of the entries before it.
 func (r *Replica) positionRows() {
 	if r.state.Installing && r.applied == r.state.SnapshotAt {
-		r.emit(EndInstall{Applied: r.applied})
+		r.out.emit(EndInstall{Applied: r.applied})
 	}
 }
 

@@ -33,15 +33,15 @@ const unsyncedWindows = 4
 
 // joinerLimit returns the last position that a joiner can take now. It rejects a page that too many entries overtake, so they
 // wait for the page in flight, and for their commit.
-func (r *Replica) joinerLimit(l *downLink) uint64 {
-	limit := l.durable + unsyncedWindows*uint64(r.cfg.Window)
+func (l *downLink) joinerLimit(window int, applied uint64) uint64 {
+	limit := l.durable + unsyncedWindows*uint64(window)
 	switch {
 	case !l.pages.installing:
 		return limit
 	case l.pages.unconfirmed != nil:
 		return min(limit, l.pages.at.Seq)
 	}
-	return min(limit, r.applied.Seq)
+	return min(limit, applied)
 }
 
 // trimLimit returns the last position that the joiner no longer needs.
@@ -74,10 +74,10 @@ func (r *Replica) welcomeJoiner(l *downLink, m *Welcome) {
 }
 
 // resume continues a joiner's log after a position that both logs have.
-func (r *Replica) resume(l *downLink, at Mark) {
+func (l *downLink) resume(out *outbox, at Mark) {
 	l.state, l.at, l.backlog = linkResuming, at, backlog{}
 	l.received, l.next = at.Seq, at.Seq+1
-	r.send(l.to, &Resume{Channel: l.ch, At: at})
+	out.send(l.to, &Resume{Channel: l.ch, At: at})
 }
 
 // offerSnapshot handles a joiner whose log cannot be continued.
@@ -85,7 +85,7 @@ func (r *Replica) offerSnapshot(l *downLink, holding Holding) {
 	l.backlog = backlog{}
 	if holding != HoldsRows {
 		l.state = linkOffering
-		r.send(l.to, &Offer{Channel: l.ch})
+		r.out.send(l.to, &Offer{Channel: l.ch})
 		return
 	}
 	// The joiner's rows may be the last copy of some data, so a snapshot never overwrites them. It
@@ -98,7 +98,7 @@ func (r *Replica) offerSnapshot(l *downLink, holding Holding) {
 // lagsSnapshot reports whether the joiner's partial snapshot has an entry that this tail has
 // not applied and, below MinAck, cannot apply. None of this tail's pages would be new enough.
 func (r *Replica) lagsSnapshot(m *Welcome) bool {
-	return m.Holding == HoldsPartial && m.Marks[len(m.Marks)-1].Seq > r.applied.Seq && !r.mayCommit()
+	return m.Holding == HoldsPartial && m.Marks[len(m.Marks)-1].Seq > r.applied.Seq && !r.state.mayCommit()
 }
 
 // learnCommit applies what a joiner has applied: an earlier tail committed it, and its ack was lost. The joiner's later entries
@@ -111,7 +111,7 @@ func (r *Replica) learnCommit(marks []Mark) {
 
 // onJoinerAck updates the joiner's stream. It ignores acks from before the joiner truncated its log
 // on this stream, because they may count entries that the joiner no longer has.
-func (r *Replica) onJoinerAck(l *downLink, m *Ack) {
+func (l *downLink) onJoinerAck(m *Ack, logEnd uint64) {
 	if !m.HasBase {
 		return
 	}
@@ -119,50 +119,47 @@ func (r *Replica) onJoinerAck(l *downLink, m *Ack) {
 	l.durable = max(l.durable, m.Durable)
 	switch l.state {
 	case linkResuming, linkOffering:
-		r.startStreaming(l, m.Received)
+		l.startStreaming(m.Received, logEnd)
 	case linkStreaming:
 		l.progress(m)
 	}
 }
 
 // onPageRequest reads one page at a time. A page must not be older than the joiner's log.
-func (r *Replica) onPageRequest(from chain.ReplicaID, m *PageRequest) {
-	l := r.join
+func (l *downLink) onPageRequest(out *outbox, from chain.ReplicaID, m *PageRequest, applied Applied, now chain.Instant) {
 	if l == nil || from != l.to || m.Channel != l.ch || l.state == linkHello {
 		return
 	}
-	l.heard = r.now.Mono
-	if l.pages.reading != nil || !m.First && r.applied.Seq < m.AtLeast {
+	l.heard = now
+	if l.pages.reading != nil || !m.First && applied.Seq < m.AtLeast {
 		return
 	}
 	if m.Poll {
 		if u := l.pages.unconfirmed; u != nil && !bytes.Equal(u.From, m.From) {
 			l.pages.unconfirmed = nil
 		}
-		r.send(l.to, &PageReply{Channel: l.ch, From: m.From, First: m.First, Poll: true, Round: m.Round})
+		out.send(l.to, &PageReply{Channel: l.ch, From: m.From, First: m.First, Poll: true, Round: m.Round})
 		return
 	}
 	if m.First && !l.pages.pinned {
-		l.pages.pin, l.pages.pinned = r.applied.Seq, true
+		l.pages.pin, l.pages.pinned = applied.Seq, true
 	}
 	if !m.First && l.pages.omitFrom == 0 {
-		l.pages.omitFrom = r.applied.Rev + 1
+		l.pages.omitFrom = applied.Rev + 1
 	}
-	r.readID++
 	l.pages.unconfirmed = m
-	l.pages.reading, l.pages.id, l.pages.at = m, r.readID, r.applied
-	r.emit(ReadPage{ID: r.readID, From: m.From, OmitFrom: l.pages.omitFrom})
+	l.pages.reading, l.pages.id, l.pages.at = m, out.newRead(), applied
+	out.emit(ReadPage{ID: l.pages.id, From: m.From, OmitFrom: l.pages.omitFrom})
 }
 
-func (r *Replica) onPageRead(ev *PageRead) {
-	l := r.join
+func (l *downLink) onPageRead(out *outbox, ev *PageRead, applied Applied) {
 	if l == nil || l.pages.reading == nil || ev.ID != l.pages.id {
 		return
 	}
 	m := l.pages.reading
 	l.pages.reading = nil
-	r.send(l.to, &PageReply{
-		Channel: l.ch, From: m.From, First: m.First, At: l.pages.at, Upper: r.applied.Seq, Page: ev.Page,
+	out.send(l.to, &PageReply{
+		Channel: l.ch, From: m.From, First: m.First, At: l.pages.at, Upper: applied.Seq, Page: ev.Page,
 	})
 }
 
@@ -179,24 +176,16 @@ type commitPath struct {
 	target    uint64
 }
 
-// restoreCommitPath resumes the mode if the state record contains it.
-func (r *Replica) restoreCommitPath() {
-	if !r.state.CommitPath.IsZero() {
-		r.path.persisted, r.path.target = true, r.log.last().Seq
-	}
-}
-
-// onCommitPathDurable records that the mode is on disk.
-func (r *Replica) onCommitPathDurable(token uint64) {
-	p := &r.path
+// onDurable records that the mode is on disk.
+func (p *commitPath) onDurable(token, logEnd uint64) {
 	if p.token != 0 && token >= p.token && !p.persisted {
-		p.persisted, p.target = true, r.log.last().Seq
+		p.persisted, p.target = true, logEnd
 	}
 }
 
 // canPromote reports whether this tail may bring a joiner in sync. Before its first lease, its disk
 // may lack acknowledged entries, and a joiner that copied its log would lack them too.
-func (r *Replica) canPromote() bool { return r.isHead() || r.lease.heldOnce }
+func (r *Replica) canPromote() bool { return r.state.isHead() || r.lease.heldOnce }
 
 // advanceJoin puts a joiner that has almost everything on the commit path.
 func (r *Replica) advanceJoin() {

@@ -38,7 +38,7 @@ func TestSnapshotOutlivesItsSource(t *testing.T) {
 			p.pass(p.r[rid(1)].cfg.Lease)
 
 			source, env := p.r[rid(1)], chain.Envelope{Chain: 7, From: rid(4), To: rid(1)}
-			env.Msg = &Welcome{Channel: p.r[rid(4)].up.ch, Holding: HoldsPartial, Marks: c.marks(source.marks())}
+			env.Msg = &Welcome{Channel: p.r[rid(4)].up.ch, Holding: HoldsPartial, Marks: c.marks(source.log.marks(source.applied.Seq))}
 			p.step(rid(1), Deliver{Env: env})
 			require.Equal(t, c.applied, source.Status().Applied.Seq)
 			require.IsType(t, c.answer, p.queue[0].Msg)

@@ -2,7 +2,6 @@ package index
 
 import (
 	"math"
-	"slices"
 
 	"catena/chain"
 )
@@ -40,19 +39,24 @@ const noExpiry = chain.Instant(math.MaxInt64)
 // isClosed reports whether the tail has handed back its lease and not restarted since.
 func (l *lease) isClosed() bool { return l.handedBack != 0 && l.tailBoot <= l.handedBack }
 
+// isWithheld reports whether the successor waits for a lease because this replica has had none for the given duration.
+func (l *lease) isWithheld(now chain.Instant, duration int64) bool {
+	return l.awaitingLease != nil && int64(now-l.until) >= duration
+}
+
 // askLease requests a lease from the predecessor, counted from now.
 func (r *Replica) askLease() {
-	if r.isHead() || !r.isServing() || r.lease.drained || r.lease.isClosed() {
+	if r.state.isHead() || !r.state.isServing() || r.lease.drained || r.lease.isClosed() {
 		return
 	}
-	if r.isTail() {
+	if r.state.isTail() {
 		r.lease.tailBoot = r.state.Boot
 	}
 	if r.lease.askedAt == 0 {
 		r.lease.heard = r.now.Mono // the predecessor's silence counts from here
 	}
 	r.lease.askedAt = r.now.Mono
-	r.send(r.state.Config.Pred(r.cfg.Self), &LeaseRequest{
+	r.out.send(r.state.Config.Pred(r.cfg.Self), &LeaseRequest{
 		Epoch: r.state.Config.Epoch, Boot: r.state.Boot, Sent: r.now.Mono, TailBoot: r.lease.tailBoot, WallMs: r.now.WallMs,
 	})
 }
@@ -72,7 +76,7 @@ func (r *Replica) tickLease() {
 // reach every replica that might wait for the lease.
 func (r *Replica) sendHandBack() {
 	if pred := r.state.Config.Pred(r.cfg.Self); !pred.IsZero() {
-		r.send(pred, &HandBack{Epoch: r.state.Config.Epoch, Boot: r.lease.handedBack})
+		r.out.send(pred, &HandBack{Epoch: r.state.Config.Epoch, Boot: r.lease.handedBack})
 	}
 }
 
@@ -91,17 +95,17 @@ func (r *Replica) onLeaseRequest(from chain.ReplicaID, m *LeaseRequest) {
 	if wasClosed {
 		r.lease.reopenedAt = r.now.Mono
 	}
-	if !r.caughtUp(m.Boot) {
+	if !r.down.caughtUp(m.Boot) {
 		r.lease.awaitingLog = m
 		r.reopen(m.Boot)
 		return
 	}
 	left := r.cfg.Lease
-	if !r.isHead() {
+	if !r.state.isHead() {
 		left = min(left, int64(r.lease.until)-int64(r.now.Mono))
 	}
 	r.lease.awaitingLease = nil
-	if !r.isHead() && r.now.Mono >= r.lease.askedAt.Add(r.cfg.Lease/8) {
+	if !r.state.isHead() && r.now.Mono >= r.lease.askedAt.Add(r.cfg.Lease/8) {
 		r.lease.awaitingLease = m
 		r.askLease()
 	}
@@ -111,15 +115,14 @@ func (r *Replica) onLeaseRequest(from chain.ReplicaID, m *LeaseRequest) {
 	if left <= 0 {
 		return
 	}
-	r.recordGrant(r.now.Mono.Add(left))
-	r.send(from, &LeaseGrant{Epoch: m.Epoch, Boot: m.Boot, Sent: m.Sent, Duration: left})
+	r.grants.record(&r.state.Config, r.now.Mono.Add(left))
+	r.out.send(from, &LeaseGrant{Epoch: m.Epoch, Boot: m.Boot, Sent: m.Sent, Duration: left})
 }
 
 // caughtUp reports whether the successor's current start has everything that this log contained
 // when the stream to it was opened. Usually the successor has had all of it before. But if its disk
 // was restored from an older image, the missing entries may have been read or acknowledged.
-func (r *Replica) caughtUp(boot uint64) bool {
-	l := r.down
+func (l *downLink) caughtUp(boot uint64) bool {
 	return l != nil && l.state == linkStreaming && bootOf(l.ch.Accept) == boot && l.received >= l.endAtOpen
 }
 
@@ -134,21 +137,10 @@ func (r *Replica) reopen(boot uint64) {
 
 // grantWhenCaughtUp answers a deferred request once the successor has this replica's log.
 func (r *Replica) grantWhenCaughtUp() {
-	if m := r.lease.awaitingLog; m != nil && r.caughtUp(m.Boot) {
+	if m := r.lease.awaitingLog; m != nil && r.down.caughtUp(m.Boot) {
 		r.lease.awaitingLog = nil
 		r.onLeaseRequest(r.state.Config.Succ(r.cfg.Self), m)
 	}
-}
-
-// recordGrant records until when a lease of this epoch may be in use downstream.
-func (r *Replica) recordGrant(until chain.Instant) {
-	for i := range r.grants {
-		if g := &r.grants[i]; !g.restart && g.cfg.Epoch == r.state.Config.Epoch {
-			g.until = max(g.until, until)
-			return
-		}
-	}
-	r.grants = append(r.grants, grant{cfg: r.state.Config, until: until})
 }
 
 // onLeaseGrant accepts a lease, counted from the time of the request.
@@ -178,46 +170,44 @@ func (r *Replica) onLeaseGrant(from chain.ReplicaID, m *LeaseGrant) {
 	}
 }
 
-// mayRead reports whether this replica may serve reads, and until when.
-func (r *Replica) mayRead() (chain.Instant, bool) {
+// readsUntil returns until when this replica may serve reads; 0 if it may not now.
+func (r *Replica) readsUntil() chain.Instant {
 	switch {
-	case !r.isTail() || r.lease.drained:
-		return 0, false
+	case !r.state.isTail() || r.lease.drained:
+		return 0
 	case !r.state.Config.Readable():
 		// Another replica may restart the chain; see DESIGN.md, rule 16.
-		return 0, false
+		return 0
 	case r.applied.Seq < r.barrier:
 		// A new tail first commits everything that is in its log; see DESIGN.md, rule 9.
-		return 0, false
-	case r.isHead():
-		return noExpiry, true
+		return 0
+	case r.state.isHead():
+		return noExpiry
+	case r.lease.until <= r.now.Mono:
+		return 0
 	}
-	return r.lease.until, r.lease.until > r.now.Mono
+	return r.lease.until
 }
 
 // AwaitsLease reports whether the lease of this epoch has yet to reach this tail, or to pass this member. The tail must commit the
 // entries that arrive meanwhile before it serves reads; see DESIGN.md, rule 25.
 func (r *Replica) AwaitsLease() bool {
 	switch {
-	case !r.isServing() || r.lease.isClosed():
+	case !r.state.isServing() || r.lease.isClosed():
 		return false
-	case r.isTail():
-		return !r.isHead() && !r.lease.heldOnce
+	case r.state.isTail():
+		return !r.state.isHead() && !r.lease.heldOnce
 	}
-	return !slices.ContainsFunc(r.grants, func(g grant) bool { return !g.restart && g.cfg.Epoch == r.state.Config.Epoch })
+	return r.grants.ofEpoch(r.state.Config.Epoch) == nil
 }
 
-// publishLease informs the driver if the lease has changed.
-func (r *Replica) publishLease() {
-	until, ok := r.mayRead()
-	if !ok {
-		until = 0
-	}
-	if until == r.lease.published || (until == 0 && r.lease.published <= r.now.Mono) {
+// publish informs the driver if the lease has changed.
+func (l *lease) publish(out *outbox, epoch chain.Epoch, until chain.Instant, now chain.Now) {
+	if until == l.published || (until == 0 && l.published <= now.Mono) {
 		return
 	}
-	r.lease.published = until
-	r.emit(Serve{Epoch: r.state.Config.Epoch, Until: until, ResumedAt: r.now.ResumedAt})
+	l.published = until
+	out.emit(Serve{Epoch: epoch, Until: until, ResumedAt: now.ResumedAt})
 }
 
 // IsValid reports whether rows may be served now.
@@ -225,17 +215,17 @@ func (s *Serve) IsValid(now chain.Now) bool {
 	return now.Mono < s.Until && (now.ResumedAt <= s.ResumedAt || s.Until == noExpiry)
 }
 
-// revokeLease revokes the published lease when the epoch or the replica ends.
-func (r *Replica) revokeLease() {
-	if r.lease.published != 0 {
-		r.lease.published = 0
-		r.emit(Serve{Epoch: r.state.Config.Epoch})
+// revoke revokes the published lease when the epoch or the replica ends.
+func (l *lease) revoke(out *outbox, epoch chain.Epoch) {
+	if l.published != 0 {
+		l.published = 0
+		out.emit(Serve{Epoch: epoch})
 	}
 }
 
 // drain hands back the lease. This is final for the epoch: later grants are refused.
 func (r *Replica) drain() {
-	if r.phase != phaseActive || !r.isTail() || r.isHead() {
+	if r.phase != phaseActive || !r.state.isTail() || r.state.isHead() {
 		return
 	}
 	r.lease.drained = true
@@ -256,11 +246,6 @@ func (r *Replica) onHandBack(from chain.ReplicaID, m *HandBack) {
 	}
 	r.lease.until = 0
 	r.lease.awaitingLease = nil
-	for i := range r.grants {
-		// This tail cannot serve reads in older epochs either, because it has adopted this one.
-		if g := &r.grants[i]; !g.restart && g.cfg.Tail() == r.state.Config.Tail() {
-			g.until = 0
-		}
-	}
+	r.grants.handBack(r.state.Config.Tail())
 	r.sendHandBack()
 }

@@ -1,10 +1,6 @@
 package index
 
-import (
-	"slices"
-
-	"catena/chain"
-)
+import "catena/chain"
 
 // A replica adopts a configuration in three steps. It persists the configuration and does nothing
 // in any epoch meanwhile. Then it waits for leases that it granted in older epochs, if that is its
@@ -16,14 +12,14 @@ func (r *Replica) configure(c *chain.Config) {
 	if c.Chain != r.cfg.Chain || c.Kind != chain.KindIndex || !r.state.Config.Epoch.Less(c.Epoch) || c.Validate() != nil {
 		return
 	}
-	r.revokeLease()
-	wasHead := r.isHead()
+	r.lease.revoke(&r.out, r.state.Config.Epoch)
+	wasHead := r.state.isHead()
 	r.state.Config = c.Clone()
 	r.state.CommitPath = chain.ReplicaID{}
 	if r.state.Boot == 0 {
 		r.state.Boot = chain.NextBoot(r.state.Boot, r.now.WallMs)
 	}
-	if r.waitFor() == 0 {
+	if r.grants.waitFor(&r.state.Config, r.cfg.Self, r.now.Mono) == 0 {
 		r.state.WaitedOut = c.Epoch
 	}
 	r.leaveEpoch(wasHead)
@@ -35,16 +31,16 @@ func (r *Replica) configure(c *chain.Config) {
 // answered.
 func (r *Replica) leaveEpoch(wasHead bool) {
 	r.epochState = epochState{}
-	r.readID++ // ignore a late response to an earlier ReadPage
+	r.out.newRead() // ignore a late response to an earlier ReadPage
 	if !r.state.Config.Writable() {
-		r.failWaiters(chain.RefusedBelowMinAck)
+		r.requests.failWaiters(r.refuse, chain.RefusedBelowMinAck)
 	}
-	r.failWaiters(chain.RefusedNotReady)
-	if wasHead && !r.isHead() {
-		r.failProposals(chain.RefusedUnknown, "another replica is now the head")
+	r.requests.failWaiters(r.refuse, chain.RefusedNotReady)
+	if wasHead && !r.state.isHead() {
+		r.requests.failProposals(r.refuse, chain.RefusedUnknown, "another replica is now the head")
 	}
-	if r.mayCommit() && !r.writable() {
-		r.failProposals(chain.RefusedUnknown, "too few copies are left") // they commit, but must not be acknowledged
+	if r.state.mayCommit() && !r.state.writable() {
+		r.requests.failProposals(r.refuse, chain.RefusedUnknown, "too few copies are left") // they commit, but must not be acknowledged
 	}
 	r.reports = reports{}
 }
@@ -59,7 +55,7 @@ func (r *Replica) restart() {
 // onFirstStep runs at the first step, when the clock is first known. The replica no longer knows
 // which leases it granted before the restart, but all of them expire within L from now.
 func (r *Replica) onFirstStep(now chain.Now) {
-	if r.hasConfig() {
+	if r.state.hasConfig() {
 		r.grants = append(r.grants, grant{
 			restart: true, unfinished: r.state.WaitedOut != r.state.Config.Epoch,
 			cfg: r.state.Config, until: now.Mono.Add(r.cfg.Lease),
@@ -74,7 +70,7 @@ func (r *Replica) onConfigDurable() {
 		r.phase = phaseIdle
 		return
 	}
-	r.waitUntil = r.waitFor()
+	r.waitUntil = r.grants.waitFor(&r.state.Config, r.cfg.Self, r.now.Mono)
 	if r.waitUntil > r.now.Mono {
 		r.phase = phaseWaiting
 		return
@@ -95,7 +91,7 @@ func (r *Replica) endWait() {
 // activate starts to act in the configuration's epoch.
 func (r *Replica) activate() {
 	r.phase = phaseActive
-	if r.isServing() && !r.isComplete() {
+	if r.state.isServing() && !r.isComplete() {
 		r.leave("serving with a snapshot that was never completed on this disk")
 		return
 	}
@@ -104,21 +100,23 @@ func (r *Replica) activate() {
 	held, lease := r.heldHello, r.lease.awaitingLease
 	r.heldHello, r.lease.awaitingLease = nil, nil
 	r.probe = r.state.Boot << 32
-	if !r.isHead() {
+	if !r.state.isHead() {
 		r.probe = 0
 	}
-	if r.isTail() {
+	if r.state.isTail() {
 		r.barrier = r.log.last().Seq
-		r.restoreCommitPath()
+		if !r.state.CommitPath.IsZero() { // the mode was restored from the state record
+			r.path.persisted, r.path.target = true, r.log.last().Seq
+		}
 	}
 	if succ := c.Succ(self); !succ.IsZero() {
-		r.down = r.newLink(succ, false)
+		r.down = &downLink{to: succ, heard: r.now.Mono}
 		r.openStream(r.down)
 	} else {
 		r.agreed = true
 	}
-	if r.isTail() && len(c.Syncing) > 0 {
-		r.join = r.newLink(c.Syncing[0], true)
+	if r.state.isTail() && len(c.Syncing) > 0 {
+		r.join = &downLink{to: c.Syncing[0], joiner: true, heard: r.now.Mono}
 		r.openStream(r.join)
 	}
 	if held != nil {
@@ -129,49 +127,4 @@ func (r *Replica) activate() {
 	if lease != nil {
 		r.onLeaseRequest(c.Succ(self), lease)
 	}
-}
-
-// grant is a lease that this replica has granted, or may have granted before a restart.
-type grant struct {
-	// cfg is the configuration in which the lease was granted.
-	cfg   chain.Config
-	until chain.Instant
-	// restart marks a grant that stands for all leases granted before a restart, in cfg's epoch or
-	// in older ones whose tail still serves in cfg.
-	restart bool
-	// unfinished means that the restart interrupted a wait. The replica no longer knows whom it
-	// waited for, so the grant binds in every configuration.
-	unfinished bool
-}
-
-// binds reports whether the grant must expire before self acts in c. That is the case if its tail
-// might still serve reads and no replica after self in the old order is in the new chain to wait
-// instead.
-func (g *grant) binds(c *chain.Config, self chain.ReplicaID) bool {
-	if g.restart {
-		return g.unfinished || slices.ContainsFunc(g.cfg.Serving, func(m chain.ReplicaID) bool { return c.Position(m) < 0 })
-	}
-	if g.cfg.Epoch == c.Epoch || c.Position(g.cfg.Tail()) >= 0 {
-		return false
-	}
-	later := g.cfg.Serving[g.cfg.Position(self)+1:]
-	return !slices.ContainsFunc(later, func(m chain.ReplicaID) bool { return c.Position(m) >= 0 })
-}
-
-// waitFor returns when the last binding grant expires; 0 if none binds.
-func (r *Replica) waitFor() chain.Instant {
-	c := &r.state.Config
-	var until chain.Instant
-	for i := range r.grants {
-		g := &r.grants[i]
-		if g.until > r.now.Mono && g.binds(c, r.cfg.Self) {
-			until = max(until, g.until)
-		}
-	}
-	return until
-}
-
-// forgetGrants drops expired grants.
-func (r *Replica) forgetGrants() {
-	r.grants = slices.DeleteFunc(r.grants, func(g grant) bool { return g.until <= r.now.Mono })
 }

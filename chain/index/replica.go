@@ -30,12 +30,11 @@ type Replica struct {
 	now chain.Now
 	// stepped is set by the first call of Step.
 	stepped bool
-	// out collects the effects of the current step.
-	out []Effect
+	out     outbox
 
 	// state is the persisted state, including writes in flight. Its Config is the latest one known;
 	// once it is set, messages of older epochs have no effect.
-	state State
+	state member
 	phase phase
 	// configToken is the token of the write that makes state.Config durable.
 	configToken uint64
@@ -51,14 +50,9 @@ type Replica struct {
 	// durable is the end of the log on this disk. Invariant: applied.Seq <= durable <=
 	// log.last().Seq on a Serving replica.
 	durable uint64
+	writes  writeQueue
 
-	// token is the latest token assigned to a write. writes are those that are not durable yet, in
-	// order.
-	token  uint64
-	writes []write
-
-	// grants are the leases granted in any epoch, and the ones forgotten in a restart.
-	grants []grant
+	grants grants
 	// heldLease is set once a lease was held in this start, in any epoch.
 	heldLease bool
 	// waitUntil is when phaseWaiting ends.
@@ -67,15 +61,13 @@ type Replica struct {
 	epochState
 
 	install  install
-	free     int64      // of the store, as last reported by the driver
-	headroom int64      // likewise
-	feature  uint32     // as last reported by the driver
-	paused   bool       // as last set by PauseBacklog
-	readID   uint64     // of the latest ReadPage or ReadEntries; responses to earlier ones are ignored
-	streams  uint32     // number of streams and accepts numbered in this start
-	probes   uint32     // number of probes numbered in this start
-	proposed []proposal // in order of seq
-	waiters  []waiter
+	free     int64   // of the store, as last reported by the driver
+	headroom int64   // likewise
+	feature  uint32  // as last reported by the driver
+	paused   bool    // as last set by PauseBacklog
+	streams  counter // numbers streams and accepts
+	probes   counter
+	requests requests
 	reports  reports
 	// epochSent limits ConfigRequest and ConfigUpdate to one per tick.
 	epochSent bool
@@ -109,21 +101,6 @@ type epochState struct {
 	mismatch *mismatch
 }
 
-type writeKind uint8
-
-const (
-	writeEntry writeKind = iota
-	writeState
-	writeOther
-)
-
-// write is a write that is not durable yet.
-type write struct {
-	token uint64
-	kind  writeKind
-	seq   uint64
-}
-
 // New creates a replica from the state that its store found. The caller carries out the effects
 // like those of Step. An error means that the store's records are damaged or that the Config is
 // invalid; the replica must not serve.
@@ -133,14 +110,15 @@ func New(cfg Config) (*Replica, []Effect, error) {
 		return nil, nil, err
 	}
 	r := &Replica{cfg: cfg, machine: cfg.Machine, free: unknownFree}
+	r.state.self, r.out = cfg.Self, outbox{chain: cfg.Chain, self: cfg.Self}
 	if err := r.recover(cfg.Recovered); err != nil {
 		return nil, nil, fmt.Errorf("chain/index: chain %d replica %s: %w", cfg.Chain, cfg.Self, err)
 	}
 	r.cfg.Recovered = Recovered{}
-	if r.hasConfig() {
+	if r.state.hasConfig() {
 		r.restart()
 	}
-	return r, r.out, nil
+	return r, r.out.effects, nil
 }
 
 // recover restores the replica from the store's records.
@@ -151,9 +129,9 @@ func (r *Replica) recover(rec Recovered) error {
 		}
 		return nil
 	}
-	r.state = *rec.State
+	r.state.State = *rec.State
 	r.applied = rec.Applied
-	if r.state.Installing && !r.hasBase() {
+	if r.state.Installing && !r.state.hasBase() {
 		r.applied, rec.Entries = Applied{}, nil // of an earlier attempt, to be invalidated next
 	}
 	if r.state.Installing || r.applied.Seq < r.state.SnapshotAt.Seq {
@@ -181,8 +159,7 @@ func (r *Replica) recover(rec Recovered) error {
 
 // Step handles one event. The returned effects are valid until the next call.
 func (r *Replica) Step(now chain.Now, ev Event) []Effect {
-	clear(r.out)
-	r.out = r.out[:0]
+	r.out.begin()
 	now.Mono = max(now.Mono, r.now.Mono)
 	if !r.stepped {
 		r.stepped = true
@@ -194,7 +171,7 @@ func (r *Replica) Step(now chain.Now, ev Event) []Effect {
 	r.now = now
 	if r.stopped != "" {
 		r.stepStopped(ev)
-		return r.out
+		return r.out.effects
 	}
 	switch ev := ev.(type) {
 	case Configure:
@@ -208,7 +185,7 @@ func (r *Replica) Step(now chain.Now, ev Event) []Effect {
 	case Durable:
 		r.onDurable(ev.Token)
 	case PageRead:
-		r.onPageRead(&ev)
+		r.join.onPageRead(&r.out, &ev, r.applied)
 	case PageInstalled:
 		r.onPageInstalled(ev.ID)
 	case EntriesRead:
@@ -227,7 +204,7 @@ func (r *Replica) Step(now chain.Now, ev Event) []Effect {
 		r.tick()
 	}
 	r.flush()
-	return r.out
+	return r.out.effects
 }
 
 // flush does what the event made possible: it commits, forwards, acknowledges and publishes the
@@ -237,7 +214,7 @@ func (r *Replica) flush() {
 		return
 	}
 	r.tailCommit()
-	if r.isJoiner() && r.up.resumed {
+	if r.state.isJoiner() && r.up.resumed {
 		r.commitTo(r.sourceCommitted)
 	}
 	r.pump(r.down)
@@ -247,14 +224,14 @@ func (r *Replica) flush() {
 	if r.ackDue {
 		r.sendAck()
 	}
-	r.publishLease()
+	r.lease.publish(&r.out, r.state.Config.Epoch, r.readsUntil(), r.now)
 }
 
 // tick resends lost messages, renews leases and ends waits.
 func (r *Replica) tick() {
 	r.epochSent = false
 	r.reports.tick(r.now.Mono, r.cfg.RepeatEvery)
-	r.forgetGrants()
+	r.grants.forget(r.now.Mono)
 	if r.phase == phaseWaiting && r.now.Mono >= r.waitUntil {
 		r.endWait()
 	}
@@ -272,85 +249,31 @@ func (r *Replica) tick() {
 
 // onDurable handles everything that was waiting for the disk.
 func (r *Replica) onDurable(token uint64) {
-	n := 0
-	for n < len(r.writes) && r.writes[n].token <= token {
-		w := r.writes[n]
-		n++
-		if w.kind == writeEntry {
-			r.durable = max(r.durable, w.seq)
-		}
-	}
-	r.writes = append(r.writes[:0], r.writes[n:]...)
+	n, seq := r.writes.complete(token)
+	r.durable = max(r.durable, seq)
 	if r.phase == phasePersisting && token >= r.configToken {
 		r.onConfigDurable()
 	}
-	r.onCommitPathDurable(token)
+	r.path.onDurable(token, r.log.last().Seq)
 	if token >= r.install.ended {
 		r.install.ended = 0
 	}
 	if token >= r.install.truncated {
 		r.install.truncated = 0
 	}
-	if r.phase == phaseActive && r.isJoiner() && n > 0 {
+	if r.phase == phaseActive && r.state.isJoiner() && n > 0 {
 		r.ackDue = true
 	}
 }
 
-// newWrite adds a write that is not durable yet and returns its token. seq is that of an entry.
-func (r *Replica) newWrite(kind writeKind, seq uint64) uint64 {
-	r.token++
-	r.writes = append(r.writes, write{token: r.token, kind: kind, seq: seq})
-	return r.token
-}
-
 // persistState writes the state record and returns its token.
 func (r *Replica) persistState() uint64 {
-	token := r.newWrite(writeState, 0)
-	s := r.state
+	token := r.writes.add(writeState, 0)
+	s := r.state.State
 	s.Config = s.Config.Clone()
-	r.emit(PersistState{Token: token, State: s})
+	r.out.emit(PersistState{Token: token, State: s})
 	return token
 }
-
-// persistEntry writes an entry that is already in the log.
-func (r *Replica) persistEntry(e *Entry) {
-	r.emit(PersistEntry{Token: r.newWrite(writeEntry, e.Seq), Entry: e})
-}
-
-// ignoreWrites stops writes of entries above seq from advancing durable. These entries were removed
-// from the log.
-func (r *Replica) ignoreWrites(seq uint64) {
-	for i := range r.writes {
-		if w := &r.writes[i]; w.kind == writeEntry && w.seq > seq {
-			w.kind = writeOther
-		}
-	}
-}
-
-func (r *Replica) emit(e Effect) { r.out = append(r.out, e) }
-
-func (r *Replica) send(to chain.ReplicaID, msg Message) {
-	r.emit(Send{Env: chain.Envelope{Chain: r.cfg.Chain, From: r.cfg.Self, To: to, Msg: msg}})
-}
-
-func (r *Replica) hasConfig() bool { return !r.state.Config.Epoch.IsZero() }
-
-func (r *Replica) isHead() bool { return r.state.Config.Head() == r.cfg.Self }
-
-func (r *Replica) isTail() bool { return r.state.Config.Tail() == r.cfg.Self }
-
-func (r *Replica) isServing() bool { return r.state.Config.Position(r.cfg.Self) >= 0 }
-
-func (r *Replica) isJoiner() bool { return r.state.Config.IsSyncing(r.cfg.Self) }
-
-// writable reports whether the chain may order entries.
-func (r *Replica) writable() bool {
-	return r.state.Config.Writable()
-}
-
-// mayCommit reports whether the chain may commit. Below MinAck, pending entries are not committed
-// if the chain may be restarted from a recoverable member that does not have them.
-func (r *Replica) mayCommit() bool { return r.writable() || r.state.Config.IsSoleCopy() }
 
 // stop ends the replica permanently. Its report is still repeated on ticks.
 func (r *Replica) stop(reason string) {
@@ -358,9 +281,9 @@ func (r *Replica) stop(reason string) {
 		return
 	}
 	r.stopped = reason
-	r.revokeLease()
-	r.failProposals(chain.RefusedFailed, reason)
-	r.emit(Stop{Reason: reason})
+	r.lease.revoke(&r.out, r.state.Config.Epoch)
+	r.requests.failProposals(r.refuse, chain.RefusedFailed, reason)
+	r.out.emit(Stop{Reason: reason})
 }
 
 // stepStopped handles events for a stopped replica.
@@ -373,7 +296,7 @@ func (r *Replica) stepStopped(ev Event) {
 	case Tick:
 		r.reports.tick(r.now.Mono, r.cfg.RepeatEvery)
 		if r.reports.standing.Kind != 0 && r.reports.due {
-			r.emit(Report{Report: r.reports.standing})
+			r.out.emit(Report{Report: r.reports.standing})
 		}
 	}
 }

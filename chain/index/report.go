@@ -37,6 +37,20 @@ func (s *reports) set(kind chain.ReportKind, replica chain.ReplicaID, detail str
 	s.standing = chain.Report{Kind: kind, Replica: replica, Detail: detail}
 }
 
+// emit emits a report in c's epoch, if it is new or due to be repeated.
+func (s *reports) emit(out *outbox, c *chain.Config, report chain.Report) {
+	key := reportKey{report.Kind, report.Replica}
+	if s.sent[key] && !s.due {
+		return
+	}
+	if s.sent == nil {
+		s.sent = map[reportKey]bool{}
+	}
+	s.sent[key] = true
+	report.Chain, report.Epoch, report.From = c.Chain, c.Epoch, out.self
+	out.emit(Report{Report: report})
+}
+
 // report sends the reports that currently apply to the master.
 func (r *Replica) report() {
 	if r.phase != phaseActive {
@@ -45,14 +59,14 @@ func (r *Replica) report() {
 	c := &r.state.Config
 	if l := &r.reports.standing; l.Kind != 0 {
 		l.Chain, l.Epoch, l.From = c.Chain, c.Epoch, r.cfg.Self
-		r.emitReport(l.Kind, l.Replica, l.Detail)
+		r.reports.emit(&r.out, c, *l)
 	}
 	if r.lease.heldOnce && !c.IsSettled(r.cfg.Self) {
-		r.emitReport(chain.ReportSettled, r.cfg.Self, "")
+		r.reports.emit(&r.out, c, chain.Report{Kind: chain.ReportSettled, Replica: r.cfg.Self})
 	}
 	r.reportJoining()
 	if r.joinerInSync() {
-		r.emitReport(chain.ReportInSync, r.join.to, "")
+		r.reports.emit(&r.out, c, chain.Report{Kind: chain.ReportInSync, Replica: r.join.to, Boot: bootOf(r.join.ch.Accept)})
 	}
 	r.reportClocks()
 	r.reportLogEnd()
@@ -62,7 +76,7 @@ func (r *Replica) report() {
 	if l := r.join; l != nil && l.awaitingAcks {
 		r.reportSilence(l.to, l.heard)
 	}
-	if r.isServing() && !r.isHead() && r.lease.until <= r.now.Mono && !r.lease.drained && !r.lease.isClosed() {
+	if r.state.isServing() && !r.state.isHead() && r.lease.until <= r.now.Mono && !r.lease.drained && !r.lease.isClosed() {
 		r.reportSilence(c.Pred(r.cfg.Self), r.lease.heard)
 	}
 	if r.isSourceSilent() {
@@ -73,38 +87,27 @@ func (r *Replica) report() {
 // isSourceSilent reports whether this joiner has heard nothing for PageWithin during a snapshot. The source cannot
 // notice that, because the joiner's polls still arrive. A source sends on each tick, even while it waits for a disk.
 func (r *Replica) isSourceSilent() bool {
-	return r.isJoiner() && r.state.Installing && r.up.ch.Accept != 0 && int64(r.now.Mono-r.lease.heard) >= r.cfg.PageWithin
+	return r.state.isJoiner() && r.state.Installing && r.up.ch.Accept != 0 && int64(r.now.Mono-r.lease.heard) >= r.cfg.PageWithin
 }
 
 // reportJoining reports to the master which start of a joiner is the current one.
 func (r *Replica) reportJoining() {
-	if r.isJoiner() {
-		r.emitReport(chain.ReportJoining, r.cfg.Self, "")
+	if r.state.isJoiner() {
+		r.reports.emit(&r.out, &r.state.Config, chain.Report{Kind: chain.ReportJoining, Replica: r.cfg.Self, Boot: r.state.Boot})
 	}
 }
 
 // reportLogEnd lets the master choose which of two members fills the joiner, in case they cannot reach each other.
 func (r *Replica) reportLogEnd() {
 	c := &r.state.Config
-	if !r.reports.due || !r.isServing() || len(c.Serving) != 2 || len(c.Syncing) == 0 {
+	if !r.reports.due || !r.state.isServing() || len(c.Serving) != 2 || len(c.Syncing) == 0 {
 		return
 	}
 	last := r.log.last()
-	r.emit(Report{Report: chain.Report{
+	r.out.emit(Report{Report: chain.Report{
 		Kind: chain.ReportLogEnd, Chain: c.Chain, Epoch: c.Epoch, From: r.cfg.Self, Replica: r.cfg.Self,
 		Log: chain.LogEnd{Epoch: last.Epoch, Seq: last.Seq, HeldLease: r.heldLease},
 	}})
-}
-
-// joinerBoot returns chain.Report.Boot for a kind of report.
-func (r *Replica) joinerBoot(kind chain.ReportKind) uint64 {
-	switch kind {
-	case chain.ReportJoining:
-		return r.state.Boot
-	case chain.ReportInSync:
-		return bootOf(r.join.ch.Accept)
-	}
-	return 0
 }
 
 // hear records that a Serving neighbour has sent a message. Any message counts. A fault further up or down the chain
@@ -117,34 +120,10 @@ func (r *Replica) hear(from chain.ReplicaID) {
 	}
 }
 
-// withholdsLease reports whether the successor waits for a lease because this replica has had none for a while.
-func (r *Replica) withholdsLease() bool {
-	return r.lease.awaitingLease != nil && int64(r.now.Mono-r.lease.until) >= r.cfg.UnreachableAfter/4
-}
-
 // reportSilence reports a neighbour that has not responded for too long.
 func (r *Replica) reportSilence(who chain.ReplicaID, heard chain.Instant) {
 	if d := int64(r.now.Mono - heard); d >= r.cfg.UnreachableAfter {
-		r.emitReport(chain.ReportUnreachable, who, fmt.Sprintf("silent for %d ms", d/chain.Millisecond))
+		detail := fmt.Sprintf("silent for %d ms", d/chain.Millisecond)
+		r.reports.emit(&r.out, &r.state.Config, chain.Report{Kind: chain.ReportUnreachable, Replica: who, Detail: detail})
 	}
-}
-
-// emitReport emits a report if it is new or due to be repeated.
-func (r *Replica) emitReport(kind chain.ReportKind, replica chain.ReplicaID, detail string) {
-	key := reportKey{kind, replica}
-	if r.reports.sent[key] && !r.reports.due {
-		return
-	}
-	if r.reports.sent == nil {
-		r.reports.sent = map[reportKey]bool{}
-	}
-	r.reports.sent[key] = true
-	c := &r.state.Config
-	report := chain.Report{
-		Kind: kind, Chain: c.Chain, Epoch: c.Epoch, From: r.cfg.Self, Replica: replica, Boot: r.joinerBoot(kind), Detail: detail,
-	}
-	if kind == chain.ReportClockSkew && replica == r.cfg.Self {
-		report.BehindMs = r.behindMs()
-	}
-	r.emit(Report{Report: report})
 }

@@ -106,7 +106,7 @@ func TestDrainedTailServesAfterRestart(t *testing.T) {
 	p := serving(t, 1)
 	p.step(rid(3), Drain{})
 	p.run()
-	rec := Recovered{State: &p.r[rid(3)].state, Applied: p.r[rid(3)].applied}
+	rec := Recovered{State: &p.r[rid(3)].state.State, Applied: p.r[rid(3)].applied}
 	p.add(rid(3), rec)
 	p.pass(300 * chain.Millisecond)
 	require.NotZero(t, p.serve[rid(3)].Until)
@@ -273,7 +273,7 @@ func TestDamagedLogDoesNotStart(t *testing.T) {
 	r := p.r[rid(2)]
 	entries := []*Entry{r.log.recs[0].e, r.log.recs[1].e, r.log.recs[2].e}
 	try := func(entries ...*Entry) error {
-		_, _, err := New(Config{Chain: 7, Self: rid(2), Machine: &words{}, Recovered: Recovered{State: &r.state, Entries: entries}})
+		_, _, err := New(Config{Chain: 7, Self: rid(2), Machine: &words{}, Recovered: Recovered{State: &r.state.State, Entries: entries}})
 		return err
 	}
 	require.NoError(t, try(entries...))

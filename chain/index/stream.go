@@ -9,14 +9,12 @@ import (
 // This file opens streams: hello, welcome, the comparison of the two logs, and the entries that a
 // predecessor fetches back after losing them in a crash.
 
-func (r *Replica) newLink(to chain.ReplicaID, joiner bool) *downLink {
-	return &downLink{to: to, joiner: joiner, heard: r.now.Mono}
-}
+// counter numbers the streams or the probes of a start. It never returns a number twice.
+type counter uint32
 
-// nextNumber returns a new, unique number for a stream, on either side.
-func (r *Replica) nextNumber() uint64 {
-	r.streams++
-	return packNumber(r.state.Boot, r.streams)
+func (c *counter) next(boot uint64) uint64 {
+	*c++
+	return packNumber(boot, uint32(*c))
 }
 
 // packNumber returns the nth number of a start. It is greater than all numbers of earlier starts,
@@ -29,8 +27,8 @@ func bootOf(number uint64) uint64 { return number >> 32 }
 // openStream sends a hello on a new stream, which invalidates earlier ones.
 func (r *Replica) openStream(l *downLink) {
 	*l = downLink{to: l.to, joiner: l.joiner, heard: l.heard, awaitingAcks: l.awaitingAcks, free: unknownFree}
-	l.ch = Channel{Epoch: r.state.Config.Epoch, Stream: r.nextNumber()}
-	r.send(l.to, &Hello{Config: r.state.Config, Stream: l.ch.Stream})
+	l.ch = Channel{Epoch: r.state.Config.Epoch, Stream: r.streams.next(r.state.Boot)}
+	r.out.send(l.to, &Hello{Config: r.state.Config, Stream: l.ch.Stream})
 }
 
 // onHello accepts the stream. If this replica has not agreed with its own successor yet, it defers
@@ -41,7 +39,7 @@ func (r *Replica) onHello(from chain.ReplicaID, m *Hello) {
 	}
 	if m.Stream < r.up.ch.Stream {
 		// The hello was delayed, or the sender has forgotten the newer stream.
-		r.send(from, &Reset{Channel{Epoch: r.state.Config.Epoch, Stream: r.up.ch.Stream}})
+		r.out.send(from, &Reset{Channel{Epoch: r.state.Config.Epoch, Stream: r.up.ch.Stream}})
 		return
 	}
 	if !r.agreed {
@@ -50,11 +48,11 @@ func (r *Replica) onHello(from chain.ReplicaID, m *Hello) {
 	}
 	isFirstStream := r.up.ch.Stream == 0
 	if m.Stream != r.up.ch.Stream {
-		r.up = upLink{from: from, ch: Channel{Epoch: r.state.Config.Epoch, Stream: m.Stream, Accept: r.nextNumber()}}
+		r.up = upLink{from: from, ch: Channel{Epoch: r.state.Config.Epoch, Stream: m.Stream, Accept: r.streams.next(r.state.Boot)}}
 		r.mismatch = nil
 		r.hear(from) // a hello that was held has not passed through dispatch
 	}
-	r.send(from, &Welcome{Channel: r.up.ch, Marks: r.marks(), Holding: r.holding(), Free: r.leastFree()})
+	r.out.send(from, &Welcome{Channel: r.up.ch, Marks: r.log.marks(r.applied.Seq), Holding: r.holding(), Free: r.leastFree()})
 	// The predecessor dropped the first request if it was still in the previous epoch. Reads must
 	// not wait for the next tick.
 	if isFirstStream && r.lease.askedAt != 0 {
@@ -72,15 +70,14 @@ func (r *Replica) holdHello(from chain.ReplicaID, m *Hello) {
 // smaller. Of a joiner's marks, the newest matter most.
 const maxMarks = 2 * maxWindow
 
-// marks returns the marks of the applied position and all entries above it.
-func (r *Replica) marks() []Mark {
-	first := r.applied.Seq
-	if n := r.log.last().Seq - first; n >= maxMarks {
-		first = r.log.last().Seq - maxMarks + 1
+// marks returns the marks from a position to the end of the log, but only the newest maxMarks.
+func (l *log) marks(first uint64) []Mark {
+	if n := l.last().Seq - first; n >= maxMarks {
+		first = l.last().Seq - maxMarks + 1
 	}
 	var ms []Mark
-	for seq := first; seq <= r.log.last().Seq; seq++ {
-		m, _ := r.log.mark(seq)
+	for seq := first; seq <= l.last().Seq; seq++ {
+		m, _ := l.mark(seq)
 		ms = append(ms, m)
 	}
 	return ms
@@ -119,12 +116,12 @@ func (r *Replica) onWelcome(from chain.ReplicaID, m *Welcome) {
 		r.onFork(l, own, end)
 		return
 	}
-	r.startStreaming(l, end.Seq)
+	l.startStreaming(end.Seq, last.Seq)
 	r.markAgreed()
 	switch {
 	case own.Digest == end.Digest:
-	case r.isHead():
-		r.send(l.to, &DigestQuery{Channel: l.ch, At: own})
+	case r.state.isHead():
+		r.out.send(l.to, &DigestQuery{Channel: l.ch, At: own})
 	default:
 		r.reportDiverged(l, fmt.Sprintf("its log up to %s/%d has digest %x, want %x", end.Epoch, end.Seq, end.Digest, own.Digest))
 	}
@@ -137,7 +134,7 @@ func (r *Replica) fetchMissing(l *downLink, marks []Mark, end Mark) {
 		switch {
 		case m == last:
 			l.state, l.at = linkFetching, end
-			r.send(l.to, &FetchRequest{Channel: l.ch, From: last.Seq + 1})
+			r.out.send(l.to, &FetchRequest{Channel: l.ch, From: last.Seq + 1})
 			return
 		case m.Seq == last.Seq && m.Epoch != last.Epoch:
 			r.onFork(l, last, m)
@@ -177,8 +174,8 @@ func (r *Replica) reportDiverged(l *downLink, detail string) {
 	r.report()
 }
 
-func (r *Replica) startStreaming(l *downLink, received uint64) {
-	l.state, l.endAtOpen = linkStreaming, r.log.last().Seq
+func (l *downLink) startStreaming(received, logEnd uint64) {
+	l.state, l.endAtOpen = linkStreaming, logEnd
 	l.received, l.receivedAtTick, l.next = received, received, received+1
 }
 
@@ -199,10 +196,10 @@ func (r *Replica) onFetchRequest(from chain.ReplicaID, m *FetchRequest) {
 		return
 	}
 	if m.From <= r.log.base.Seq {
-		r.send(from, &Reset{Channel: m.Channel}) // applied meanwhile: the predecessor has lost more than it knows
+		r.out.send(from, &Reset{Channel: m.Channel}) // applied meanwhile: the predecessor has lost more than it knows
 		return
 	}
-	r.send(from, &FetchReply{Channel: r.up.ch, Entries: r.log.batch(m.From, r.log.last().Seq, r.cfg.BatchBytes)})
+	r.out.send(from, &FetchReply{Channel: r.up.ch, Entries: r.log.batch(m.From, r.log.last().Seq, r.cfg.BatchBytes)})
 }
 
 func (r *Replica) onFetchReply(from chain.ReplicaID, m *FetchReply) {
@@ -219,14 +216,14 @@ func (r *Replica) onFetchReply(from chain.ReplicaID, m *FetchReply) {
 		}
 	}
 	if r.log.last().Seq < l.at.Seq {
-		r.send(l.to, &FetchRequest{Channel: l.ch, From: r.log.last().Seq + 1})
+		r.out.send(l.to, &FetchRequest{Channel: l.ch, From: r.log.last().Seq + 1})
 		return
 	}
 	if r.log.last() != l.at {
 		r.reportDiverged(l, fmt.Sprintf("entries fetched up to %s/%d have a different digest", l.at.Epoch, l.at.Seq))
 		return
 	}
-	r.startStreaming(l, l.at.Seq)
+	l.startStreaming(l.at.Seq, r.log.last().Seq)
 	r.markAgreed()
 }
 
@@ -236,7 +233,7 @@ func (r *Replica) onReset(from chain.ReplicaID, m *Reset) {
 	if l == nil {
 		return
 	}
-	if m.Accept == 0 && m.Stream > packNumber(r.state.Boot, r.streams) {
+	if m.Accept == 0 && m.Stream > packNumber(r.state.Boot, uint32(r.streams)) {
 		r.leave(fmt.Sprintf("%s knows stream %x of this replica, but this disk does not: it was restored from an older image",
 			from, m.Stream))
 		return
@@ -255,7 +252,7 @@ func (r *Replica) onReset(from chain.ReplicaID, m *Reset) {
 func (r *Replica) tickUp() {
 	r.up.gapReported = false
 	if pred := r.state.Config.Pred(r.cfg.Self); r.up.ch.Accept == 0 && !pred.IsZero() {
-		r.send(pred, &Reset{Channel{Epoch: r.state.Config.Epoch, Accept: packNumber(r.state.Boot, 0)}})
+		r.out.send(pred, &Reset{Channel{Epoch: r.state.Config.Epoch, Accept: packNumber(r.state.Boot, 0)}})
 	}
 }
 
@@ -266,7 +263,7 @@ func (r *Replica) checkStream(from chain.ReplicaID, ch Channel) bool {
 		return true
 	}
 	if from == r.state.Config.Pred(r.cfg.Self) {
-		r.send(from, &Reset{Channel: ch})
+		r.out.send(from, &Reset{Channel: ch})
 	}
 	return false
 }
