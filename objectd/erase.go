@@ -2,6 +2,7 @@ package objectd
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -127,9 +128,10 @@ func (n *Node) renewEraseTask(d *disk, q EraseRequest) *eraseTask {
 	}
 	tasks.byBucket[q.Bucket] = t
 	if q.Leftovers != nil {
-		go n.awaitLeftovers(ctx, d, *q.Leftovers, &t.state)
+		search := &leftoverSearch{nodeView: &n.nodeView, replicas: &n.replicas, currentMap: n.currentMap, disk: d, check: *q.Leftovers, state: &t.state}
+		go search.run(ctx)
 	} else {
-		go n.eraseStore(ctx, d, &t.state)
+		go t.eraseStore(ctx, d, n.cfg.Logger)
 	}
 	return t
 }
@@ -143,14 +145,14 @@ func (tasks *eraseTasks) forget(bucket string, t *eraseTask) {
 	}
 }
 
-func (n *Node) eraseStore(ctx context.Context, d *disk, state *atomic.Pointer[EraseState]) {
+func (t *eraseTask) eraseStore(ctx context.Context, d *disk, log *slog.Logger) {
 	began := time.Now()
 	if err := d.use(func() error { return d.st.Erase(ctx) }); err != nil {
-		state.Store(&EraseState{Reason: EraseFailed, Detail: err.Error()})
+		t.state.Store(&EraseState{Reason: EraseFailed, Detail: err.Error()})
 		return
 	}
-	n.cfg.Logger.Info("deleted data erased", "store", d.id.String(), "took", time.Since(began))
-	state.Store(&EraseState{Reason: EraseDone})
+	log.Info("deleted data erased", "store", d.id.String(), "took", time.Since(began))
+	t.state.Store(&EraseState{Reason: EraseDone})
 }
 
 // eraseStateOf describes a running erasure. It estimates the end from the rate so far.

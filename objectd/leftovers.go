@@ -33,67 +33,6 @@ const (
 
 var errOldMap = errors.New("the node has no current map yet")
 
-// awaitLeftovers repeats a check until it finds nothing, and stores each result in state.
-func (n *Node) awaitLeftovers(ctx context.Context, d *disk, q LeftoverCheck, state *atomic.Pointer[EraseState]) {
-	awaitRetry := func(err error) bool {
-		state.Store(&EraseState{Reason: EraseWorking, Detail: err.Error()})
-		return !d.hasFailed() && n.pauseUnless(ctx.Done(), leftoverPause)
-	}
-	for {
-		began := time.Now()
-		found, err := n.findLeftover(ctx, d, q, awaitRetry)
-		if err != nil {
-			found = EraseState{Reason: EraseWorking, Detail: err.Error()}
-		}
-		state.Store(&found)
-		if found.Reason == EraseDone || d.hasFailed() || !n.pauseUnless(ctx.Done(), max(leftoverPause, time.Since(began))) {
-			return
-		}
-	}
-}
-
-// findLeftover returns the first leftover of a disk, or EraseDone. It looks at the open chunks, the sealed ones and the quarantine in
-// this order, because chunks move that way. A check can take days, so a failed query is repeated for as long as awaitRetry returns true.
-func (n *Node) findLeftover(ctx context.Context, d *disk, q LeftoverCheck, awaitRetry func(error) bool) (EraseState, error) {
-	m := n.currentMap()
-	if m == nil || m.Version < q.MapVersion {
-		return EraseState{}, errOldMap
-	}
-	for _, key := range d.st.Keys(chain.KindIndex) {
-		if reason := n.whyNotServing(m, d, key); reason != EraseDone {
-			return EraseState{Reason: reason, Chain: key.Chain}, nil
-		}
-	}
-	for _, key := range d.st.Keys(chain.KindData) {
-		for _, h := range d.st.OpenChunks(key) {
-			found, err := n.isLeftover(h, q)
-			if found || err != nil {
-				return EraseState{Reason: EraseOrphan, Chain: key.Chain}, err
-			}
-		}
-	}
-	for _, key := range d.st.Keys(chain.KindData) {
-		found, err := n.hasOrphan(ctx, d, key, q, awaitRetry)
-		if err != nil {
-			return EraseState{}, err
-		}
-		if !found {
-			continue
-		}
-		reason := n.whyNotServing(m, d, key)
-		if reason == EraseDone {
-			reason = EraseOrphan
-		}
-		return EraseState{Reason: reason, Chain: key.Chain}, nil
-	}
-	for {
-		state, err := n.findQuarantinedLeftover(d, q)
-		if err == nil || !awaitRetry(err) {
-			return state, err
-		}
-	}
-}
-
 // currentMap returns the newest map, or nil until a leader has confirmed one.
 func (n *Node) currentMap() *chain.Map {
 	n.mapMu.Lock()
@@ -104,25 +43,100 @@ func (n *Node) currentMap() *chain.Map {
 	return n.Map()
 }
 
+// leftoverSearch carries out one LeftoverCheck on one disk.
+//
+// Invariant: it changes nothing but state, and stores EraseDone only after a whole pass has found nothing.
+type leftoverSearch struct {
+	*nodeView
+	replicas   *replicaSet
+	currentMap func() *chain.Map
+	disk       *disk
+	check      LeftoverCheck
+	state      *atomic.Pointer[EraseState]
+}
+
+// run repeats the check until it finds nothing, and stores each result in state.
+func (s *leftoverSearch) run(ctx context.Context) {
+	for {
+		began := time.Now()
+		found, err := s.findLeftover(ctx)
+		if err != nil {
+			found = EraseState{Reason: EraseWorking, Detail: err.Error()}
+		}
+		s.state.Store(&found)
+		if found.Reason == EraseDone || s.disk.hasFailed() || !s.pauseUnless(ctx.Done(), max(leftoverPause, time.Since(began))) {
+			return
+		}
+	}
+}
+
+// awaitRetry records a failed query, and pauses. It reports whether to repeat the query.
+func (s *leftoverSearch) awaitRetry(ctx context.Context, err error) bool {
+	s.state.Store(&EraseState{Reason: EraseWorking, Detail: err.Error()})
+	return !s.disk.hasFailed() && s.pauseUnless(ctx.Done(), leftoverPause)
+}
+
+// findLeftover returns the first leftover of the disk, or EraseDone. It looks at the open chunks, the sealed ones and the quarantine in
+// this order, because chunks move that way. A check can take days, so a failed query is repeated for as long as awaitRetry returns true.
+func (s *leftoverSearch) findLeftover(ctx context.Context) (EraseState, error) {
+	m := s.currentMap()
+	if m == nil || m.Version < s.check.MapVersion {
+		return EraseState{}, errOldMap
+	}
+	for _, key := range s.disk.st.Keys(chain.KindIndex) {
+		if reason := s.whyNotServing(m, key); reason != EraseDone {
+			return EraseState{Reason: reason, Chain: key.Chain}, nil
+		}
+	}
+	for _, key := range s.disk.st.Keys(chain.KindData) {
+		for _, h := range s.disk.st.OpenChunks(key) {
+			found, err := s.isLeftover(h)
+			if found || err != nil {
+				return EraseState{Reason: EraseOrphan, Chain: key.Chain}, err
+			}
+		}
+	}
+	for _, key := range s.disk.st.Keys(chain.KindData) {
+		found, err := s.hasOrphan(ctx, key)
+		if err != nil {
+			return EraseState{}, err
+		}
+		if !found {
+			continue
+		}
+		reason := s.whyNotServing(m, key)
+		if reason == EraseDone {
+			reason = EraseOrphan
+		}
+		return EraseState{Reason: reason, Chain: key.Chain}, nil
+	}
+	for {
+		state, err := s.findQuarantinedLeftover()
+		if err == nil || !s.awaitRetry(ctx, err) {
+			return state, err
+		}
+	}
+}
+
 // whyNotServing returns EraseDone for a replica that serves. It has all that its chain has committed.
-func (n *Node) whyNotServing(m *chain.Map, d *disk, key store.Key) EraseReason {
-	c, id := m.Chains[key.Chain], chain.ReplicaID{Store: d.id, Incarnation: key.Incarnation}
+func (s *leftoverSearch) whyNotServing(m *chain.Map, key store.Key) EraseReason {
+	c, id := m.Chains[key.Chain], chain.ReplicaID{Store: s.disk.id, Incarnation: key.Incarnation}
 	switch {
 	case c.IsSyncing(id):
 		return EraseJoining
-	case c.Position(id) < 0 || n.replicas.lookup(address{key.Chain, id}) == nil:
+	case c.Position(id) < 0 || s.replicas.lookup(address{key.Chain, id}) == nil:
 		return EraseFormer
 	}
 	return EraseDone
 }
 
 // hasOrphan reports whether a data replica has a chunk that isLeftover selects.
-func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q LeftoverCheck, awaitRetry func(error) bool) (bool, error) {
+func (s *leftoverSearch) hasOrphan(ctx context.Context, key store.Key) (bool, error) {
 	for after, more := (chain.ChunkID{}), true; more; {
 		began := time.Now()
 		var chunks []data.Chunk
-		err := d.use(func() (err error) {
-			chunks, more, err = d.st.List(key, after, leftoverPage)
+		err := s.disk.use(func() (err error) {
+			chunks, more, err = s.disk.st.List(key, after, leftoverPage)
 			return err
 		})
 		if err != nil {
@@ -130,7 +144,7 @@ func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q Leftover
 		}
 		var found bool
 		for i := range chunks {
-			found, err = n.isLeftover(chunks[i].Header, q)
+			found, err = s.isLeftover(chunks[i].Header)
 			if found {
 				return true, nil
 			}
@@ -140,13 +154,13 @@ func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q Leftover
 			after = chunks[i].Header.ID
 		}
 		if err != nil {
-			if !awaitRetry(err) {
+			if !s.awaitRetry(ctx, err) {
 				return false, err
 			}
 			more = true // it lists the chunk again, which may be gone by now
 			continue
 		}
-		if !n.pauseUnless(ctx.Done(), leftoverRestFactor*time.Since(began)) {
+		if !s.pauseUnless(ctx.Done(), leftoverRestFactor*time.Since(began)) {
 			return false, store.ErrClosed
 		}
 	}
@@ -154,22 +168,22 @@ func (n *Node) hasOrphan(ctx context.Context, d *disk, key store.Key, q Leftover
 }
 
 // isLeftover reports whether a check covers a chunk, and no row refers to it.
-func (n *Node) isLeftover(h data.Header, q LeftoverCheck) (bool, error) {
-	if h.Bucket != q.Bucket || h.Stamp >= q.Before {
+func (s *leftoverSearch) isLeftover(h data.Header) (bool, error) {
+	if h.Bucket != s.check.Bucket || h.Stamp >= s.check.Before {
 		return false, nil
 	}
-	referenced, err := n.cfg.HasRow(h)
+	referenced, err := s.cfg.HasRow(h)
 	return err == nil && !referenced, err
 }
 
-func (n *Node) findQuarantinedLeftover(d *disk, q LeftoverCheck) (EraseState, error) {
+func (s *leftoverSearch) findQuarantinedLeftover() (EraseState, error) {
 	state := EraseState{Reason: EraseDone}
 	var askErr error
-	_, err := d.eachQuarantined(func(_ chain.StoreID, c store.QuarantinedChunk) bool {
+	_, err := s.disk.eachQuarantined(func(_ chain.StoreID, c store.QuarantinedChunk) bool {
 		var found bool
-		found, askErr = n.isLeftover(c.Header, q)
+		found, askErr = s.isLeftover(c.Header)
 		if found {
-			state = EraseState{Reason: EraseQuarantined, Chain: c.Key.Chain, Until: c.Since.Add(n.cfg.QuarantineGrace)}
+			state = EraseState{Reason: EraseQuarantined, Chain: c.Key.Chain, Until: c.Since.Add(s.cfg.QuarantineGrace)}
 		}
 		return !found && askErr == nil
 	})

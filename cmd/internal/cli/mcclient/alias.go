@@ -58,19 +58,19 @@ func (c *client) setAlias(name string, a alias, checkKeys bool) error {
 			return fmt.Errorf("check the keys at %s: %w", a.URL, err)
 		}
 	}
-	aliases, err := c.loadAliases()
+	aliases, err := c.config.loadAliases()
 	if err != nil {
 		return err
 	}
 	if aliases[name] != a { // a health check that repeats this must not undo the concurrent change of a script
 		aliases[name] = a
-		err = c.saveAliases(aliases)
+		err = c.config.saveAliases(aliases)
 	}
 	return c.report(err, fmt.Sprintf("Added `%s` successfully.", name), object{"alias": name, "URL": a.URL})
 }
 
 func (c *client) listAliases(args []string) error {
-	aliases, err := c.loadAliases()
+	aliases, err := c.config.loadAliases()
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (c *client) listAliases(args []string) error {
 var predefined = []string{"local", "play", "s3", "gcs"}
 
 func (c *client) removeAlias(args []string) error {
-	aliases, err := c.loadAliases()
+	aliases, err := c.config.loadAliases()
 	if err != nil {
 		return err
 	}
@@ -108,5 +108,5 @@ func (c *client) removeAlias(args []string) error {
 		return noAlias(name)
 	}
 	delete(aliases, name)
-	return c.report(c.saveAliases(aliases), fmt.Sprintf("Removed `%s` successfully.", name), object{"alias": name})
+	return c.report(c.config.saveAliases(aliases), fmt.Sprintf("Removed `%s` successfully.", name), object{"alias": name})
 }

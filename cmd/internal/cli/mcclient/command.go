@@ -38,7 +38,7 @@ func Command(env cli.Env) *cobra.Command {
 		Long: "Run the commands of MinIO's client that setup scripts and health checks use. `catena mc --help` lists them.\n" +
 			"A link to catena with the name mc does the same.",
 		RunE: func(outer *cobra.Command, args []string) error {
-			c := &client{env: env, ctx: outer.Context(), stdin: outer.InOrStdin(), hosts: map[string]*host{}}
+			c := &client{env: env, ctx: outer.Context(), stdin: outer.InOrStdin(), hosts: map[string]*host{}, config: configuration{env: env}}
 			return c.run(args)
 		},
 	}
@@ -53,7 +53,7 @@ type client struct {
 	stdin io.Reader
 	hosts map[string]*host // by alias
 
-	configDir      string
+	config         configuration
 	json, insecure bool
 
 	output sync.Mutex
@@ -70,7 +70,7 @@ func (c *client) run(args []string) error {
 		return nil
 	}
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		err = fmt.Errorf("%w; put the CA's certificate into %s", err, c.caFolder())
+		err = fmt.Errorf("%w; put the CA's certificate into %s", err, c.config.caFolder())
 	}
 	if c.json {
 		c.print("", object{"status": "error", "error": object{"message": err.Error()}})
@@ -106,7 +106,7 @@ func (c *client) newRoot() *cobra.Command {
 		return fmt.Errorf("%w; `%s --help` lists what Catena's mc supports", err, cmd.CommandPath())
 	})
 	flags := root.PersistentFlags()
-	flags.StringVarP(&c.configDir, "config-dir", "C", c.env.Environ.Get("MC_CONFIG_DIR"), "the `folder` of the aliases and of certs/CAs, instead of ~/.mc")
+	flags.StringVarP(&c.config.dir, "config-dir", "C", c.env.Environ.Get("MC_CONFIG_DIR"), "the `folder` of the aliases and of certs/CAs, instead of ~/.mc")
 	flags.BoolVar(&c.json, "json", c.isOn("MC_JSON"), jsonUsage)
 	flags.BoolVar(&c.insecure, "insecure", c.isOn("MC_INSECURE"), "do not verify the server's certificate")
 	flags.BoolP("quiet", "q", false, "not needed: there is no progress bar")

@@ -1,6 +1,7 @@
 package mcclient
 
 import (
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 
 	"catena/cmd/internal/base/input"
+	"catena/cmd/internal/cli"
 )
 
 // alias is a server with its keys, as MinIO's client stores it in config.json.
@@ -36,10 +38,19 @@ const (
 
 var aliasName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]*$`)
 
+// configuration finds the aliases and the trusted CAs, in the environment and in a folder that MinIO's client may share.
+//
+// Invariant: it caches nothing, so each call sees the flags and the files as they are then.
+type configuration struct {
+	env cli.Env
+	// dir is the folder that the user has named; empty for the default.
+	dir string
+}
+
 // folder returns the folder of the configuration.
-func (c *client) folder() string {
-	if c.configDir != "" {
-		return c.configDir
+func (c *configuration) folder() string {
+	if c.dir != "" {
+		return c.dir
 	}
 	inHome, fallback := filepath.Join("/", c.env.Environ.Get("HOME"), ".mc"), c.env.Environ.Get(fallbackVariable)
 	if fallback == "" {
@@ -56,7 +67,7 @@ func (c *client) folder() string {
 }
 
 // isAbsent reports whether a file of the configuration does not exist for this user. Under an arbitrary uid, HOME may be another's.
-func (c *client) isAbsent(err error) bool {
+func (c *configuration) isAbsent(err error) bool {
 	if errors.Is(err, fs.ErrPermission) {
 		_, err = os.ReadDir(c.folder())
 		return err != nil
@@ -65,7 +76,7 @@ func (c *client) isAbsent(err error) bool {
 }
 
 // loadAliases returns the stored aliases. It also works on a read-only file system.
-func (c *client) loadAliases() (map[string]alias, error) {
+func (c *configuration) loadAliases() (map[string]alias, error) {
 	name := filepath.Join(c.folder(), "config.json")
 	data, err := os.ReadFile(name)
 	if c.isAbsent(err) {
@@ -88,7 +99,7 @@ func (c *client) loadAliases() (map[string]alias, error) {
 }
 
 // saveAliases replaces the file atomically, with one that only its owner can read.
-func (c *client) saveAliases(aliases map[string]alias) error {
+func (c *configuration) saveAliases(aliases map[string]alias) error {
 	data, _ := json.MarshalIndent(object{"version": "10", "aliases": aliases}, "", "\t") // it has only strings
 	err := os.MkdirAll(c.folder(), 0o700)
 	if err == nil {
@@ -101,7 +112,7 @@ func (c *client) saveAliases(aliases map[string]alias) error {
 }
 
 // findAlias returns an alias from the environment, or else from the file.
-func (c *client) findAlias(name string) (a alias, found bool, err error) {
+func (c *configuration) findAlias(name string) (a alias, found bool, err error) {
 	if !aliasName.MatchString(name) {
 		return a, false, nil
 	}
@@ -111,6 +122,29 @@ func (c *client) findAlias(name string) (a alias, found bool, err error) {
 	aliases, err := c.loadAliases()
 	a, found = aliases[name]
 	return a, found, err
+}
+
+func (c *configuration) caFolder() string { return filepath.Join(c.folder(), "certs", "CAs") }
+
+// trustedCAs returns the system's CAs and those in certs/CAs.
+func (c *configuration) trustedCAs() (*x509.CertPool, error) {
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	dir := c.caFolder()
+	files, err := os.ReadDir(dir)
+	if err != nil && !c.isAbsent(err) {
+		return nil, err
+	}
+	for _, f := range files {
+		pem, err := os.ReadFile(filepath.Join(dir, f.Name()))
+		if errors.Is(err, os.ErrPermission) {
+			c.env.Warn(err.Error())
+		}
+		pool.AppendCertsFromPEM(pem) // a mounted secret also has folders and keys
+	}
+	return pool, nil
 }
 
 // parseHostVariable parses SCHEME://ACCESS:SECRET[:TOKEN]@HOST. The keys are not escaped, and may contain @ and /.

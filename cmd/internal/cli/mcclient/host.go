@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"encoding/xml"
@@ -15,8 +14,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -49,7 +46,7 @@ func (c *client) connect(name string, a alias) (*host, error) {
 		return nil, err
 	}
 	if secure {
-		roots, err := c.trustedCAs()
+		roots, err := c.config.trustedCAs()
 		if err != nil {
 			return nil, err
 		}
@@ -62,35 +59,12 @@ func (c *client) connect(name string, a alias) (*host, error) {
 	return &host{Client: s3, alias: a, name: name, ctx: c.ctx, transport: transport}, err
 }
 
-func (c *client) caFolder() string { return filepath.Join(c.folder(), "certs", "CAs") }
-
-// trustedCAs returns the system's CAs and those in certs/CAs.
-func (c *client) trustedCAs() (*x509.CertPool, error) {
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
-	dir := c.caFolder()
-	files, err := os.ReadDir(dir)
-	if err != nil && !c.isAbsent(err) {
-		return nil, err
-	}
-	for _, f := range files {
-		pem, err := os.ReadFile(filepath.Join(dir, f.Name()))
-		if errors.Is(err, os.ErrPermission) {
-			c.env.Warn(err.Error())
-		}
-		pool.AppendCertsFromPEM(pem) // a mounted secret also has folders and keys
-	}
-	return pool, nil
-}
-
 // findHost returns the server of an alias, or nil if there is no such alias.
 func (c *client) findHost(name string) (*host, error) {
 	if h := c.hosts[name]; h != nil {
 		return h, nil
 	}
-	a, found, err := c.findAlias(name)
+	a, found, err := c.config.findAlias(name)
 	if !found {
 		return nil, err
 	}
