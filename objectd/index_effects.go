@@ -18,8 +18,8 @@ const (
 	// pageRows and pageBytes limit a snapshot page, which should amortize a seek and a sync.
 	pageRows  = 8192
 	pageBytes = 4 << 20
-	// sweepAfter is far more than the payloads of a page take from a cache or an SSD, and a tenth of what their seeks take.
-	sweepAfter = 200 * time.Millisecond
+	// logScanAfter is far more than the payloads of a page take from a cache or an SSD, and a tenth of what their seeks take.
+	logScanAfter = 200 * time.Millisecond
 	// backlogBytes limits a read of missed entries. They share a connection with the writes of clients.
 	backlogBytes = 1 << 20
 )
@@ -166,7 +166,7 @@ func (r *indexReplica) pageQuery(from []byte) store.PageQuery {
 	m := r.node.Map()
 	isSSD := slices.ContainsFunc(m.Stores, func(s chain.Store) bool { return s.ID == r.disk.id && s.Class == chain.ClassSSD })
 	if m.Feature >= chain.FeatureDiskOrder && !isSSD {
-		q.SweepAfter = sweepAfter
+		q.LogScanAfter = logScanAfter
 	}
 	return q
 }

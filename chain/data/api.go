@@ -24,8 +24,9 @@ type Header struct {
 // Sums are the checksums of a chunk: the CRC32C of each 64 KiB block, in order.
 type Sums []uint32
 
-// FeedID identifies an unbroken stream of changes from a source to a joiner by the source, its boot
+// FeedID identifies a join stream by the source, its boot
 // number, and a counter within that start. The zero value means none.
+// The name has nothing to do with a feed of events.
 type FeedID struct {
 	Source chain.ReplicaID
 	Boot   uint64
@@ -40,7 +41,7 @@ type State struct {
 	Boot uint64
 	// CommitPath is the joiner on this tail's commit path in Config.Epoch.
 	CommitPath chain.ReplicaID
-	// Feed is the feed to which SyncedTo applies. In another feed, the scan starts over.
+	// Feed is the stream to which SyncedTo applies. In another stream, the scan starts over.
 	Feed FeedID
 	// SyncedTo is the progress of a joiner's scan of its source, for resuming after a restart.
 	// SyncDone reports that the scan is complete.

@@ -28,11 +28,11 @@ func MarshalState(s *State) []byte {
 		putReplica(&e, 3, s.CommitPath)
 	}
 	if s.Feed != (FeedID{}) {
-		var feed codec.Encoder
-		putReplica(&feed, 1, s.Feed.Source)
-		feed.Uint(2, s.Feed.Boot)
-		feed.Uint(3, s.Feed.N)
-		e.Raw(4, feed.B)
+		var stream codec.Encoder
+		putReplica(&stream, 1, s.Feed.Source)
+		stream.Uint(2, s.Feed.Boot)
+		stream.Uint(3, s.Feed.N)
+		e.Raw(4, stream.B)
 	}
 	if s.SyncedTo != (chain.ChunkID{}) {
 		putChunkID(&e, 5, s.SyncedTo)
@@ -76,7 +76,7 @@ func UnmarshalState(b []byte) (s State, err error) {
 		case 3:
 			return decodeReplica(&s.CommitPath, f)
 		case 4:
-			return f.Fields(func(f codec.Field) error { return decodeFeed(&s.Feed, f) })
+			return f.Fields(func(f codec.Field) error { return decodeStreamID(&s.Feed, f) })
 		case 5:
 			return decodeChunkID(&s.SyncedTo, f)
 		case 6:
@@ -113,7 +113,7 @@ func decodeHeader(h *Header, f codec.Field) error {
 	return nil
 }
 
-func decodeFeed(id *FeedID, f codec.Field) error {
+func decodeStreamID(id *FeedID, f codec.Field) error {
 	switch f.Num {
 	case 1:
 		return decodeReplica(&id.Source, f)

@@ -393,7 +393,7 @@ func (cp *copier) release(c *chunkCopy) {
 	c.reserved = false
 }
 
-// dropAll drops all copies, because their source or feed has changed.
+// dropAll drops all copies, because their source or stream has changed.
 func (cp *copier) dropAll() {
 	for _, c := range slices.Clone(cp.queue) {
 		cp.release(c)

@@ -75,7 +75,7 @@ func TestDigestsNeverChange(t *testing.T) {
 }
 
 // Regression: the joiner compared a chunk whose quarantine was not yet durable, and was promoted without it.
-func TestAScanWaitsForTheQuarantinesOfAnEarlierFeed(t *testing.T) {
+func TestAScanWaitsForTheQuarantinesOfAnEarlierStream(t *testing.T) {
 	for _, withDigests := range []bool{true, false} {
 		t.Run(fmt.Sprint("digests=", withDigests), func(t *testing.T) {
 			g := joining(t, 10)
@@ -107,7 +107,7 @@ func TestAScanWaitsForTheQuarantinesOfAnEarlierFeed(t *testing.T) {
 			g.restart(1)
 			g.configure(config(2, []int{1, 2}, 3))
 			g.pass(60 * chain.Second)
-			require.True(t, g.syncHeld[2], "the early feed has quarantined the chunk")
+			require.True(t, g.syncHeld[2], "the early stream has quarantined the chunk")
 			g.lose = nil
 			g.pass(5 * chain.Second)
 			require.Contains(t, tail.sealed, cid(19))

@@ -4,9 +4,9 @@
 // answer a read.
 //
 // Terms: an operation is an open chunk, clone, removal or probe on its way down the chain. A link is
-// the ordered stream between two neighbours, for one epoch and one start of each. A feed is
-// the unbroken stream of changes from a tail to a joiner. The backlog holds the changes that the
-// joiner has not confirmed.
+// the ordered connection between two neighbours, for one epoch and one start of each. A join stream is
+// the unbroken sequence of changes from a tail to a joiner. Exported names call it a feed. The backlog
+// holds the changes that the joiner has not confirmed.
 //
 // Guarantees:
 //   - After a seal or clone succeeds, the caller's bytes are on the disk of every Serving replica of

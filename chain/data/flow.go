@@ -12,7 +12,7 @@ func (r *Replica) startDownstream(o *op, body Body) {
 		return
 	}
 	if r.role.isTail() {
-		isAdmitted := r.feeder.admit(o)
+		isAdmitted := r.streamer.admit(o)
 		if !isAdmitted {
 			return
 		}
@@ -24,7 +24,7 @@ func (r *Replica) startDownstream(o *op, body Body) {
 // forward sends a subsequent message of an operation that the next replica knows.
 func (r *Replica) forward(o *op, body Body) {
 	if o.forwarded && r.role.isTail() && !r.links.ackNeedsNext() && r.links.down.outstanding() > r.cfg.ReplicaInflight {
-		r.feeder.withdraw(o)
+		r.streamer.withdraw(o)
 	}
 	if o.forwarded {
 		r.links.send(r.links.down, o, body)
@@ -33,7 +33,7 @@ func (r *Replica) forward(o *op, body Body) {
 
 func (r *Replica) handleDone(n uint64) {
 	if r.role.isTail() {
-		r.feeder.confirmOp(n)
+		r.streamer.confirmOp(n)
 	}
 	if o := r.ops.get(n); o != nil && o.forwarded {
 		o.downDone, o.progressAt = true, r.out.now
@@ -44,7 +44,7 @@ func (r *Replica) handleDone(n uint64) {
 func (r *Replica) handleFailed(m MsgFailed) {
 	o := r.ops.get(m.Op)
 	if r.role.isTail() {
-		r.feedFailed(m, o)
+		r.joinerFailed(m, o)
 		return
 	}
 	if o != nil {
@@ -52,16 +52,16 @@ func (r *Replica) handleFailed(m MsgFailed) {
 	}
 }
 
-// handleFeed ends a joiner's operations, because its source starts or resumes a feed.
-func (r *Replica) handleFeed(m MsgFeed) {
+// handleStreamStart ends a joiner's operations, because its source starts or resumes a stream.
+func (r *Replica) handleStreamStart(m MsgFeed) {
 	if !r.role.isJoiner() {
 		return
 	}
-	// Everything before the feed is in its backlog or invalid.
+	// Everything before the stream is in its backlog or invalid.
 	for _, o := range r.ops.inOrder() {
 		r.fail(o, chain.RefusedUnknown, "the source started a new feed", notifyNone)
 	}
-	r.join.enterFeed(m)
+	r.join.enterStream(m)
 }
 
 // handleBacklog handles chunks that were not sent as operations, and removals that did not reach
@@ -82,36 +82,36 @@ func (r *Replica) handleBacklog(m MsgBacklog) {
 	r.copier.start()
 }
 
-// feedFailed handles an operation that the joiner gave up. Its chunk goes to the backlog, unless
+// joinerFailed handles an operation that the joiner gave up. Its chunk goes to the backlog, unless
 // the operation itself can still fail without effect.
-func (r *Replica) feedFailed(m MsgFailed, o *op) {
-	if !r.feeder.hasFeed() {
+func (r *Replica) joinerFailed(m MsgFailed, o *op) {
+	if !r.streamer.hasStream() {
 		return
 	}
 	if o != nil {
 		o.forwarded = false
 		r.links.down.purge(o)
 		if r.links.ackNeedsNext() && o.kind == opChunk && !o.committed {
-			r.feeder.forgetOp(m.Op)
+			r.streamer.forgetOp(m.Op)
 			r.fail(o, m.Kind, "the joiner: "+m.Detail, notifyUp)
 			return
 		}
 		r.checkOpened(o)
 	}
-	r.feeder.replaceWithBacklog(m.Op)
+	r.streamer.replaceWithBacklog(m.Op)
 }
 
 // handleBacklogDone finishes the operations whose changes the joiner has confirmed as part of its backlog.
 func (r *Replica) handleBacklogDone(m MsgBacklogDone) {
-	isFeeding := r.feeder.confirmBacklog(m)
-	if !isFeeding {
+	isStreaming := r.streamer.confirmBacklog(m)
+	if !isStreaming {
 		return
 	}
 	for _, o := range r.ops.inOrder() {
-		if !o.forwarded && !o.downDone && r.feeder.doneByBacklog(o) {
+		if !o.forwarded && !o.downDone && r.streamer.doneByBacklog(o) {
 			o.downDone = true
 			r.checkDone(o)
 		}
 	}
-	r.feeder.reportInSync()
+	r.streamer.reportInSync()
 }

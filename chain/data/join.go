@@ -9,7 +9,7 @@ import (
 // joiner is the joiner's side of joining. It compares its own chunks with its source's, page by page (see scan.go), has the copier
 // fetch what is missing, and records its progress in the state. order.go has its passes.
 //
-// Invariant: the scan runs only within a feed. So a chunk that the joiner has, and that the source neither lists nor is creating,
+// Invariant: the scan runs only within a stream. So a chunk that the joiner has, and that the source neither lists nor is creating,
 // does not exist on the source.
 type joiner struct {
 	cfg    *Config
@@ -22,36 +22,36 @@ type joiner struct {
 	copier *copier
 
 	scan scan
-	feedProgress
-	// mayHaveRemoved is set if this replica may have missed removals, because it is older than its feed.
+	streamProgress
+	// mayHaveRemoved is set if this replica may have missed removals, because it is older than its stream.
 	mayHaveRemoved bool
 	// hasStartedFullScan is set if a scan from the beginning has started in this start, and hasEndedFullScan once it has ended.
 	hasStartedFullScan, hasEndedFullScan bool
 }
 
-// feedProgress is the part of a joiner's state that ends with its feed.
-type feedProgress struct {
-	// feeding is set once this replica receives all changes. Only then does the scan start;
-	// otherwise it would miss a chunk sealed between the list and the feed.
-	feeding bool
+// streamProgress is the part of a joiner's state that ends with its stream.
+type streamProgress struct {
+	// isStreaming is set once this replica receives all changes. Only then does the scan start;
+	// otherwise it would miss a chunk sealed between the list and the stream.
+	isStreaming bool
 	// awaitsQuarantine is set from then on until the scan begins.
 	awaitsQuarantine bool
-	// comparedAll is set once the scan has compared all chunks that this replica had before the feed. Later pages only add chunks.
+	// comparedAll is set once the scan has compared all chunks that this replica had before the stream. Later pages only add chunks.
 	comparedAll bool
 	// reportedAt is when report last ran.
 	reportedAt chain.Instant
 	order      order
 }
 
-// leaveFeed forgets all that is not in the state record. The copies must have been dropped.
-func (j *joiner) leaveFeed() {
-	j.feedProgress = feedProgress{}
+// leaveStream forgets all that is not in the state record. The copies must have been dropped.
+func (j *joiner) leaveStream() {
+	j.streamProgress = streamProgress{}
 	j.scan.reset()
 }
 
 // endEpoch keeps the recorded progress only if this replica is a joiner in the next configuration.
 func (j *joiner) endEpoch(next *chain.Config) {
-	j.leaveFeed()
+	j.leaveStream()
 	if s := &j.disk.state; !next.IsSyncing(j.role.self) {
 		s.Feed, s.SyncedTo, s.SyncDone, s.PassedTo = FeedID{}, chain.ChunkID{}, false, 0
 	}
@@ -66,15 +66,15 @@ func (j *joiner) takeFullScan() bool {
 
 // mayHaveExtraChunks reports whether the joiner may have missed removals that the scan has not found yet.
 func (j *joiner) mayHaveExtraChunks() bool {
-	return j.mayHaveRemoved && !(j.feeding && (j.comparedAll || j.disk.state.SyncDone))
+	return j.mayHaveRemoved && !(j.isStreaming && (j.comparedAll || j.disk.state.SyncDone))
 }
 
 func (j *joiner) tick() { j.scan.tick() }
 
-// askFeed asks the source to start a feed.
-func (j *joiner) askFeed() {
+// askStream asks the source to start a stream.
+func (j *joiner) askStream() {
 	j.copier.dropAll()
-	j.leaveFeed()
+	j.leaveStream()
 	j.links.send(j.links.up, nil, MsgJoin{Feed: j.disk.state.Feed})
 	j.report()
 }
@@ -94,11 +94,11 @@ func (j *joiner) repeatReport() {
 	}
 }
 
-// enterFeed starts or resumes the scan, once the source sends all changes.
-func (j *joiner) enterFeed(m MsgFeed) {
+// enterStream starts or resumes the scan, once the source sends all changes.
+func (j *joiner) enterStream(m MsgFeed) {
 	j.copier.dropAll()
-	j.leaveFeed()
-	j.feeding = true
+	j.leaveStream()
+	j.isStreaming = true
 	s := &j.disk.state
 	if !m.Resume {
 		j.hasStartedFullScan, j.hasEndedFullScan = true, false
@@ -119,7 +119,7 @@ func (j *joiner) enterFeed(m MsgFeed) {
 	j.startFirstPage()
 }
 
-// startFirstPage begins the scan of a feed, once the quarantines of earlier feeds are durable. Until then the store still lists their
+// startFirstPage begins the scan of a stream, once the quarantines of earlier streams are durable. Until then the store still lists their
 // chunks, and the source may have got these back since.
 func (j *joiner) startFirstPage() {
 	if j.awaitsQuarantine && !j.disk.isQuarantining() {
@@ -241,21 +241,21 @@ func (j *joiner) checkPage() {
 
 // scanDone reports to the source that everything it listed is durable here.
 func (j *joiner) scanDone() {
-	if j.role.isJoiner() && j.feeding && j.scan.phase == scanEnd && j.disk.state.SyncDone {
+	if j.role.isJoiner() && j.isStreaming && j.scan.phase == scanEnd && j.disk.state.SyncDone {
 		j.hasEndedFullScan = j.hasStartedFullScan
 		j.links.send(j.links.up, nil, MsgScanned{Feed: j.disk.state.Feed})
 	}
 }
 
 // isCompared reports whether the joiner's copy of a chunk, if it has one, was compared with the
-// source's in this feed.
+// source's in this stream.
 func (j *joiner) isCompared(id chain.ChunkID) bool {
 	return j.disk.state.SyncDone || id.Compare(j.disk.state.SyncedTo) <= 0 || j.order.hasBegun && j.copier.get(id) == nil
 }
 
 // confirmRemovals confirms removals from the backlog that are durable.
 func (j *joiner) confirmRemovals(ids []chain.ChunkID) {
-	if j.role.isJoiner() && j.feeding {
+	if j.role.isJoiner() && j.isStreaming {
 		j.links.send(j.links.up, nil, MsgBacklogDone{Removed: ids})
 	}
 }

@@ -283,7 +283,7 @@ func TestLateSealOfARemovedChunkStaysOutOfTheBacklog(t *testing.T) {
 	require.Empty(t, g.has(1, 100))
 }
 
-// A new feed begins with the removals in progress. If they exceeded MaxBacklog, it started over until the stack overflowed.
+// A new stream begins with the removals in progress. If they exceeded MaxBacklog, it started over until the stack overflowed.
 func TestRemovalsInProgressMayExceedTheBacklog(t *testing.T) {
 	g := joining(t, 3)
 	g.configure(config(2, []int{1, 2}, 3))
@@ -299,9 +299,9 @@ func TestRemovalsInProgressMayExceedTheBacklog(t *testing.T) {
 	require.True(t, g.reported(2, 2))
 }
 
-// A seal waited for the joiner while its chunk was removed. A new feed put the chunk back in the backlog, and the joiner
+// A seal waited for the joiner while its chunk was removed. A new stream put the chunk back in the backlog, and the joiner
 // asked for it without end.
-func TestNewFeedOmitsAWaitingSealOfARemovedChunk(t *testing.T) {
+func TestNewStreamOmitsAWaitingSealOfARemovedChunk(t *testing.T) {
 	g := joining(t, 0)
 	g.configure(config(2, []int{1, 2}, 3))
 	g.pass(chain.Second)
@@ -322,7 +322,7 @@ func TestNewFeedOmitsAWaitingSealOfARemovedChunk(t *testing.T) {
 	require.Equal(t, 1, g.nodes[1].r.Status().Operations, "the seal still waits")
 
 	g.nodes[1].r.cfg.MaxBacklog = 2
-	g.step(g.nodes[0], Remove{ID: 901, Chunks: []chain.ChunkID{cid(7), cid(8), cid(9)}}) // starts a new feed
+	g.step(g.nodes[0], Remove{ID: 901, Chunks: []chain.ChunkID{cid(7), cid(8), cid(9)}}) // starts a new stream
 	g.pass(chain.Second)
 	g.configure(config(3, []int{1, 2}, 3))
 	g.pass(3 * chain.Second)
@@ -345,16 +345,16 @@ func TestBacklogIsSentForAbortedOperation(t *testing.T) {
 	g.restart(0)
 	g.syncHeld[2] = false
 	g.pass(chain.Second)
-	require.Empty(t, g.nodes[1].r.feeder.feed.backlog)
+	require.Empty(t, g.nodes[1].r.streamer.stream.backlog)
 	g.reports = nil
 	g.pass(2 * chain.Second)
 	require.True(t, g.reported(2, 2))
 	require.Equal(t, []int{0, 1, 2}, g.has(1, 100))
 }
 
-// Found by the simulator: a new feed started while the joiner had a chunk open. The joiner did not
+// Found by the simulator: a new stream started while the joiner had a chunk open. The joiner did not
 // copy the chunk, because it waited for a write that never ended.
-func TestChunkOpenAtFeedRestartIsCopied(t *testing.T) {
+func TestChunkOpenAtStreamRestartIsCopied(t *testing.T) {
 	g := joining(t, 2)
 	g.nodes[1].r.cfg.MaxBacklog = 2
 	stopAfterPages(g, 0)
@@ -368,7 +368,7 @@ func TestChunkOpenAtFeedRestartIsCopied(t *testing.T) {
 	for i := range 6 {
 		require.NoError(t, g.put(0, 2, 30+i, 100))
 	}
-	require.Greater(t, g.nodes[1].r.feeder.feed.id.N, uint64(1), "the backlog was full")
+	require.Greater(t, g.nodes[1].r.streamer.stream.id.N, uint64(1), "the backlog was full")
 	g.lose = nil
 	g.step(g.nodes[0], Frame{ID: 700, Chunk: cid(1), Offset: 50, Bytes: b[50:]})
 	s := g.seal(0, cid(1), crc(b))
@@ -574,7 +574,7 @@ func TestCopyThatIsWrittenWronglyIsNotSealed(t *testing.T) {
 	require.Equal(t, []int{0, 1, 2}, g.has(11, 1000))
 }
 
-// A chunk was open before the feed started, was acknowledged without the joiner, and lies before
+// A chunk was open before the stream started, was acknowledged without the joiner, and lies before
 // the point that the joiner's scan has reached.
 func TestReportWaitsForUnprotectedBacklog(t *testing.T) {
 	g := joining(t, 6)

@@ -6,7 +6,7 @@ import (
 	"catena/chain"
 )
 
-// A link is one side of the ordered, reliable stream to a neighbour. It is valid for one epoch and
+// A link is one side of the ordered, reliable connection to a neighbour. It is valid for one epoch and
 // one start of each side, and refuses messages of older epochs and earlier starts. When the
 // neighbour restarts, both directions are reset, and everything in flight has failed.
 type link struct {
@@ -179,7 +179,7 @@ func (l *link) purge(o *op) {
 	o.inflight = 0
 }
 
-// onAck processes the neighbour's acknowledgement of this side's stream.
+// onAck processes the neighbour's acknowledgement of this side's packets.
 func (ls *links) onAck(l *link, h LinkHeader) {
 	l.free = h.Free
 	l.echoed = max(l.echoed, min(h.Echo, l.mark))

@@ -31,7 +31,7 @@ type (
 		LinkHeader
 		Config chain.Config
 	}
-	// Packet carries the next body of a link's ordered stream.
+	// Packet carries the next body in a link's order.
 	Packet struct {
 		LinkHeader
 		Seq  uint64
@@ -39,7 +39,7 @@ type (
 	}
 	// Ack acknowledges packets when there is nothing else to send.
 	Ack struct{ LinkHeader }
-	// Datagram carries a body outside the ordered stream.
+	// Datagram carries a body outside a link's order.
 	Datagram struct {
 		LinkHeader
 		Body Body
@@ -86,7 +86,7 @@ type (
 	}
 	// MsgProbe asks every replica to confirm the epoch.
 	MsgProbe struct{ Op uint64 }
-	// MsgFeed informs a joiner that it receives every change from here on.
+	// MsgFeed starts or resumes a join stream: the joiner receives every change from here on.
 	MsgFeed struct {
 		Feed FeedID
 		// Resume reports that the joiner's SyncedTo is still valid.
@@ -112,9 +112,9 @@ type (
 		Kind   chain.RefusalKind
 		Detail string
 	}
-	// MsgJoin requests a feed from the source, if possible the one to which SyncedTo applies.
+	// MsgJoin requests a stream from the source, if possible the one to which SyncedTo applies.
 	MsgJoin struct{ Feed FeedID }
-	// MsgScanned reports that the joiner has everything that the source listed in this feed.
+	// MsgScanned reports that the joiner has everything that the source listed in this stream.
 	MsgScanned struct{ Feed FeedID }
 	// MsgBacklogDone reports the changes of a MsgBacklog that are durable on the joiner.
 	MsgBacklogDone struct {

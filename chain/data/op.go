@@ -165,7 +165,7 @@ func (r *Replica) drop(o *op, notifyNext bool) {
 	r.links.down.purge(o)
 	if notifyNext && o.forwarded {
 		r.links.send(r.links.down, nil, MsgAbort{Op: o.n})
-		r.feeder.replaceWithBacklog(o.n)
+		r.streamer.replaceWithBacklog(o.n)
 	}
 	o.held = nil
 }
@@ -181,7 +181,7 @@ func (r *Replica) finish(o *op) {
 	case o.req.set:
 		r.out.reply(o.req.id, nil)
 	}
-	r.feeder.reportInSync()
+	r.streamer.reportInSync()
 }
 
 // checkDone finishes an operation that is durable here and, if required, downstream.
@@ -207,14 +207,14 @@ func (r *Replica) opSynced(w wait) {
 	o := r.ops.get(w.op)
 	if o == nil || o.synced {
 		if isChunk {
-			r.feeder.addChunk(s.chunk, w.op)
+			r.streamer.addChunk(s.chunk, w.op)
 		}
 		return
 	}
 	o.synced = true
 	o.progressAt = r.out.now
 	if isChunk && !o.downDone {
-		r.feeder.addChunk(s.chunk, o.n)
+		r.streamer.addChunk(s.chunk, o.n)
 	}
 	r.checkDone(o)
 }

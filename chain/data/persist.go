@@ -13,8 +13,8 @@ type persister struct {
 	out  *outbox
 	lost *lostSet
 
-	// state is what the next PersistState writes. Each field has one writer: the feeder sets CommitPath, the joiner sets its
-	// feed and its progress, and Replica sets Config and Boot. The lost chunks are taken from lost.
+	// state is what the next PersistState writes. Each field has one writer: the streamer sets CommitPath, the joiner sets its
+	// stream and its progress, and Replica sets Config and Boot. The lost chunks are taken from lost.
 	state          State
 	token, durable uint64
 	waits          []wait

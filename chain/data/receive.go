@@ -54,7 +54,7 @@ func (r *Replica) takePacket(l *link, m Packet) {
 	}
 }
 
-// handle handles one body of the ordered stream.
+// handle handles one body in a link's order.
 func (r *Replica) handle(l *link, body Body) {
 	if l == r.links.up {
 		r.handleFromUpstream(body)
@@ -71,9 +71,9 @@ func (r *Replica) handle(l *link, body Body) {
 	case MsgFailed:
 		r.handleFailed(m)
 	case MsgJoin:
-		r.feeder.handleJoin(m)
+		r.streamer.handleJoin(m)
 	case MsgScanned:
-		r.feeder.handleScanned(m)
+		r.streamer.handleScanned(m)
 	case MsgBacklogDone:
 		r.handleBacklogDone(m)
 	}
@@ -105,7 +105,7 @@ func (r *Replica) handleFromUpstream(body Body) {
 	case MsgProbe:
 		r.handleProbe(m)
 	case MsgFeed:
-		r.handleFeed(m)
+		r.handleStreamStart(m)
 	case MsgBacklog:
 		r.handleBacklog(m)
 	}

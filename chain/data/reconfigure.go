@@ -27,17 +27,17 @@ func (r *Replica) dropEpoch(next chain.Config) {
 	r.source.forget()
 	r.join.endEpoch(&next)
 	r.review.endEpoch()
-	r.feeder.endEpoch(&next)
+	r.streamer.endEpoch(&next)
 }
 
 // activate starts to act in the configuration, which is now durable.
 func (r *Replica) activate() {
 	r.role.config = r.disk.state.Config
 	r.role.isActive = true
-	r.feeder.beginEpoch()
+	r.streamer.beginEpoch()
 	r.links.open()
 	if r.role.isJoiner() {
-		r.join.askFeed()
+		r.join.askStream()
 	} else {
 		r.copier.forgetShares() // the review adds what it needs
 	}
@@ -69,14 +69,14 @@ func (r *Replica) peerRestarted(l *link) {
 			}
 		}
 		if r.role.isJoiner() {
-			r.join.askFeed()
+			r.join.askStream()
 		}
 		return
 	}
 	if r.role.isTail() {
 		// The peer is a joiner. What it missed goes to the backlog and is sent when it requests a
-		// feed.
-		r.feeder.disconnect()
+		// stream.
+		r.streamer.disconnect()
 		for _, o := range r.ops.inOrder() {
 			o.forwarded, o.downOpened, o.inflight = false, false, 0
 			r.checkOpened(o)

@@ -13,7 +13,7 @@ func writeIntoBacklog(g *rig, epoch uint64, n int) {
 	g.nodes[2].full = true
 	require.NoError(g.t, g.put(0, epoch, n, 1000))
 	g.nodes[2].full = false
-	require.Contains(g.t, g.nodes[1].r.feeder.feed.backlog, cid(n))
+	require.Contains(g.t, g.nodes[1].r.streamer.stream.backlog, cid(n))
 }
 
 // scanning returns a chain whose joiner has yet to copy chunk 10.
@@ -24,10 +24,10 @@ func scanning(t *testing.T) *rig {
 	return g
 }
 
-// Regression: each loss began a new feed, and the joiner was reported in sync without the chunk.
+// Regression: each loss began a new stream, and the joiner was reported in sync without the chunk.
 func TestTailRestoresBacklogChunksThatItsStoreLost(t *testing.T) {
 	g := scanning(t)
-	feed := g.nodes[1].r.feeder.feed.id
+	stream := g.nodes[1].r.streamer.stream.id
 	for n := 11; n < 14; n++ {
 		writeIntoBacklog(g, 2, n)
 		delete(g.nodes[1].sealed, cid(n))
@@ -37,7 +37,7 @@ func TestTailRestoresBacklogChunksThatItsStoreLost(t *testing.T) {
 	for n := 10; n < 14; n++ {
 		require.Equal(t, []int{0, 1, 2}, g.has(n, 1000))
 	}
-	require.Equal(t, feed, g.nodes[1].r.feeder.feed.id)
+	require.Equal(t, stream, g.nodes[1].r.streamer.stream.id)
 	require.Empty(t, g.nodes[1].state.Lost)
 }
 

@@ -52,7 +52,7 @@ func (r *Replica) startRemove(o *op) {
 	}
 	r.persistRemove(wait{kind: waitRemove, op: o.n, ids: o.ids})
 	r.startDownstream(o, MsgRemove{Op: o.n, Chunks: o.ids})
-	r.feeder.addRemoval(o)
+	r.streamer.addRemoval(o)
 }
 
 // stopWriting stops a write or copy of a chunk that is being removed, so that the chunk is not

@@ -75,7 +75,7 @@ func (r *Replica) copyEnded(c *chunkCopy, have bool) {
 			}
 		}
 		// The joiner's list may lack a chunk that the tail has just recovered.
-		r.feeder.addChunk(c.want, 0)
+		r.streamer.addChunk(c.want, 0)
 	}
 	if c.page {
 		r.join.copyEnded()
@@ -104,14 +104,14 @@ func (r *Replica) pendingChunks() []chain.ChunkID {
 
 // hasInBacklog implements chunkFacts.
 func (r *Replica) hasInBacklog(id chain.ChunkID) bool {
-	_, ok := r.feeder.unconfirmed(id)
+	_, ok := r.streamer.unconfirmed(id)
 	return ok
 }
 
 // restoreBacklogChunk implements chunkFacts. Unless the chunk was removed since, the store has lost it. The predecessor may have it,
 // and then the joiner gets it too.
 func (r *Replica) restoreBacklogChunk(id chain.ChunkID) {
-	if h, ok := r.feeder.unconfirmed(id); ok {
+	if h, ok := r.streamer.unconfirmed(id); ok {
 		r.lost.add(h)
 		r.onRepair([]chain.ChunkID{id})
 	}

@@ -26,7 +26,7 @@ type Replica struct {
 	copier   copier
 	join     joiner
 	review   review
-	feeder   feeder
+	streamer streamer
 	source   source
 
 	// parked are the callers' frames whose replies are delayed for flow control.
@@ -74,9 +74,9 @@ func (r *Replica) connectParts() {
 	r.join = joiner{cfg: cfg, out: out, role: &r.role, lost: &r.lost, disk: &r.disk, links: &r.links, ops: &r.ops, copier: &r.copier, scan: newScan}
 	r.review = review{
 		lost: &r.lost, links: &r.links, ops: &r.ops, removals: &r.removals, copier: &r.copier, scan: newScan,
-		onDone: r.feeder.reviewEnded, startedEmpty: cfg.Recovered.State == nil,
+		onDone: r.streamer.reviewEnded, startedEmpty: cfg.Recovered.State == nil,
 	}
-	r.feeder = feeder{
+	r.streamer = streamer{
 		cfg: cfg, out: out, role: &r.role, disk: &r.disk, links: &r.links, ops: &r.ops, removals: &r.removals,
 		isReviewed: r.review.isDone, onWithdrawn: r.checkOpened,
 	}
@@ -175,7 +175,7 @@ func (r *Replica) afterSync(w wait) {
 		r.copier.onSynced(w)
 	case waitPath:
 		if sameEpoch {
-			r.feeder.pathSynced()
+			r.streamer.pathSynced()
 		}
 	case waitDone:
 		if sameEpoch {
@@ -195,8 +195,8 @@ func (r *Replica) tick() {
 	r.expire()
 	if r.role.isActive {
 		r.links.tick()
-		r.feeder.retryJoin()
-		r.feeder.resume()
+		r.streamer.retryJoin()
+		r.streamer.resume()
 		r.report()
 		r.disk.saveLost()
 		r.tickCopies()
@@ -207,7 +207,7 @@ func (r *Replica) tick() {
 // report repeats the reports that currently apply to the master.
 func (r *Replica) report() {
 	r.join.repeatReport()
-	r.feeder.repeatReport()
+	r.streamer.repeatReport()
 	if r.out.now < r.unreachableReportedAt.Add(r.cfg.ReportEvery) {
 		return
 	}

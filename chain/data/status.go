@@ -68,6 +68,6 @@ func (r *Replica) TurnOf(id chain.ChunkID) uint64 {
 
 // IsIdle reports whether the replica has no deadline within ReportEvery, apart from testing its links.
 func (r *Replica) IsIdle() bool {
-	hasWork := r.ops.len() > 0 || r.copier.len() > 0 || r.lost.len() > 0 || r.lost.isUnsaved || r.feeder.hasFeed()
+	hasWork := r.ops.len() > 0 || r.copier.len() > 0 || r.lost.len() > 0 || r.lost.isUnsaved || r.streamer.hasStream()
 	return r.role.isActive && r.review.isDone() && !r.role.isJoiner() && !hasWork && r.links.isQuiet(r.links.up) && r.links.isQuiet(r.links.down)
 }

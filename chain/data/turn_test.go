@@ -89,7 +89,7 @@ func TestStoppedCopiesEndTheirTurns(t *testing.T) {
 	require.Empty(t, asked)
 }
 
-func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
+func TestOnlyAJoinerThatIsOlderThanItsStreamMayHaveExtraChunks(t *testing.T) {
 	g := joining(t, 4)
 	asked := pacedJoiner(g)
 	g.configure(config(2, []int{1, 2}, 3))
@@ -97,7 +97,7 @@ func TestOnlyAJoinerThatIsOlderThanItsFeedMayHaveExtraChunks(t *testing.T) {
 	require.False(t, g.nodes[2].r.MayHaveExtraChunks())
 	g.restart(1)
 	g.pass(chain.Second)
-	require.True(t, g.nodes[2].r.MayHaveExtraChunks(), "it may have missed removals between the feeds")
+	require.True(t, g.nodes[2].r.MayHaveExtraChunks(), "it may have missed removals between the streams")
 	for len(g.has(12, 1000)) < 3 {
 		require.True(t, g.nodes[2].r.MayHaveExtraChunks())
 		g.step(g.nodes[2], Turn{ID: slices.Min(slices.Collect(maps.Keys(asked))), Bytes: 1000})

@@ -8,8 +8,8 @@ import (
 
 // Members that leave a chain below min_ack stay in its recoverable set, so they can return only as new incarnations. The chain
 // then commits nothing until a copy is complete, however soon they are back. If they stay members, it commits as soon as enough of
-// them return. So the chain first gets a standby: a joiner that is filled while they are still members. They leave when it has
-// little left to copy. If they return before that, the standby is dropped.
+// them return. So the chain first gets a temporary joiner, which is filled while they are still members. They leave when it has
+// little left to copy. If they return before that, the joiner is dropped.
 
 const (
 	// restartGrace is how long an absent member may take to return before a new replica is created. A process restarts in that time.
@@ -25,8 +25,8 @@ type absence struct {
 	// could start while they were away.
 	since  chain.Instant
 	lasted int64
-	// patience is how long the chain keeps the members if its joiner makes no progress.
-	patience int64
+	// stallLimit is how long the chain keeps the members if its joiner makes no progress.
+	stallLimit int64
 }
 
 // absenceOf returns nil if the members that work can commit, if none of them is settled, or if too few of the others may return.
@@ -57,7 +57,7 @@ func (wt *waits) absenceOf(c *Chain) *absence {
 		return nil
 	}
 	a.lasted = int64(wt.obs.Now - a.since)
-	a.patience = wt.obs.Limits.patience(wt.obs.Estimates[cfg.Chain], max(wt.obs.Limits.ReplaceAfter, a.lasted+awaited))
+	a.stallLimit = wt.obs.Limits.stallLimit(wt.obs.Estimates[cfg.Chain], max(wt.obs.Limits.ReplaceAfter, a.lasted+awaited))
 	return a
 }
 
@@ -69,10 +69,10 @@ func (wt *waits) graceLeft(c *chainView, a *absence, joiner chain.ReplicaID) int
 	}
 	isUnplanned := func(r chain.ReplicaID) bool { return wt.members.health(r.Store).MaintenanceLeft == 0 }
 	if c.estimate > wt.obs.Limits.copiedIn(wt.obs.Limits.Patience) && !slices.ContainsFunc(a.members, isUnplanned) {
-		return max(0, a.patience-a.lasted)
+		return max(0, a.stallLimit-a.lasted)
 	}
 	end := max(a.since.Add(restartGrace), min(a.since, wt.lastArrival).Add(startGrace))
-	return max(0, min(int64(end-wt.obs.Now), a.patience-a.lasted))
+	return max(0, min(int64(end-wt.obs.Now), a.stallLimit-a.lasted))
 }
 
 // keepsAbsent reports whether members that are down must stay in their chain for now.
@@ -85,7 +85,7 @@ func (wt *waits) keepsAbsent(c *Chain, down []chain.ReplicaID) bool {
 		return true
 	}
 	v, joiner := wt.cluster.view(c), c.Config.Syncing[0]
-	return !wt.members.works(c, joiner) || wt.graceLeft(v, a, joiner) > 0 || !wt.mayDependOnJoiner(v, a.lasted, a.patience)
+	return !wt.members.works(c, joiner) || wt.graceLeft(v, a, joiner) > 0 || !wt.mayDependOnJoiner(v, a.lasted, a.stallLimit)
 }
 
 // awaitsHeartbeat reports whether the settled members that would remain may all have been cut off, which is noticed later than a
@@ -98,8 +98,8 @@ func (wt *waits) awaitsHeartbeat(c *Chain, down []chain.ReplicaID) bool {
 
 // mayDependOnJoiner reports whether a chain that has not committed for the time lasted should go below min_ack. It does when the rest
 // of the copy takes no longer than that, so a member that returns a moment later at most doubles the outage. It also does if the copy
-// has not grown for the time patience, because a source of an older release may fill no joiner while its predecessor is silent.
-func (wt *waits) mayDependOnJoiner(c *chainView, lasted, patience int64) bool {
+// has not grown for stallLimit, because a source of an older release may fill no joiner while its predecessor is silent.
+func (wt *waits) mayDependOnJoiner(c *chainView, lasted, stallLimit int64) bool {
 	limits, joiner, target := &wt.obs.Limits, c.Config.Syncing[0], &c.newest().health
 	left, isNew := wt.space.leftToCopy(c, joiner), !c.wasFilled(joiner)
 	if isNew && (target.Full || target.Free != 0 && target.Free < left) {
@@ -109,7 +109,7 @@ func (wt *waits) mayDependOnJoiner(c *chainView, lasted, patience int64) bool {
 	if isShort && (!isNew || wt.isSizeKnown(c)) {
 		return true
 	}
-	return lasted >= patience && !wt.hasCopiedWithin(c, patience)
+	return lasted >= stallLimit && !wt.hasCopiedWithin(c, stallLimit)
 }
 
 // isSizeKnown reports whether a chain's estimate can be trusted. After a start, it is 0 until a member's store is measured.
@@ -127,7 +127,7 @@ func (wt *waits) hasCopiedWithin(c *chainView, period int64) bool {
 	})
 }
 
-// bypassAbsentTail gives a standby a source: only the tail fills a joiner.
+// bypassAbsentTail gives a temporary joiner a source: only the tail fills a joiner.
 func (rp *repairer) bypassAbsentTail(c *Chain) *ChangeChain {
 	cfg, a := &c.Config, rp.waits.absenceOf(c)
 	if a == nil || len(cfg.Syncing) == 0 || !slices.Contains(a.members, cfg.Tail()) || rp.waits.graceLeft(rp.cluster.view(c), a, cfg.Syncing[0]) > 0 {
@@ -143,11 +143,12 @@ func (rp *repairer) bypassAbsentTail(c *Chain) *ChangeChain {
 	return &ChangeChain{Kind: ChangeRotate, Replicas: tail, Choice: true, Reason: reason}
 }
 
-// dropStandby ends the copy to a standby once the chain commits again, and would not begin that copy now. The standby keeps what it has.
-func (rp *repairer) dropStandby(c *Chain) *ChangeChain {
+// dropTemporaryJoiner ends the copy to such a joiner once the chain commits again, and would not begin that copy now.
+// The joiner keeps what it has.
+func (rp *repairer) dropTemporaryJoiner(c *Chain) *ChangeChain {
 	cfg, v := &c.Config, rp.cluster.view(c)
-	began, isStandby := rp.obs.Standbys[cfg.Chain]
-	if !isStandby || len(cfg.Syncing) == 0 || c.wasFilled(cfg.Syncing[0]) || !cfg.Writable() || v.working() < len(cfg.Serving) {
+	began, isTemporary := rp.obs.Standbys[cfg.Chain]
+	if !isTemporary || len(cfg.Syncing) == 0 || c.wasFilled(cfg.Syncing[0]) || !cfg.Writable() || v.working() < len(cfg.Serving) {
 		return nil
 	}
 	// Members that cannot reach each other need a few seconds to say so in a new epoch.
@@ -176,8 +177,8 @@ func (wt *waits) mayReturn(c *Chain, r chain.ReplicaID, down []chain.ReplicaID) 
 // copiedIn returns the bytes that a joiner is expected to copy in a time.
 func (l *Limits) copiedIn(d int64) int64 { return d / chain.Second * l.CopyRate }
 
-// patience returns how long a chain of this size waits for a joiner that makes no progress before it goes below min_ack.
-func (l *Limits) patience(size, most int64) int64 {
+// stallLimit returns how long a chain of this size waits for a joiner that makes no progress before it goes below min_ack.
+func (l *Limits) stallLimit(size, most int64) int64 {
 	seconds := min(size/max(l.CopyRate, 1), most/chain.Second)
 	return min(l.Patience+seconds*chain.Second, most)
 }

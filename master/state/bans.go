@@ -59,7 +59,7 @@ func (bn *bans) awaitsEvicted(c *Chain, r chain.ReplicaID) bool {
 	return i >= 0 && !slices.Contains(c.Unfilled, r) && int64(bn.now-bn.evictions[i].At) < bn.limits.ReplaceAfter
 }
 
-// mayRejoinEarly reports whether a chain that cannot commit takes a former member back despite its hold or ban, because it has the
+// mayRejoinEarly reports whether a chain that cannot commit takes a former member back despite its backoff or ban, because it has the
 // rows. Its dispute may have been with a member that is down now. A store that keeps failing, or loses another dispute, has no such claim.
 func (bn *bans) mayRejoinEarly(c *chainView, s *storeView) bool {
 	if !c.wasFilled(c.joiner(s.ID)) || s.health.Flaps > maxAwaitedFlaps {
@@ -73,8 +73,8 @@ func (bn *bans) mayRejoinEarly(c *chainView, s *storeView) bool {
 // hasJustReturned reports whether a store has come back recently, and its host has lost no dispute in a chain since. Otherwise it may be up
 // and still unable to reach the tail, and would interrupt the joiner whenever its ban ends.
 func (bn *bans) hasJustReturned(c *Chain, s *storeView) bool {
-	const longestHold = 64
-	isRecent := int64(bn.now-s.health.Since) <= 2*bn.limits.ReplaceAfter+longestHold*bn.limits.Hold
+	const maxBackoffFactor = 64
+	isRecent := int64(bn.now-s.health.Since) <= 2*bn.limits.ReplaceAfter+maxBackoffFactor*bn.limits.Hold
 	return isRecent && !slices.ContainsFunc(bn.evictions, func(e Eviction) bool {
 		return e.Chain == c.Config.Chain && e.At >= s.health.Since && bn.hostOf(e.Store) == bn.hostOf(s.ID)
 	})

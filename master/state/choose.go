@@ -10,15 +10,15 @@ import (
 // chooser finds the store for a member that a chain lacks, or for the rebuild of a position. returning.go has its rules for
 // former members.
 //
-// Invariant: it reserves nothing and takes no slot, so other parts may ask it without planning the copy.
+// Invariant: it reserves nothing and counts no copy, so other parts may ask it without planning the copy.
 type chooser struct {
-	reports *reports.Index
-	members *memberStatus
-	bans    *bans
-	cluster *clusterView
-	space   *space
-	slots   *slots
-	waits   *waits
+	reports     *reports.Index
+	members     *memberStatus
+	bans        *bans
+	cluster     *clusterView
+	space       *space
+	copyLimiter *copyLimiter
+	waits       *waits
 	// reserved caches the results of reservedForSiblings.
 	reserved map[*chainView][]*storeView
 }
@@ -52,7 +52,7 @@ func (ch *chooser) candidate(c *Chain, gone []chain.ReplicaID) *storeView {
 		}
 		return isWaiting || s.health.Full || keepsSpare && !ch.space.mayHold(v, s) || !v.fitsGroup(s)
 	})
-	// A chain that cannot commit tries a store that is held or banned rather than none.
+	// A chain that cannot commit tries a store that is in backoff or banned rather than none.
 	canCommit := len(members) >= int(cfg.MinAck) || c.isCoded()
 	isAllowed := func(s *storeView) bool {
 		return s.isReadyFor(v) && !ch.bans.isBanned(c, s.ID) || !canCommit && ch.bans.mayRejoinEarly(v, s)
@@ -86,7 +86,7 @@ func leavesRoom(c *Chain, members []*storeView) bool {
 // choose returns the best candidate. It prefers, in this order: a store that is not full; one on which the copy fits; one that is not drained; a
 // different failure domain, as high up as possible; a former member with its rows, and the fewest bytes left to copy; a store that
 // does not become nearly full; the class that the chain prefers; a small backlog, so that a lost disk is restored onto many; the replacement
-// of a lost store; a store with a free slot; few new partners beyond the scatter width; a low level of usage; few shared chains.
+// of a lost store; a store below its limit of joiners; few new partners beyond the scatter width; a low level of usage; few shared chains.
 func (ch *chooser) choose(c *chainView, cands, members []*storeView) *storeView {
 	var best cheapest[*storeView]
 	for _, s := range cands {
@@ -95,9 +95,9 @@ func (ch *chooser) choose(c *chainView, cands, members []*storeView) *storeView 
 		isTooSmall := s.health.Free != 0 && s.room.left() < left
 		cost := append(make([]int, 0, 16),
 			oneIf(s.health.Full), oneIf(isTooSmall), oneIf(!s.Stays()), c.placementCost(s, members), oneIf(!was || f.Void),
-			int(left), // as exact as in returner, or a joiner that has yielded could be chosen again
-			oneIf(s.roomFor(c).left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(ch.slots.backlog(s)/backlogUnit),
-			oneIf(!ch.cluster.isReplacement(c, s)), oneIf(ch.slots.isBusyTarget(s, c.repairRank())),
+			int(left), // as exact as in returningStore, or a joiner that has yielded could be chosen again
+			oneIf(s.roomFor(c).left()-left <= s.room.spare()/2 && s.health.Free != 0), wrongClass(c, s), int(ch.copyLimiter.backlog(s)/backlogUnit),
+			oneIf(!ch.cluster.isReplacement(c, s)), oneIf(ch.copyLimiter.isBusyTarget(s, c.repairRank())),
 		)
 		if !best.beats(cost...) {
 			shared, beyond := ch.cluster.overlap(c, s, members)

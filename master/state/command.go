@@ -244,7 +244,8 @@ type ChangeChain struct {
 	Leaver Leaver `json:"leaver,omitzero"`
 	// Evicts is set if the replica leaves because of a dispute. It is only for the driver, and not in the log.
 	Evicts bool `json:"-"`
-	// Standby is set if the chain needs its joiner only while members are absent or cut off. It is not in the log either.
+	// Standby is set if the joiner is temporary: the chain needs it only while members are absent or cut off. It is not in the log
+	// either. The name has nothing to do with a standby site.
 	Standby bool `json:"-"`
 	// Factor and MinAck are used by ChangeResize.
 	Factor uint8 `json:"factor,omitempty"`

@@ -46,7 +46,7 @@ func (c *SetIntent) names(st *State, s *Store) bool {
 	return !s.Removed && (slices.Contains(c.Stores, s.ID) || !c.Node.IsZero() && st.OwnerOf(s) == c.Node)
 }
 
-// Stays reports whether the store is not replaced and has no intent.
+// Stays reports whether the store stays in the cluster: it is not replaced, and no operator has asked to drain or remove it.
 func (s *Store) Stays() bool { return s.State != chain.StoreReplaced && s.Intent == "" }
 
 // OwnerOf returns the node that has a store, or zero without a network. A store that has been missing since before the
@@ -104,10 +104,10 @@ func (c *SetIntent) check(stores storeTable, nodes nodeList) error {
 // checkRemaining returns an error if too few stores and nodes would remain for the chains or for the masters.
 // before is the state without the change.
 func (st *State) checkRemaining(before *State) error {
-	if n := st.stores().countStaying(); n < int(st.Factor) && st.stores().hasNewLeaver(before.stores()) {
+	if n := st.stores().countStaying(); n < int(st.Factor) && st.stores().losesStoreSince(before.stores()) {
 		return fmt.Errorf("%d disks would remain, but each file has %d copies; first add a disk or cancel a drain", n, st.Factor)
 	}
-	if n := st.stores().countStaying(); n < st.storesNeeded() && st.stores().hasNewLeaver(before.stores()) {
+	if n := st.stores().countStaying(); n < st.storesNeeded() && st.stores().losesStoreSince(before.stores()) {
 		return fmt.Errorf("%d disks would remain, but the erasure code needs %d; add a disk first, or change the code with `catena layout apply --without DISK`", n, st.storesNeeded())
 	}
 	if st.Seats() == 0 {

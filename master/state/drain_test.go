@@ -383,7 +383,7 @@ func TestOnlyAChainWithAllCopiesIsConfirming(t *testing.T) {
 }
 
 // Regression: a drain skipped a host that had just crashed, against its preview, and put two copies of each chain on another.
-func TestADrainWaitsForAHeldStoreOnAnotherHost(t *testing.T) {
+func TestADrainWaitsForTheBackoffOfAStoreOnAnotherHost(t *testing.T) {
 	longtest.Skip(t)
 	s := growing(t, slices.Concat(disksOn("a", 2), disksOn("b", 1), disksOn("c", 1), disksOn("d", 1))...)
 	s.run()

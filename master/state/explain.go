@@ -227,7 +227,7 @@ func (ex *explainer) noCandidate(c *Chain, down []chain.ReplicaID) string {
 	if ex.waits.awaitsMaintenance(c) {
 		return waitsForMaintenance
 	}
-	var full, held, small, ready []*storeView
+	var full, inBackoff, small, ready []*storeView
 	v := ex.cluster.view(c)
 	for _, s := range ex.cluster.stores {
 		switch {
@@ -242,18 +242,18 @@ func (ex *explainer) noCandidate(c *Chain, down []chain.ReplicaID) string {
 		case s.isReadyFor(v):
 			ready = append(ready, s)
 		default:
-			held = append(held, s)
+			inBackoff = append(inBackoff, s)
 		}
 	}
 	isAway := func(f Former) bool { return !ex.members.isUp(f.Replica.Store) && ex.waits.isAwaited(c, f.Replica) }
 	switch {
-	case len(held) > 0 && !slices.ContainsFunc(c.Former, isAway):
-		return ex.obs.holdNote(ex.st, held[0].ID)
-	case len(held)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && ex.waits.countAwaited(c, nil, ex.members.wanted(c)-len(c.Config.Serving)) > 0:
+	case len(inBackoff) > 0 && !slices.ContainsFunc(c.Former, isAway):
+		return ex.obs.backoffNote(ex.st, inBackoff[0].ID)
+	case len(inBackoff)+len(ready) > 0 && len(c.Config.Serving) >= int(c.Config.MinAck) && ex.waits.countAwaited(c, nil, ex.members.wanted(c)-len(c.Config.Serving)) > 0:
 		return fmt.Sprintf("the store of a former member is absent without an I/O error; after an absence of %d s, its copy is created elsewhere%s",
 			ex.obs.Limits.ReplaceAfter/chain.Second, ex.endOfWait(c))
-	case len(held) > 0:
-		return ex.obs.holdNote(ex.st, held[0].ID)
+	case len(inBackoff) > 0:
+		return ex.obs.backoffNote(ex.st, inBackoff[0].ID)
 	case len(ready) > 0:
 		return "the chain has no vacancy for another copy; store " + storeList(ready) + " can take one as soon as it has"
 	case len(small) > 0:
@@ -265,9 +265,9 @@ func (ex *explainer) noCandidate(c *Chain, down []chain.ReplicaID) string {
 	return "every live store already has a copy: bring back a lost store or add a new one, unless the server is repairing one"
 }
 
-// holdNote describes the hold of a store.
-func (o *Observed) holdNote(st *State, id chain.StoreID) string {
-	return fmt.Sprintf("disk %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.holdLeft(st, id))
+// backoffNote describes the backoff of a store.
+func (o *Observed) backoffNote(st *State, id chain.StoreID) string {
+	return fmt.Sprintf("disk %s is back, but was lost recently: it gets copies once it has stayed up for %d s more", shortID(id), o.backoffLeft(st, id))
 }
 
 // filledReplicas returns the known replicas that have served, or were filled completely. Any shard of a position may be needed, so all its replicas count.

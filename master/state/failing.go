@@ -28,7 +28,7 @@ func DrainFailing(st *State, obs Observed) []Command {
 func isSafeDrain(st *State, obs Observed, drain *SetIntent) bool {
 	r := newSimulation(st, obs)
 	isUsable := func(s *Store) bool { return s.Stays() && obs.up(st, s.ID) }
-	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.seats().domains(isUsable, hasMasterRole), r.st.seats().domains(isUsable, hasMasterRole), voterSpread) {
+	if r.st.execute(Command{Intent: drain}) != nil || losesSpread(st.voterDirs().domains(isUsable, hasMasterRole), r.st.voterDirs().domains(isUsable, hasMasterRole), voterSpread) {
 		return false
 	}
 	if st.whyLimitLifted(r.st) != "" {

@@ -80,7 +80,7 @@ func predict(st *State, obs Observed, after *LayoutForecast) Forecast {
 		f.Notes = r.waitNotes()
 	}
 	f.Stores, f.Notes = r.compareStores(st, &obs), append(f.Notes, r.notes(st)...)
-	f.addHolds(st, &obs)
+	f.addBackoffs(st, &obs)
 	if st.Paused {
 		f.markStopped(st, obs)
 	}
@@ -106,21 +106,21 @@ func (f *Forecast) markStopped(st *State, obs Observed) {
 	}
 }
 
-// addHolds adds the waits for stores that were lost recently, which the simulation skips.
-func (f *Forecast) addHolds(st *State, obs *Observed) {
+// addBackoffs adds the waits for stores that were lost recently, which the simulation skips.
+func (f *Forecast) addBackoffs(st *State, obs *Observed) {
 	for _, s := range st.Stores {
-		left, isAwaited := obs.holdLeft(st, s.ID), false
+		left, isAwaited := obs.backoffLeft(st, s.ID), false
 		for i := 0; i < len(f.Moves) && left > 0; i++ {
 			m := &f.Moves[i]
 			c := st.Chain(m.Chain)
 			h := obs.Stores[s.ID]
-			isExempt := m.From.IsZero() && c != nil && c.isExemptFromHold(s.ID, &h)
+			isExempt := m.From.IsZero() && c != nil && c.isExemptFromBackoff(s.ID, &h)
 			if !m.Running && !isExempt && (m.To == s.ID || !m.From.IsZero() && c != nil && c.HasMember(s.ID)) {
 				m.WaitSeconds, isAwaited = max(m.WaitSeconds, left), true
 			}
 		}
 		if isAwaited {
-			f.Notes = append(f.Notes, obs.holdNote(st, s.ID))
+			f.Notes = append(f.Notes, obs.backoffNote(st, s.ID))
 		}
 	}
 }
@@ -365,7 +365,7 @@ func (r *simulation) notes(before *State) (notes []string) {
 	if n := r.st.VotingSeats(); drains && n < voterSpread {
 		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can make all files unavailable; "+
 			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
-	} else if drains && r.st.seats().hosts() < voterSpread && before.seats().voterHosts() >= voterSpread {
+	} else if drains && r.st.voterDirs().hosts() < voterSpread && before.voterDirs().voterHosts() >= voterSpread {
 		notes = append(notes, "after the drain, one host will have most voters, and its loss can make all files unavailable; a master on a third host prevents that")
 	}
 	return notes

@@ -26,7 +26,8 @@ type GiveUp struct {
 	Reason    string          `json:"reason"`
 }
 
-// ReleaseLosses lets the nodes delete what they have kept for all losses. It needs chain.FeatureRecovery.
+// ReleaseLosses lets the nodes delete what they have kept for all losses. "Release" here means to stop keeping, and is no
+// version of Catena. It needs chain.FeatureRecovery.
 type ReleaseLosses struct {
 	// Expect is the number of losses that the operator has seen.
 	Expect int `json:"expect"`

@@ -114,7 +114,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 	s.obs[sid(1)] = Health{Broken: true, Since: 1, Reason: "EIO"}
 	s.obs[sid(3)] = Health{Since: 1, Reason: "silent"}
-	s.losePatience()
+	s.passWaitForAbsent()
 	// In the history of the sample, the absent members leave before a joiner is chosen, as they do if their store is to be removed.
 	removing := st.Clone()
 	absent := *removing.Store(sid(3))

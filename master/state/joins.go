@@ -15,16 +15,16 @@ const maxPlaced = 128
 //
 // Invariant: each copy that it plans counts at once in the room, the usage and the backlog of its store, so the next choice sees it.
 type copyPlanner struct {
-	st      *State
-	obs     *Observed
-	reports *reports.Index
-	members *memberStatus
-	cluster *clusterView
-	space   *space
-	slots   *slots
-	waits   *waits
-	chooser *chooser
-	out     *batch
+	st          *State
+	obs         *Observed
+	reports     *reports.Index
+	members     *memberStatus
+	cluster     *clusterView
+	space       *space
+	copyLimiter *copyLimiter
+	waits       *waits
+	chooser     *chooser
+	out         *batch
 	// placed counts the joiners and rebuilds that it has planned.
 	placed int
 }
@@ -57,9 +57,9 @@ func (cp *copyPlanner) planJoins() {
 // joinTo plans a joiner if the limits allow it.
 func (cp *copyPlanner) joinTo(c *chainView) {
 	r := c.repairRank()
-	isBusy := cp.slots.isBusySource(c.source(), r)
+	isBusy := cp.copyLimiter.isBusySource(c.source(), r)
 	if isBusy && !slices.ContainsFunc(c.Former, func(f Former) bool { return cp.members.isUp(f.Replica.Store) }) {
-		return // only a store that returns could do without a slot
+		return // only a store that returns is exempt from the limit
 	}
 	var gone []chain.ReplicaID
 	a, why := cp.waits.absenceOf(c.Chain), ""
@@ -72,13 +72,13 @@ func (cp *copyPlanner) joinTo(c *chainView) {
 	if s == nil || a != nil && cp.waits.graceLeft(c, a, c.joiner(s.ID)) > 0 {
 		return
 	}
-	if !isBusy && !cp.slots.isBusyTarget(s, r) && !cp.slots.wouldCrowd(c, s, r) || !cp.slots.needsSlot(c, c.joiner(s.ID), r) {
+	if !isBusy && !cp.copyLimiter.isBusyTarget(s, r) && !cp.copyLimiter.wouldOverfill(c, s, r) || !cp.copyLimiter.isLimited(c, c.joiner(s.ID), r) {
 		cp.planJoin(c, s, Leaver{}, why)
 	}
 }
 
-// planJoin plans a joiner. leaver is zero unless it begins a move.
-func (cp *copyPlanner) planJoin(c *chainView, s *storeView, leaver Leaver, why string) {
+// planJoin plans a joiner. leaving is zero unless it begins a move.
+func (cp *copyPlanner) planJoin(c *chainView, s *storeView, leaving Leaver, why string) {
 	r := c.joiner(s.ID)
 	_, was := c.former(s.ID)
 	switch {
@@ -92,14 +92,14 @@ func (cp *copyPlanner) planJoin(c *chainView, s *storeView, leaver Leaver, why s
 	default:
 		why = "the chain lacks a member"
 	}
-	cp.slots.countJoiner(c, r, c.working() >= cp.members.wanted(c.Chain))
+	cp.copyLimiter.countJoiner(c, r, c.working() >= cp.members.wanted(c.Chain))
 	cp.placed++
 	cp.cluster.countRoles()
 	s.countBeside(c.serving())
 	s.usage.Add(&c.weight, 1)
 	cp.space.reserve(c, r)
-	isStandby := cp.waits.absenceOf(c.Chain) != nil
-	cp.out.change(c.Chain, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaver, Standby: isStandby, Reason: why})
+	isTemporary := cp.waits.absenceOf(c.Chain) != nil
+	cp.out.change(c.Chain, ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{r}, Leaver: leaving, Standby: isTemporary, Reason: why})
 }
 
 // isForcedAndSilent reports whether the only member of a chain was forced to start it, and has not reported on the

@@ -11,8 +11,8 @@ import (
 // This file keeps a chain in service when only one of its members works. That needs a witness. Without one, the masters
 // would stop too, and in a cluster the other members may only be cut off.
 
-// readPatience is how long a tablet serves no reads while it gets a second copy. Requests outlast that.
-const readPatience = 5 * chain.Second
+// maxReadPause is how long a tablet serves no reads while it gets a second copy. Requests outlast that.
+const maxReadPause = 5 * chain.Second
 
 // keepLastCopy returns the next step for a chain with one working member. With a factor of 2, the chain goes on with min_ack 1, until
 // resize raises it again. With a higher one, the member becomes the sole copy, which serves reads. After either step, the other
@@ -33,7 +33,7 @@ func (rp *repairer) keepLastCopy(c *Chain) *ChangeChain {
 	// A data chain serves reads below min_ack, and any other one can take its writes.
 	refillsData := hasJoiner && cfg.Kind == chain.KindData
 	writesCanWait := refillsData && slices.ContainsFunc(rp.cluster.chains, takesChunks) || rp.waits.expectsCopy(c, joiner, rp.obs.Limits.Patience)
-	readsCanWait := refillsData || rp.waits.expectsCopy(c, joiner, readPatience)
+	readsCanWait := refillsData || rp.waits.expectsCopy(c, joiner, maxReadPause)
 	switch {
 	case slices.ContainsFunc(others, waitsForSpace): // a full disk is no reason to do without its copy
 	case len(others) == 0 && slices.ContainsFunc(cfg.Recoverable, isBack):

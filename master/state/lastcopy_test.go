@@ -93,11 +93,11 @@ func TestTheLastCopyWaitsForASpareStore(t *testing.T) {
 		minAck       uint8
 	}{
 		"a small tablet waits":                 {factor: 3, kind: chain.KindIndex, size: small, minAck: 2},
-		"its reads do not wait for long":       {factor: 3, kind: chain.KindIndex, size: small, waited: readPatience, isSoleCopy: true, minAck: 2},
+		"its reads do not wait for long":       {factor: 3, kind: chain.KindIndex, size: small, waited: maxReadPause, isSoleCopy: true, minAck: 2},
 		"a large tablet serves reads at once":  {factor: 3, kind: chain.KindIndex, size: large, isSoleCopy: true, minAck: 2},
 		"a data chain serves reads anyway":     {factor: 3, kind: chain.KindData, size: large, waited: 60 * chain.Second, minAck: 2},
 		"factor 2: a small tablet waits":       {factor: 2, kind: chain.KindIndex, size: small, minAck: 2},
-		"factor 2: reads return before writes": {factor: 2, kind: chain.KindIndex, size: small, waited: readPatience, isSoleCopy: true, minAck: 2},
+		"factor 2: reads return before writes": {factor: 2, kind: chain.KindIndex, size: small, waited: maxReadPause, isSoleCopy: true, minAck: 2},
 		"factor 2: the copy does not end":      {factor: 2, kind: chain.KindIndex, size: small, waited: 60 * chain.Second, isSoleCopy: true, minAck: 1},
 		"factor 2: a large tablet goes on":     {factor: 2, kind: chain.KindIndex, size: large, isSoleCopy: true, minAck: 1},
 		"factor 2: other chains take the data": {factor: 2, kind: chain.KindData, size: large, waited: 60 * chain.Second, minAck: 2},

@@ -317,7 +317,7 @@ func TestMaintenanceHoldsOffAllCopies(t *testing.T) {
 	}
 }
 
-func TestMaintenanceExtendsThePatienceOfLargeChains(t *testing.T) {
+func TestMaintenanceExtendsTheStallLimitOfLargeChains(t *testing.T) {
 	f := newFleet(t, 48, chain.Code{})
 	for kind, waits := range map[chain.Kind]bool{chain.KindData: true, chain.KindIndex: false} {
 		f := f.clone()
@@ -357,11 +357,11 @@ func TestTheChainsOfADrainedDiskMoveTogether(t *testing.T) {
 	}
 }
 
-func TestUrgentCopiesDoNotWaitForSlots(t *testing.T) {
+func TestUrgentCopiesDoNotWaitForOthers(t *testing.T) {
 	for name, occupy := range map[string]func(*fleet){"moves": (*fleet).drainHost, "repairs": func(f *fleet) { f.breakDisk(0) }} {
 		f := newFleet(t, 120, chain.Code{})
 		f.obs.Limits.JoinsPerSource, f.obs.Limits.JoinsPerTarget = 1, 1
-		f.st.Feature = chain.FeatureDiskOrder - 1 // From that level on, the data chains of this fleet fill no slot.
+		f.st.Feature = chain.FeatureDiskOrder - 1 // From that level on, the data chains of this fleet stay below the limits.
 		occupy(f)
 		for f.settle(); f.copyFor(modelTick); {
 			f.settle()

@@ -72,26 +72,26 @@ func newPlanner(st *State, observed Observed) *planner {
 	cluster := newClusterView(st, obs, bans, func(id chain.ChainID) bool { return reported.HasAny(id) || disputes.hasComplaints(id) })
 	space := newSpace(cluster, obs.Held, st.ssdUse())
 	cluster.measureUsage(&st.Coding, obs)
-	slots := newSlots(cluster, space, &obs.Limits, st.Feature)
-	slots.countCopies(func(c *chainView) bool {
+	copyLimiter := newCopyLimiter(cluster, space, &obs.Limits, st.Feature)
+	copyLimiter.countCopies(func(c *chainView) bool {
 		return c.working() >= members.wanted(c.Chain) && !disputes.hasComplaints(c.Config.Chain)
 	})
 	waits := &waits{st: st, obs: obs, members: members, bans: bans, cluster: cluster, space: space, lastArrival: lastArrival(cluster.stores)}
-	chooser := &chooser{reports: reported, members: members, bans: bans, cluster: cluster, space: space, slots: slots, waits: waits}
+	chooser := &chooser{reports: reported, members: members, bans: bans, cluster: cluster, space: space, copyLimiter: copyLimiter, waits: waits}
 
 	p := &planner{st: st, obs: obs, out: out, members: members, disputes: disputes, cluster: cluster, chooser: chooser}
 	p.updater = &storeUpdater{st: st, obs: obs, out: out}
 	p.repairer = &repairer{
 		st: st, obs: obs, reports: reported, members: members, bans: bans, disputes: disputes, cluster: cluster,
-		space: space, slots: slots, waits: waits, chooser: chooser, out: out,
+		space: space, copyLimiter: copyLimiter, waits: waits, chooser: chooser, out: out,
 	}
 	p.copies = &copyPlanner{
-		st: st, obs: obs, reports: reported, members: members, cluster: cluster, space: space, slots: slots, waits: waits, chooser: chooser, out: out,
+		st: st, obs: obs, reports: reported, members: members, cluster: cluster, space: space, copyLimiter: copyLimiter, waits: waits, chooser: chooser, out: out,
 	}
 	p.adder = &chainAdder{st: st, limits: &obs.Limits, cluster: cluster, out: out}
 	p.splitter = &splitter{st: st, obs: obs, reports: reported, members: members, cluster: cluster, out: out}
 	p.balancer = &balancer{
-		st: st, obs: obs, members: members, bans: bans, cluster: cluster, space: space, slots: slots, chooser: chooser, copies: p.copies, out: out,
+		st: st, obs: obs, members: members, bans: bans, cluster: cluster, space: space, copyLimiter: copyLimiter, chooser: chooser, copies: p.copies, out: out,
 		traffic: newTraffic(st, obs), lacksRoom: make([]bool, len(cluster.stores)),
 	}
 	p.losses = &lossChecker{st: st, obs: obs, reports: reported, members: members}

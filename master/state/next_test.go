@@ -42,8 +42,8 @@ func (s *sim) useOneHost() {
 	}
 }
 
-// losePatience lets the time pass for which chains wait for absent members.
-func (s *sim) losePatience() { s.now = s.now.Add(DefaultLimits().Patience) }
+// passWaitForAbsent lets the time pass for which chains wait for absent members.
+func (s *sim) passWaitForAbsent() { s.now = s.now.Add(DefaultLimits().Patience) }
 
 // plan returns the plan as text without applying it.
 func (s *sim) plan(reports ...chain.Report) string {
@@ -216,9 +216,9 @@ func TestAChainDoesNotWaitForAStoreWhosePlaceIsTaken(t *testing.T) {
 	}
 }
 
-// A store that came back was no longer awaited, but could not join before its hold was over. Its replicas were
+// A store that came back was no longer awaited, but could not join before its backoff was over. Its replicas were
 // copied elsewhere in those seconds.
-func TestAStoreThatIsBackIsAwaitedDuringItsHold(t *testing.T) {
+func TestAStoreThatIsBackIsAwaitedDuringItsBackoff(t *testing.T) {
 	for flaps, awaited := range map[int]bool{2: true, maxAwaitedFlaps: true, maxAwaitedFlaps + 1: false} {
 		s := scene(t, 4, 3)
 		s.set(1, Health{Reason: "silent"})
@@ -310,7 +310,7 @@ func TestARecoverableReplicaReplacesAFailedSoleMember(t *testing.T) {
 	for _, r := range m[:2] {
 		s.obs[r.Store] = Health{Reason: "silent", Since: s.now}
 	}
-	s.losePatience()
+	s.passWaitForAbsent()
 	s.round(nil, 100)
 	s.round(nil, 100)
 	require.Equal(t, m[2:], s.cfg(id).Serving)
@@ -334,7 +334,7 @@ func TestADeadChainKeepsItsCompleteReplicasWhenTheFactorIsLowered(t *testing.T) 
 			for _, r := range m[:2] {
 				s.obs[r.Store] = Health{Reason: "silent", Since: s.now}
 			}
-			s.losePatience()
+			s.passWaitForAbsent()
 			s.round(nil, 100)
 			s.round(nil, 100)
 			require.Equal(t, m[2:], s.cfg(1).Serving)

@@ -19,7 +19,8 @@ type Observed struct {
 	Complaints []Complaint
 	// Evictions are those within twice Limits.ReplaceAfter, oldest first.
 	Evictions []Eviction
-	// Standbys has the chains whose joiner is a standby, with the time of their last ChangeChain.Standby.
+	// Standbys has the chains whose joiner is temporary, with the time of their last ChangeChain.Standby. The name has nothing
+	// to do with a standby site.
 	Standbys map[chain.ChainID]chain.Instant
 	// Offers are stores that are new or have moved, in the order in which they were offered.
 	Offers []Offer
@@ -96,7 +97,7 @@ type Offer struct {
 // Limits are the planner's limits. Durations are in nanoseconds.
 type Limits struct {
 	// JoinsPerTarget is the number of joiners that can be filled on one store at a time,
-	// JoinsPerSource the number that one store can fill. Less urgent joiners do not count, and those with chunks count less: see slots.go.
+	// JoinsPerSource the number that one store can fill. Less urgent joiners do not count, and those with chunks count less: see copylimits.go.
 	JoinsPerTarget, JoinsPerSource int
 	// ReplaceAfter is how long to wait for an absent store before its replicas are created
 	// elsewhere. The planner does not wait for a broken one.
@@ -107,8 +108,8 @@ type Limits struct {
 	Patience, CopyRate int64
 	// DisputeAfter is how long a complaint must be repeated before a replica is evicted.
 	DisputeAfter int64
-	// Hold is how long a store must be back after a loss before it gets joiners. It doubles with
-	// each further loss, up to 64 times Hold. After a single loss, the store rejoins its own chains at once.
+	// Hold is a backoff: how long a store must be back after a loss before it gets joiners. It doubles with each further loss, up to
+	// 64 times Hold. After a single loss, the store rejoins its own chains at once. The name has nothing to do with hold.go.
 	Hold int64
 	// Rebalance allows moves.
 	Rebalance bool
@@ -167,11 +168,11 @@ func (o *Observed) canJoin(st *State, id chain.StoreID) bool {
 
 // isStable reports whether a store is up and was not lost recently.
 func (o *Observed) isStable(st *State, id chain.StoreID) bool {
-	return o.up(st, id) && o.holdLeft(st, id) == 0
+	return o.up(st, id) && o.backoffLeft(st, id) == 0
 }
 
-// holdLeft returns the seconds, rounded up, for which a store that is up must stay so before it gets joiners. It is 0 for any other store.
-func (o *Observed) holdLeft(st *State, id chain.StoreID) int64 {
+// backoffLeft returns the seconds, rounded up, for which a store that is up must stay so before it gets joiners. It is 0 for any other store.
+func (o *Observed) backoffLeft(st *State, id chain.StoreID) int64 {
 	h := o.Stores[id]
 	if h.Flaps == 0 || !o.up(st, id) {
 		return 0

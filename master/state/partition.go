@@ -30,22 +30,22 @@ func (rp *repairer) bypassPartition(c *Chain) *ChangeChain {
 	switch {
 	case !reachesTail && all[1].stalls, all[0].stalls && !rp.disputes.mayRemainAlone(c, tail, head):
 		return rp.tryHead(c)
-	case reachesTail && all[0].stalls && rp.members.works(c, joiner) && rp.waits.mayDependOnJoiner(v, all[0].lasted, rp.waits.partitionPatience(v)):
+	case reachesTail && all[0].stalls && rp.members.works(c, joiner) && rp.waits.mayDependOnJoiner(v, all[0].lasted, rp.waits.partitionStallLimit(v)):
 		reason := fmt.Sprintf("it and %s cannot reach each other, and %s takes its place", tail, joiner)
 		return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{head}, Evicts: true, Reason: reason}
 	}
 	return nil
 }
 
-// joinThirdStore adds a standby, also to a chain that has all its members or awaits an absent one.
+// joinThirdStore adds a temporary joiner, also to a chain that has all its members or awaits an absent one.
 func (rp *repairer) joinThirdStore(c *Chain) *ChangeChain {
 	v := rp.cluster.view(c)
 	candidates := rp.cluster.storesWhere(func(s *storeView) bool {
 		return !c.HasMember(s.ID) && s.isUp && !s.health.Full && rp.space.mayHold(v, s) && !rp.bans.isBanned(c, s.ID)
 	})
 	// A store that was lost recently is better than none.
-	isHeld := func(s *storeView) bool { return !s.isStable && !rp.bans.mayRejoinEarly(v, s) }
-	if ready := slices.DeleteFunc(slices.Clone(candidates), isHeld); len(ready) > 0 {
+	isInBackoff := func(s *storeView) bool { return !s.isStable && !rp.bans.mayRejoinEarly(v, s) }
+	if ready := slices.DeleteFunc(slices.Clone(candidates), isInBackoff); len(ready) > 0 {
 		candidates = ready
 	}
 	s := rp.chooser.choose(v, candidates, v.serving())
@@ -53,10 +53,10 @@ func (rp *repairer) joinThirdStore(c *Chain) *ChangeChain {
 		return nil
 	}
 	joiner, r := c.joiner(s.ID), v.repairRank()
-	if rp.slots.isBusyTarget(s, r) && rp.slots.needsSlot(v, joiner, r) {
+	if rp.copyLimiter.isBusyTarget(s, r) && rp.copyLimiter.isLimited(v, joiner, r) {
 		return nil
 	}
-	rp.slots.countJoiner(v, joiner, false)
+	rp.copyLimiter.countJoiner(v, joiner, false)
 	rp.space.reserve(v, joiner)
 	return &ChangeChain{Kind: ChangeJoin, Replicas: []chain.ReplicaID{joiner}, Standby: true, Reason: "the last two members cannot reach each other"}
 }

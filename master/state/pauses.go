@@ -30,7 +30,7 @@ func (ex *explainer) pauseForAbsent(c *chainView, a *absence) (why string, left 
 			return "", 0
 		}
 		left = ex.waits.graceLeft(c, a, c.joiner(s.ID))
-		if left == 0 { // it waits for a slot
+		if left == 0 { // it waits for other copies
 			return "", 0
 		}
 		return fmt.Sprintf("%s. Waiting another %d s before starting a copy", cause, wholeSeconds(left)), left
@@ -39,7 +39,7 @@ func (ex *explainer) pauseForAbsent(c *chainView, a *absence) (why string, left 
 	if left > 0 {
 		return fmt.Sprintf("%s. Waiting another %d s before %s takes its place", cause, wholeSeconds(left), cfg.Syncing[0]), left
 	}
-	return ex.pauseForJoiner(c, cause, a.lasted, a.patience)
+	return ex.pauseForJoiner(c, cause, a.lasted, a.stallLimit)
 }
 
 func (ex *explainer) pauseForDispute(c *chainView) (why string, left int64) {
@@ -56,19 +56,19 @@ func (ex *explainer) pauseForDispute(c *chainView) (why string, left int64) {
 	if len(all) > 1 || len(cfg.Serving) != 2 || len(cfg.Syncing) == 0 || !ex.disputes.mayRemainAlone(c.Chain, d.succ, d.pred) {
 		return "", 0
 	}
-	return ex.pauseForJoiner(c, cause, d.lasted, ex.waits.partitionPatience(c))
+	return ex.pauseForJoiner(c, cause, d.lasted, ex.waits.partitionStallLimit(c))
 }
 
 // pauseForJoiner describes a chain for which mayDependOnJoiner is false.
-func (ex *explainer) pauseForJoiner(c *chainView, cause string, lasted, patience int64) (why string, left int64) {
+func (ex *explainer) pauseForJoiner(c *chainView, cause string, lasted, stallLimit int64) (why string, left int64) {
 	joiner := c.Config.Syncing[0]
 	switch {
 	case ex.waits.hasCopiedWithin(c, ex.obs.Limits.Patience):
 		return fmt.Sprintf("%s. Writes continue when that ends, or when %s is filled: %d MiB are left", cause, joiner, ex.space.leftToCopy(c, joiner)>>20), 0
-	case lasted >= patience:
+	case lasted >= stallLimit:
 		return fmt.Sprintf("%s, and the copy to %s does not advance; see the advice about its store", cause, joiner), 0
 	}
-	left = patience - lasted
+	left = stallLimit - lasted
 	return fmt.Sprintf("%s. The copy to %s has not advanced yet; unless it does, the chain depends on it in %d s", cause, joiner, wholeSeconds(left)), left
 }
 

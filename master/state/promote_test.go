@@ -14,7 +14,7 @@ func lastMemberWithJoiner(t *testing.T) (*sim, []chain.Report) {
 	s := scene(t, 3, 2)
 	s.work()
 	s.set(1, Health{Reason: "silent"})
-	s.losePatience()
+	s.passWaitForAbsent()
 	s.round(nil, 100)
 	s.round(nil, 100)
 	for _, id := range []chain.ChainID{1, 3} {

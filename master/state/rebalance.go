@@ -15,17 +15,17 @@ import (
 //
 // Invariant: it plans nothing while a chain is being repaired, or while an operator has stopped the moves.
 type balancer struct {
-	st      *State
-	obs     *Observed
-	members *memberStatus
-	bans    *bans
-	cluster *clusterView
-	space   *space
-	slots   *slots
-	chooser *chooser
-	copies  *copyPlanner
-	out     *batch
-	traffic traffic
+	st          *State
+	obs         *Observed
+	members     *memberStatus
+	bans        *bans
+	cluster     *clusterView
+	space       *space
+	copyLimiter *copyLimiter
+	chooser     *chooser
+	copies      *copyPlanner
+	out         *batch
+	traffic     traffic
 
 	// The remaining fields are for Explain.
 
@@ -192,18 +192,18 @@ func (c *chainView) canMove() bool {
 	return c.isMeasured && !unstable && c.Child == nil && len(c.stores) == factor && len(c.Config.Settled) == factor
 }
 
-// planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners, or for the end of a hold.
+// planMoves plans the moves of one rule. It reports whether some have to wait for the limits on joiners, or for the end of a backoff.
 func (bl *balancer) planMoves(chains []*chainView, rule moveRule) (queued bool) {
 	ready := bl.newTargets(bl.cluster.usableStores())
-	held := bl.newTargets(bl.cluster.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp && !s.isStable }))
+	inBackoff := bl.newTargets(bl.cluster.storesWhere(func(s *storeView) bool { return s.Stays() && s.isUp && !s.isStable }))
 	for _, c := range chains {
-		isBusy := bl.slots.isBusySource(c.tail(), moveRank)
+		isBusy := bl.copyLimiter.isBusySource(c.tail(), moveRank)
 		if queued && isBusy {
 			continue
 		}
 		switch m := bl.bestMove(c, ready, rule, queued); {
 		case m.reason == "":
-		case isBusy || bl.slots.isBusyTarget(m.to, moveRank) || bl.awaitsBetterTarget(c, m, held, rule):
+		case isBusy || bl.copyLimiter.isBusyTarget(m.to, moveRank) || bl.awaitsBetterTarget(c, m, inBackoff, rule):
 			queued = true
 		default:
 			bl.planMove(c, m)
@@ -212,12 +212,12 @@ func (bl *balancer) planMoves(chains []*chainView, rule moveRule) (queued bool) 
 	return queued
 }
 
-// awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only held would not.
-func (bl *balancer) awaitsBetterTarget(c *chainView, m move, held *targets, rule moveRule) bool {
+// awaitsBetterTarget reports whether a move would put a chain into fewer failure domains, although a store that is only in backoff would not.
+func (bl *balancer) awaitsBetterTarget(c *chainView, m move, inBackoff *targets, rule moveRule) bool {
 	if m.spreadGain >= 0 {
 		return false
 	}
-	later := bl.bestMove(c, held, rule, false)
+	later := bl.bestMove(c, inBackoff, rule, false)
 	return later.reason != "" && later.spreadGain > m.spreadGain
 }
 
@@ -227,11 +227,11 @@ func (bl *balancer) awaitsBetterTarget(c *chainView, m move, held *targets, rule
 func (bl *balancer) bestMove(c *chainView, t *targets, rule moveRule, skipBusy bool) move {
 	var best cheapest[move]
 	m := &t.scratch
-	hasSlot := func(s *storeView) bool { return !skipBusy || !bl.slots.isBusyTarget(s, moveRank) }
+	canBegin := func(s *storeView) bool { return !skipBusy || !bl.copyLimiter.isBusyTarget(s, moveRank) }
 	for i, from := range slices.Backward(c.serving()) {
 		m.from, m.others = from, c.appendOthers(m.others[:0], from)
 		shortlist := rule.shortlist(t, c, m)
-		if !slices.ContainsFunc(shortlist, hasSlot) || bl.out.changesGroup(c) || !bl.members.mayLeave(c.Chain, from.ID) {
+		if !slices.ContainsFunc(shortlist, canBegin) || bl.out.changesGroup(c) || !bl.members.mayLeave(c.Chain, from.ID) {
 			continue
 		}
 		fromCost, fromLevel := c.placementCost(from, m.others), from.usage.Level(&c.weight, 0)
@@ -268,14 +268,14 @@ func (bl *balancer) canTake(c *chainView, from, s *storeView) bool {
 }
 
 func (bl *balancer) planMove(c *chainView, m move) {
-	var leaver Leaver
-	if bl.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaver by the same measures
-		leaver = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
+	var leaving Leaver
+	if bl.st.Feature >= chain.FeatureGrowth { // below it, shrink finds the leaving member by the same measures
+		leaving = Leaver{Store: m.from.ID, Drains: !m.from.Stays()}
 	}
-	bl.copies.planJoin(c, m.to, leaver, fmt.Sprintf("store %s %s", shortID(m.from.ID), m.reason))
+	bl.copies.planJoin(c, m.to, leaving, fmt.Sprintf("store %s %s", shortID(m.from.ID), m.reason))
 	m.from.usage.Add(&c.weight, -1)
 	bl.traffic.noteMove(c.Chain, m)
-	bl.space.release(c, m.from)
+	bl.space.countLeaving(c, m.from)
 }
 
 // whyDrain is the only rule that may put a chain into fewer failure domains.

@@ -73,7 +73,7 @@ func (cp *copyPlanner) planRebuilds() {
 // nextRebuild returns the store on which a position should restart now, and the reason. The store is nil if there is none.
 func (cp *copyPlanner) nextRebuild(c *chainView) (*storeView, string) {
 	if c.IsRebuilding() && cp.st.Feature >= chain.FeatureRepair {
-		if s := cp.chooser.returner(c, c.Config.Head()); s != nil {
+		if s := cp.chooser.returningStore(c, c.Config.Head()); s != nil {
 			return s, "its old store is back, and has less left to decode"
 		}
 	}
@@ -92,7 +92,7 @@ func (cp *copyPlanner) planRebuild(c *chainView, s *storeView, why string) {
 		return cp.reports.IsDiverged(&c.Config, m) || cp.members.isDamaged(c.Chain, m)
 	}
 	s.usage.Add(&c.weight, 1)
-	cp.slots.countRebuild(c, r)
+	cp.copyLimiter.countRebuild(c, r)
 	cp.space.reserve(c, r)
 	cp.placed++
 	cp.out.change(c.Chain, ChangeChain{Kind: ChangeRebuild, Replicas: []chain.ReplicaID{r}, Void: mayReturn && slices.ContainsFunc(c.Config.Serving, isBad), Reason: why})

@@ -13,18 +13,18 @@ import (
 //
 // Invariant: it plans at most one command for a chain, that of the first rule that applies.
 type repairer struct {
-	st       *State
-	obs      *Observed
-	reports  *reports.Index
-	members  *memberStatus
-	bans     *bans
-	disputes *disputes
-	cluster  *clusterView
-	space    *space
-	slots    *slots
-	waits    *waits
-	chooser  *chooser
-	out      *batch
+	st          *State
+	obs         *Observed
+	reports     *reports.Index
+	members     *memberStatus
+	bans        *bans
+	disputes    *disputes
+	cluster     *clusterView
+	space       *space
+	copyLimiter *copyLimiter
+	waits       *waits
+	chooser     *chooser
+	out         *batch
 }
 
 func (rp *repairer) planRepairs() {
@@ -50,7 +50,7 @@ func (rp *repairer) repair(c *Chain) *ChangeChain {
 	if ch != nil || !rp.members.hasWorkingMember(c) {
 		return ch
 	}
-	return firstChange(c, rp.yieldToReturner, rp.bypassAbsentTail, rp.dropStandby, rp.markIntact, rp.replaceDamaged, rp.markDamaged, rp.resize, rp.removeHandedBack, rp.shrink)
+	return firstChange(c, rp.yieldToReturningMember, rp.bypassAbsentTail, rp.dropTemporaryJoiner, rp.markIntact, rp.replaceDamaged, rp.markDamaged, rp.resize, rp.removeHandedBack, rp.shrink)
 }
 
 // firstChange returns the change of the first rule that has one.
@@ -176,7 +176,7 @@ func (rp *repairer) shouldMoveJoiner(c *Chain, r chain.ReplicaID) bool {
 		return false
 	}
 	s := rp.chooser.candidate(c, []chain.ReplicaID{r})
-	return s != nil && !s.health.Full && !rp.slots.isBusyTarget(s, rp.cluster.view(c).repairRank())
+	return s != nil && !s.health.Full && !rp.copyLimiter.isBusyTarget(s, rp.cluster.view(c).repairRank())
 }
 
 // evictUnreachable ends a stall between neighbours that cannot reach each other.

@@ -159,7 +159,7 @@ func (f *Findings) adoptNodes(st *State, self chain.Node) {
 	}
 }
 
-// adoptStores records the stores of the newest map, those that have answered, and the other witnesses of each chain.
+// adoptStores records the stores of the newest map, those that have answered, and the storesToAsk of each chain.
 func (f *Findings) adoptStores(st *State) {
 	for _, s := range f.newest.Stores {
 		rec := &Store{Store: s, Incarnation: 1}
@@ -176,7 +176,7 @@ func (f *Findings) adoptStores(st *State) {
 	}
 	named := map[chain.StoreID]bool{}
 	for _, c := range f.configs {
-		maps.Copy(named, f.witnesses(&c))
+		maps.Copy(named, f.storesToAsk(&c))
 	}
 	for _, a := range f.Awaited() {
 		named[a.Store] = true

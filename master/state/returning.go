@@ -17,19 +17,19 @@ func (c *Chain) wasFilled(r chain.ReplicaID) bool {
 	return r.Incarnation < c.Next && !isDecoding && !slices.Contains(c.Unfilled, r)
 }
 
-// isExemptFromHold reports whether a store may rejoin a chain although it was lost recently. One loss is a reboot, not flapping.
-func (c *Chain) isExemptFromHold(id chain.StoreID, h *Health) bool {
+// isExemptFromBackoff reports whether a store may rejoin a chain although it was lost recently. One loss is a reboot, not flapping.
+func (c *Chain) isExemptFromBackoff(id chain.StoreID, h *Health) bool {
 	_, was := c.former(id)
 	return was && h.Flaps <= 1
 }
 
 // isReadyFor reports whether a store has been up for long enough to get a missing member of a chain.
 func (s *storeView) isReadyFor(c *chainView) bool {
-	return s.isStable || s.isUp && c.isExemptFromHold(s.ID, &s.health)
+	return s.isStable || s.isUp && c.isExemptFromBackoff(s.ID, &s.health)
 }
 
-// returner returns the store of a former member that should take the place of a replica that is being filled, or nil.
-func (ch *chooser) returner(c *chainView, filling chain.ReplicaID) *storeView {
+// returningStore returns the store of a former member that should take the place of a replica that is being filled, or nil.
+func (ch *chooser) returningStore(c *chainView, filling chain.ReplicaID) *storeView {
 	if c.wasFilled(filling) {
 		return nil
 	}
@@ -55,14 +55,14 @@ func (ch *chooser) canResume(c *chainView, r chain.ReplicaID) bool {
 		c.fitsGroup(s) && ch.space.mayHold(c, s) && !ch.bans.isBanned(c.Chain, s.ID)
 }
 
-// yieldToReturner drops the joiner of a repair, so that a former member joins next. The joiner keeps what it has copied, in case
+// yieldToReturningMember drops the joiner of a repair, so that a former member joins next. The joiner keeps what it has copied, in case
 // the chain needs it again.
-func (rp *repairer) yieldToReturner(c *Chain) *ChangeChain {
+func (rp *repairer) yieldToReturningMember(c *Chain) *ChangeChain {
 	cfg := &c.Config
 	if len(cfg.Syncing) == 0 || len(cfg.Serving) >= int(cfg.Factor) || !rp.members.sourceReady(c) || rp.reports.IsInSync(cfg, cfg.Syncing[0]) {
 		return nil
 	}
-	s := rp.chooser.returner(rp.cluster.view(c), cfg.Syncing[0])
+	s := rp.chooser.returningStore(rp.cluster.view(c), cfg.Syncing[0])
 	if s == nil || !rp.bans.hasJustReturned(c, s) || rp.chooser.candidate(c, cfg.Syncing) != s {
 		return nil
 	}

@@ -54,7 +54,7 @@ func TestASmallLeadEndsTheChanges(t *testing.T) {
 		f.obs.Sizes[id], f.obs.Estimates[id], f.obs.Held[old.Store][id], f.obs.Held[other.Store][id] = size, size, size, 0
 		f.st.Store(old.Store).Class, f.st.Store(other.Store).Class = chain.ClassHDD, chain.ClassSSD // other wins a tie
 
-		// Within its hold, the old store would be the only candidate.
+		// Within its backoff, the old store would be the only candidate.
 		f.obs.Now = f.obs.Now.Add(4 * f.obs.Limits.Hold)
 		f.settle()
 		require.Equal(t, old, f.newest(id), "%d bytes", size)

@@ -105,8 +105,8 @@ func (sp *space) leftToCopy(c *chainView, r chain.ReplicaID) int64 {
 	return max(0, c.estimate-held[c.Config.Chain])
 }
 
-// release records that a move will take a replica from a store.
-func (sp *space) release(c *chainView, from *storeView) { from.room.leaving += c.size }
+// countLeaving records that a move will take a replica from a store.
+func (sp *space) countLeaving(c *chainView, from *storeView) { from.room.leaving += c.size }
 
 func (sp *space) leftToDecode(c *chainView) int64 {
 	return min(max(0, c.estimate-c.size), sp.spaceFor(c, c.Config.Head()))

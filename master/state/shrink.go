@@ -34,7 +34,7 @@ func (rp *repairer) shrink(c *Chain) *ChangeChain {
 	return &ChangeChain{Kind: ChangeRemove, Replicas: []chain.ReplicaID{out}, Choice: true, Reason: why}
 }
 
-// awaitsOldLease reports whether a move's leaver was the tail so recently that its lease may not have expired. Without the leaver, the
+// awaitsOldLease reports whether a leaving member was the tail so recently that its lease may not have expired. Without that member, the
 // chain would stop until it has (chain/DESIGN.md, rule 10). With it, the chain goes on.
 func (rp *repairer) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
 	wasTail := c.Config.Succ(r) == c.Config.Tail()
@@ -42,7 +42,7 @@ func (rp *repairer) awaitsOldLease(c *Chain, r chain.ReplicaID) bool {
 }
 
 // surplus returns the member that a chain needs least. It prefers, in this order: one on a drained store; the one whose removal
-// leaves the best spread over failure domains; the leaver of a move; one on a nearly full store, because the chain refuses new
+// leaves the best spread over failure domains; the one that a move replaces; one on a nearly full store, because the chain refuses new
 // objects while a member is full; one on a store that had damage; one of the wrong class; the one on the fullest store; the one
 // closest to the tail. The tail itself comes last, because it is the newest member.
 func (c *chainView) surplus() chain.ReplicaID {

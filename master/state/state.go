@@ -82,7 +82,7 @@ type State struct {
 // Store is a store and the master's own data about it.
 type Store struct {
 	chain.Store
-	// Incarnation grows when the store comes back after an I/O error.
+	// Incarnation grows when the store comes back after an I/O error. It is unrelated to the incarnations of its replicas.
 	Incarnation uint64 `json:"incarnation"`
 	// Broken reports whether the store failed with an I/O error, rather than being absent.
 	Broken bool `json:"broken,omitempty"`
@@ -116,7 +116,8 @@ type Chain struct {
 
 	// The remaining fields need chain.FeatureGrowth.
 
-	// Pending is set on a chain that was added to a running cluster or is being rebuilt, until it has started.
+	// Pending is set on a chain that was added to a running cluster or is being rebuilt, until it has started. It is unrelated to
+	// pending entries.
 	Pending bool `json:"pending,omitempty"`
 	// Leaver is set from the start of a move until the chain has no surplus member.
 	Leaver Leaver `json:"leaver,omitzero"`

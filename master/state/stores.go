@@ -51,8 +51,8 @@ func (tb storeTable) isDraining(id chain.StoreID) bool {
 	return s != nil && s.Intent != ""
 }
 
-// hasNewLeaver reports whether a store that stayed in before no longer stays.
-func (tb storeTable) hasNewLeaver(before storeTable) bool {
+// losesStoreSince reports whether a store that stayed in before no longer stays.
+func (tb storeTable) losesStoreSince(before storeTable) bool {
 	return slices.ContainsFunc(tb.list, func(s *Store) bool { return !s.Stays() && before.get(s.ID).Stays() })
 }
 

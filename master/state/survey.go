@@ -253,7 +253,7 @@ type Awaited struct {
 func (f *Findings) Awaited() (out []Awaited) {
 	needed := map[chain.StoreID]int{}
 	for _, c := range f.configs {
-		for id := range f.witnesses(&c) {
+		for id := range f.storesToAsk(&c) {
 			needed[id]++
 		}
 	}
@@ -277,9 +277,9 @@ func (f *Findings) Awaited() (out []Awaited) {
 	return out
 }
 
-// witnesses returns the stores that may know a later configuration than c. A member that has moved away has deleted its replica, and
+// storesToAsk returns the stores that may know a later configuration than c. A member that has moved away has deleted its replica, and
 // with it the later configuration. Without a map, its successor may then be on any missing store.
-func (f *Findings) witnesses(c *chain.Config) map[chain.StoreID]bool {
+func (f *Findings) storesToAsk(c *chain.Config) map[chain.StoreID]bool {
 	stores := storesOf(c)
 	isDeleted := func(r chain.ReplicaID) bool {
 		s := f.answered[r.Store]

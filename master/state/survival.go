@@ -67,21 +67,21 @@ func survivedLosses(members [][4]string, level, needed int) (losses int) {
 // voterDomains returns the failure domains of the voters, once the leader has spread them.
 func (m *model) voterDomains() (voters [][4]string) {
 	works := func(s *Store) bool { return s.Stays() && m.spaces[s.ID] != nil }
-	seats, wanted := m.st.seats().domains(works, m.st.MayVote), voterSpread
+	voterDirs, wanted := m.st.voterDirs().domains(works, m.st.MayVote), voterSpread
 	if needed := m.st.VotersForCoding(); m.st.VotingSeats() >= needed {
 		wanted = max(wanted, needed)
 	}
-	for len(voters) < wanted && len(seats) > 0 {
+	for len(voters) < wanted && len(voterDirs) > 0 {
 		var best cheapest[int]
-		for i := range seats {
+		for i := range voterDirs {
 			cost := 0
 			for j := range voters {
-				cost += Crowding(&seats[i], &voters[j])
+				cost += Crowding(&voterDirs[i], &voters[j])
 			}
 			best.offer(i, cost)
 		}
-		voters = append(voters, seats[best.value])
-		seats = slices.Delete(seats, best.value, best.value+1)
+		voters = append(voters, voterDirs[best.value])
+		voterDirs = slices.Delete(voterDirs, best.value, best.value+1)
 	}
 	return voters
 }

@@ -40,19 +40,19 @@ type traffic struct {
 	loads map[chain.ChainID]TabletLoad
 	// replicas sums replicaRate. ends sums the writes of heads and the reads of tails.
 	replicas, ends map[chain.StoreID]int64
-	// isSteady is set if all busy tablets were measured since their last change. That allows one change for each measurement.
-	isSteady bool
+	// isCurrent is set if all busy tablets were measured since their last change. That allows one change for each measurement.
+	isCurrent bool
 }
 
 func newTraffic(st *State, obs *Observed) traffic {
-	t := traffic{loads: obs.Tablets, replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isSteady: true}
+	t := traffic{loads: obs.Tablets, replicas: map[chain.StoreID]int64{}, ends: map[chain.StoreID]int64{}, isCurrent: true}
 	for id, load := range obs.Tablets {
 		c := st.Chain(id)
 		if !load.IsBusy() || c == nil || obs.hasMemberDown(st, c) { // its last load may never be replaced
 			continue
 		}
 		cfg := &c.Config
-		t.isSteady = t.isSteady && load.Current && c.Leaver.Store.IsZero()
+		t.isCurrent = t.isCurrent && load.Current && c.Leaver.Store.IsZero()
 		t.ends[cfg.Head().Store] += load.Writes
 		t.ends[cfg.Tail().Store] += load.Reads
 		for _, r := range slices.Concat(cfg.Serving, cfg.Syncing) {
@@ -77,7 +77,7 @@ func (t *traffic) noteMove(c *Chain, m move) {
 	rate := t.replicaRate(c)
 	t.replicas[m.from.ID] -= rate
 	t.replicas[m.to.ID] += rate
-	t.isSteady = t.isSteady && rate == 0
+	t.isCurrent = t.isCurrent && rate == 0
 }
 
 // gap returns by how much the source of a move is busier than its target.
@@ -86,7 +86,7 @@ func (t *traffic) gap(from, to *storeView) int64 { return t.replicas[from.ID] - 
 // relieves reports whether two stores differ enough for a replica of a busy tablet to move.
 func (t *traffic) relieves(c *chainView, from, to *storeView) bool {
 	rate := t.replicaRate(c.Chain)
-	return rate > 0 && t.isSteady && t.gap(from, to) >= max(int64(balance.Hysteresis*float64(rate)), t.replicas[from.ID]/4)
+	return rate > 0 && t.isCurrent && t.gap(from, to) >= max(int64(balance.Hysteresis*float64(rate)), t.replicas[from.ID]/4)
 }
 
 // whyRelieve is the rule for moving a replica of a busy tablet to a store with fewer requests.
@@ -107,7 +107,7 @@ func (t *traffic) isWorsenedBy(c *chainView, m *move) bool {
 func (bl *balancer) planRotation(chains []*chainView) {
 	for _, v := range chains {
 		c := v.Chain
-		isBusy := bl.traffic.isSteady && bl.traffic.replicaRate(c) > 0
+		isBusy := bl.traffic.isCurrent && bl.traffic.replicaRate(c) > 0
 		if isBusy && !bl.out.changes(c) && bl.st.redundancy().hasSoundMembers(c) && bl.traffic.gainsByRotation(c) && !bl.losesSSDTail(v) {
 			bl.out.change(c, ChangeChain{Kind: ChangeRotate, Replicas: []chain.ReplicaID{c.Config.Tail()}, Choice: true, Reason: "it spreads busy heads and tails"})
 			return

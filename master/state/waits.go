@@ -104,10 +104,10 @@ func (wt *waits) awaitsMaintenance(c *Chain) bool {
 		slices.ContainsFunc(c.Former, func(f Former) bool { return wt.isInMaintenance(c, f.Replica) })
 }
 
-// partitionPatience returns how long such a chain keeps its head if the joiner makes no progress.
-func (wt *waits) partitionPatience(c *chainView) int64 {
+// partitionStallLimit returns how long such a chain keeps its head if the joiner makes no progress.
+func (wt *waits) partitionStallLimit(c *chainView) int64 {
 	limits := &wt.obs.Limits
-	return max(limits.Patience, limits.patience(c.estimate, limits.ReplaceAfter))
+	return max(limits.Patience, limits.stallLimit(c.estimate, limits.ReplaceAfter))
 }
 
 // expectsCopy reports whether a joiner may be complete within a time after the last loss or return of one of the chain's

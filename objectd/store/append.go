@@ -17,7 +17,7 @@ func (s *Store) Append(done func(error), recs ...Record) {
 // AppendVital is like Append, for records of an index replica without which its chain serves no reads. They may use the room that the
 // log keeps while it waits for disk space.
 func (s *Store) AppendVital(done func(error), recs ...Record) {
-	s.appender.admitAndPut(wal.Item{Done: done, Vital: true}, recs)
+	s.appender.admitAndPut(wal.Item{Done: done, BlocksReads: true}, recs)
 }
 
 // appender queues records in the log. A record is first admitted to its replica, so that later calls see it as queued.

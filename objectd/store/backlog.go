@@ -46,7 +46,7 @@ type entryRun struct {
 func (b *backlog) add(p pendingEntry) {
 	next, seq := wal.RunOf(p.no, p.at), p.entry.Seq
 	if n := len(b.runs); n > 0 {
-		if r := &b.runs[n-1]; r.Inc == next.Inc && next.Start-r.End <= maxRunGap && r.End-r.Start < maxRunBytes {
+		if r := &b.runs[n-1]; r.UseNum == next.UseNum && next.Start-r.End <= maxRunGap && r.End-r.Start < maxRunBytes {
 			r.End, r.last = next.End, seq
 			return
 		}
@@ -71,7 +71,7 @@ func (s *Store) KeepBacklog(k Key, keep bool) {
 		r.backlog.keepFrom = cmp.Or(r.backlog.keepFrom, r.applied.Seq+1)
 	} else if r.backlog.keepFrom != 0 {
 		r.backlog.keepFrom = 0
-		s.maintenance.released.Add(1)
+		s.maintenance.endedBacklogs.Add(1)
 	}
 }
 
@@ -85,12 +85,12 @@ func (m *maintenance) withoutBacklogs(old []*segment.File) []*segment.File {
 		r.mu.Lock()
 		if b := &r.backlog; b.keepFrom != 0 {
 			if runs := b.since(b.keepFrom); len(runs) > 0 {
-				oldest = min(oldest, runs[0].Inc)
+				oldest = min(oldest, runs[0].UseNum)
 			}
 		}
 		r.mu.Unlock()
 	}
-	unneeded := sort.Search(len(old), func(i int) bool { return old[i].Inc >= oldest })
+	unneeded := sort.Search(len(old), func(i int) bool { return old[i].UseNum >= oldest })
 	room := min(max(m.free.cached(), 0)/backlogDivisor, maxBacklogBytes) / m.cfg.SegmentSize
 	return old[:max(unneeded, len(old)-int(room), m.damage.LogRepair.Count(old), m.countToErase(old))]
 }
@@ -129,7 +129,7 @@ func (s *Store) ReadEntries(k Key, from, to uint64, maxBytes int64) (entries []*
 
 // readRun returns all entries of a run, or none if its segment was freed. That may happen during the read, which checksums detect.
 func (sr *segmentReader) readRun(k Key, run entryRun) ([]*index.Entry, error) {
-	g := sr.segs.Get(run.Slot, run.Inc)
+	g := sr.segs.Get(run.FileNum, run.UseNum)
 	if g == nil {
 		return nil, nil
 	}

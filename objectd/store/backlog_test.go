@@ -91,7 +91,7 @@ func TestBacklogEndsBeforeDamage(t *testing.T) {
 	}
 	run := s.replicas.get(ix).backlog.runs[1]
 	for _, off := range []int64{run.End - 1, run.Start + 20} {
-		_, err := s.segs.Get(run.Slot, run.Inc).WriteAt([]byte{0xff}, off)
+		_, err := s.segs.Get(run.FileNum, run.UseNum).WriteAt([]byte{0xff}, off)
 		require.NoError(t, err)
 		got, err := s.ReadEntries(ix, 1, 10, 1<<30)
 		require.NoError(t, err)
@@ -104,7 +104,7 @@ func TestBacklogEndsBeforeDamage(t *testing.T) {
 func TestIndexOfABacklogIsBounded(t *testing.T) {
 	var b backlog
 	for seq := uint64(1); seq <= maxRuns+5; seq++ {
-		b.add(pendingEntry{at: wal.Place{Inc: seq}, entry: &index.Entry{Seq: seq}})
+		b.add(pendingEntry{at: wal.Place{UseNum: seq}, entry: &index.Entry{Seq: seq}})
 	}
 	require.Len(t, b.runs, maxRuns)
 	require.EqualValues(t, 6, b.runs[0].first)
@@ -116,7 +116,7 @@ func FuzzRun(f *testing.F) {
 	f.Add(b, uint16(len(b)))
 	f.Fuzz(func(t *testing.T, b []byte, end uint16) {
 		var reached int64
-		err := wal.Run{Inc: 1, First: 1, End: int64(end)}.Visit(b, func(r wal.Record) error {
+		err := wal.Run{UseNum: 1, First: 1, End: int64(end)}.Visit(b, func(r wal.Record) error {
 			reached = wal.RunOf(r.No, r.At).End
 			return nil
 		})

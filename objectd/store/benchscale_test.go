@@ -77,7 +77,7 @@ func assumeLongLog(b *testing.B, cfg Config) {
 	require.NoError(b, s.Close())
 }
 
-// firstGenerated is above the slots and incarnations of the log.
+// firstGenerated is above the file numbers and use numbers of the log.
 const firstGenerated = 100
 
 // generatedFS supplies the headers of generated segments, so that their files need no blocks. Writing and discarding
@@ -86,14 +86,14 @@ type generatedFS struct{ vfs.FS }
 
 func (g generatedFS) OpenRW(name string) (vfs.File, error) {
 	f, err := g.FS.OpenRW(name)
-	slot, _ := strconv.Atoi(strings.TrimSuffix(filepath.Base(name), ".seg")) // 0 for other files
-	if err != nil || slot < firstGenerated {
+	fileNum, _ := strconv.Atoi(strings.TrimSuffix(filepath.Base(name), ".seg")) // 0 for other files
+	if err != nil || fileNum < firstGenerated {
 		return f, err
 	}
 	if info, err := g.Stat(name); err != nil || info.Allocated > 0 { // the store has created it
 		return f, err
 	}
-	return generatedFile{f, segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, Slot: uint32(slot), Incarnation: uint64(slot)}}, nil
+	return generatedFile{f, segment.Header{Kind: segment.Chunk, Size: DefaultSegmentSize, Store: testStore, FileNum: uint32(fileNum), UseNum: uint64(fileNum)}}, nil
 }
 
 type generatedFile struct {
@@ -124,15 +124,15 @@ func generateStore(b *testing.B, cfg Config, segments, chunkSize int) {
 	require.NoError(b, appendAll(s, CreateReplica(dt, chain.KindData)))
 	s.rows.SetHasCounts(false) // as in a store of an older release
 	rng, batch, record := rand.New(rand.NewPCG(1, 1)), s.rows.NewBatch(), Record{no: 1}
-	record.at.Inc = 1
+	record.at.UseNum = 1
 	c := sealedChunk{header: headerOf(0, chunkSize), sums: make(data.Sums, chunkSize/format.SumBlock)}
 	chunks := uint64(segments * chunksPerSegment)
 	for i := range chunks {
 		const prime = 1_000_000_007 // scatters the ids over the disk
 		at := int(i * prime % chunks)
 		binary.BigEndian.PutUint64(c.header.ID.Blob[:], (i+1)*(math.MaxUint64/(chunks+1)))
-		slot, off := firstGenerated+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chunkSize
-		c.extent = space.Extent{Slot: uint32(slot), Inc: uint64(slot), Off: int64(off), N: uint32(chunkSize)}
+		fileNum, off := firstGenerated+at/chunksPerSegment, segment.HeaderBytes+at%chunksPerSegment*chunkSize
+		c.extent = space.Extent{FileNum: uint32(fileNum), UseNum: uint64(fileNum), Off: int64(off), N: uint32(chunkSize)}
 		// The key and the id are most of the row, and must not compress too well.
 		c.header.Key = fmt.Sprintf("backups/%060d/%016x%016x", 0, rng.Uint64(), rng.Uint64())
 		binary.BigEndian.PutUint64(c.header.ID.Blob[8:], rng.Uint64())

@@ -15,17 +15,17 @@ type bookmark struct {
 	key []byte
 }
 
-// bookmarkHead is zero until a sweep begins. Its fields are stored in this order, big-endian.
+// bookmarkHead is zero until a log scan begins. Its fields are stored in this order, big-endian.
 type bookmarkHead struct {
 	// Tag is 0, which precedes all keys. So a source that takes a bookmark for a key repeats rows, but omits none.
 	Tag, Version uint8
 	// Store, Incarnation and Boot name the source and its start. Record is the end of its log when it read the page.
 	Store                     chain.StoreID
 	Incarnation, Boot, Record uint64
-	// Page counts the pages since the sweep began, so that an empty page has a new bookmark too.
+	// Page counts the pages since the log scan began, so that an empty page has a new bookmark too.
 	Page uint64
-	Sent Spot
-	// Until is the incarnation of the last segment of the sweep, or 0 after the sweep.
+	Sent Location
+	// Until is the use number of the last segment of the log scan, or 0 after the log scan.
 	Until uint64
 }
 

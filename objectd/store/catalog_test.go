@@ -49,7 +49,7 @@ func storeWithCatalog(t *testing.T, mem *vfs.Mem) (s *Store, paths []string) {
 	for i := range listedChunks {
 		require.NoError(t, writeChunk(s, dt, i, listedSize))
 		commit(t, s, ix, entryOf(uint64(i+1), bodyRow(fmt.Sprint(i)), chunkBytes(i, listedSize/2)))
-		paths = append(paths, "d/"+segmentFile(s.segs.ByKind(segment.Chunk)[i].Slot))
+		paths = append(paths, "d/"+segmentFile(s.segs.ByKind(segment.Chunk)[i].FileNum))
 	}
 	require.NoError(t, s.Maintain())
 	return s, paths
@@ -69,7 +69,7 @@ func TestStartAndStatsTouchOnlyTheNewestSegments(t *testing.T) {
 		mem := vfs.NewMem()
 		s, paths := storeWithCatalog(t, mem)
 		for _, g := range s.segs.Oldest(segment.Record, listedChunks/2-1) {
-			paths = append(paths, "d/"+segmentFile(g.Slot))
+			paths = append(paths, "d/"+segmentFile(g.FileNum))
 		}
 		time.Sleep(2 * saveCatalogEvery)
 		require.NoError(t, writeChunk(s, dt, listedChunks, listedSize))

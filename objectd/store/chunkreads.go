@@ -65,7 +65,7 @@ func (s *Store) Chunk(k Key, id chain.ChunkID) (ChunkInfo, error) {
 func (c *sealedChunk) describe(sums data.Sums, sp *space.Space) data.Chunk {
 	out := data.Chunk{Header: c.header, Sums: sums}
 	if sp.Refs(c.extent) > 1 {
-		out.Content, out.Offset = data.ContentID{Extent: [3]uint64{uint64(c.extent.Slot), c.extent.Inc, uint64(c.extent.Off)}}, c.offset
+		out.Content, out.Offset = data.ContentID{Extent: [3]uint64{uint64(c.extent.FileNum), c.extent.UseNum, uint64(c.extent.Off)}}, c.offset
 	}
 	return out
 }

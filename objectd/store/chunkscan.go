@@ -13,14 +13,14 @@ import (
 )
 
 // scanChunks returns the counts of all sealed and quarantined chunks. It also passes the sealed ones to visit, unless that is nil.
-func scanChunks(ctx context.Context, r pebble.Reader, census *space.Census, visit func(Key, *sealedChunk) error) (counts.Table, error) {
+func scanChunks(ctx context.Context, r pebble.Reader, counter *space.ExtentCounter, visit func(Key, *sealedChunk) error) (counts.Table, error) {
 	table := counts.Table{}
 	err := eachChunkRow(ctx, r, func(key, v []byte) error {
 		c, err := parseAnyChunk(key, v)
 		if err != nil {
 			return err
 		}
-		census.Add(c.extent)
+		counter.Add(c.extent)
 		k, _, _, isSealed := parseReplicaKey(key)
 		if isSealed {
 			table.CountChunk(k, c.counted(), 1)
@@ -30,7 +30,7 @@ func scanChunks(ctx context.Context, r pebble.Reader, census *space.Census, visi
 		}
 		return nil
 	})
-	table.AddExtents(census.Counts())
+	table.AddExtents(counter.Counts())
 	return table, err
 }
 

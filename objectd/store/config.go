@@ -91,7 +91,7 @@ type Config struct {
 	readOnly bool
 	// bestEffort is set by OpenReadOnly, which must work around damage that it cannot repair. noCompactions is as in rows.Config.
 	bestEffort, noCompactions bool
-	// rereadsAtOnce makes compaction retry an unreadable payload without a delay, before it copies it with its flaw.
+	// rereadsAtOnce makes compaction retry an unreadable payload without a delay, before it copies it with its damage.
 	rereadsAtOnce bool
 	// forwardFrom is the number of full segments from which on live records are copied
 	// forward. Tests lower it. Default: 4.

@@ -29,8 +29,8 @@ func (s *Store) Contents() map[Key]Contents {
 	return out
 }
 
-// settleTally applies the change that a record has made to the chunks of its replica.
-func (r *replica) settleTally(change counts.Tally) {
+// addToTally applies the change that a record has made to the chunks of its replica.
+func (r *replica) addToTally(change counts.Tally) {
 	if change != (counts.Tally{}) {
 		r.tallyMu.Lock()
 		r.tally.Add(change)

@@ -21,7 +21,7 @@ type copier struct {
 	replicas   *replicaTable
 	segReader  *segmentReader
 	quarantine *quarantine
-	// unread is the incarnation of the newest segment that was kept because the disk could not read a live
+	// unread is the use number of the newest segment that was kept because the disk could not read a live
 	// payload in it. unreadAt is when that happened last.
 	unread   uint64
 	unreadAt time.Time
@@ -36,8 +36,8 @@ func (cp *copier) collect(p *copying) ([]Record, error) {
 	next := p.next
 	p.next = nil
 	examined := 0
-	err := cp.rows.eachPointer(cp.rows, next, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		if examined++; inc > p.until && examined < maxExaminedRows {
+	err := cp.rows.eachPointer(cp.rows, next, func(key, v []byte, useNum uint64, size int64) (bool, error) {
+		if examined++; useNum > p.until && examined < maxExaminedRows {
 			return true, nil
 		}
 		if examined >= maxExaminedRows || c.rows == maxCopyRows || c.rows > 0 && c.room < size+recordOverhead {
@@ -49,7 +49,7 @@ func (cp *copier) collect(p *copying) ([]Record, error) {
 		p.left.bytes -= size
 		p.left.rows -= int64(len(key) + len(v))
 		p.left.count--
-		return true, c.add(key, v, inc)
+		return true, c.add(key, v, useNum)
 	})
 	return c.recs, err
 }
@@ -70,8 +70,8 @@ type collector struct {
 	pageKey Key
 }
 
-// add copies the record of a row or chunk, which is in the segment with incarnation inc.
-func (c *collector) add(key, v []byte, inc uint64) error {
+// add copies the record of a row or chunk, which is in the segment with the number useNum.
+func (c *collector) add(key, v []byte, useNum uint64) error {
 	cp := c.copier
 	k, sub, rest, ok := cp.replicas.parseOwnedKey(key)
 	if !ok {
@@ -103,8 +103,8 @@ func (c *collector) add(key, v []byte, inc uint64) error {
 		return err
 	default:
 		cp.cfg.OnDamage(k, err)
-		if !errors.Is(err, errChecksum) && inc > c.reread && !cp.cfg.rereadsAtOnce {
-			cp.unread, cp.unreadAt = max(cp.unread, inc), time.Now()
+		if !errors.Is(err, errChecksum) && useNum > c.reread && !cp.cfg.rereadsAtOnce {
+			cp.unread, cp.unreadAt = max(cp.unread, useNum), time.Now()
 			return nil
 		}
 	}
@@ -126,11 +126,11 @@ func (c *collector) addRow(rep *replica, version uint64, row pageRow) {
 	c.page.rows = append(c.page.rows, row)
 }
 
-// copyRow returns a copy of a row. If its payload is damaged, it returns the copy with the flaw together with the
+// copyRow returns a copy of a row. If its payload is damaged, it returns the copy with the damage together with the
 // error.
 func (cp *copier) copyRow(k Key, key, v []byte) (pageRow, error) {
 	h, rest, err := parseRowHead(v)
-	row := pageRow{key: slices.Clone(key), rev: h.rev, origin: h.origin, inc: h.inc}
+	row := pageRow{key: slices.Clone(key), rev: h.rev, origin: h.origin, useNum: h.useNum}
 	if err != nil {
 		return row, err
 	}
@@ -139,12 +139,12 @@ func (cp *copier) copyRow(k Key, key, v []byte) (pageRow, error) {
 		return row, nil
 	}
 	row.hasPayload = true
-	row.payload, row.flaw, err = cp.segReader.payload(k, key, h, slices.Clone(rest))
+	row.payload, row.crcDiff, err = cp.segReader.payload(k, key, h, slices.Clone(rest))
 	return row, err
 }
 
 // checkRowCopies finalizes a page of rows that are copied forward. It removes those that are no
-// longer current. It runs in the writer, when all earlier records are settled.
+// longer current. It runs in the writer, when all earlier records are published.
 func (cp *copier) checkRowCopies(r *Record) {
 	cp.omitPendingRows(r)
 	cp.omitReplacedRows(r)
@@ -169,7 +169,7 @@ func (cp *copier) omitReplacedRows(r *Record) {
 		if owner, _, _, _ := cp.replicas.parseOwnedKey(key); owner != r.key {
 			return true
 		}
-		same, err := cp.rows.sameRow(key, rowHead{inc: p.inc, rev: p.rev, origin: p.origin})
+		same, err := cp.rows.sameRow(key, rowHead{useNum: p.useNum, rev: p.rev, origin: p.origin})
 		return err != nil || !same
 	})
 }

@@ -57,7 +57,7 @@ func (s *Store) CheckRow(k Key, row []byte, verify bool) (CopyInfo, error) {
 	if err != nil || h.tag != tagPlace {
 		return CopyInfo{Origin: h.origin}, err
 	}
-	p, err := parsePlace(v, h.inc)
+	p, err := parsePlace(v, h.useNum)
 	if err != nil {
 		return CopyInfo{}, err
 	}

@@ -38,7 +38,7 @@ var errWrongCounts = errors.New("the stored counts of chunks are wrong; restart 
 
 // request starts the verification if space waits for it.
 func (c *countCheck) request() {
-	if c.isDue.Load() && (c.space.AwaitsCensus() || c.free.isNearlyFull()) {
+	if c.isDue.Load() && (c.space.AwaitsRecount() || c.free.isNearlyFull()) {
 		notify(c.requested)
 	}
 }
@@ -84,14 +84,14 @@ func (c *countCheck) run(ctx context.Context) error {
 	if errors.Is(err, counts.ErrMalformed) {
 		return c.discard()
 	}
-	census := c.space.BeginSmallCensus(stored.Shared)
-	if err := cmp.Or(err, eachExtent(ctx, snap, census.Add)); err != nil {
+	counter := c.space.NewSmallCounter(stored.Shared)
+	if err := cmp.Or(err, eachExtent(ctx, snap, counter.Add)); err != nil {
 		return c.status.readError("count chunks", Key{}, err)
 	}
-	if found := census.Counts(); !maps.Equal(found.Segments, stored.Segments) || !maps.Equal(found.Shared, stored.Shared) {
+	if found := counter.Counts(); !maps.Equal(found.Segments, stored.Segments) || !maps.Equal(found.Shared, stored.Shared) {
 		return c.discard()
 	}
-	c.space.Confirm(census, c.positions.publishing.Load(), c.pins.retire())
+	c.space.Confirm(counter, c.positions.publishing.Load(), c.pins.retire())
 	c.isDue.Store(false)
 	c.logger.Info("counts of chunks verified", slog.Duration("took", time.Since(began).Round(time.Millisecond)))
 	c.wake.kick()

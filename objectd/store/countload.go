@@ -34,12 +34,12 @@ func (l *countLoader) load(sp *space.Space, last uint64) (needsCheck bool, err e
 	if err != nil {
 		return false, err
 	}
-	var census *space.Census
+	var counter *space.ExtentCounter
 	if !isUsable {
 		n, _ := l.segs.Count()
-		defer l.cfg.Cache.awaitCounting(int64(n[segment.Chunk]) * space.CensusBytes)()
-		census = sp.BeginCensus()
-		if summary, err = l.countChunks(census); err != nil {
+		defer l.cfg.Cache.awaitCounting(int64(n[segment.Chunk]) * space.CounterBytes)()
+		counter = sp.NewCounter()
+		if summary, err = l.countChunks(counter); err != nil {
 			return false, err
 		}
 	}
@@ -57,8 +57,8 @@ func (l *countLoader) load(sp *space.Space, last uint64) (needsCheck bool, err e
 		return false, err
 	}
 	sp.Inherit(summary.Counts, chunks)
-	if census != nil {
-		sp.Confirm(census, last, 0)
+	if counter != nil {
+		sp.Confirm(counter, last, 0)
 	}
 	return isUsable, nil
 }
@@ -73,7 +73,7 @@ func (l *countLoader) readCounts() (summary counts.Summary, isUsable bool, err e
 		return summary, false, nil
 	}
 	for use := range summary.Segments {
-		if g := l.segs.Get(use.Slot, use.Inc); g == nil || g.Kind != segment.Chunk || g.Length() < l.cfg.SegmentSize {
+		if g := l.segs.Get(use.FileNum, use.UseNum); g == nil || g.Kind != segment.Chunk || g.Length() < l.cfg.SegmentSize {
 			return summary, false, err
 		}
 	}
@@ -81,19 +81,19 @@ func (l *countLoader) readCounts() (summary counts.Summary, isUsable bool, err e
 }
 
 // countChunks scans the rows of all chunks, reports those whose segments are lost, and stores the counts.
-func (l *countLoader) countChunks(census *space.Census) (counts.Summary, error) {
+func (l *countLoader) countChunks(counter *space.ExtentCounter) (counts.Summary, error) {
 	if !l.rows.areFew() {
 		l.cfg.Logger.Info("counting all chunks, which can take minutes; the store keeps the result for its next start")
 	}
-	lost := map[uint32][]damage.Chunk{} // by slot
-	table, err := scanChunks(context.Background(), l.rows, census, func(k Key, c *sealedChunk) error {
+	lost := map[uint32][]damage.Chunk{} // by file number
+	table, err := scanChunks(context.Background(), l.rows, counter, func(k Key, c *sealedChunk) error {
 		e := c.extent
-		if g := l.segs.Get(e.Slot, e.Inc); g != nil && g.Kind == segment.Chunk && e.Off+int64(e.N) <= g.Length() {
+		if g := l.segs.Get(e.FileNum, e.UseNum); g != nil && g.Kind == segment.Chunk && e.Off+int64(e.N) <= g.Length() {
 			return nil
 		}
 		l.damage.Chunks.Note(k, c.header.ID, "segment is missing or too short")
-		lost[e.Slot] = append(lost[e.Slot], damage.Chunk{Key: k, ID: c.header.ID})
-		return l.segs.Confirm(e.Slot)
+		lost[e.FileNum] = append(lost[e.FileNum], damage.Chunk{Key: k, ID: c.header.ID})
+		return l.segs.Confirm(e.FileNum)
 	})
 	if err != nil {
 		return counts.Summary{}, err

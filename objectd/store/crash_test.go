@@ -54,7 +54,7 @@ func crashSequence(t *testing.T, seed uint64) {
 	require.NoError(t, s.Close())
 }
 
-// smallDisk makes a store frugal, but is never full.
+// smallDisk is small enough for Log.IsSmallOnSmallDisk, but is never full.
 type smallDisk struct{ vfs.FS }
 
 func (smallDisk) Usage(string) (vfs.Usage, error) {

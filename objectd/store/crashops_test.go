@@ -285,7 +285,7 @@ func (r *run) repairSegment() {
 	n := r.rng.Int()
 	if all := r.s.segs.Views(0, r.s.segs.Newest(), verifyReads, segment.Free, segment.Record, segment.Chunk); len(all) > 0 {
 		g := all[n%len(all)]
-		require.NoError(r.t, r.s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */))
+		require.NoError(r.t, r.s.RepairSegment(g.FileNum, g.UseNum, true /* hasDamagedRecords */))
 	}
 }
 

@@ -135,7 +135,7 @@ func TestAnUnchangedListOfDamagedChunksIsNotEncoded(t *testing.T) {
 // damageChunk changes a byte of chunk 1, which has 1000 bytes.
 func damageChunk(t *testing.T, s *Store, mem *vfs.Mem) {
 	ext := s.chunkExtent(t, dt, chunkID(1))
-	f, err := mem.OpenRW(vfs.Join("d/seg", segment.Name(ext.Slot)))
+	f, err := mem.OpenRW(vfs.Join("d/seg", segment.Name(ext.FileNum)))
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte{^chunkBytes(1, 1000)[10]}, ext.Off+10)
 	require.NoError(t, err)

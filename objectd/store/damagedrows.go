@@ -14,7 +14,7 @@ import (
 
 // markDamagedRow marks a row of a page if its payload is damaged.
 func markDamagedRow(b *pebble.Batch, k Key, p placedRow) error {
-	if !p.hasPayload || p.at.Flaw(p.payload) == 0 {
+	if !p.hasPayload || p.at.CRCDiff(p.payload) == 0 {
 		return nil
 	}
 	return b.Set(append(metaKey(k, metaDamaged), p.key...), nil, nil)

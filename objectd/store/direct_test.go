@@ -268,7 +268,7 @@ func TestDirectAndBufferedWritesDoNotShareASegment(t *testing.T) {
 	s := openDirect(t, vfs.NewMem(), "d")
 	segmentOf := func(n, size int) uint32 {
 		require.NoError(t, s.Reserve(dt, headerOf(n, size)))
-		return s.replicas.get(dt).open[chunkID(n)].Extent.Slot
+		return s.replicas.get(dt).open[chunkID(n)].Extent.FileNum
 	}
 	direct, buffered := segmentOf(1, 50_000), segmentOf(2, 5000)
 	require.NotEqual(t, direct, buffered)

@@ -19,7 +19,7 @@ const (
 	sortDir = "sort"
 	// rowsForEachIterator bounds how long a scan keeps Pebble from deleting tables.
 	rowsForEachIterator = 1 << 16
-	// placeBytes is the size of the segment's incarnation and the offset, with which each sorted record begins.
+	// placeBytes is the size of the segment's use number and the offset, with which each sorted record begins.
 	placeBytes = 16
 )
 
@@ -30,7 +30,7 @@ const (
 type Located struct {
 	// Key is the replica that owns it.
 	Key Key
-	// Segment is the incarnation of its segment. Offset and Size are the range in that segment that a read must verify.
+	// Segment is the use number of its segment. Offset and Size are the range in that segment that a read must verify.
 	Segment uint64
 	Offset  int64
 	Size    uint32
@@ -139,7 +139,7 @@ func (lc *locator) locate(key, value []byte) (l Located, ok bool, err error) {
 		return c.located(k), true, nil
 	case subRows:
 		p, ok, err := parseRowPlace(value)
-		return Located{Key: k, Segment: p.Inc, Offset: p.Off, Size: p.N, Row: row, place: p}, ok, err
+		return Located{Key: k, Segment: p.UseNum, Offset: p.Off, Size: p.N, Row: row, place: p}, ok, err
 	}
 	return l, false, nil
 }
@@ -152,7 +152,7 @@ func (lc *locator) locateAgain(was *Located) (l Located, ok bool, err error) {
 
 func (c *sealedChunk) located(k Key) Located {
 	b := c.blocks()
-	return Located{Key: k, Segment: c.extent.Inc, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}
+	return Located{Key: k, Segment: c.extent.UseNum, Offset: c.extent.Off + int64(b.from), Size: b.to - b.from, Header: c.header, chunk: c}
 }
 
 // scanPlaces adds a record for each chunk and payload of the replicas: its position, and then its whole row.

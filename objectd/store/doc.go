@@ -3,8 +3,8 @@
 // # Terms
 //
 //   - A segment is a file of fixed size. It is reused as a whole; each use has a
-//     higher incarnation number.
-//   - The log consists of the record segments, ordered by incarnation. Everything
+//     higher use number.
+//   - The log consists of the record segments, ordered by use number. Everything
 //     durable is a record in the log.
 //   - Chunk segments hold the content of chunks.
 //   - The rows are a Pebble database without a WAL. They are derived from the log
@@ -63,7 +63,7 @@
 //     finds the copies that are no longer used.
 //   - rowRecovery and countLoader restore the rows and the counts of chunks at a start.
 //   - maintenance flushes the rows and frees segments, with the records that copier builds. countCheck, catalogKeeper,
-//     fileChecks and sweep also work in the background.
+//     fileChecks and logScan also work in the background.
 //
 // All methods but Close are safe for concurrent use. Records that several goroutines append for
 // the same replica have no defined order.

@@ -14,7 +14,7 @@ import (
 	"catena/objectd/vfs"
 )
 
-// A delete leaves the bytes in the files. An erasure removes them, in these stages:
+// A delete leaves the bytes in the files. Erase removes them, in these stages:
 //
 //  1. The rows durably reflect all earlier records, so nothing needs what these have deleted.
 //  2. The free files are removed, and no present segment is reused. So later segments begin without old bytes.
@@ -22,7 +22,7 @@ import (
 //  4. The present chunk segments are zeroed outside of their chunks.
 //  5. Pebble rewrites its tables.
 //
-// No stage changes anything that is live. An erasure keeps its state in memory, so a crash leaves no claim that could be wrong.
+// No stage changes anything that is live. Erase keeps its state in memory, so a crash leaves no claim that could be wrong.
 
 // EraseProgress describes what Erase does or waits for.
 type EraseProgress struct {
@@ -37,20 +37,20 @@ type EraseProgress struct {
 	Err error
 }
 
-// erasures lets one erasure run at a time.
-type erasures struct {
+// eraseRuns lets one Erase run at a time.
+type eraseRuns struct {
 	token chan struct{}
-	// begun counts the erasures. completed is the number of the last one that has succeeded, and token guards it.
+	// begun counts the runs. completed is the number of the last one that has succeeded, and token guards it.
 	begun     atomic.Uint64
 	completed uint64
-	// progress is that of the running erasure, or nil.
+	// progress is that of the running Erase, or nil.
 	progress atomic.Pointer[EraseProgress]
 }
 
 const (
-	// eraseRestFactor is the rest after a step of an erasure, as a multiple of its duration. It is the same for copies of the log.
+	// eraseRestFactor is the rest after a step of Erase, as a multiple of its duration. It is the same for copies of the log.
 	eraseRestFactor = 3
-	// erasePause is the minimum rest of an erasure that waits for something.
+	// erasePause is the minimum rest while Erase waits for something.
 	erasePause = time.Second
 )
 
@@ -73,7 +73,7 @@ func (s *Store) Erase(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	all := &s.erasures
+	all := &s.eraseRuns
 	earlier := all.begun.Load()
 	select {
 	case all.token <- struct{}{}:
@@ -85,7 +85,7 @@ func (s *Store) Erase(ctx context.Context) error {
 		return nil
 	}
 	no := all.begun.Add(1)
-	if err := (&erasure{s: s, m: s.maintenance, began: time.Now(), lastRecord: s.positions.completed.Load()}).run(ctx); err != nil {
+	if err := (&eraseRun{s: s, m: s.maintenance, began: time.Now(), lastRecord: s.positions.completed.Load()}).run(ctx); err != nil {
 		return err
 	}
 	all.completed = no
@@ -94,26 +94,26 @@ func (s *Store) Erase(ctx context.Context) error {
 
 // EraseProgress returns the progress of the running Erase, or zero. It never waits for the disk.
 func (s *Store) EraseProgress() EraseProgress {
-	if p := s.erasures.progress.Load(); p != nil {
+	if p := s.eraseRuns.progress.Load(); p != nil {
 		return *p
 	}
 	return EraseProgress{}
 }
 
-// erasure is the state of one erasure.
-type erasure struct {
+// eraseRun is the state of one run of Erase.
+type eraseRun struct {
 	s *Store
 	m *maintenance
-	// lastRecord is the newest record at the start, and until the incarnation of the newest segment that may have old bytes.
+	// lastRecord is the newest record at the start, and until the use number of the newest segment that may have old bytes.
 	lastRecord, until uint64
-	chunks            chunkErasure
+	chunks            chunkEraser
 	rows              *rows.Eraser
 	began             time.Time
 	total             int64
 	setAside          []string
 }
 
-// stepResult is what follows a step of an erasure.
+// stepResult is what follows a step of Erase.
 type stepResult uint8
 
 const (
@@ -123,8 +123,8 @@ const (
 	stageDone
 )
 
-func (e *erasure) run(ctx context.Context) error {
-	defer e.s.erasures.progress.Store(nil)
+func (e *eraseRun) run(ctx context.Context) error {
+	defer e.s.eraseRuns.progress.Store(nil)
 	defer e.m.eraseUntil.Store(0)
 	for _, step := range []func(context.Context) (stepResult, error){e.flushRows, e.stopReuse, e.freeLog, e.zeroChunks, e.rewriteRows, e.finish} {
 		if err := e.runStage(ctx, step); err != nil {
@@ -135,7 +135,7 @@ func (e *erasure) run(ctx context.Context) error {
 }
 
 // runStage repeats a step until its stage is done. A full disk needs its remaining space for deletes, so no step runs then.
-func (e *erasure) runStage(ctx context.Context, step func(context.Context) (stepResult, error)) error {
+func (e *eraseRun) runStage(ctx context.Context, step func(context.Context) (stepResult, error)) error {
 	for ctx.Err() == nil {
 		start, result := time.Now(), stageWaits
 		p := &EraseProgress{Began: e.began, IsFull: e.s.Free() <= 0}
@@ -145,7 +145,7 @@ func (e *erasure) runStage(ctx context.Context, step func(context.Context) (step
 		p.Left, p.SetAside = e.left(), e.setAside
 		e.total = max(e.total, p.Left)
 		p.Total = e.total
-		e.s.erasures.progress.Store(p)
+		e.s.eraseRuns.progress.Store(p)
 		rest := eraseRestFactor * time.Since(start)
 		switch {
 		case p.Err != nil || result == stageWaits:
@@ -159,7 +159,7 @@ func (e *erasure) runStage(ctx context.Context, step func(context.Context) (step
 }
 
 // left returns EraseProgress.Left. It leaves out the rows, which are smaller than their log.
-func (e *erasure) left() int64 {
+func (e *eraseRun) left() int64 {
 	return int64(e.s.segs.CountUpTo(segment.Record, e.until)+len(e.chunks.left)) * e.s.cfg.SegmentSize
 }
 
@@ -170,7 +170,7 @@ func doneIf(isDone bool) stepResult {
 	return stageWaits
 }
 
-func (e *erasure) flushRows(context.Context) (stepResult, error) {
+func (e *eraseRun) flushRows(context.Context) (stepResult, error) {
 	if e.s.positions.replayPosition() <= e.lastRecord { // an entry is pending
 		return stageWaits, nil
 	}
@@ -178,7 +178,7 @@ func (e *erasure) flushRows(context.Context) (stepResult, error) {
 	return doneIf(e.s.positions.floor.Load() > e.lastRecord), err
 }
 
-func (e *erasure) stopReuse(context.Context) (stepResult, error) {
+func (e *eraseRun) stopReuse(context.Context) (stepResult, error) {
 	e.m.mu.Lock()
 	defer e.m.mu.Unlock()
 	until, ok, err := e.s.segs.StopReuse()
@@ -194,7 +194,7 @@ func (e *erasure) stopReuse(context.Context) (stepResult, error) {
 }
 
 // freeLog makes maintenance free the old record segments. It ends the active one, and then the prepared one if that is old too.
-func (e *erasure) freeLog(context.Context) (stepResult, error) {
+func (e *eraseRun) freeLog(context.Context) (stepResult, error) {
 	if e.m.isCopying() {
 		return stageWaits, nil
 	}
@@ -218,9 +218,11 @@ func (m *maintenance) countToErase(old []*segment.File) int {
 	return min(len(old), m.segs.CountUpTo(segment.Record, m.eraseUntil.Load()))
 }
 
-func (e *erasure) zeroChunks(ctx context.Context) (stepResult, error) { return e.chunks.step(ctx, e.s) }
+func (e *eraseRun) zeroChunks(ctx context.Context) (stepResult, error) {
+	return e.chunks.step(ctx, e.s)
+}
 
-func (e *erasure) rewriteRows(ctx context.Context) (result stepResult, err error) {
+func (e *eraseRun) rewriteRows(ctx context.Context) (result stepResult, err error) {
 	if e.rows == nil {
 		eraser, err := e.s.rows.NewEraser(e.s.dir.Join(rowsDir))
 		if err != nil {
@@ -239,7 +241,7 @@ func (e *erasure) rewriteRows(ctx context.Context) (result stepResult, err error
 }
 
 // finish waits until no files of repairs are left, and makes all removals durable.
-func (e *erasure) finish(context.Context) (stepResult, error) {
+func (e *eraseRun) finish(context.Context) (stepResult, error) {
 	var setAside []string
 	for _, dir := range []string{e.s.dir.Path, e.s.dir.Join(segDir)} {
 		names, err := e.s.dir.FS.List(dir)

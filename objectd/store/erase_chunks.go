@@ -10,12 +10,12 @@ import (
 	"catena/objectd/store/internal/space"
 )
 
-// maxPassExtents limits the memory of an erasure. An extent takes 32 bytes, and a large disk has tens of millions.
+// maxPassExtents limits the memory of Erase. An extent takes 32 bytes, and a large disk has tens of millions.
 const maxPassExtents = 1 << 20
 
-// chunkErasure zeroes the dead space of chunk segments, in passes. A pass scans the rows and then visits as many segments as it
+// chunkEraser zeroes the dead space of chunk segments, in passes. A pass scans the rows and then visits as many segments as it
 // could keep the extents of. A segment whose chunks have changed since the scan stays for a later pass.
-type chunkErasure struct {
+type chunkEraser struct {
 	// left has the segments that are not zeroed yet.
 	left map[segment.Use]bool
 	// queue has those that the pass has yet to visit, and found has their extents. These are at most maxExtents, unless one segment has more.
@@ -24,8 +24,8 @@ type chunkErasure struct {
 	maxExtents int
 }
 
-// begin selects the segments up to an incarnation.
-func (c *chunkErasure) begin(segs *segment.Dir, until uint64) {
+// begin selects the segments up to a use number.
+func (c *chunkEraser) begin(segs *segment.Dir, until uint64) {
 	c.left, c.maxExtents = map[segment.Use]bool{}, maxPassExtents
 	for _, use := range segs.UsesUpTo(segment.Chunk, until) {
 		c.left[use] = true
@@ -33,7 +33,7 @@ func (c *chunkErasure) begin(segs *segment.Dir, until uint64) {
 }
 
 // step visits a segment, or begins a pass.
-func (c *chunkErasure) step(ctx context.Context, s *Store) (stepResult, error) {
+func (c *chunkEraser) step(ctx context.Context, s *Store) (stepResult, error) {
 	if len(c.left) == 0 {
 		return stageDone, nil
 	}
@@ -42,10 +42,10 @@ func (c *chunkErasure) step(ctx context.Context, s *Store) (stepResult, error) {
 	}
 	use := c.queue[0]
 	c.queue = c.queue[1:]
-	ok, err := s.space.Erase(use.Slot, use.Inc, c.found[use])
+	ok, err := s.space.Erase(use.FileNum, use.UseNum, c.found[use])
 	delete(c.found, use)
 	if err != nil {
-		return stageWaits, fmt.Errorf("erase %s: %w", segment.Name(use.Slot), err)
+		return stageWaits, fmt.Errorf("erase %s: %w", segment.Name(use.FileNum), err)
 	}
 	if ok {
 		delete(c.left, use)
@@ -57,7 +57,7 @@ func (c *chunkErasure) step(ctx context.Context, s *Store) (stepResult, error) {
 }
 
 // beginPass frees the space of removed chunks, and finds the extents of the others.
-func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
+func (c *chunkEraser) beginPass(ctx context.Context, s *Store) error {
 	if err := s.countCheck.run(ctx); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c *chunkErasure) beginPass(ctx context.Context, s *Store) error {
 		found[use] = nil
 	}
 	err := eachExtent(ctx, s.rows, func(e space.Extent) {
-		use := segment.Use{Slot: e.Slot, Inc: e.Inc}
+		use := segment.Use{FileNum: e.FileNum, UseNum: e.UseNum}
 		if extents, isQueued := found[use]; isQueued {
 			found[use] = append(extents, e)
 			count++

@@ -244,12 +244,12 @@ func TestRunningSortKeepsNoErasedBytes(t *testing.T) {
 	})
 }
 
-func TestErasureKeepsFewExtentsInMemory(t *testing.T) {
+func TestEraseKeepsFewExtentsInMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newErasable(t, vfs.NewMem(), 1)
 		defer e.s.Close()
 		e.churn(8)
-		var c chunkErasure
+		var c chunkEraser
 		c.begin(e.s.segs, math.MaxUint64)
 		c.maxExtents = 1
 		require.Greater(t, len(c.left), 2)
@@ -439,7 +439,7 @@ func TestEraseKeepsClonesAndQuarantineButNoBacklog(t *testing.T) {
 	})
 }
 
-// The power is cut before each change that an erasure makes. Nothing is lost, and the next erasure completes the work.
+// The power is cut before each change that Erase makes. Nothing is lost, and the next one completes the work.
 func TestPowerCutsDuringErase(t *testing.T) {
 	longtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -198,7 +198,7 @@ func TestBitFlips(t *testing.T) {
 	}))
 	require.NoError(t, appendAll(s, Remove(dt, []chain.ChunkID{chunkID(2)})))
 	c := s.chunkExtent(t, dt, chunkID(1))
-	logName, chunkName := vfs.Join("d/seg", segment.Name(s.segs.ByKind(segment.Record)[0].Slot)), vfs.Join("d/seg", segment.Name(c.Slot))
+	logName, chunkName := vfs.Join("d/seg", segment.Name(s.segs.ByKind(segment.Record)[0].FileNum)), vfs.Join("d/seg", segment.Name(c.FileNum))
 	end := endOfLog(t, mem, logName)
 	// With another record after it, damage is not mistaken for the end of the log.
 	require.NoError(t, appendAll(s, mark(2)))

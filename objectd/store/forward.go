@@ -7,18 +7,18 @@ import (
 	"catena/objectd/vfs"
 )
 
-// One damaged object must not keep the whole log from being freed. So its copy has the flaw, which a repair can
+// One damaged object must not keep the whole log from being freed. So its copy has the damage, which a repair can
 // remove later. But after a read error, the payload may be readable again, so the first attempt leaves it in place.
 // The next one comes after rereadAfter.
 const rereadAfter = time.Minute
 
 // copying is the progress of copying the live records of the oldest segments forward.
 type copying struct {
-	// until is the incarnation of the newest of these segments.
+	// until is the use number of the newest of these segments.
 	until uint64
 	// next is the key of the next row to examine.
 	next []byte
-	// reread is the incarnation of the newest segment whose unreadable payloads are copied with their flaws.
+	// reread is the use number of the newest segment whose unreadable payloads are copied with their damage.
 	reread uint64
 	// left is what remains to be copied.
 	left liveness
@@ -44,13 +44,13 @@ func (c *copying) isBehind(written int64) bool {
 // rebuild would restore the deleted row.
 func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]liveness) {
 	mustRepair, mustErase := m.damage.LogRepair.Count(old) > 0, m.countToErase(old) > 0
-	if m.copying != nil || len(old) == 0 || len(old) < m.cfg.forwardFrom && !mustRepair && !mustErase && !m.log.IsFrugal() {
+	if m.copying != nil || len(old) == 0 || len(old) < m.cfg.forwardFrom && !mustRepair && !mustErase && !m.log.IsSmallOnSmallDisk() {
 		return
 	}
-	if old[0].Inc <= m.copier.unread && time.Since(m.copier.unreadAt) < rereadAfter {
+	if old[0].UseNum <= m.copier.unread && time.Since(m.copier.unreadAt) < rereadAfter {
 		return
 	}
-	if old[0].Inc <= m.copied && time.Since(m.copiedAt) < flushEvery {
+	if old[0].UseNum <= m.copied && time.Since(m.copiedAt) < flushEvery {
 		return // pending entries change its last rows, and may stay pending for long
 	}
 	free, size, divisors := m.free.last.Load(), m.cfg.SegmentSize, m.compactionDivisors()
@@ -61,7 +61,7 @@ func (m *maintenance) forwardOldest(old []*segment.File, live map[uint64]livenes
 	isDue := worthCopying(len(old), m.cfg, all, free, m.free.rowReserve.Load()) || m.exceedsDeadLimit(len(old), all)
 	isNeeded := mustRepair || m.shouldShrink(all) || isDue && m.pass.mayCopy(old, dead, m.log.Grown(), size)
 	if isNeeded || mustErase {
-		m.copying = &copying{until: old[n-1].Inc, next: []byte{keyReplica}, reread: m.copier.unread, left: oldest, onlyErases: !isNeeded,
+		m.copying = &copying{until: old[n-1].UseNum, next: []byte{keyReplica}, reread: m.copier.unread, left: oldest, onlyErases: !isNeeded,
 			live: oldest.bytes, writtenAt: m.log.Written(), mayGrow: int64(len(old)) * size / divisors.growth}
 	}
 }
@@ -145,7 +145,7 @@ func sizeOfCopies(cfg *Config, live liveness) int64 {
 // pass is one pass of compaction over the log. It copies all records that are live, the oldest segments first, and so
 // takes many steps.
 type pass struct {
-	// until is the incarnation of the newest ended segment when the pass began, and segments the number of ended ones.
+	// until is the use number of the newest ended segment when the pass began, and segments the number of ended ones.
 	until    uint64
 	segments int
 	// dead is the smallest number of dead bytes in these since the pass began.
@@ -159,7 +159,7 @@ type pass struct {
 // the log nor for others, another segment's worth of records must have died since. Otherwise the copies need more space
 // than worthCopying expects, and a full disk would be rewritten again and again.
 func (p *pass) mayCopy(old []*segment.File, dead, grown, segmentSize int64) bool {
-	if old[0].Inc <= p.until {
+	if old[0].UseNum <= p.until {
 		return true
 	}
 	p.dead = min(p.dead, dead)
@@ -167,7 +167,7 @@ func (p *pass) mayCopy(old []*segment.File, dead, grown, segmentSize int64) bool
 	if p.until > 0 && len(old)-others >= p.segments && dead < p.dead+segmentSize {
 		return false
 	}
-	*p = pass{until: old[len(old)-1].Inc, segments: len(old), dead: dead, grown: grown}
+	*p = pass{until: old[len(old)-1].UseNum, segments: len(old), dead: dead, grown: grown}
 	return true
 }
 

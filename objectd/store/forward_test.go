@@ -49,7 +49,7 @@ func TestLiveRecordsAreCopiedForward(t *testing.T) {
 			require.NoError(t, s.Maintain())
 		}
 	}
-	require.Nil(t, s.segs.Get(first.Slot, 1), "the first segment was freed")
+	require.Nil(t, s.segs.Get(first.FileNum, 1), "the first segment was freed")
 	require.LessOrEqual(t, s.Stats().RecordSegments, 6)
 	check := func(s *Store) {
 		require.Equal(t, want, readRows(t, s, ix))

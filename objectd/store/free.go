@@ -47,7 +47,7 @@ type freeSpace struct {
 	at time.Time // zero before the first successful query
 	// nearlyFullAt is the time of the last query that found the store nearly full, or zero.
 	nearlyFullAt time.Time
-	// newest is the incarnation of the newest segment at that time.
+	// newest is the use number of the newest segment at that time.
 	newest uint64
 	// bytes is the result of Free. kept is the free space beyond it. total is the size of the file
 	// system.

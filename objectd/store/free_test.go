@@ -168,7 +168,7 @@ func TestNoChunkIsWrittenToAHole(t *testing.T) {
 	s, err = Open(cfg)
 	require.NoError(t, err)
 	require.NoError(t, s.Maintain())
-	info, err := fs.Stat(vfs.Join(cfg.Dir, segDir, segment.Name(s.segs.ByKind(segment.Chunk)[0].Slot)))
+	info, err := fs.Stat(vfs.Join(cfg.Dir, segDir, segment.Name(s.segs.ByKind(segment.Chunk)[0].FileNum)))
 	require.NoError(t, err)
 	require.Less(t, info.Allocated, int64(5<<19), "the unused end is returned to the file system")
 	require.NoError(t, writeChunk(s, dt, 3, 1<<20))

@@ -165,7 +165,7 @@ func TestCompactionThatFreesNothingIsNotRepeated(t *testing.T) {
 	const size = 100
 	log := func(first, n int) (old []*segment.File) {
 		for i := range n {
-			old = append(old, &segment.File{Inc: uint64(first + i)})
+			old = append(old, &segment.File{UseNum: uint64(first + i)})
 		}
 		return old
 	}
@@ -395,7 +395,7 @@ func TestChunksLeaveRoomForTheNextSegmentOfTheLog(t *testing.T) {
 		s, err := Open(cfg)
 		require.NoError(t, err)
 		defer s.Close()
-		mem.SetCapacity(4*size - 4<<20) // only now, because a frugal store would move on to its next segment
+		mem.SetCapacity(4*size - 4<<20) // only now, because a small store on a small disk would move on to its next segment
 		defer mem.SetCapacity(1 << 30)
 		require.NoError(t, appendAll(s, created(), CreateReplica(dt, chain.KindData)))
 		for n := 0; err == nil; n++ {

@@ -21,9 +21,9 @@ func fuzzRecords() []Record {
 		Remove(dt, []chain.ChunkID{chunkID(1), chunkID(2)}),
 		{key: ix, origin: 7, content: &pageRecord{rows: []pageRow{{key: []byte("k"), value: []byte("v")}, {key: []byte("b"), payload: []byte("pay"), hasPayload: true, rev: 3, origin: 2}}}},
 		{key: ix, content: &endInstallRecord{index.Applied{Epoch: chain.Epoch{Recovery: 1, N: 2}, Seq: 3, Digest: 4, Rev: 5, Time: 6}}},
-		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Bucket: chain.BucketID{1}, Key: "k", Stamp: 2, Size: 70_000}, extent: space.Extent{Slot: 1, Inc: 2, Off: 8192, N: 70_000}, sums: data.Sums{1, 2}}}},
-		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{Slot: 1, Inc: 2, Off: 8192, N: 70_000}, sums: data.Sums{1, 2}, offset: 5, clone: true}}},
-		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{Slot: 1, Inc: 2, Off: 8192, N: 10}, sums: data.Sums{1}}, replaced: fuzzQuarantine()}},
+		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Bucket: chain.BucketID{1}, Key: "k", Stamp: 2, Size: 70_000}, extent: space.Extent{FileNum: 1, UseNum: 2, Off: 8192, N: 70_000}, sums: data.Sums{1, 2}}}},
+		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{FileNum: 1, UseNum: 2, Off: 8192, N: 70_000}, sums: data.Sums{1, 2}, offset: 5, clone: true}}},
+		{key: dt, content: &chunkRecord{chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{FileNum: 1, UseNum: 2, Off: 8192, N: 10}, sums: data.Sums{1}}, replaced: fuzzQuarantine()}},
 		{key: dt, content: &quarantineRecord{copy: fuzzQuarantine()}}, {key: dt, content: &quarantineRecord{}}, {key: dt, origin: 7, content: &quarantineRecord{copy: fuzzQuarantine()}},
 		{key: dt, content: &dropQuarantineRecord{ids: []chain.ChunkID{chunkID(1)}, no: 9}}, {key: dt, content: &dropQuarantineRecord{}},
 		{key: ix, content: &imageRecord{of: chain.KindIndex, state: []byte("s"), applied: index.Applied{Seq: 9}}},
@@ -31,7 +31,7 @@ func fuzzRecords() []Record {
 }
 
 func fuzzQuarantine() *quarantinedCopy {
-	return &quarantinedCopy{why: "why", chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{Slot: 1, Inc: 1, Off: 4096, N: 10}, sums: data.Sums{2}}}
+	return &quarantinedCopy{why: "why", chunk: &sealedChunk{header: data.Header{ID: chunkID(1), Size: 10}, extent: space.Extent{FileNum: 1, UseNum: 1, Off: 4096, N: 10}, sums: data.Sums{2}}}
 }
 
 // Every kind of record decodes to what was encoded.
@@ -45,8 +45,8 @@ func TestRecordRoundTrip(t *testing.T) {
 		require.LessOrEqual(t, int64(n), r.size())
 		again := appendRecord(make([]byte, 48), &got, 12, 34, 8192)
 		require.Equal(t, b, again)
-		for _, wrong := range []struct{ no, inc, off uint64 }{{13, 34, 8240}, {12, 35, 8240}, {12, 34, 8241}} {
-			_, n := wal.ReadRecord(b[48:], wrong.no, wrong.inc, int64(wrong.off))
+		for _, wrong := range []struct{ no, useNum, off uint64 }{{13, 34, 8240}, {12, 35, 8240}, {12, 34, 8241}} {
+			_, n := wal.ReadRecord(b[48:], wrong.no, wrong.useNum, int64(wrong.off))
 			require.False(t, n > 0 && wrong.off == 8240, "the checksum depends on the record number and the incarnation")
 		}
 	}
@@ -76,11 +76,11 @@ func FuzzRecord(f *testing.F) {
 func FuzzDisk(f *testing.F) {
 	id := identity.Identity{Store: testStore, SegmentSize: MinSegmentSize}
 	f.Add(id.Encode())
-	f.Add(appendPlace(appendRowHead(nil, rowHead{tag: tagPlace, inc: 1, rev: 2, origin: 3}), wal.Place{Slot: 1, Off: 2, N: 3, CRC: 4}))
+	f.Add(appendPlace(appendRowHead(nil, rowHead{tag: tagPlace, useNum: 1, rev: 2, origin: 3}), wal.Place{FileNum: 1, Off: 2, N: 3, CRC: 4}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = identity.Decode(b)
 		if rh, rest, err := parseRowHead(b); err == nil {
-			_, _ = parsePlace(rest, rh.inc)
+			_, _ = parsePlace(rest, rh.useNum)
 		}
 		_, _, _, _ = parseChunkRow(b)
 		_, _ = parseQuarantineRow(quarantineKey(dt, chunkID(1), 2), b)

@@ -108,7 +108,7 @@ func TestGolden(t *testing.T) {
 
 // TestFormatExample checks the example in FORMAT.md.
 func TestFormatExample(t *testing.T) {
-	h := segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, Slot: 1, Incarnation: 5, Floor: 9}
+	h := segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, FileNum: 1, UseNum: 5, Floor: 9}
 	header := h.Encode()[:56]
 	e := entryOf(2, putRow("k", "v"), []byte("payload"))
 	recs := []Record{State(ix, chain.KindIndex, []byte("st")), Entry(ix, e)}

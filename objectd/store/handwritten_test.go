@@ -23,15 +23,15 @@ func putHeader(t *testing.T, f vfs.File, h segment.Header) {
 }
 
 // appendRecord encodes a record and sets its number and location.
-func appendRecord(b []byte, r *Record, no, inc uint64, off int64) []byte {
-	b, at := wal.AppendRecord(b, (*encoder)(r), no, inc, off)
+func appendRecord(b []byte, r *Record, no, useNum uint64, off int64) []byte {
+	b, at := wal.AppendRecord(b, (*encoder)(r), no, useNum, off)
 	(*encoder)(r).Placed(no, at)
 	return b
 }
 
 // seglay describes a handwritten record segment.
 type seglay struct {
-	inc     uint64
+	useNum  uint64
 	batches []batchlay
 	// marked writes the end mark of a segment without batches.
 	marked bool
@@ -43,7 +43,7 @@ type batchlay struct {
 	recs            []Record
 }
 
-// lay creates a store directory with these record segments, in slots 1, 2, ...
+// lay creates a store directory with these record segments, in the files 1, 2, ...
 func lay(t *testing.T, fs vfs.FS, segs ...seglay) {
 	t.Helper()
 	require.NoError(t, fs.MkdirAll("d/seg"))
@@ -53,23 +53,23 @@ func lay(t *testing.T, fs vfs.FS, segs ...seglay) {
 		f, err := fs.Create(vfs.Join("d/seg", segment.Name(uint32(i+1))))
 		require.NoError(t, err)
 		require.NoError(t, f.Preallocate(MinSegmentSize))
-		putHeader(t, f, segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, Slot: uint32(i + 1), Incarnation: l.inc})
+		putHeader(t, f, segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, FileNum: uint32(i + 1), UseNum: l.useNum})
 		end := int64(segment.HeaderBytes)
 		for _, b := range l.batches {
 			buf := make([]byte, wal.BatchHeaderSize)
 			for j := range b.recs {
-				buf = appendRecord(buf, &b.recs[j], b.first+uint64(j), l.inc, end)
+				buf = appendRecord(buf, &b.recs[j], b.first+uint64(j), l.useNum, end)
 			}
 			h := wal.BatchHeader{Length: uint32(len(buf) - wal.BatchHeaderSize), Count: uint32(len(b.recs)), First: b.first, SyncedTo: b.syncedTo, AfterMark: b.afterMark}
-			h.Put(buf, l.inc, end)
+			h.Put(buf, l.useNum, end)
 			_, err := f.WriteAt(buf, end)
 			require.NoError(t, err)
 			end += format.Align(int64(len(buf)))
 		}
 		if l.marked {
-			buf := binary.LittleEndian.AppendUint32(make([]byte, wal.BatchHeaderSize), format.Seed(l.inc, uint64(end)))
+			buf := binary.LittleEndian.AppendUint32(make([]byte, wal.BatchHeaderSize), format.Seed(l.useNum, uint64(end)))
 			mark := wal.BatchHeader{Mark: true, Length: 4}
-			mark.Put(buf, l.inc, end)
+			mark.Put(buf, l.useNum, end)
 			_, err := f.WriteAt(buf, end)
 			require.NoError(t, err)
 		}

@@ -16,7 +16,7 @@ func TestAStartReportsADamagedHeader(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	require.NoError(t, appendAll(s, created()))
-	name := segment.Name(s.segs.ByKind(segment.Record)[0].Slot)
+	name := segment.Name(s.segs.ByKind(segment.Record)[0].FileNum)
 	require.NoError(t, s.Close())
 	f, err := mem.OpenRW(vfs.Join("d", segDir, name))
 	require.NoError(t, err)

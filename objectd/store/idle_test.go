@@ -105,7 +105,7 @@ func TestSpaceIsFreed(t *testing.T) {
 	s.maintenance.mu.Lock() // frees no segment before the reader is open
 	reader, err := s.Reader(ix)
 	oldest := s.segs.ByKind(segment.Record)[0]
-	slot, inc := oldest.Slot, oldest.Inc
+	fileNum, useNum := oldest.FileNum, oldest.UseNum
 	s.maintenance.mu.Unlock()
 	require.NoError(t, err)
 	var ids []chain.ChunkID
@@ -118,7 +118,7 @@ func TestSpaceIsFreed(t *testing.T) {
 	b, err := readChunk(s, dt, chunkID(50), 0, 100)
 	require.NoError(t, err)
 	require.Equal(t, chunkBytes(1, 60_000)[7:107], b, "a clone keeps the content")
-	require.NotNil(t, s.segs.Get(slot, inc), "the reader pins the segment")
+	require.NotNil(t, s.segs.Get(fileNum, useNum), "the reader pins the segment")
 	_, ok, err := reader.Payload([]byte("k3"))
 	require.NoError(t, err)
 	require.True(t, ok)

@@ -20,7 +20,7 @@ func (m *maintenance) writeDueImages(now bool) error {
 }
 
 // writeImages writes an image of each replica that needs one before the segments below the
-// incarnation kept are freed. A replica needs one if its newest image is in these segments, or has
+// use number kept are freed. A replica needs one if its newest image is in these segments, or has
 // another position than its rows: the entries between the two positions may be freed.
 //
 // A replica that is being created needs none, because its record is in no segment that can be freed yet. An image could
@@ -47,13 +47,13 @@ func newImage(r *replica) Record {
 	return Record{key: r.key, rep: r, content: &imageRecord{of: r.kind, state: r.state, share: r.share.Load()}, finalize: fillImage}
 }
 
-// fillImage completes an image record. It runs in the writer, when all earlier records are settled,
+// fillImage completes an image record. It runs in the writer, when all earlier records are published,
 // so the image is never older than a preceding state record. If the replica was dropped meanwhile, fillImage replaces
 // the record by an empty one: a rebuild would restore the replica once the record of the drop is freed.
 func fillImage(r *Record) {
 	r.rep.mu.Lock()
 	defer r.rep.mu.Unlock()
-	if r.rep.dropSettled {
+	if r.rep.dropPublished {
 		r.content = &pageRecord{}
 		return
 	}

@@ -91,7 +91,7 @@ func TestALateImageDoesNotRestoreADroppedReplica(t *testing.T) {
 	mem, s := begin(t)
 	late := newImage(s.replicas.get(ix)) // maintenance writes it later
 	require.NoError(t, appendAll(s, DropReplica(ix, chain.KindIndex)))
-	dropped := s.segs.ByKind(segment.Record)[0].Inc
+	dropped := s.segs.ByKind(segment.Record)[0].UseNum
 	fill(t, s)
 	require.NoError(t, s.appender.putCopies([]Record{late}))
 	require.NoError(t, s.Maintain())

@@ -24,9 +24,9 @@ type inspection struct {
 	lacksIdentity, hasShares, hasCatalog bool
 	// isInterrupted is set if an earlier salvage did not finish.
 	isInterrupted bool
-	// headerless lists the slots of the files without a valid header. obsolete lists old copies of freed record segments.
+	// headerless lists the numbers of the files without a valid header. obsolete lists old copies of freed record segments.
 	headerless, obsolete []uint32
-	// restorable maps the headerless slots that hold chunks to their incarnations.
+	// restorable maps the headerless files that hold chunks to their use numbers.
 	restorable map[uint32]uint64
 	// rowsSuspect is set if damagedRowsFile exists.
 	rowsSuspect bool
@@ -117,16 +117,16 @@ func (in *inspection) readHeaders(s *Store) error {
 		g.Uncache(0, 0)
 	}
 	in.noteSyncedBefore(s.segs.Floor())
-	in.headerless, in.obsolete = s.segs.Flaws().Unreadable, s.segs.Flaws().Obsolete
+	in.headerless, in.obsolete = s.segs.HeaderProblems().Unreadable, s.segs.HeaderProblems().Obsolete
 	// The newest one is not damage: a crash in FreeOldest leaves it behind.
-	for _, slot := range in.obsolete[:max(len(in.obsolete)-1, 0)] {
-		in.add("log", segmentFile(slot), "old copy of a freed segment")
+	for _, fileNum := range in.obsolete[:max(len(in.obsolete)-1, 0)] {
+		in.add("log", segmentFile(fileNum), "old copy of a freed segment")
 	}
-	for _, slot := range in.headerless {
-		in.add("header", segmentFile(slot), "both copies are damaged")
+	for _, fileNum := range in.headerless {
+		in.add("header", segmentFile(fileNum), "both copies are damaged")
 	}
-	for _, slot := range s.segs.Flaws().Degraded {
-		in.add("header", segmentFile(slot), "one copy is damaged")
+	for _, fileNum := range s.segs.HeaderProblems().Degraded {
+		in.add("header", segmentFile(fileNum), "one copy is damaged")
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (in *inspection) scanRows(s *Store) (err error) {
 	if err != nil || !in.withContent {
 		return err
 	}
-	return s.locator.screenAll(s.segs, s.cfg.SortBytes, func(l *Located, isIntact bool) error { return in.checkContent(s, l, isIntact) })
+	return s.locator.verifyInBulk(s.segs, s.cfg.SortBytes, func(l *Located, isIntact bool) error { return in.checkContent(s, l, isIntact) })
 }
 
 // readPosition reads the replay position. It returns an error if the rows are stale.
@@ -232,7 +232,7 @@ func (in *inspection) readLog(s *Store) (err error) {
 		switch c := r.content.(type) {
 		case *dropRecord:
 			in.dropped[r.key] = true
-		case *narrowRecord:
+		case *shortenRecord:
 			in.hasShares = true
 		case *imageRecord:
 			in.hasShares = in.hasShares || c.share != nil
@@ -254,7 +254,7 @@ func (in *inspection) readLog(s *Store) (err error) {
 		in.survey.Gaps = nil // an empty store frees its whole log
 	}
 	for _, g := range in.survey.Gaps {
-		in.add("log", segmentFile(g.Slot), describeGap(g))
+		in.add("log", segmentFile(g.FileNum), describeGap(g))
 	}
 	for _, no := range slices.Sorted(maps.Keys(damaged)) {
 		if no <= in.survey.Synced { // otherwise its write was interrupted

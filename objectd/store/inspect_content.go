@@ -35,21 +35,21 @@ func (in *inspection) checkRow(s *Store, key, v []byte) error {
 	return nil
 }
 
-// screenAll calls visit for the chunks and payloads of a closed store, in the order of the disk. isIntact is the result of
-// screen.clears. sortBytes is Config.SortBytes.
-func (lc *locator) screenAll(segs *segment.Dir, sortBytes int, visit func(l *Located, isIntact bool) error) error {
+// verifyInBulk calls visit for the chunks and payloads of a closed store, in the order of the disk. isIntact is the result of
+// bulkVerifier.verify. sortBytes is Config.SortBytes.
+func (lc *locator) verifyInBulk(segs *segment.Dir, sortBytes int, visit func(l *Located, isIntact bool) error) error {
 	lc.replicas.indexShares()
 	// The store must not change, so there is no scratch file. More memory saves scans of the rows instead.
 	order := lc.allInDiskOrder(disksort.Config{Memory: cmp.Or(sortBytes, 4*disksort.DefaultMemory)}, nil, nil)
 	defer order.Close()
-	sc := screen{segs: segs}
+	bv := bulkVerifier{segs: segs}
 	for {
 		l, err := order.Next()
 		if err == io.EOF {
 			return nil
 		}
 		if err == nil {
-			err = visit(&l, sc.clears(&l))
+			err = visit(&l, bv.verify(&l))
 		}
 		if err != nil {
 			return err
@@ -64,7 +64,7 @@ func (in *inspection) checkContent(s *Store, l *Located, isIntact bool) error {
 	case l.chunk != nil:
 		return in.checkChunk(s, l.Key, l.chunk)
 	case !s.segReader.isPayloadIntact(l.place):
-		in.contentFindings[string(l.rowKey)] = payloadFinding(l.Key, l.place.Slot, l.Row)
+		in.contentFindings[string(l.rowKey)] = payloadFinding(l.Key, l.place.FileNum, l.Row)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (in *inspection) checkRecord(s *Store, r *Record) error {
 func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) (err error) {
 	var blocks blockCounts
 	switch {
-	case slices.Contains(in.headerless, c.extent.Slot):
+	case slices.Contains(in.headerless, c.extent.FileNum):
 		blocks, err = in.checkHeaderless(s, c)
 		if s.cfg.bestEffort && segment.IsUnreadable(err) {
 			return nil
@@ -114,15 +114,15 @@ func (in *inspection) checkChunk(s *Store, k Key, c *sealedChunk) (err error) {
 
 // checkHeaderless verifies a chunk in a file without a header. An intact block makes the header restorable.
 func (in *inspection) checkHeaderless(s *Store, c *sealedChunk) (blockCounts, error) {
-	slot := c.extent.Slot
-	f, err := s.dir.FS.Open(s.dir.Join(segmentFile(slot)))
+	fileNum := c.extent.FileNum
+	f, err := s.dir.FS.Open(s.dir.Join(segmentFile(fileNum)))
 	if err != nil {
 		return blockCounts{}, err
 	}
 	defer f.Close()
 	blocks, err := c.countBlocksIn(f)
 	if blocks.intact > 0 {
-		in.restorable[slot] = max(in.restorable[slot], c.extent.Inc)
+		in.restorable[fileNum] = max(in.restorable[fileNum], c.extent.UseNum)
 	}
 	return blocks, err
 }
@@ -145,11 +145,11 @@ func (in *inspection) addContent(findings ...contentFinding) {
 
 func chunkFinding(k Key, c *sealedChunk) contentFinding {
 	h := &c.header
-	return contentFinding{Finding{"chunk", segmentFile(c.extent.Slot), fmt.Sprintf("replica %s, chunk %s", k, h.ID)}, chain.OwnerKey(h.Bucket, h.Key)}
+	return contentFinding{Finding{"chunk", segmentFile(c.extent.FileNum), fmt.Sprintf("replica %s, chunk %s", k, h.ID)}, chain.OwnerKey(h.Bucket, h.Key)}
 }
 
-func payloadFinding(k Key, slot uint32, row []byte) contentFinding {
-	f := contentFinding{Finding: Finding{"payload", segmentFile(slot), "replica " + k.String()}}
+func payloadFinding(k Key, fileNum uint32, row []byte) contentFinding {
+	f := contentFinding{Finding: Finding{"payload", segmentFile(fileNum), "replica " + k.String()}}
 	f.owner, _, _ = tablet.RowOwner(row)
 	if f.owner == nil {
 		f.Detail += fmt.Sprintf(", row %q", row)
@@ -161,18 +161,18 @@ func payloadFinding(k Key, slot uint32, row []byte) contentFinding {
 func payloadFindings(r *Record, rows tablet.Rows) (found []contentFinding) {
 	for _, p := range rows.Puts {
 		if p.Payload {
-			found = append(found, payloadFinding(r.key, r.at.Slot, p.Key))
+			found = append(found, payloadFinding(r.key, r.at.FileNum, p.Key))
 		}
 	}
 	if page, ok := r.content.(*pageRecord); ok {
 		for p := range r.placedRows(page) {
-			if p.hasPayload && p.at.Flaw(p.payload) != 0 {
-				found = append(found, payloadFinding(r.key, r.at.Slot, p.key))
+			if p.hasPayload && p.at.CRCDiff(p.payload) != 0 {
+				found = append(found, payloadFinding(r.key, r.at.FileNum, p.key))
 			}
 		}
 	}
 	if found == nil {
-		return []contentFinding{{Finding: Finding{"payload", segmentFile(r.at.Slot), fmt.Sprintf("replica %s, record %d", r.key, r.no)}}}
+		return []contentFinding{{Finding: Finding{"payload", segmentFile(r.at.FileNum), fmt.Sprintf("replica %s, record %d", r.key, r.no)}}}
 	}
 	return found
 }
@@ -185,7 +185,7 @@ func (n blockCounts) isDamaged() bool { return n.unreadable+n.lost > 0 }
 // countBlocks verifies a chunk of a closed store. Unlike readChunkFromDisk, it needs no rows, records nothing, and continues
 // after damage.
 func (sr *segmentReader) countBlocks(c *sealedChunk) (blockCounts, error) {
-	g := sr.segs.Get(c.extent.Slot, c.extent.Inc)
+	g := sr.segs.Get(c.extent.FileNum, c.extent.UseNum)
 	if g == nil {
 		return blockCounts{lost: len(c.sums)}, nil
 	}

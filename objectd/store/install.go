@@ -24,7 +24,7 @@ func pageRecords(k Key, page []index.Row, segmentSize int64) (recs []Record) {
 		if size+n > limit {
 			flush()
 		}
-		rows = append(rows, pageRow{key: r.Key, value: r.Value, payload: r.Payload, hasPayload: r.Payload != nil, flaw: r.Flaw})
+		rows = append(rows, pageRow{key: r.Key, value: r.Value, payload: r.Payload, hasPayload: r.Payload != nil, crcDiff: r.Flaw})
 		size += n
 	}
 	flush()

@@ -359,20 +359,20 @@ func TestAResumedSegmentHasNoStaleBatches(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	require.NoError(t, appendAll(s, created()))
-	slot, _ := s.log.ActiveSlot()
+	fileNum, _ := s.log.ActiveFileNum()
 	end := MinSegmentSize - s.log.Room()
 	require.NoError(t, appendAll(s, mark(1)))
 	mem = mem.CrashClone(100, 0)
 	require.NoError(t, s.Close())
-	f, err := mem.OpenRW(vfs.Join("d", segmentFile(slot)))
+	f, err := mem.OpenRW(vfs.Join("d", segmentFile(fileNum)))
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("the rest of a torn group"), end+2*vfs.BlockSize)
 	require.NoError(t, err)
 
 	mem.SetCapacity(mem.Used())
 	s = open(t, mem)
-	resumed, ok := s.log.ActiveSlot()
-	require.True(t, ok && resumed == slot)
+	resumed, ok := s.log.ActiveFileNum()
+	require.True(t, ok && resumed == fileNum)
 	rest := make([]byte, MinSegmentSize-end-vfs.BlockSize)
 	_, err = f.ReadAt(rest, end+vfs.BlockSize)
 	require.NoError(t, err)
@@ -387,7 +387,7 @@ func TestAStoreStartsIfOverwritesNeedSpace(t *testing.T) {
 	s := open(t, mem)
 	require.NoError(t, appendAll(s, created()))
 	commit(t, s, ix, entryOf(1, putRow("k", "v"), nil))
-	slot, _ := s.log.ActiveSlot()
+	fileNum, _ := s.log.ActiveFileNum()
 	mem = mem.CrashClone(100, 0)
 	require.NoError(t, s.Close())
 	mem.SetCapacity(mem.Used())
@@ -396,7 +396,7 @@ func TestAStoreStartsIfOverwritesNeedSpace(t *testing.T) {
 	left, refused := int64(spare), 0
 	s = openLastByteOfSize(t, MinSegmentSize, &vfs.Hook{FS: mem, Before: func(op vfs.Op) error {
 		switch {
-		case op.Name != vfs.Join("d", segmentFile(slot)):
+		case op.Name != vfs.Join("d", segmentFile(fileNum)):
 		case op.Kind == vfs.OpPunch:
 			left = spare
 		case op.Kind == vfs.OpWrite && op.N > left: // its first part takes the last block

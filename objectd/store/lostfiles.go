@@ -37,8 +37,8 @@ type fileChecks struct {
 	logger    *slog.Logger
 
 	mu sync.Mutex // held during a check
-	// slots are the segments that are left in this round.
-	slots []uint32
+	// fileNums are the segments that are left in this round.
+	fileNums []uint32
 	// due are those of the current check. After a loss, the next check begins with them.
 	due []uint32
 	// suspect is set if the last check missed a file. Only the next one acts on that: if the whole directory is being
@@ -92,15 +92,15 @@ func (c *fileChecks) failLostSegment(loss *segment.LostError) {
 // findLoss checks the active segment of the log, those written since the last check, and the next ones of the round. It stays
 // at the first one that is lost, so that the next check can confirm the loss.
 func (c *fileChecks) findLoss() *segment.LostError {
-	if len(c.slots) == 0 {
-		c.slots = c.segs.Slots()
+	if len(c.fileNums) == 0 {
+		c.fileNums = c.segs.FileNums()
 	}
 	written := c.segs.TakeWritten()
-	if slot, ok := c.log.ActiveSlot(); ok && !slices.Contains(written, slot) {
-		written = append(written, slot)
+	if fileNum, ok := c.log.ActiveFileNum(); ok && !slices.Contains(written, fileNum) {
+		written = append(written, fileNum)
 	}
-	n := min(len(c.slots), checkBatch)
-	c.due, c.slots = slices.Concat(c.due, written, c.slots[:n]), c.slots[n:]
+	n := min(len(c.fileNums), checkBatch)
+	c.due, c.fileNums = slices.Concat(c.due, written, c.fileNums[:n]), c.fileNums[n:]
 	for ; len(c.due) > 0; c.due = c.due[1:] {
 		if loss := c.segs.Check(c.due[0]); loss != nil {
 			return loss

@@ -27,7 +27,7 @@ func storeWithChunk(t *testing.T, mem *vfs.Mem) (s *Store, check func()) {
 }
 
 func segmentPath(s *Store, kind segment.Kind) string {
-	return vfs.Join("d", segDir, segment.Name(s.segs.ByKind(kind)[0].Slot))
+	return vfs.Join("d", segDir, segment.Name(s.segs.ByKind(kind)[0].FileNum))
 }
 
 func truncateToHeader(mem *vfs.Mem, name string) error {
@@ -83,7 +83,7 @@ func largeStore(t *testing.T, mem *vfs.Mem) *Store {
 	s, check := storeWithChunk(t, mem)
 	synctest.Wait()
 	check()
-	s.fileChecks.slots = make([]uint32, 10*checkBatch) // no segment has slot 0
+	s.fileChecks.fileNums = make([]uint32, 10*checkBatch) // no segment has file number 0
 	return s
 }
 
@@ -128,7 +128,7 @@ func TestAStoreOpensOnlyWithItsWholeLog(t *testing.T) {
 	s = open(t, mem) // it begins a second segment
 	require.NoError(t, writeChunk(s, dt, 2, 1000))
 	all := s.segs.ByKind(segment.Record)
-	newest := segment.Name(all[len(all)-1].Slot)
+	newest := segment.Name(all[len(all)-1].FileNum)
 	content, err := vfs.ReadFile(mem, vfs.Join("d", segDir, newest), 1<<30)
 	require.NoError(t, err)
 	require.NoError(t, mem.Remove(vfs.Join("d", segDir, newest)))
@@ -291,7 +291,7 @@ func TestALostSegmentOfTheLogIsReportedAndCanBePutBack(t *testing.T) {
 			require.NoError(t, s.Close())
 		}
 		write(0, 60)
-		path := vfs.Join("d", segDir, segment.Name(s.segs.ByKind(segment.Record)[lost].Slot))
+		path := vfs.Join("d", segDir, segment.Name(s.segs.ByKind(segment.Record)[lost].FileNum))
 		require.NoError(t, mem.Rename(path, "away"))
 		s = open(t, mem)
 		require.True(t, s.HadDamage())
@@ -337,7 +337,7 @@ func TestALostActiveSegmentIsNoticedAfterACrash(t *testing.T) {
 			commit(t, s, ix, entryOf(uint64(i+1), bodyRow(fmt.Sprint(i)), chunkBytes(i, 20_000)))
 			synctest.Wait()
 		}
-		active, _ := s.log.ActiveSlot()
+		active, _ := s.log.ActiveFileNum()
 		path, acknowledged, crashed := vfs.Join("d", segDir, segment.Name(active)), s.positions.completed.Load(), mem.CrashClone(100, 0)
 		require.NoError(t, s.Close())
 

@@ -41,7 +41,7 @@ func (r *Report) add(part, file, detail string) {
 	r.Findings = append(r.Findings, Finding{Part: part, File: file, Detail: detail})
 }
 
-func segmentFile(slot uint32) string { return vfs.Join(segDir, segment.Name(slot)) }
+func segmentFile(fileNum uint32) string { return vfs.Join(segDir, segment.Name(fileNum)) }
 
 // ErrNeedsSalvage means that Rebuild cannot repair a store without discarding records.
 var ErrNeedsSalvage = errors.New("the log has lost records that the rows do not reflect")
@@ -132,7 +132,7 @@ func (in *inspection) prepareOpen(cfg *Config, dir *directory.Dir, found *damage
 		return err
 	}
 	for _, gap := range in.survey.Gaps {
-		if err := found.LogRepair.Begin(gap.Inc, cfg.Now()); err != nil {
+		if err := found.LogRepair.Begin(gap.UseNum, cfg.Now()); err != nil {
 			return err
 		}
 	}
@@ -152,12 +152,12 @@ func (in *inspection) prepareOpen(cfg *Config, dir *directory.Dir, found *damage
 
 // repairSegmentFiles restores the headers of chunk segments, and sets aside the files that Open cannot use.
 func (in *inspection) repairSegmentFiles(dir *directory.Dir) (err error) {
-	for _, slot := range slices.Concat(in.headerless, in.obsolete) {
-		if inc, ok := in.restorable[slot]; ok {
-			h := segment.Header{Kind: segment.Chunk, Size: in.segmentSize, Store: in.Store, Slot: slot, Incarnation: inc}
+	for _, fileNum := range slices.Concat(in.headerless, in.obsolete) {
+		if useNum, ok := in.restorable[fileNum]; ok {
+			h := segment.Header{Kind: segment.Chunk, Size: in.segmentSize, Store: in.Store, FileNum: fileNum, UseNum: useNum}
 			err = segment.RestoreHeader(dir.FS, dir.Join(segDir), h)
 		} else {
-			err = dir.SetAside(segmentFile(slot))
+			err = dir.SetAside(segmentFile(fileNum))
 		}
 		if err != nil {
 			return err

@@ -28,7 +28,7 @@ func overwriteRows(t *testing.T, s *Store, first, last uint64) {
 
 // readOldest returns the name and content of the oldest segment of a kind.
 func readOldest(t *testing.T, s *Store, kind segment.Kind) (string, []byte) {
-	name := "d/" + segmentFile(s.segs.ByKind(kind)[0].Slot)
+	name := "d/" + segmentFile(s.segs.ByKind(kind)[0].FileNum)
 	b, err := vfs.ReadFile(s.dir.FS, name, MaxSegmentSize)
 	require.NoError(t, err)
 	return name, b
@@ -200,9 +200,9 @@ func TestSalvageKeepsChunksThatMayHaveIntactBlocks(t *testing.T) {
 	require.NoError(t, writeChunk(s, dt, 2, 2*format.SumBlock))
 	unreadable, partial := s.chunkExtent(t, dt, chunkID(1)), s.chunkExtent(t, dt, chunkID(2))
 	require.NoError(t, s.Close())
-	zeroBytes(t, mem, "d/"+segmentFile(partial.Slot), partial.Off, 100)
+	zeroBytes(t, mem, "d/"+segmentFile(partial.FileNum), partial.Off, 100)
 	require.NoError(t, vfs.WriteFile(mem, "d", salvageFile, nil))
-	report, err := Rebuild(testConfig(withBadSector(mem, "d/"+segmentFile(unreadable.Slot), unreadable.Off)), keepAll)
+	report, err := Rebuild(testConfig(withBadSector(mem, "d/"+segmentFile(unreadable.FileNum), unreadable.Off)), keepAll)
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 3, "the marker file and both chunks")
 	s = open(t, mem)
@@ -230,7 +230,7 @@ func TestSalvageDropsAChunkWhoseSpaceWasReused(t *testing.T) {
 	reuser.extent.N = 100
 	require.NoError(t, s.rows.Set(chunkRowKey(dt, chunkID(2)), encodeChunkRow(&Record{}, reuser), pebble.NoSync))
 	require.NoError(t, s.Close())
-	zeroBytes(t, mem, "d/"+segmentFile(old.extent.Slot), old.extent.Off, 100)
+	zeroBytes(t, mem, "d/"+segmentFile(old.extent.FileNum), old.extent.Off, 100)
 	require.NoError(t, vfs.WriteFile(mem, "d", salvageFile, nil))
 	_, err = Rebuild(testConfig(mem), keepAll)
 	require.NoError(t, err)
@@ -255,7 +255,7 @@ func TestTruncatedChunkOfZerosIsDamaged(t *testing.T) {
 func TestInterruptedFreeIsNotAFinding(t *testing.T) {
 	mem, s := beginWithoutCompaction(t)
 	name, content := readOldest(t, s, segment.Record)
-	s.damage.RepairLog(s.segs.ByKind(segment.Record)[0].Inc)
+	s.damage.RepairLog(s.segs.ByKind(segment.Record)[0].UseNum)
 	finishRepair(t, s)
 	require.True(t, s.segs.HasBeginning())
 	require.NoError(t, s.Close())

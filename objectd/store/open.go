@@ -67,7 +67,7 @@ func newStore(cfg Config) *Store {
 	cfg.setDefaults()
 	s := &Store{
 		cfg: cfg, opened: cfg.Now(), sizes: &sizeTracker{}, wake: make(wakeup, 1), damage: &damage.Tracker{}, pins: &pins{count: map[uint64]int{}},
-		erasures: erasures{token: make(chan struct{}, 1)},
+		eraseRuns: eraseRuns{token: make(chan struct{}, 1)},
 	}
 	s.status = newStatus(cfg.Dir, s.failed)
 	s.dir = directory.New(cfg.FS, cfg.Dir, cfg.Logger, s.status.Failure)
@@ -198,7 +198,7 @@ func (s *Store) addBackground() {
 	s.tasks = &tasks{quit: make(chan struct{})}
 	s.catalog = &catalogKeeper{dir: s.dir, segs: s.segs, status: s.status, minSegments: s.cfg.catalogFrom}
 	s.fileChecks = &fileChecks{dir: s.dir, segs: s.segs, log: s.log, positions: s.positions, status: s.status, idle: s.cfg.Idle, logger: s.cfg.Logger}
-	s.sweep = sweep{segs: s.segs, status: s.status, tasks: s.tasks, inDiskOrder: s.InDiskOrder}
+	s.logScan = logScan{segs: s.segs, status: s.status, tasks: s.tasks, inDiskOrder: s.InDiskOrder}
 	s.maintenance = &maintenance{
 		cfg: &s.cfg, status: s.status, positions: s.positions, rows: s.rows, segs: s.segs, log: s.log, space: s.space, free: s.free,
 		replicas: s.replicas, pins: s.pins, sizes: s.sizes, damage: s.damage, appender: s.appender, copier: s.copier,

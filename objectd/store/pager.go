@@ -16,8 +16,8 @@ type PageQuery struct {
 	From              []byte
 	OmitFrom          uint64
 	MaxRows, MaxBytes int
-	// SweepAfter is how long the scattered payloads of a page may take before a sweep begins. 0 means that none begins.
-	SweepAfter time.Duration
+	// LogScanAfter is how long the scattered payloads of a page may take before a log scan begins. 0 means that none begins.
+	LogScanAfter time.Duration
 	// Boot is the number of the replica's present start, and PreviousBoot that of the one before.
 	Boot, PreviousBoot uint64
 	// Urgency ranks the pagers of a store. Lower values go first.
@@ -27,22 +27,22 @@ type PageQuery struct {
 }
 
 // Pager reads the snapshot of an index replica. It begins in the order of the keys. If that costs a seek for each payload, it takes the
-// remaining payloads from the store's sweep, and then continues with the other rows. It holds no snapshot of the rows between pages.
+// remaining payloads from the store's log scan, and then continues with the other rows. It holds no snapshot of the rows between pages.
 type Pager struct {
 	s   *Store
 	key Key
 	// token serializes Read, and guards the fields below.
 	token chan struct{}
-	// feed is nil outside of a sweep. next is the bookmark at which it continues.
-	feed *feed
-	next []byte
+	// cursor is nil outside of a log scan. next is the bookmark at which it continues.
+	cursor *cursor
+	next   []byte
 }
 
 // NewPager returns a Pager for an index replica. It needs no closing.
 func (s *Store) NewPager(k Key) *Pager { return &Pager{s: s, key: k, token: make(chan struct{}, 1)} }
 
 // Read returns a page, as ReadPageBefore does. Its rows may have any order, and may repeat those of earlier pages.
-// During a sweep, it returns after pageWithin, even without rows.
+// During a log scan, it returns after pageWithin, even without rows.
 func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 	p.token <- struct{}{}
 	defer func() { <-p.token }()
@@ -51,7 +51,7 @@ func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 		return page, err
 	}
 	if !bytes.Equal(q.From, p.next) {
-		p.dropFeed()
+		p.dropCursor()
 	}
 	m := parseBookmark(q.From)
 	if !p.trusts(m, q) {
@@ -59,10 +59,10 @@ func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 	}
 	read := p.readByKey
 	if m.Until != 0 {
-		read = p.readSwept
+		read = p.readScanned
 	}
 	if page.Rows, err = read(rep, &m, q); err != nil || m.Until == 0 {
-		p.dropFeed()
+		p.dropCursor()
 	}
 	if m.key != nil {
 		m.Store, m.Incarnation, m.Boot, m.Record = p.s.cfg.StoreID, p.key.Incarnation, q.Boot, p.s.positions.completed.Load()
@@ -74,7 +74,7 @@ func (p *Pager) Read(q PageQuery) (page index.Page, err error) {
 }
 
 // trusts reports whether the head of a bookmark describes this log. In an older image of the disk, or in rebuilt rows, a row may be
-// back at a position that the sweep has passed. So a bookmark outlasts only one restart, which must have lost no record.
+// back at a position that the log scan has passed. So a bookmark outlasts only one restart, which must have lost no record.
 func (p *Pager) trusts(m bookmark, q PageQuery) bool {
 	if m.Store != p.s.cfg.StoreID || m.Incarnation != p.key.Incarnation {
 		return false
@@ -86,10 +86,10 @@ func (p *Pager) trusts(m bookmark, q PageQuery) bool {
 	return err == nil && m.Boot == q.PreviousBoot && rebuilt <= m.Record && m.Record <= p.s.positions.replayed
 }
 
-func (p *Pager) dropFeed() {
-	if p.feed != nil {
-		p.s.sweep.leave(p.feed)
-		p.feed = nil
+func (p *Pager) dropCursor() {
+	if p.cursor != nil {
+		p.s.logScan.leave(p.cursor)
+		p.cursor = nil
 	}
 }
 
@@ -99,12 +99,12 @@ func (p *Pager) readByKey(rep *replica, m *bookmark, q PageQuery) ([]index.Row, 
 	r := pageReader{s: p.s, key: p.key}
 	var until uint64
 	if m.hasHead() {
-		covers := coveredBySweep(rep)
-		r.wasSent = func(row []byte, at Spot) bool { return at.compare(m.Sent) < 0 && covers(row) }
-	} else if q.SweepAfter != 0 {
+		covers := coveredByLogScan(rep)
+		r.wasSent = func(row []byte, at Location) bool { return at.compare(m.Sent) < 0 && covers(row) }
+	} else if q.LogScanAfter != 0 {
 		// No replay changes the rows of these segments, and none of their entries is pending.
 		if ended := p.s.log.Ended(p.s.positions.floor.Load()); len(ended) > 0 {
-			until, r.patience = ended[len(ended)-1].Inc, q.SweepAfter
+			until, r.timeLimit = ended[len(ended)-1].UseNum, q.LogScanAfter
 		}
 	}
 	if err := r.read(m.key, q.OmitFrom, q.MaxRows, q.MaxBytes); err != nil {
@@ -116,27 +116,27 @@ func (p *Pager) readByKey(rep *replica, m *bookmark, q PageQuery) ([]index.Row, 
 	return r.page.Rows, nil
 }
 
-// coveredBySweep returns a function that reports whether sweeps include a row. They omit the rows that the replica has passed to a
+// coveredByLogScan returns a function that reports whether log scans include a row. They omit the rows that the replica has passed to a
 // child, which changes them unnoticed. A share only shrinks, so a row that is included now always was.
-func coveredBySweep(rep *replica) func(row []byte) bool {
+func coveredByLogScan(rep *replica) func(row []byte) bool {
 	sh := rep.shareOrAll()
 	owned := tablet.BodySpan(sh.start, sh.end)
 	return func(row []byte) bool { return bytes.Compare(owned.From, row) <= 0 && bytes.Compare(row, owned.To) < 0 }
 }
 
-// pageWithin limits the wait for a sweep. New entries wait for the page too, and the joiner must hear from its source.
+// pageWithin limits the wait for a log scan. New entries wait for the page too, and the joiner must hear from its source.
 const pageWithin = 2 * time.Second
 
-// readSwept takes payloads from the sweep, and advances the bookmark's position.
-func (p *Pager) readSwept(rep *replica, m *bookmark, q PageQuery) (rows []index.Row, err error) {
-	if p.feed == nil {
-		p.feed = p.s.sweep.join(rep, m, q)
+// readScanned takes payloads from the log scan, and advances the bookmark's position.
+func (p *Pager) readScanned(rep *replica, m *bookmark, q PageQuery) (rows []index.Row, err error) {
+	if p.cursor == nil {
+		p.cursor = p.s.logScan.join(rep, m, q)
 	}
-	got := p.s.sweep.take(p.feed, q)
+	got := p.s.logScan.take(p.cursor, q)
 	if got.err != nil {
 		return nil, got.err
 	}
-	covers := coveredBySweep(rep)
+	covers := coveredByLogScan(rep)
 	var doubtful [][]byte
 	for _, l := range got.payloads {
 		switch {
@@ -155,7 +155,7 @@ func (p *Pager) readSwept(rep *replica, m *bookmark, q PageQuery) (rows []index.
 		m.Until = 0
 	}
 	if got.isOutdated {
-		p.dropFeed()
+		p.dropCursor()
 	}
 	return rows, err
 }
@@ -171,7 +171,7 @@ func (p *Pager) appendCurrent(rows []index.Row, keys [][]byte, until uint64) ([]
 		if err != nil {
 			return nil, errors.Join(err, rd.Close())
 		}
-		if ok && h.inc <= until {
+		if ok && h.useNum <= until {
 			row := index.Row{Key: key}
 			if row.Payload, row.Flaw, row.Damage = p.s.segReader.payload(p.key, key, h, v); row.Payload == nil {
 				return nil, errors.Join(row.Damage, rd.Close())

@@ -24,7 +24,7 @@ import (
 	"catena/objectd/vfs"
 )
 
-const sweptBytes = 8 << 10
+const scannedBytes = 8 << 10
 
 // timedDisk is a store whose reads of the log take the time of a hard disk. It must be used in a bubble.
 type timedDisk struct {
@@ -32,10 +32,10 @@ type timedDisk struct {
 	mem     *vfs.Mem
 	disk    *disktest.Disk
 	isTimed atomic.Bool
-	// arm serializes the reads. It guards swept, the work of the sweep, and byKey, the number of the other reads.
-	arm   chan struct{}
-	swept disktest.Counts
-	byKey int
+	// arm serializes the reads. It guards scanned, the work of the log scan, and byKey, the number of the other reads.
+	arm     chan struct{}
+	scanned disktest.Counts
+	byKey   int
 }
 
 func newTimedDisk(t *testing.T, sortBytes int) *timedDisk {
@@ -60,7 +60,7 @@ func (d *timedDisk) use(op vfs.Op) error {
 	err := d.disk.Before(op)
 	c := d.disk.Take()
 	if op.Direct {
-		d.swept.Seeks, d.swept.ReadBytes = d.swept.Seeks+c.Seeks, d.swept.ReadBytes+c.ReadBytes+c.SkippedBytes
+		d.scanned.Seeks, d.scanned.ReadBytes = d.scanned.Seeks+c.Seeks, d.scanned.ReadBytes+c.ReadBytes+c.SkippedBytes
 	} else {
 		d.byKey++
 	}
@@ -78,17 +78,17 @@ func (d *timedDisk) load(t *testing.T, tablets, objects int, pick func(i int) in
 	rng := rand.New(rand.NewPCG(1, 0))
 	var batch []Record
 	for i := range objects {
-		row := index.Row{Key: fmt.Appendf(nil, "\x30%016x", rng.Uint64()), Payload: chunkBytes(i, sweptBytes)}
+		row := index.Row{Key: fmt.Appendf(nil, "\x30%016x", rng.Uint64()), Payload: chunkBytes(i, scannedBytes)}
 		if batch = append(batch, pageRecords(tabletKey(pick(i)), []index.Row{row}, d.cfg.SegmentSize)...); len(batch) == 100 || i == objects-1 {
 			require.NoError(t, appendAll(d.Store, batch...))
 			batch = nil
 		}
 	}
-	d.settle(t)
+	d.endSegment(t)
 }
 
-// settle ends the newest segment, which a sweep would leave to the pages by key.
-func (d *timedDisk) settle(t *testing.T) {
+// endSegment ends the newest segment, which a log scan would leave to the pages by key.
+func (d *timedDisk) endSegment(t *testing.T) {
 	d.maintenance.mu.Lock()
 	require.NoError(t, d.maintenance.rotatePast(newestRecords(d.Store)))
 	d.maintenance.mu.Unlock()
@@ -98,18 +98,18 @@ func (d *timedDisk) settle(t *testing.T) {
 	d.isTimed.Store(true)
 }
 
-// newestRecords returns the incarnation of the segment with the newest record.
+// newestRecords returns the use number of the segment with the newest record.
 func newestRecords(s *Store) uint64 {
-	slot, _ := s.log.ActiveSlot()
+	fileNum, _ := s.log.ActiveFileNum()
 	all := s.segs.ByKind(segment.Record)
-	return all[slices.IndexFunc(all, func(g *segment.File) bool { return g.Slot == slot })].Inc
+	return all[slices.IndexFunc(all, func(g *segment.File) bool { return g.FileNum == fileNum })].UseNum
 }
 
 func freeTurn(int) func() { return func() {} }
 
 // copyTablet reads all pages of a replica, and installs them in target unless that is nil. It returns the number of rows.
 func copyTablet(t *testing.T, source, target *Store, k Key, urgency int) (rows int) {
-	q := PageQuery{MaxRows: 8192, MaxBytes: 4 << 20, SweepAfter: 200 * time.Millisecond, Boot: 1, Urgency: urgency, Turn: freeTurn}
+	q := PageQuery{MaxRows: 8192, MaxBytes: 4 << 20, LogScanAfter: 200 * time.Millisecond, Boot: 1, Urgency: urgency, Turn: freeTurn}
 	if target != nil {
 		assert.NoError(t, appendAll(target, CreateReplica(k, chain.KindIndex)))
 	}
@@ -136,10 +136,10 @@ func (d *timedDisk) copyAll(t *testing.T, target *Store, tablets, objects int) {
 	}
 	copies.Wait()
 	require.EqualValues(t, objects, rows.Load())
-	rate := float64(objects*sweptBytes) / d.swept.Busy().Seconds() / 1e6
-	t.Logf("%d payloads: %d reads by key; sweep: %d seeks, %d MiB, %.0f MB/s", objects, d.byKey, d.swept.Seeks, d.swept.ReadBytes>>20, rate)
+	rate := float64(objects*scannedBytes) / d.scanned.Busy().Seconds() / 1e6
+	t.Logf("%d payloads: %d reads by key; log scan: %d seeks, %d MiB, %.0f MB/s", objects, d.byKey, d.scanned.Seeks, d.scanned.ReadBytes>>20, rate)
 	require.LessOrEqual(t, d.byKey, tablets*8*pageReaders, "a tablet tries the order of keys once, whatever its size")
-	require.Less(t, d.swept.Seeks, objects/100)
+	require.Less(t, d.scanned.Seeks, objects/100)
 	require.Greater(t, rate, 30.0)
 }
 
@@ -172,13 +172,13 @@ func TestJoinerIsAsGoodASourceAsItsOwn(t *testing.T) {
 		source, joiner := newTimedDisk(t, 0), newTimedDisk(t, 0)
 		source.load(t, tablets, objects, func(i int) int { return i % tablets })
 		source.copyAll(t, joiner.Store, tablets, objects)
-		joiner.settle(t)
+		joiner.endSegment(t)
 		joiner.copyAll(t, nil, tablets, objects)
-		require.LessOrEqual(t, joiner.swept.Busy(), source.swept.Busy()*3/2)
+		require.LessOrEqual(t, joiner.scanned.Busy(), source.scanned.Busy()*3/2)
 	})
 }
 
-func TestUrgentAndSmallTabletsDoNotWaitForTheSweep(t *testing.T) {
+func TestUrgentAndSmallTabletsDoNotWaitForTheLogScan(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		d := newTimedDisk(t, 0)
 		d.load(t, 3, 8000, func(i int) int {
@@ -204,25 +204,25 @@ func TestUrgentAndSmallTabletsDoNotWaitForTheSweep(t *testing.T) {
 		page, err := d.NewPager(tabletKey(2)).Read(PageQuery{From: bookmark{head, []byte{1}}.encode(), MaxRows: 10, MaxBytes: 1 << 20, Turn: freeTurn})
 		require.NoError(t, err)
 		require.Empty(t, page.Rows)
-		require.Zero(t, parseBookmark(page.Next).Until, "a small tablet stays in the sweep")
+		require.Zero(t, parseBookmark(page.Next).Until, "a small tablet stays in the log scan")
 	})
 }
 
-// sweptCopy copies a replica of a family into a map, with small pages.
-type sweptCopy struct {
+// scannedCopy copies a replica of a family into a map, with small pages.
+type scannedCopy struct {
 	*family
 	of    *relative
 	pager *Pager
 	query PageQuery
 	rows  map[string]string
-	// swept counts the rows that came from a sweep.
-	swept int
+	// scanned counts the rows that came from a log scan.
+	scanned int
 }
 
-// newSweptCopy returns a copy whose sweep has begun. Small segments never make a Pager give up on the order of keys.
-func newSweptCopy(t *testing.T) *sweptCopy {
+// newScannedCopy returns a copy whose log scan has begun. Small segments never make a Pager give up on the order of keys.
+func newScannedCopy(t *testing.T) *scannedCopy {
 	mem := vfs.NewMem()
-	c := &sweptCopy{family: newFamily(t, mem, mem), rows: map[string]string{}}
+	c := &scannedCopy{family: newFamily(t, mem, mem), rows: map[string]string{}}
 	c.of = c.addRoot()
 	for _, n := range rand.New(rand.NewPCG(1, 0)).Perm(familyKeys) {
 		c.put(c.of, n)
@@ -239,7 +239,7 @@ func newSweptCopy(t *testing.T) *sweptCopy {
 }
 
 // page installs the next page, and reports whether more follow.
-func (c *sweptCopy) page() bool {
+func (c *scannedCopy) page() bool {
 	page, err := c.pager.Read(c.query)
 	require.NoError(c.t, err)
 	for _, row := range page.Rows {
@@ -248,14 +248,14 @@ func (c *sweptCopy) page() bool {
 		}
 	}
 	if parseBookmark(c.query.From).Until != 0 {
-		c.swept += len(page.Rows)
+		c.scanned += len(page.Rows)
 	}
 	c.query.From = page.Next
 	return page.Next != nil
 }
 
 // change changes the source, and then the copy as the entries would.
-func (c *sweptCopy) change(do func()) {
+func (c *scannedCopy) change(do func()) {
 	before := maps.Clone(c.of.rows)
 	do()
 	for row := range before {
@@ -270,25 +270,25 @@ func (c *sweptCopy) change(do func()) {
 	}
 }
 
-func (c *sweptCopy) restart(on *vfs.Mem, rebuild bool) {
+func (c *scannedCopy) restart(on *vfs.Mem, rebuild bool) {
 	c.restartOn(on, rebuild)
 	c.pager, c.query.PreviousBoot, c.query.Boot = c.s.NewPager(ix), c.query.Boot, c.query.Boot+1
 }
 
-func (c *sweptCopy) finish() {
+func (c *scannedCopy) finish() {
 	for c.page() {
 	}
 	require.Empty(c.t, diffRows(c.of.rows, c.rows))
 }
 
-func TestSweptCopyIsCompleteWhileItsSourceChanges(t *testing.T) {
+func TestScannedCopyIsCompleteWhileItsSourceChanges(t *testing.T) {
 	seeds := uint64(200)
 	if longtest.Short() {
 		seeds = 15
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			c, rng := newSweptCopy(t), rand.New(rand.NewPCG(seed, 0))
+			c, rng := newScannedCopy(t), rand.New(rand.NewPCG(seed, 0))
 			for c.page() {
 				switch n, action := rng.IntN(c.of.end), rng.IntN(60); {
 				case action < 15:
@@ -306,39 +306,39 @@ func TestSweptCopyIsCompleteWhileItsSourceChanges(t *testing.T) {
 				}
 			}
 			require.Empty(t, diffRows(c.of.rows, c.rows))
-			require.Positive(t, c.swept)
+			require.Positive(t, c.scanned)
 		})
 	}
 }
 
-func TestSweptCopyHasTheRowsOfAPendingChild(t *testing.T) {
-	c := newSweptCopy(t)
+func TestScannedCopyHasTheRowsOfAPendingChild(t *testing.T) {
+	c := newScannedCopy(t)
 	c.page()
 	require.NoError(t, c.s.Split(ix, childAt(tabletKey(1), familyKeys/2, c.of.seq)))
 	c.restart(c.mem, false)
 	c.finish()
 }
 
-func TestSweepContinuesAfterARestart(t *testing.T) {
-	c := newSweptCopy(t)
-	for c.swept < familyKeys/2 {
+func TestLogScanContinuesAfterARestart(t *testing.T) {
+	c := newScannedCopy(t)
+	for c.scanned < familyKeys/2 {
 		c.page()
 	}
 	c.restart(c.mem.CrashClone(0, 0), false)
 	c.finish()
-	require.Equal(t, familyKeys, c.swept)
+	require.Equal(t, familyKeys, c.scanned)
 }
 
-// The sweep passes the places of rows that compaction has moved. In the image, they are back there.
+// The log scan passes the places of rows that compaction has moved. In the image, they are back there.
 func TestBookmarkIsNotTrustedOnAnOlderImage(t *testing.T) {
 	for _, restarts := range []int{1, 2} {
-		c := newSweptCopy(t)
+		c := newScannedCopy(t)
 		image := c.mem.CrashClone(100, 0)
 		c.compact()
 		for parseBookmark(c.query.From).Until != 0 {
 			c.page()
 		}
-		require.Less(t, c.swept, familyKeys)
+		require.Less(t, c.scanned, familyKeys)
 		c.restart(image, false)
 		if restarts == 2 {
 			for c.s.positions.completed.Load() < parseBookmark(c.query.From).Record {
@@ -351,7 +351,7 @@ func TestBookmarkIsNotTrustedOnAnOlderImage(t *testing.T) {
 }
 
 func TestAnotherSourceSendsThePayloadsAgain(t *testing.T) {
-	c := newSweptCopy(t)
+	c := newScannedCopy(t)
 	m := parseBookmark(c.query.From)
 	m.Store[0]++
 	m.Sent.Segment, m.Until = m.Until+1, 0
@@ -363,14 +363,14 @@ func TestAnotherSourceSendsThePayloadsAgain(t *testing.T) {
 	require.Len(t, page.Rows, len(c.of.rows), "release 0.4 takes the bookmark for a key")
 }
 
-func TestSweepCopiesADamagedPayloadWithItsDamage(t *testing.T) {
-	c := newSweptCopy(t)
+func TestLogScanCopiesADamagedPayloadWithItsDamage(t *testing.T) {
+	c := newScannedCopy(t)
 	_, body := rowsOf(7)
 	payload := bytes.TrimPrefix([]byte(c.of.rows[body]), []byte("payload:"))
 	damagePayload(t, c.mem, payload)
 	c.of.rows[body] = ""
 	c.finish()
-	require.Equal(t, familyKeys, c.swept)
+	require.Equal(t, familyKeys, c.scanned)
 	require.EqualValues(t, 1, c.s.Stats().DamagedReads)
 }
 

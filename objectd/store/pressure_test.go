@@ -87,18 +87,18 @@ func (p *pressureTest) churn(percent int, check func()) float64 {
 }
 
 // Regression: dead records grew until the disk was nearly full.
-func TestOverwritesDoNotFillACrowdedStore(t *testing.T) {
+func TestOverwritesDoNotFillAStoreThatIsTwoThirdsFull(t *testing.T) {
 	longtest.Skip(t)
 	withPressure(t, func(t *testing.T, p *pressureTest) {
-		require.Less(t, p.churn(60, func() { require.False(t, p.NearlyFull()) }), float64(maxCrowdedCost))
+		require.Less(t, p.churn(60, func() { require.False(t, p.NearlyFull()) }), float64(maxCopyCost))
 	})
 }
 
-// With the reserve and the dead records that maxCrowdedCost allows, this store is nearly full at times.
+// With the reserve and the dead records that maxCopyCost allows, this store is nearly full at times.
 func TestOverwritesAtSeventyPercentStayWithinTheirSpace(t *testing.T) {
 	longtest.Skip(t)
 	withPressure(t, func(t *testing.T, p *pressureTest) {
-		require.Less(t, p.churn(70, func() { require.Positive(t, p.FreeNow()) }), float64(maxCrowdedCost))
+		require.Less(t, p.churn(70, func() { require.Positive(t, p.FreeNow()) }), float64(maxCopyCost))
 	})
 }
 

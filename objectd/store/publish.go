@@ -33,7 +33,7 @@ func (p *publisher) newStager() stager {
 
 // publish makes a group of durable records visible. last is the number of the newest one. It
 // first writes their changes to the rows in one batch (stage), and then updates the state in
-// memory in log order (settle). The replay at Open uses the same functions. Entries only become
+// memory in log order (updateMemory). The replay at Open uses the same functions. Entries only become
 // pending: Apply writes their rows.
 func (p *publisher) publish(items []wal.Item, last uint64) error {
 	p.positions.publishing.Store(last)
@@ -47,7 +47,7 @@ func (p *publisher) publish(items []wal.Item, last uint64) error {
 		return err
 	}
 	for r := range published(items) {
-		p.settle(r)
+		p.updateMemory(r)
 	}
 	p.positions.completed.Store(last)
 	return nil
@@ -69,20 +69,20 @@ func published(items []wal.Item) iter.Seq[*Record] {
 	}
 }
 
-// settle updates the state in memory after a record is durable.
-func (p *publisher) settle(r *Record) {
+// updateMemory updates the state in memory after a record is durable.
+func (p *publisher) updateMemory(r *Record) {
 	if r.rep != nil { // nil for a quarantined chunk whose replica was dropped
-		p.settleReplica(r)
-		r.rep.settleTally(r.change)
+		p.updateReplica(r)
+		r.rep.addToTally(r.change)
 	}
 	if p.space != nil {
-		p.settleSpace(r)
+		p.updateSpace(r)
 		p.segReader.queueReadBack(r)
 	}
 }
 
-// settleSpace updates the chunk space after a record.
-func (p *publisher) settleSpace(r *Record) {
+// updateSpace updates the chunk space after a record.
+func (p *publisher) updateSpace(r *Record) {
 	if r.origin == 0 { // not copied forward
 		if c, ok := r.content.(*chunkRecord); ok && !c.chunk.clone {
 			p.space.Seal(c.chunk.extent)
@@ -105,13 +105,13 @@ func (p *publisher) settleSpace(r *Record) {
 	}
 }
 
-func (p *publisher) settleReplica(r *Record) {
+func (p *publisher) updateReplica(r *Record) {
 	rep := r.rep
 	rep.mu.Lock()
 	defer rep.mu.Unlock()
 	switch c := r.content.(type) {
 	case *createRecord:
-		rep.image, rep.creating = r.at.Inc, false
+		rep.image, rep.creating = r.at.UseNum, false
 	case *stateRecord:
 		rep.state = slices.Clone(c.state)
 	case *entryRecord:
@@ -156,15 +156,15 @@ func (p *publisher) settleReplica(r *Record) {
 		rep.version.Add(1)
 		rep.unremove(c.id)
 	case *imageRecord:
-		rep.image, rep.imageSeq = r.at.Inc, c.applied.Seq
-	case *narrowRecord:
-		p.settleNarrow(rep, c)
+		rep.image, rep.imageSeq = r.at.UseNum, c.applied.Seq
+	case *shortenRecord:
+		p.updateAfterShorten(rep, c)
 	case *dropRecord:
-		p.settleDrop(rep)
+		p.updateAfterDrop(rep)
 	}
 }
 
-func (p *publisher) settleNarrow(rep *replica, c *narrowRecord) {
+func (p *publisher) updateAfterShorten(rep *replica, c *shortenRecord) {
 	if !c.losesRows {
 		return
 	}
@@ -176,8 +176,8 @@ func (p *publisher) settleNarrow(rep *replica, c *narrowRecord) {
 	}
 }
 
-func (p *publisher) settleDrop(rep *replica) {
-	rep.dropped, rep.dropSettled = true, true
+func (p *publisher) updateAfterDrop(rep *replica) {
+	rep.dropped, rep.dropPublished = true, true
 	rep.version.Add(1)
 	rep.pending, rep.retained = nil, nil
 	rep.setFirst()

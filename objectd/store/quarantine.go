@@ -77,7 +77,7 @@ func (qu *quarantine) newCopy(why string) *quarantinedCopy {
 }
 
 // fill adds the chunk to a record that quarantines it. It runs in the writer, when
-// all earlier records are settled.
+// all earlier records are published.
 func (qu *quarantine) fill(r *Record) {
 	switch c := r.content.(type) {
 	case *chunkRecord:
@@ -168,9 +168,9 @@ func (qu *quarantine) read(q QuarantinedChunk) ([]byte, error) {
 	}
 	defer qu.pins.unpin(qu.pins.pin())
 	c := q.quarantined.chunk
-	g := qu.segs.Get(c.extent.Slot, c.extent.Inc)
+	g := qu.segs.Get(c.extent.FileNum, c.extent.UseNum)
 	if g == nil {
-		return nil, &Error{Kind: ErrGone, Op: "read quarantine", Key: q.Key, Chunk: q.Header.ID, Detail: segment.Name(c.extent.Slot)}
+		return nil, &Error{Kind: ErrGone, Op: "read quarantine", Key: q.Key, Chunk: q.Header.ID, Detail: segment.Name(c.extent.FileNum)}
 	}
 	b := make([]byte, c.extent.N)
 	if _, err := g.ReadAt(b, c.extent.Off); err != nil && err != io.EOF {

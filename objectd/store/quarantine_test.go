@@ -149,7 +149,7 @@ func TestDamagedChunkIsReplaced(t *testing.T) {
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 70_000))
 	ext := s.chunkExtent(t, dt, chunkID(1))
-	f, err := mem.OpenRW(vfs.Join("d/seg", segment.Name(ext.Slot)))
+	f, err := mem.OpenRW(vfs.Join("d/seg", segment.Name(ext.FileNum)))
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte{^chunkBytes(1, 70_000)[66_000]}, ext.Off+66_000)
 	require.NoError(t, err)
@@ -262,11 +262,11 @@ func TestQuarantinedCopyIsDroppedOnce(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// oldestUse returns the incarnation of the oldest record segment.
+// oldestUse returns the use number of the oldest record segment.
 func oldestUse(s *Store) uint64 {
-	s.maintenance.mu.Lock() // only maintenance frees record segments, which changes their incarnation
+	s.maintenance.mu.Lock() // only maintenance frees record segments, which changes their use number
 	defer s.maintenance.mu.Unlock()
-	return s.segs.ByKind(segment.Record)[0].Inc
+	return s.segs.ByKind(segment.Record)[0].UseNum
 }
 
 // A quarantined copy keeps its time over a restart, in rebuilt rows, and when its record is

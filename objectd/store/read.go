@@ -152,11 +152,11 @@ func (s *Store) RepairPayload(k Key, row, payload []byte, done func(error)) {
 		return
 	}
 	repaired := pageRow{key: row, payload: payload, hasPayload: true, rev: h.rev, origin: h.origin}
-	settled := func(err error) {
+	onDurable := func(err error) {
 		rep.version.Add(1) // before the next group is finalized, which may contain a copy of the damaged row
 		done(err)
 	}
-	s.Append(settled, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.copier.checkRowCopies, repairsPayload: true})
+	s.Append(onDurable, Record{key: k, content: &pageRecord{[]pageRow{repaired}}, origin: h.origin, finalize: s.copier.checkRowCopies, repairsPayload: true})
 }
 
 // describeRow names the object that a row belongs to, for people.

@@ -34,9 +34,9 @@ func (sr *segmentReader) readBackChunk(k Key, c *sealedChunk) error {
 
 func (sr *segmentReader) readBackPayload(p wal.Place) error {
 	for range 2 { // the first error may be transient
-		if sr.isPayloadIntact(p) || sr.segs.Get(p.Slot, p.Inc) == nil {
+		if sr.isPayloadIntact(p) || sr.segs.Get(p.FileNum, p.UseNum) == nil {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s at %d: payload is unreadable or has a bad checksum", segment.Name(p.Slot), p.Off)
+	return fmt.Errorf("%s at %d: payload is unreadable or has a bad checksum", segment.Name(p.FileNum), p.Off)
 }

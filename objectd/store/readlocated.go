@@ -65,7 +65,7 @@ func (s *Store) ReadChunks(reads []*ChunkRead, depth int) {
 		}
 		runs[len(runs)-1] = append(runs[len(runs)-1], r)
 		seeking, reading = seeking+gap/seekBytes*seekBytes, reading+int64(r.Size)
-		if g := s.segs.Get(r.chunk.extent.Slot, r.Segment); g != nil && g.Allocated() < g.Length()-chain.MaxChunk {
+		if g := s.segs.Get(r.chunk.extent.FileNum, r.Segment); g != nil && g.Allocated() < g.Length()-chain.MaxChunk {
 			amongHoles++
 		}
 	}
@@ -84,7 +84,7 @@ func (s *Store) ReadChunks(reads []*ChunkRead, depth int) {
 // readNeighbours reads neighbouring chunks at once. If that fails, it reads each alone, so that only the damaged ones count as such.
 func (sr *segmentReader) readNeighbours(run []*ChunkRead) {
 	read, first := vfs.File.ReadDirect, run[0]
-	if g := sr.segs.Get(first.chunk.extent.Slot, first.Segment); g != nil && len(run) > 1 {
+	if g := sr.segs.Get(first.chunk.extent.FileNum, first.Segment); g != nil && len(run) > 1 {
 		b := make([]byte, run[len(run)-1].end()-first.Offset)
 		if _, err := g.ReadDirect(b, first.Offset); err == nil {
 			read = func(_ vfs.File, p []byte, off int64) (int, error) { return copy(p, b[off-first.Offset:]), nil }

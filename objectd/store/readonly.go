@@ -110,8 +110,8 @@ func (o *readOnlyOpener) attempt(in *inspection, keepsRows bool, load func(*Read
 		err = s.loadSegments(o.cfg.UseCatalog && in.hasCatalog)
 	}
 	if err == nil {
-		for slot, inc := range in.restorable {
-			s.segs.AssumeChunks(slot, inc)
+		for fileNum, useNum := range in.restorable {
+			s.segs.AssumeChunks(fileNum, useNum)
 		}
 		err = load(r, in)
 	}
@@ -125,7 +125,7 @@ func (o *readOnlyOpener) attempt(in *inspection, keepsRows bool, load func(*Read
 // replayIntact loads a store as Open does. It returns an error at any sign of damage.
 func (r *ReadOnly) replayIntact(in *inspection) error {
 	s := r.s
-	if len(s.segs.Flaws().Unreadable) > 0 {
+	if len(s.segs.HeaderProblems().Unreadable) > 0 {
 		return &Error{Kind: ErrDamaged, Op: "open", Detail: "a segment has no valid header"}
 	}
 	if err := checkNoSalvage(s.dir); err != nil {

@@ -43,9 +43,9 @@ type pageReader struct {
 	s   *Store
 	key Key
 	// wasSent selects payloads that the page omits. It may be nil.
-	wasSent func(row []byte, at Spot) bool
-	// patience, unless it is 0, limits the time for scattered payloads. If it ends, hasGivenUp is set, and the page ends before them.
-	patience   time.Duration
+	wasSent func(row []byte, at Location) bool
+	// timeLimit, unless it is 0, limits the time for scattered payloads. If it ends, hasGivenUp is set, and the page ends before them.
+	timeLimit  time.Duration
 	hasGivenUp bool
 
 	page    index.Page
@@ -75,10 +75,10 @@ func (p *pageReader) read(from []byte, rev uint64, maxRows, maxBytes int) error 
 	return errors.Join(err, r.Close())
 }
 
-// region is the nth part of the segment with an incarnation.
+// region is the nth part of the segment with a use number.
 type region struct {
-	inc uint64
-	n   int64
+	useNum uint64
+	n      int64
 }
 
 // rowPlace is the location of the payload of a page's row.
@@ -93,11 +93,11 @@ func (p *pageReader) add(key []byte, h rowHead, v []byte) (err error) {
 	case tagValue:
 		row.Value = slices.Clone(v)
 	case tagPlace:
-		at, err := parsePlace(v, h.inc)
-		if err != nil || p.wasSent != nil && p.wasSent(key, Spot{at.Inc, at.Off}) {
+		at, err := parsePlace(v, h.useNum)
+		if err != nil || p.wasSent != nil && p.wasSent(key, Location{at.UseNum, at.Off}) {
 			return err
 		}
-		in := region{at.Inc, at.Off / regionBytes}
+		in := region{at.UseNum, at.Off / regionBytes}
 		p.regions[in], size = append(p.regions[in], rowPlace{at, len(p.page.Rows)}), int(at.N)
 	default:
 		row.Payload, _, err = p.s.segReader.payload(p.key, key, h, append([]byte{}, v...))
@@ -109,7 +109,7 @@ func (p *pageReader) add(key []byte, h rowHead, v []byte) (err error) {
 
 func (p *pageReader) readPayloads() error {
 	order := slices.SortedFunc(maps.Keys(p.regions), func(a, b region) int {
-		return cmp.Or(cmp.Compare(a.inc, b.inc), cmp.Compare(a.n, b.n))
+		return cmp.Or(cmp.Compare(a.useNum, b.useNum), cmp.Compare(a.n, b.n))
 	})
 	var readers sync.WaitGroup
 	var hasGivenUp atomic.Bool
@@ -118,7 +118,7 @@ func (p *pageReader) readPayloads() error {
 		readers.Go(func() {
 			var buf []byte
 			for i := first; i < len(order); i += pageReaders {
-				if p.patience != 0 && len(order)-i > denseRegions && time.Since(began) > p.patience {
+				if p.timeLimit != 0 && len(order)-i > denseRegions && time.Since(began) > p.timeLimit {
 					hasGivenUp.Store(true)
 					return
 				}
@@ -144,7 +144,7 @@ func (p *pageReader) readRegion(places []rowPlace, buf []byte) []byte {
 		start, end = min(start, at.Off), max(end, at.Off+int64(at.N))
 	}
 	isRead := false
-	if g := p.s.segs.Get(places[0].Slot, places[0].Inc); g != nil && len(places) > 1 {
+	if g := p.s.segs.Get(places[0].FileNum, places[0].UseNum); g != nil && len(places) > 1 {
 		buf = slices.Grow(buf[:0], int(end-start))[:end-start]
 		_, err := g.ReadAt(buf, start)
 		isRead = err == nil
@@ -154,7 +154,7 @@ func (p *pageReader) readRegion(places []rowPlace, buf []byte) []byte {
 		if isRead {
 			row.Payload = slices.Clone(buf[at.Off-start:][:at.N])
 		}
-		if !isRead || at.Flaw(row.Payload) != 0 {
+		if !isRead || at.CRCDiff(row.Payload) != 0 {
 			row.Payload, row.Flaw, row.Damage = p.s.segReader.readPlace(p.key, row.Key, at.Place)
 		}
 	}

@@ -31,11 +31,11 @@ func (s *Store) ReadVerified(l Located) ([]byte, error) {
 
 // readIntact reads the bytes at the position of l, and reports whether they match its checksums.
 func (sr *segmentReader) readIntact(l Located) ([]byte, bool) {
-	slot, read := l.place.Slot, (*segment.File).ReadAt
+	fileNum, read := l.place.FileNum, (*segment.File).ReadAt
 	if l.chunk != nil {
-		slot, read = l.chunk.extent.Slot, (*segment.File).ReadDirect
+		fileNum, read = l.chunk.extent.FileNum, (*segment.File).ReadDirect
 	}
-	g, b := sr.segs.Get(slot, l.Segment), make([]byte, l.Size)
+	g, b := sr.segs.Get(fileNum, l.Segment), make([]byte, l.Size)
 	if g == nil {
 		return nil, false
 	}
@@ -43,7 +43,7 @@ func (sr *segmentReader) readIntact(l Located) ([]byte, bool) {
 		return nil, false
 	}
 	if l.chunk == nil {
-		return b, l.place.Flaw(b) == 0
+		return b, l.place.CRCDiff(b) == 0
 	}
 	from := l.chunk.blocks().from
 	return b[l.chunk.offset-from:][:l.Header.Size], l.chunk.badBlock(b, from) < 0

@@ -46,7 +46,7 @@ type rebuiltReplica struct {
 	kind    chain.Kind
 	state   []byte
 	applied index.Applied
-	// share may be nil for a dropped replica whose narrow records are freed. None of its remaining rows has passed to a child.
+	// share may be nil for a dropped replica whose shortenRecords are freed. None of its remaining rows has passed to a child.
 	share       *share
 	dropped     uint64 // the number of its drop record
 	truncations []truncation
@@ -141,7 +141,7 @@ func (rb *rebuilder) readReplica(r *Record) error {
 		k.state = append([]byte{}, c.state...)
 	case *imageRecord:
 		k.setImage(c)
-	case *narrowRecord:
+	case *shortenRecord:
 		k.share = c.share
 		if k.applied.Seq < c.applied.Seq {
 			k.applied = c.applied
@@ -201,7 +201,7 @@ func (rb *rebuilder) entry(k *rebuiltReplica, r *Record, e *index.Entry) error {
 	if err != nil {
 		return &Error{Kind: ErrTooNew, Op: "rebuild rows", Key: r.key, Err: err}
 	}
-	h := rowHead{inc: r.at.Inc, rev: e.Rev, origin: r.originNo()}
+	h := rowHead{useNum: r.at.UseNum, rev: e.Rev, origin: r.originNo()}
 	for i := range rows.Puts {
 		p := &rows.Puts[i]
 		if err := rb.set(r, p.Key, h, rb.rows.encoder.appendPut(nil, h, p, e.Payload, r.at)); err != nil {

@@ -27,21 +27,21 @@ const (
 	recImage          recordKind = 11 // kind, state and position of a replica, copied forward
 	recQuarantine     recordKind = 12 // quarantines a chunk
 	recDropQuarantine recordKind = 13 // drops a quarantined chunk
-	recNarrow         recordKind = 14 // shortens the range of an index replica
+	recShorten        recordKind = 14 // shortens the range of an index replica
 )
 
 // pageRow is one row of a page record.
 type pageRow struct {
 	key, value, payload []byte
 	hasPayload          bool
-	// flaw is not 0 if the payload was damaged where it was copied from; see wal.Place.Flaw. It is not encoded,
+	// crcDiff is not 0 if the payload was damaged where it was copied from; see wal.Place.CRCDiff. It is not encoded,
 	// because crc includes it.
-	flaw, crc uint32
+	crcDiff, crc uint32
 	// rev and origin are those of the original record if the row is copied forward. They are 0
 	// for the rows of a snapshot, which any later entry replaces.
 	rev, origin uint64
-	// inc is the incarnation of the segment that a row was copied from, or 0. It is not encoded.
-	inc uint64
+	// useNum is the use number of the segment that a row was copied from, or 0. It is not encoded.
+	useNum uint64
 }
 
 // sealedChunk is a complete description of a sealed chunk. So a clone does not need the record
@@ -65,8 +65,8 @@ type content interface {
 	// size returns an upper bound of the encoded size, except for fields that every record has.
 	size() int
 	// encode appends the fields that depend on the kind. The payload will follow them. e.B[0] is
-	// at offset off of a segment with incarnation inc.
-	encode(e *codec.Encoder, inc uint64, off int64)
+	// at offset off of a segment with the number useNum.
+	encode(e *codec.Encoder, useNum uint64, off int64)
 }
 
 // The contents of records.

@@ -75,8 +75,8 @@ func decodeContent(kind recordKind, fields, payload []byte) (content, error) {
 	case recQuarantine:
 		q, err := decodeQuarantineField(fields)
 		return &quarantineRecord{copy: q}, err
-	case recNarrow:
-		return decodeNarrow(fields)
+	case recShorten:
+		return decodeShorten(fields)
 	case recImage:
 		return decodeImage(fields)
 	}
@@ -231,9 +231,9 @@ func decodeChunk(b []byte) (*sealedChunk, error) {
 		case 14:
 			h.Size = uint32(f.Value)
 		case 15:
-			c.extent.Slot = uint32(f.Value)
+			c.extent.FileNum = uint32(f.Value)
 		case 16:
-			c.extent.Inc = f.Value
+			c.extent.UseNum = f.Value
 		case 17:
 			c.extent.Off = int64(f.Value)
 		case 18:

@@ -36,13 +36,13 @@ func (r *encoder) AppendPayload(b []byte) []byte {
 }
 
 // AppendFields implements wal.Encoder.
-func (r *encoder) AppendFields(b []byte, inc uint64, off int64) []byte {
+func (r *encoder) AppendFields(b []byte, useNum uint64, off int64) []byte {
 	e := codec.Encoder{B: b}
 	e.Uint(1, uint64(r.content.kind()))
 	e.Uint(3, uint64(r.key.Chain))
 	e.Uint(4, r.key.Incarnation)
 	e.Uint(5, r.origin)
-	r.content.encode(&e, inc, off)
+	r.content.encode(&e, useNum, off)
 	return e.B
 }
 
@@ -143,7 +143,7 @@ func (x *entryRecord) encode(e *codec.Encoder, _ uint64, _ int64) {
 // encode encodes the rows of a page. The checksums of the payloads depend on their offsets, and
 // these on the length of the head. So it encodes the rows twice: first to find the length, which
 // does not depend on the checksums because they have a fixed length, and then with the checksums.
-func (p *pageRecord) encode(e *codec.Encoder, inc uint64, off int64) {
+func (p *pageRecord) encode(e *codec.Encoder, useNum uint64, off int64) {
 	head := len(e.B)
 	for i := range p.rows {
 		encodeRow(e, &p.rows[i])
@@ -153,7 +153,7 @@ func (p *pageRecord) encode(e *codec.Encoder, inc uint64, off int64) {
 	for i := range p.rows {
 		r := &p.rows[i]
 		if r.hasPayload {
-			r.crc = format.Sum(format.Seed(inc, uint64(off)), r.payload) ^ r.flaw
+			r.crc = format.Sum(format.Seed(useNum, uint64(off)), r.payload) ^ r.crcDiff
 			off += int64(len(r.payload))
 		}
 		encodeRow(e, r)
@@ -191,8 +191,8 @@ func appendChunk(b []byte, c *sealedChunk) []byte {
 	e.String(12, h.Key)
 	e.Uint(13, uint64(h.Stamp))
 	e.Uint(14, uint64(h.Size))
-	e.Uint(15, uint64(c.extent.Slot))
-	e.Uint(16, c.extent.Inc)
+	e.Uint(15, uint64(c.extent.FileNum))
+	e.Uint(16, c.extent.UseNum)
 	e.Uint(17, uint64(c.extent.Off))
 	e.Uint(18, uint64(c.extent.N))
 	sums := make([]byte, 0, 4*len(c.sums))

@@ -28,7 +28,7 @@ func (s *Store) Recount(ctx context.Context) (wrong []string, err error) {
 		return nil, err
 	}
 	defer c.snap.Close()
-	table, err := scanChunks(ctx, c.snap, s.space.BeginSmallCensus(c.extents.Shared), nil)
+	table, err := scanChunks(ctx, c.snap, s.space.NewSmallCounter(c.extents.Shared), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (s *Store) Recount(ctx context.Context) (wrong []string, err error) {
 		}
 	}
 	for use, surplus := range differingSegments(c.extents, found.Counts) {
-		if s.segs.Get(use.Slot, use.Inc) != nil { // extents in lost segments have no count in memory
-			wrong = append(wrong, fmt.Sprintf("the reference counts of %s differ from its chunks, by %+d in total", segment.Name(use.Slot), surplus))
+		if s.segs.Get(use.FileNum, use.UseNum) != nil { // extents in lost segments have no count in memory
+			wrong = append(wrong, fmt.Sprintf("the reference counts of %s differ from its chunks, by %+d in total", segment.Name(use.FileNum), surplus))
 		}
 	}
 	stored, err := counts.CountWrong(c.snap, table)
@@ -65,7 +65,7 @@ func differingSegments(have, want space.Counts) map[segment.Use]int {
 	}
 	for id := range shared {
 		if n := have.Shared[id] - want.Shared[id]; n != 0 {
-			surplus[segment.Use{Slot: id.Slot, Inc: id.Inc}] += n
+			surplus[segment.Use{FileNum: id.FileNum, UseNum: id.UseNum}] += n
 		}
 	}
 	return surplus

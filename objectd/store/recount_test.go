@@ -39,7 +39,7 @@ func TestRecount(t *testing.T) {
 	s.space.Ref(c.extent)
 	require.Empty(t, recount(), "a clone in progress")
 	s.space.SealClone(c.extent)
-	s.replicas.get(dt).settleTally(counts.Tally{Bytes: 1})
+	s.replicas.get(dt).addToTally(counts.Tally{Bytes: 1})
 	wrong := recount()
 	require.Len(t, wrong, 2)
 	require.Contains(t, wrong[0], "by +1 in total")

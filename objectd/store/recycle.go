@@ -56,7 +56,7 @@ type maintenance struct {
 	copying *copying
 	// postponed is what remained to be copied when the disk had no room for it, or nil.
 	postponed *liveness
-	// copied is the incarnation of the newest segment whose live records were copied, and copiedAt the time.
+	// copied is the use number of the newest segment whose live records were copied, and copiedAt the time.
 	copied   uint64
 	copiedAt time.Time
 	// seen is the number of changes at the last periodic scan, and seenAt its time. Only run uses them.
@@ -64,14 +64,14 @@ type maintenance struct {
 	seenAt time.Time
 	// lastCompleted belongs to isFallingIdle.
 	lastCompleted uint64
-	// released counts the backlogs that compaction no longer has to spare.
-	released atomic.Uint64
-	// settling is the last result of updateSettling, and grown the growth of the log until then. Only run uses grown.
-	settling atomic.Bool
-	grown    int64
+	// endedBacklogs counts the backlogs that compaction no longer has to spare.
+	endedBacklogs atomic.Uint64
+	// idleAfterFull is the last result of updateIdleAfterFull, and grown the growth of the log until then. Only run uses grown.
+	idleAfterFull atomic.Bool
+	grown         int64
 	// dead is the space that compaction of the whole log would have freed at the last scan.
 	dead atomic.Int64
-	// eraseUntil is the incarnation of the newest record segment that Erase needs freed, or 0.
+	// eraseUntil is the use number of the newest record segment that Erase needs freed, or 0.
 	eraseUntil atomic.Uint64
 	// compactedAt is when records were last copied forward or segments of the log were freed, or nil.
 	compactedAt atomic.Pointer[time.Time]
@@ -124,14 +124,14 @@ func (m *maintenance) run(quit <-chan struct{}) {
 			unmeasured := !m.measureSplits()
 			due.images = true
 			due.flush = unmeasured && m.sizes.drops.Load() > 0 || m.space.CanReclaim()
-			mayScan := m.updateSettling() && m.scanPauseElapsed() || m.free.isNearlyFull() && m.rows.areFew()
+			mayScan := m.updateIdleAfterFull() && m.scanPauseElapsed() || m.free.isNearlyFull() && m.rows.areFew()
 			mayScan = m.isFallingIdle() && (m.rows.areFew() || m.scanPauseElapsed()) || mayScan
 			due.scan = unmeasured || mayScan && m.needsScan()
 		case <-scan.C:
 			due.scan = (m.rows.areFew() || m.scanPauseElapsed() || m.free.recent() <= 0) && m.needsScan()
 		}
-		// A log that waits for space does not grow, so nothing else would flush the rows. A frugal store cannot wait for growth.
-		due.flush = due.flush || due.scan && (m.log.WaitingForSpace() || m.log.IsFrugal())
+		// A log that waits for space does not grow, so nothing else would flush the rows. A small store on a small disk cannot wait for growth.
+		due.flush = due.flush || due.scan && (m.log.WaitingForSpace() || m.log.IsSmallOnSmallDisk())
 		_ = m.round(due) // after an error the store has failed, or the disk is full
 	}
 }
@@ -170,8 +170,8 @@ func (m *maintenance) isFallingIdle() bool {
 // released since. There are few of these while the log waits for space. But the last scan may have come before a flush of the
 // rows, or too early to read a payload again, so it is then repeated after rereadAfter.
 func (m *maintenance) needsScan() bool {
-	changes := m.positions.completed.Load() + m.positions.applied.Load() + m.released.Load()
-	if m.log.IsFrugal() {
+	changes := m.positions.completed.Load() + m.positions.applied.Load() + m.endedBacklogs.Load()
+	if m.log.IsSmallOnSmallDisk() {
 		changes += m.segs.Newest() // a prepared segment lets leaveDeadSegment act
 	}
 	if changes == m.seen && !(m.log.WaitingForSpace() && time.Since(m.seenAt) >= rereadAfter) {
@@ -270,13 +270,13 @@ func (m *maintenance) scan(r pebble.Reader, from []byte, visit pointerVisitor) e
 	for {
 		var next []byte
 		rows, began := 0, time.Now()
-		err := m.rows.eachPointer(r, from, func(key, v []byte, inc uint64, size int64) (bool, error) {
+		err := m.rows.eachPointer(r, from, func(key, v []byte, useNum uint64, size int64) (bool, error) {
 			rows++
 			if rows%clockEvery == 0 && time.Since(began) >= m.cfg.scanStep {
 				next = slices.Clone(key)
 				return false, nil
 			}
-			return visit(key, v, inc, size)
+			return visit(key, v, useNum, size)
 		})
 		if next == nil || err != nil {
 			return err
@@ -337,7 +337,7 @@ func (m *maintenance) recycleLog(now bool) error {
 	inheritLost(old[:m.damage.LogRepair.Count(old)], live)
 	ended := old
 	old = m.withoutBacklogs(old)
-	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.Inc].count > 0 })
+	n := slices.IndexFunc(old, func(g *segment.File) bool { return live[g.UseNum].count > 0 })
 	if n < 0 {
 		n = len(old)
 	}
@@ -360,7 +360,7 @@ func (m *maintenance) recycleLog(now bool) error {
 // freeOldest frees segments that a scan found dead. It flushes the rows first, so that no row
 // refers to a freed segment after a crash.
 func (m *maintenance) freeOldest(dead []*segment.File, live map[uint64]liveness) error {
-	if err := m.writeImages(dead[len(dead)-1].Inc + 1); err != nil {
+	if err := m.writeImages(dead[len(dead)-1].UseNum + 1); err != nil {
 		return err
 	}
 	if err := m.flush(); err != nil {
@@ -368,8 +368,8 @@ func (m *maintenance) freeOldest(dead []*segment.File, live map[uint64]liveness)
 	}
 	m.noteCompaction()
 	oldestLive := uint64(math.MaxUint64)
-	for inc := range live {
-		oldestLive = min(oldestLive, inc)
+	for useNum := range live {
+		oldestLive = min(oldestLive, useNum)
 	}
 	for range dead {
 		if err := m.log.FreeOldest(oldestLive); err != nil {
@@ -409,12 +409,12 @@ func (l *liveness) add(o liveness) {
 // liveIn returns the sum of the live records in some segments.
 func liveIn(segments []*segment.File, live map[uint64]liveness) (sum liveness) {
 	for _, g := range segments {
-		sum.add(live[g.Inc])
+		sum.add(live[g.UseNum])
 	}
 	return sum
 }
 
-// liveSegments counts the live records in each record segment, by incarnation. Readers of
+// liveSegments counts the live records in each record segment, by use number. Readers of
 // generation gen or older may use rows that the scan did not see. The scan also measures the
 // replicas, and sets rowReserve and scanPauseEnd.
 func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err error) {
@@ -423,11 +423,11 @@ func (m *maintenance) liveSegments() (gen uint64, live map[uint64]liveness, err 
 	gen = m.pins.retire()
 	live = map[uint64]liveness{}
 	var all liveness
-	err = m.scan(snap, []byte{keyReplica}, func(key, v []byte, inc uint64, size int64) (bool, error) {
-		l, record := live[inc], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
+	err = m.scan(snap, []byte{keyReplica}, func(key, v []byte, useNum uint64, size int64) (bool, error) {
+		l, record := live[useNum], liveness{count: 1, bytes: size, rows: int64(len(key) + len(v))}
 		l.add(record)
 		all.add(record)
-		live[inc] = l
+		live[useNum] = l
 		return true, sizes.add(key, v, size)
 	})
 	if err = errors.Join(err, snap.Close()); err == nil {

@@ -22,16 +22,16 @@ func (m *maintenance) isLogRepairAdvancing(now time.Time) bool {
 
 // RepairSegment repairs a use of a segment, unless that has ended. It writes both headers again before it returns. If
 // hasDamagedRecords is set, compaction replaces the segment in the background: see IsRepairingLog.
-func (s *Store) RepairSegment(slot uint32, inc uint64, hasDamagedRecords bool) error {
+func (s *Store) RepairSegment(fileNum uint32, useNum uint64, hasDamagedRecords bool) error {
 	if err := s.status.usable(); err != nil {
 		return err
 	}
-	kind, err := s.segs.RewriteHeader(slot, inc)
+	kind, err := s.segs.RewriteHeader(fileNum, useNum)
 	if err != nil {
 		return s.status.Fail("repair segment header", err)
 	}
 	if kind == segment.Record && hasDamagedRecords {
-		s.damage.RepairLog(inc)
+		s.damage.RepairLog(useNum)
 	}
 	return nil
 }
@@ -49,9 +49,9 @@ func (m *maintenance) prepareRepair(retry bool) (bool, error) {
 	return m.damage.LogRepair.Count(m.log.Ended(m.positions.floor.Load())) > 0, err
 }
 
-// rotatePast ends the active segment if it has at most this incarnation, and flushes the rows.
-func (m *maintenance) rotatePast(inc uint64) error {
-	if !m.log.WaitingForSpace() && m.log.RotatePast(inc) {
+// rotatePast ends the active segment if it has at most this use number, and flushes the rows.
+func (m *maintenance) rotatePast(useNum uint64) error {
+	if !m.log.WaitingForSpace() && m.log.RotatePast(useNum) {
 		if err := m.appender.putCopies([]Record{emptyRecord()}); err != nil {
 			return err
 		}
@@ -64,11 +64,11 @@ func emptyRecord() Record { return Record{content: &dropQuarantineRecord{}} }
 
 // inheritLost counts the live records of lost segments for the next one in old, so that they are copied before that is freed.
 func inheritLost(old []*segment.File, live map[uint64]liveness) {
-	for inc, lost := range live {
-		if i, found := slices.BinarySearchFunc(old, inc, func(g *segment.File, inc uint64) int { return cmp.Compare(g.Inc, inc) }); !found && i < len(old) {
-			sum := live[old[i].Inc]
+	for useNum, lost := range live {
+		if i, found := slices.BinarySearchFunc(old, useNum, func(g *segment.File, useNum uint64) int { return cmp.Compare(g.UseNum, useNum) }); !found && i < len(old) {
+			sum := live[old[i].UseNum]
 			sum.add(lost)
-			live[old[i].Inc] = sum
+			live[old[i].UseNum] = sum
 		}
 	}
 }

@@ -39,8 +39,8 @@ func TestRepairSegment(t *testing.T) {
 		want := readRows(t, s, ix)
 		for kind, n := range map[segment.Kind]int64{segment.Chunk: 2, segment.Record: 5} {
 			g := s.segs.ByKind(kind)[0]
-			zeroBytes(t, mem, "d/"+segmentFile(g.Slot), 0, n*vfs.BlockSize)
-			require.NoError(t, s.RepairSegment(g.Slot, g.Inc, kind == segment.Record))
+			zeroBytes(t, mem, "d/"+segmentFile(g.FileNum), 0, n*vfs.BlockSize)
+			require.NoError(t, s.RepairSegment(g.FileNum, g.UseNum, kind == segment.Record))
 		}
 		finishRepair(t, s)
 		require.NoError(t, s.Close())

@@ -107,7 +107,7 @@ func (rp *replayer) record(r *Record) error {
 		return nil
 	case entry != nil:
 		cloneEntry(entry)
-		r.rep.queued++ // settle decrements it
+		r.rep.queued++ // updateMemory decrements it
 	}
 	return rp.apply(r)
 }
@@ -123,7 +123,7 @@ func (rp *replayer) apply(r *Record) error {
 	if err := rp.st.stage(r); err != nil {
 		return err
 	}
-	rp.publisher.settle(r)
+	rp.publisher.updateMemory(r)
 	if rp.st.b != nil && rp.st.b.Len() > maxBatchBytes {
 		return rp.flush()
 	}
@@ -135,7 +135,7 @@ func (rp *replayer) apply(r *Record) error {
 func (rp *replayer) skipReflected(r *Record) {
 	switch c := r.content.(type) {
 	case *imageRecord:
-		r.rep.image = r.at.Inc
+		r.rep.image = r.at.UseNum
 	case *truncateRecord:
 		r.rep.cut(c.seq)
 		if c.beginsInstall() {

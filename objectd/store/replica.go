@@ -32,7 +32,7 @@ type replica struct {
 	cache   rowCache
 	// tallyMu guards tally. It is separate from mu, which may be held during a read of the disk.
 	tallyMu sync.Mutex
-	// tally equals what a scan of the replica's rows would find, as of the last settled record.
+	// tally equals what a scan of the replica's rows would find, as of the last published record.
 	tally counts.Tally
 
 	mu sync.Mutex
@@ -46,12 +46,12 @@ type replica struct {
 	applied index.Applied
 	backlog backlog
 	state   []byte
-	// creating is set until the create record is settled.
+	// creating is set until the create record is published.
 	creating bool
-	// dropped is set when the replica's drop is queued, dropSettled when it is settled.
-	// Only the goroutine that settles records uses dropSettled.
-	dropped, dropSettled bool
-	// image is the incarnation of the segment that holds the newest create or image
+	// dropped is set when the replica's drop is queued, dropPublished when it is published.
+	// Only the goroutine that publishes records uses dropPublished.
+	dropped, dropPublished bool
+	// image is the use number of the segment that holds the newest create or image
 	// record. imageSeq is the position in that record.
 	image    uint64
 	imageSeq uint64

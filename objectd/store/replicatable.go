@@ -14,7 +14,7 @@ import (
 	"catena/objectd/store/internal/openchunk"
 )
 
-// replicaTable holds the replicas of a store. Lock order: a replica's mu comes before the table's, because settle removes
+// replicaTable holds the replicas of a store. Lock order: a replica's mu comes before the table's, because updateMemory removes
 // a replica while it holds the former.
 type replicaTable struct {
 	status *status

@@ -28,11 +28,11 @@ func (db *rowDB) hasRow(key []byte) (bool, error) {
 }
 
 // sameRow reports whether the row is still the one with rev and origin of h. A repair keeps both, so the row must
-// also be in the segment h.inc, unless that is 0.
+// also be in the segment h.useNum, unless that is 0.
 func (db *rowDB) sameRow(key []byte, h rowHead) (bool, error) {
 	var old rowHead
 	found, err := db.row(key, func(v []byte) (err error) { old, _, err = parseRowHead(v); return err })
-	return found && old.rev == h.rev && old.origin == h.origin && (h.inc == 0 || old.inc == h.inc), err
+	return found && old.rev == h.rev && old.origin == h.origin && (h.useNum == 0 || old.useNum == h.useNum), err
 }
 
 // sameChunk reports whether the chunk exists and its original record has this number.
@@ -111,10 +111,10 @@ func (db *rowDB) wasCopiedDamaged(k Key, row []byte) bool {
 	return marked
 }
 
-type pointerVisitor func(key, v []byte, inc uint64, size int64) (more bool, err error)
+type pointerVisitor func(key, v []byte, useNum uint64, size int64) (more bool, err error)
 
 // eachPointer calls fn for every row and chunk, including quarantined ones, starting at the key from, until fn
-// returns false. inc is the incarnation of the segment that holds its record, and size the approximate length of the
+// returns false. useNum is the use number of the segment that holds its record, and size the approximate length of the
 // record. eachPointer returns an error if the store closes, because it may take long.
 func (db *rowDB) eachPointer(r pebble.Reader, from []byte, fn pointerVisitor) error {
 	return eachRow(r, &pebble.IterOptions{LowerBound: from, UpperBound: []byte{keyQuarantine + 1}}, func(key, v []byte) (more bool, err error) {
@@ -122,25 +122,25 @@ func (db *rowDB) eachPointer(r pebble.Reader, from []byte, fn pointerVisitor) er
 			return false, &Error{Kind: ErrClosed, Op: "scan rows"}
 		}
 		size := int64(len(key) + len(v))
-		var inc uint64
+		var useNum uint64
 		switch _, sub, _, ok := parseReplicaKey(key); {
 		case !ok:
-			inc, err = parseUvarint(v) // a quarantined chunk
+			useNum, err = parseUvarint(v) // a quarantined chunk
 		case sub == subRows:
 			h, rest, herr := parseRowHead(v)
-			err, inc = herr, h.inc
+			err, useNum = herr, h.useNum
 			if h.tag == tagPlace && err == nil {
-				p, perr := parsePlace(rest, inc)
+				p, perr := parsePlace(rest, useNum)
 				err, size = perr, size+int64(p.N)
 			}
 		case sub == subChunks:
-			inc, err = parseUvarint(v)
+			useNum, err = parseUvarint(v)
 		default:
 			return true, nil
 		}
 		if err != nil {
 			return false, err
 		}
-		return fn(key, v, inc, size)
+		return fn(key, v, useNum, size)
 	})
 }

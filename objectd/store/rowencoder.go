@@ -34,7 +34,7 @@ func (e rowEncoder) encodePageRow(p placedRow) []byte {
 // For others it stores the location in the log, to keep object data out of Pebble. It does the same for
 // damaged ones, because a payload in the row has no checksum.
 func (e rowEncoder) appendPayload(b []byte, h rowHead, payload []byte, at wal.Place) []byte {
-	if len(payload) <= e.maxPayload && at.Flaw(payload) == 0 {
+	if len(payload) <= e.maxPayload && at.CRCDiff(payload) == 0 {
 		h.tag = tagPayload
 		return append(appendRowHead(b, h), payload...)
 	}
@@ -56,8 +56,8 @@ func (r *Record) placedRows(page *pageRecord) iter.Seq[placedRow] {
 		off := r.at.Off
 		for i := range page.rows {
 			p := &page.rows[i]
-			h := rowHead{inc: r.at.Inc, rev: p.rev, origin: cmp.Or(p.origin, r.originNo())}
-			at := wal.Place{Slot: r.at.Slot, Inc: r.at.Inc, Off: off, N: uint32(len(p.payload)), CRC: p.crc}
+			h := rowHead{useNum: r.at.UseNum, rev: p.rev, origin: cmp.Or(p.origin, r.originNo())}
+			at := wal.Place{FileNum: r.at.FileNum, UseNum: r.at.UseNum, Off: off, N: uint32(len(p.payload)), CRC: p.crc}
 			off += int64(len(p.payload))
 			if !yield(placedRow{p, h, at}) {
 				return

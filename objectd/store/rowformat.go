@@ -98,17 +98,17 @@ const (
 	tagTombstone rowTag = 3 // a deleted row; used only during a rebuild
 )
 
-// rowHead is the header of every row value. inc is the incarnation of the segment that holds
+// rowHead is the header of every row value. useNum is the use number of the segment that holds
 // the row's record, which keeps that segment from being freed. rev and origin order the versions
 // of a row in a rebuild.
 type rowHead struct {
-	tag              rowTag
-	inc, rev, origin uint64
+	tag                 rowTag
+	useNum, rev, origin uint64
 }
 
 func appendRowHead(b []byte, h rowHead) []byte {
 	b = append(b, byte(h.tag))
-	b = binary.AppendUvarint(b, h.inc)
+	b = binary.AppendUvarint(b, h.useNum)
 	b = binary.AppendUvarint(b, h.rev)
 	return binary.AppendUvarint(b, h.origin)
 }
@@ -121,7 +121,7 @@ func parseRowHead(b []byte) (h rowHead, rest []byte, err error) {
 	}
 	h.tag = rowTag(b[0])
 	b = b[1:]
-	for _, v := range []*uint64{&h.inc, &h.rev, &h.origin} {
+	for _, v := range []*uint64{&h.useNum, &h.rev, &h.origin} {
 		n := 0
 		if *v, n = binary.Uvarint(b); n <= 0 {
 			return h, nil, errRow
@@ -132,13 +132,13 @@ func parseRowHead(b []byte) (h rowHead, rest []byte, err error) {
 }
 
 func appendPlace(b []byte, p wal.Place) []byte {
-	b = binary.AppendUvarint(b, uint64(p.Slot))
+	b = binary.AppendUvarint(b, uint64(p.FileNum))
 	b = binary.AppendUvarint(b, uint64(p.Off))
 	b = binary.AppendUvarint(b, uint64(p.N))
 	return binary.LittleEndian.AppendUint32(b, p.CRC)
 }
 
-func parsePlace(b []byte, inc uint64) (p wal.Place, err error) {
+func parsePlace(b []byte, useNum uint64) (p wal.Place, err error) {
 	var v [3]uint64
 	for i := range v {
 		n := 0
@@ -150,19 +150,19 @@ func parsePlace(b []byte, inc uint64) (p wal.Place, err error) {
 	if len(b) != 4 {
 		return p, errRow
 	}
-	return wal.Place{Slot: uint32(v[0]), Inc: inc, Off: int64(v[1]), N: uint32(v[2]), CRC: binary.LittleEndian.Uint32(b)}, nil
+	return wal.Place{FileNum: uint32(v[0]), UseNum: useNum, Off: int64(v[1]), N: uint32(v[2]), CRC: binary.LittleEndian.Uint32(b)}, nil
 }
 
 func encodeChunkRow(r *Record, c *sealedChunk) []byte {
-	b := binary.AppendUvarint(nil, r.at.Inc)
+	b := binary.AppendUvarint(nil, r.at.UseNum)
 	return appendChunk(binary.AppendUvarint(b, r.originNo()), c)
 }
 
-// parseChunkRow returns the chunk, the incarnation of the segment that holds its record, and the
+// parseChunkRow returns the chunk, the use number of the segment that holds its record, and the
 // number of the original record.
-func parseChunkRow(b []byte) (c *sealedChunk, inc, origin uint64, err error) {
+func parseChunkRow(b []byte) (c *sealedChunk, useNum, origin uint64, err error) {
 	var n int
-	if inc, n = binary.Uvarint(b); n <= 0 {
+	if useNum, n = binary.Uvarint(b); n <= 0 {
 		return nil, 0, 0, errRow
 	}
 	b = b[n:]
@@ -170,7 +170,7 @@ func parseChunkRow(b []byte) (c *sealedChunk, inc, origin uint64, err error) {
 		return nil, 0, 0, errRow
 	}
 	c, err = decodeChunk(slices.Clone(b[n:]))
-	return c, inc, origin, err
+	return c, useNum, origin, err
 }
 
 // parseOrigin returns only the number of the original record of a chunk row.
@@ -184,7 +184,7 @@ func parseOrigin(b []byte) (uint64, error) {
 
 // encodeQuarantineRow encodes the value of a quarantine row. It begins like that of a chunk row.
 func encodeQuarantineRow(r *Record, q *quarantinedCopy) []byte {
-	b := binary.AppendUvarint(nil, r.at.Inc)
+	b := binary.AppendUvarint(nil, r.at.UseNum)
 	return appendQuarantine(binary.AppendUvarint(b, r.originNo()), q)
 }
 
@@ -203,7 +203,7 @@ func parseQuarantineRow(key, v []byte) (q QuarantinedChunk, err error) {
 	return q, nil
 }
 
-// skipRecord skips the start of a chunk or quarantine row: the incarnation of the segment that holds
+// skipRecord skips the start of a chunk or quarantine row: the use number of the segment that holds
 // its record, and the record's number.
 func skipRecord(v []byte) ([]byte, error) {
 	for range 2 {

@@ -21,7 +21,7 @@ func (s *Store) makeRoom() (freed bool, err error) {
 			return freed, err
 		}
 		n, _ := s.segs.Count()
-		if _, hasActive := s.log.ActiveSlot(); !hasActive && n[segment.Free] <= 1 {
+		if _, hasActive := s.log.ActiveFileNum(); !hasActive && n[segment.Free] <= 1 {
 			return false, nil // without a segment for the log, nothing can be read
 		}
 	}
@@ -67,7 +67,7 @@ func (s *Store) Apply(k Key, entries ...Committed) error {
 	previous := r.cache.invalidate()
 	return s.rows.Commit(b, func() {
 		r.cache.advance(previous, entries)
-		s.sweep.noteChanges(r, entries)
+		s.logScan.noteChanges(r, entries)
 		r.mu.Lock()
 		r.applied = after
 		r.version.Add(1)
@@ -89,7 +89,7 @@ type rowWriter struct {
 
 // write adds the changes of an entry whose record is p.
 func (w *rowWriter) write(c *Committed, p pendingEntry) error {
-	head, sh := rowHead{inc: p.at.Inc, rev: c.Entry.Rev, origin: p.no}, w.rep.share.Load()
+	head, sh := rowHead{useNum: p.at.UseNum, rev: c.Entry.Rev, origin: p.no}, w.rep.share.Load()
 	for i := range c.Rows.Puts {
 		put := &c.Rows.Puts[i]
 		w.key = sh.appendRowKey(w.key[:0], w.rep.key, put.Key)

@@ -335,8 +335,8 @@ func TestOpenReportsDamageFoundByPebble(t *testing.T) {
 func TestRebuildWithAnEmptySegmentBeforeTheOldestRecord(t *testing.T) {
 	fs := vfs.NewMem()
 	lay(t, fs,
-		seglay{inc: 1, marked: true},
-		seglay{inc: 2, batches: []batchlay{{first: 5, syncedTo: 4, afterMark: true, recs: []Record{created(), mark(1)}}}})
+		seglay{useNum: 1, marked: true},
+		seglay{useNum: 2, batches: []batchlay{{first: 5, syncedTo: 4, afterMark: true, recs: []Record{created(), mark(1)}}}})
 	s := openRebuilt(t, fs)
 	require.Equal(t, "state 1", stateOf(t, s))
 	require.NoError(t, s.Close())
@@ -349,7 +349,7 @@ func TestDamagedChunksFoundAtTheStartAreLogged(t *testing.T) {
 	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
 	require.NoError(t, writeChunk(s, dt, 1, 1000))
 	require.NoError(t, writeChunk(s, dt, 2, 1000))
-	lost := segment.Name(s.segs.ByKind(segment.Chunk)[0].Slot)
+	lost := segment.Name(s.segs.ByKind(segment.Chunk)[0].FileNum)
 	require.NoError(t, s.Close())
 	_, words := openLoggedAndClose(t, mem)
 	require.NotContains(t, words, "damaged")

@@ -26,7 +26,7 @@ func (r *Reader) ScanSums(from, to []byte, fn func(RowSum) bool) error {
 		case tagPayload:
 			row.Sum = payloadSum(len(v), format.Sum(0, v))
 		case tagPlace:
-			p, err := parsePlace(v, h.inc)
+			p, err := parsePlace(v, h.useNum)
 			if err != nil {
 				return false, err
 			}
@@ -34,7 +34,7 @@ func (r *Reader) ScanSums(from, to []byte, fn func(RowSum) bool) error {
 				zeros = make([]byte, p.N)
 			}
 			// The recorded checksum is seeded with the location. A CRC is linear, so the seed has the same effect on zeros.
-			row.Sum = payloadSum(row.Payload, p.Flaw(zeros[:p.N])^format.Sum(0, zeros[:p.N]))
+			row.Sum = payloadSum(row.Payload, p.CRCDiff(zeros[:p.N])^format.Sum(0, zeros[:p.N]))
 		default:
 			row.Sum = xxhash.Sum64(v)
 		}

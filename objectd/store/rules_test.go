@@ -47,8 +47,8 @@ func TestD4CrashesDuringRecoveryKeepTheEnd(t *testing.T) {
 		for i := 0; ; i++ {
 			fs := vfs.NewMem()
 			lay(t, fs,
-				seglay{inc: 1, batches: []batchlay{{first: 1, recs: []Record{created(), mark(1)}}}},
-				seglay{inc: 2, batches: []batchlay{{first: 3, syncedTo: 2, recs: []Record{mark(3)}}}})
+				seglay{useNum: 1, batches: []batchlay{{first: 1, recs: []Record{created(), mark(1)}}}},
+				seglay{useNum: 2, batches: []batchlay{{first: 3, syncedTo: 2, recs: []Record{mark(3)}}}})
 			n := 0
 			var crashed *vfs.Mem
 			var mu sync.Mutex
@@ -183,7 +183,7 @@ func openRebuilt(t *testing.T, fs *vfs.Mem) *Store {
 	t.Helper()
 	f, err := fs.OpenRW("d/seg/" + segment.Name(1))
 	require.NoError(t, err)
-	putHeader(t, f, segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, Slot: 1, Incarnation: 1, Floor: 2})
+	putHeader(t, f, segment.Header{Kind: segment.Record, Size: MinSegmentSize, Store: testStore, FileNum: 1, UseNum: 1, Floor: 2})
 	return open(t, fs)
 }
 
@@ -194,7 +194,7 @@ func TestC2CopiedTruncationDiscardsOnlyRecordsBeforeTheOriginal(t *testing.T) {
 	forward := Truncate(ix, 0, 1)
 	forward.origin = 3
 	image := Record{key: ix, content: &imageRecord{of: chain.KindIndex, applied: after(e2)}}
-	lay(t, fs, seglay{inc: 1, batches: []batchlay{{first: 1, recs: []Record{
+	lay(t, fs, seglay{useNum: 1, batches: []batchlay{{first: 1, recs: []Record{
 		created(), Entry(ix, entryOf(1, putRow("k", "v1"), nil)), Truncate(ix, 0, 1), Entry(ix, e2), forward, image}}}})
 	s := openRebuilt(t, fs)
 	require.Equal(t, map[string]string{"k": "v2"}, readRows(t, s, ix))
@@ -208,7 +208,7 @@ func TestC2CopiedRowKeepsItsRecordNumber(t *testing.T) {
 	copyOf := Record{key: ix, content: &pageRecord{[]pageRow{row}}, origin: 2}
 	e := entryOf(1, putRow("j", "new"), nil)
 	image := Record{key: ix, content: &imageRecord{of: chain.KindIndex, applied: after(e)}}
-	lay(t, fs, seglay{inc: 1, batches: []batchlay{{first: 1, recs: []Record{
+	lay(t, fs, seglay{useNum: 1, batches: []batchlay{{first: 1, recs: []Record{
 		created(), Entry(ix, entryOf(1, putRow("k", "old"), nil)), Truncate(ix, 0, 1), copyOf, Entry(ix, e), image}}}})
 	s := openRebuilt(t, fs)
 	require.Equal(t, map[string]string{"j": "new"}, readRows(t, s, ix))

@@ -92,7 +92,7 @@ func salvage(cfg Config, in *inspection, opts RebuildOptions) error {
 			v.findBounds, v.saveBounds, // 1
 			v.openFiles, v.mergeRecords, // 2
 			v.findCopies, v.listObjects, v.correctObjects, // 3 and 4
-			v.reserveIncarnations, v.dropLostChunks, // 5
+			v.reserveUseNums, v.dropLostChunks, // 5
 			v.restartLog, // 6
 			v.finish,     // 7
 		)
@@ -212,10 +212,10 @@ func (v *salvager) replayPrefix() error {
 	return rp.flush()
 }
 
-// reserveIncarnations keeps new segments from getting the incarnation of a lost one that a row refers to.
-func (v *salvager) reserveIncarnations() error {
-	return v.s.rows.eachPointer(v.s.rows, []byte{keyReplica}, func(_, _ []byte, inc uint64, _ int64) (bool, error) {
-		v.s.segs.SkipIncarnations(inc)
+// reserveUseNums keeps new segments from getting the use number of a lost one that a row refers to.
+func (v *salvager) reserveUseNums() error {
+	return v.s.rows.eachPointer(v.s.rows, []byte{keyReplica}, func(_, _ []byte, useNum uint64, _ int64) (bool, error) {
+		v.s.segs.SkipUseNums(useNum)
 		return true, nil
 	})
 }

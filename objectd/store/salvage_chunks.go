@@ -7,7 +7,7 @@ import (
 // dropLostChunks lists the damaged chunks, and deletes those of which nothing is left. It keeps the others, because an intact
 // or unreadable block may be the last good copy.
 func (v *salvager) dropLostChunks() error {
-	kept := map[uint32]map[string]space.Extent{} // by slot and row key
+	kept := map[uint32]map[string]space.Extent{} // by file number and row key
 	check := func(key []byte, c *sealedChunk) error {
 		blocks, err := v.s.segReader.countBlocks(c)
 		if err != nil {
@@ -20,13 +20,13 @@ func (v *salvager) dropLostChunks() error {
 		if blocks.intact+blocks.unreadable == 0 {
 			return v.batch.Delete(key, nil)
 		}
-		if kept[c.extent.Slot] == nil {
-			kept[c.extent.Slot] = map[string]space.Extent{}
+		if kept[c.extent.FileNum] == nil {
+			kept[c.extent.FileNum] = map[string]space.Extent{}
 		}
-		kept[c.extent.Slot][string(key)] = c.extent
+		kept[c.extent.FileNum][string(key)] = c.extent
 		return nil
 	}
-	err := v.s.locator.screenAll(v.s.segs, v.s.cfg.SortBytes, func(l *Located, isIntact bool) error {
+	err := v.s.locator.verifyInBulk(v.s.segs, v.s.cfg.SortBytes, func(l *Located, isIntact bool) error {
 		switch {
 		case l.chunk == nil:
 		case isIntact:
@@ -42,7 +42,7 @@ func (v *salvager) dropLostChunks() error {
 	if err != nil || len(kept) == 0 {
 		return err
 	}
-	return v.eachChunk(keyReplica, func(_ []byte, c *sealedChunk) error { return v.dropOverwritten(kept[c.extent.Slot], c.extent) })
+	return v.eachChunk(keyReplica, func(_ []byte, c *sealedChunk) error { return v.dropOverwritten(kept[c.extent.FileNum], c.extent) })
 }
 
 // dropOverwritten deletes the damaged chunks that overlap another extent of their segment. The record that removed them is

@@ -166,7 +166,7 @@ func (v *salvager) addOrphanRows(r *Record) (err error) {
 			return &Error{Kind: ErrTooNew, Op: "salvage", Key: r.key, Err: decodeErr}
 		}
 		for i := range rows.Puts {
-			set(rows.Puts[i].Key, v.s.rows.encoder.appendPut(nil, rowHead{inc: r.at.Inc, origin: r.no}, &rows.Puts[i], c.Payload, r.at))
+			set(rows.Puts[i].Key, v.s.rows.encoder.appendPut(nil, rowHead{useNum: r.at.UseNum, origin: r.no}, &rows.Puts[i], c.Payload, r.at))
 		}
 		for _, row := range rows.Deletes {
 			err = errors.Join(err, v.batch.Delete(append(replicaKey(k, subRows), row...), nil))

@@ -54,7 +54,7 @@ func loseRecords(t *testing.T, mem *vfs.Mem, matches func(*Record) bool) {
 		}
 	})
 	for _, at := range places {
-		overwriteBytes(t, mem, "d/"+segmentFile(at.Slot), at.Off-4, []byte("lost"))
+		overwriteBytes(t, mem, "d/"+segmentFile(at.FileNum), at.Off-4, []byte("lost"))
 	}
 }
 
@@ -175,7 +175,7 @@ func TestSegmentIsPutBackAfterListing(t *testing.T) {
 	var name string
 	eachValidRecord(t, mem, func(r *Record) {
 		if entryWith("victim")(r) {
-			name = "d/" + segmentFile(r.at.Slot)
+			name = "d/" + segmentFile(r.at.FileNum)
 		}
 	})
 	require.NoError(t, mem.Rename(name, "d/away"))

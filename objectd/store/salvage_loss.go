@@ -24,7 +24,7 @@ import (
 // A continues with rev 6, so all its rows are certain. B lacks rev 9, so its bound is record 13, and the rows of its rev 8 are
 // uncertain. "Salvage" in FORMAT.md has all rules.
 
-// lossBound is a record after which a replica has lost no entry, with the incarnation of its segment. A row is certain if this
+// lossBound is a record after which a replica has lost no entry, with the use number of its segment. A row is certain if this
 // or a later record wrote or copied it. The zero value makes all rows certain.
 type lossBound struct {
 	Record  uint64 `json:"record"`
@@ -83,7 +83,7 @@ func (in *inspection) newLossFinder(s *Store) *lossFinder {
 func (f *lossFinder) visit(s *Store, r *Record, deletes [][]byte) {
 	isCompacted := f.last == 0 && len(f.replicas) == 0 && !s.segs.LacksBeginning()
 	if r.no != f.last+1 && !isCompacted {
-		f.gap = lossBound{r.no, r.at.Inc}
+		f.gap = lossBound{r.no, r.at.UseNum}
 	}
 	f.last = r.no
 	if f.replicas[r.key] == nil {
@@ -100,15 +100,15 @@ func (f *lossFinder) visit(s *Store, r *Record, deletes [][]byte) {
 		f.observePosition(e, c.applied)
 		// An image does not show pending entries. The floor proves that none from the gap was pending.
 		// If the image still lacks an entry from before the gap, a truncation is lost.
-		if s.segs.Get(r.at.Slot, r.at.Inc).Floor() >= f.gap.Record && c.applied.Rev >= e.rev {
+		if s.segs.Get(r.at.FileNum, r.at.UseNum).Floor() >= f.gap.Record && c.applied.Rev >= e.rev {
 			e.checked = r.no
 		}
 	case *endInstallRecord:
 		f.observePosition(e, c.applied)
 	case *truncateRecord:
 		f.observeTruncation(e, c)
-	case *narrowRecord:
-		f.observeNarrow(e, c)
+	case *shortenRecord:
+		f.observeShorten(e, c)
 	}
 }
 
@@ -124,7 +124,7 @@ func (f *lossFinder) assumeLoss(e *lossEvidence, next chain.Epoch) {
 	}
 }
 
-// observeEntry settles the gaps since the replica's previous entry. They held none if the new one continues its rev and epoch.
+// observeEntry judges the gaps since the replica's previous entry. They held none if the new one continues its rev and epoch.
 func (f *lossFinder) observeEntry(e *lossEvidence, next *index.Entry, deletes [][]byte) {
 	if next.Rev <= e.rev {
 		e.discardFrom(next.Rev)
@@ -174,13 +174,13 @@ func (f *lossFinder) observePage(e *lossEvidence, r *Record, c *pageRecord) {
 	if !r.isCopy() { // a page of a snapshot may be older than the entries before it
 		f.assumeLoss(e, chain.Epoch{})
 		if e.bound.Record != 0 {
-			e.bound = lossBound{r.no + 1, r.at.Inc}
+			e.bound = lossBound{r.no + 1, r.at.UseNum}
 		}
 	}
 }
 
-// observeNarrow passes the bound to the child of a split. The parent had applied all entries that change the child's rows.
-func (f *lossFinder) observeNarrow(parent *lossEvidence, c *narrowRecord) {
+// observeShorten passes the bound to the child of a split. The parent had applied all entries that change the child's rows.
+func (f *lossFinder) observeShorten(parent *lossEvidence, c *shortenRecord) {
 	f.observePosition(parent, c.applied)
 	if old := f.replicas[c.childKey]; c.child != nil && (old == nil || old.rowsRev == 0) {
 		f.replicas[c.childKey] = &lossEvidence{bound: parent.bound, checked: f.last, rev: c.child.applied.Rev}

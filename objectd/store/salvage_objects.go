@@ -69,7 +69,7 @@ func (v *salvager) findCopies() error {
 		if !ok {
 			return nil
 		}
-		if b := v.bounds[r.key.String()]; r.no >= b.Record && r.at.Inc == b.Segment {
+		if b := v.bounds[r.key.String()]; r.no >= b.Record && r.at.UseNum == b.Segment {
 			for p := range r.placedRows(page) {
 				v.copied[rowVersion{string(p.key), p.head.origin}] = true
 			}
@@ -81,7 +81,7 @@ func (v *salvager) findCopies() error {
 
 // isCertain reports whether a record at or after the bound wrote or copied a row. Compaction copies only current rows.
 func (v *salvager) isCertain(b lossBound, row []byte, h rowHead) bool {
-	return h.origin >= b.Record || h.inc > b.Segment || h.inc == b.Segment && v.copied[rowVersion{string(row), h.origin}]
+	return h.origin >= b.Record || h.useNum > b.Segment || h.useNum == b.Segment && v.copied[rowVersion{string(row), h.origin}]
 }
 
 // eachIndexReplica calls fn with a snapshot of each index replica.

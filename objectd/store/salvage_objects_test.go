@@ -146,7 +146,7 @@ func crashWithDamage(t *testing.T, rng *rand.Rand, mem *vfs.Mem, s *Store) *vfs.
 	crashed, log := mem.CrashClone(0, 1), s.segs.ByKind(segment.Record)
 	s.maintenance.mu.Unlock()
 	require.NoError(t, vfs.WriteFile(crashed, "d", logend.File, fmt.Append(nil, end)))
-	name := "d/" + segmentFile(log[rng.IntN(max(len(log)-1, 1))].Slot) // the last one may be newer than the image
+	name := "d/" + segmentFile(log[rng.IntN(max(len(log)-1, 1))].FileNum) // the last one may be newer than the image
 	switch rng.IntN(6) {
 	case 0:
 		require.NoError(t, crashed.Remove(name))

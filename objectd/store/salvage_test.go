@@ -59,7 +59,7 @@ func storeWithGaps(t *testing.T) *vfs.Mem {
 	require.NoError(t, s.Close())
 	damagePayload(t, mem, []byte("key101"))
 	damagePayload(t, mem, []byte("victim"))
-	zeroBytes(t, mem, "d/"+segmentFile(at.Slot), at.Off, 100)
+	zeroBytes(t, mem, "d/"+segmentFile(at.FileNum), at.Off, 100)
 	require.NoError(t, mem.RemoveAll("d/rows"))
 	return mem.CrashClone(100, 1)
 }

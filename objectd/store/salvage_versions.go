@@ -21,7 +21,7 @@ type rowChange struct {
 func (v *salvager) displacedRow(c rowChange, old rowHead, oldValue []byte) []byte {
 	b := v.bounds[c.owner.String()]
 	isBetween := func(g wal.Gap) bool { return g.LacksRecords() && old.origin < g.To && g.To <= min(c.record, b.Record) }
-	if old.inc > b.Segment || !slices.ContainsFunc(v.in.survey.Gaps, isBetween) {
+	if old.useNum > b.Segment || !slices.ContainsFunc(v.in.survey.Gaps, isBetween) {
 		return nil
 	}
 	return v.in.buckets.DisplacedRow(c.row, oldValue, c.value)

@@ -88,7 +88,7 @@ func (sr *segmentReader) readBlocks(k Key, c *sealedChunk, b []byte, from uint32
 		if failed := sr.status.Err(); failed != nil {
 			return failed // the data itself may be intact
 		}
-		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.Slot) + ": " + why, Err: err}
+		err = &Error{Kind: ErrDamaged, Op: "read chunk", Key: k, Chunk: c.header.ID, Detail: segment.Name(c.extent.FileNum) + ": " + why, Err: err}
 		if sr.rows.isReplaced(k, c) || sr.damage.Chunks.Note(k, c.header.ID, why) {
 			return err // an existing mark may be that of a newer copy
 		}
@@ -102,7 +102,7 @@ func (sr *segmentReader) readBlocks(k Key, c *sealedChunk, b []byte, from uint32
 		}
 		return err
 	}
-	g := sr.segs.Get(c.extent.Slot, c.extent.Inc)
+	g := sr.segs.Get(c.extent.FileNum, c.extent.UseNum)
 	if g == nil {
 		return damaged("segment is missing", nil)
 	}
@@ -133,13 +133,13 @@ func (sr *segmentReader) readChunkFromDisk(k Key, c *sealedChunk) error {
 var errChecksum = errors.New("bad checksum")
 
 // payload returns the payload of a row with this head and value. If only the payload is damaged, it
-// returns the bytes as read and their flaw together with the error, and otherwise no bytes.
-func (sr *segmentReader) payload(k Key, row []byte, h rowHead, v []byte) (b []byte, flaw uint32, err error) {
+// returns the bytes as read and their crcDiff together with the error, and otherwise no bytes.
+func (sr *segmentReader) payload(k Key, row []byte, h rowHead, v []byte) (b []byte, crcDiff uint32, err error) {
 	switch h.tag {
 	case tagPayload:
 		return v, 0, nil
 	case tagPlace:
-		p, err := parsePlace(v, h.inc)
+		p, err := parsePlace(v, h.useNum)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -149,7 +149,7 @@ func (sr *segmentReader) payload(k Key, row []byte, h rowHead, v []byte) (b []by
 }
 
 // readPlace reads and verifies the payload of a row in a record segment. See payload for its results.
-func (sr *segmentReader) readPlace(k Key, row []byte, p wal.Place) (b []byte, flaw uint32, err error) {
+func (sr *segmentReader) readPlace(k Key, row []byte, p wal.Place) (b []byte, crcDiff uint32, err error) {
 	b = make([]byte, p.N)
 	damaged := func(err error) ([]byte, uint32, error) {
 		if failed := sr.status.Err(); failed != nil {
@@ -158,16 +158,16 @@ func (sr *segmentReader) readPlace(k Key, row []byte, p wal.Place) (b []byte, fl
 		if sr.damage.Reads.IsNew(p) && !sr.rows.wasCopiedDamaged(k, row) {
 			sr.damage.Reads.Add()
 		}
-		return b, p.Flaw(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.Slot), Err: err}
+		return b, p.CRCDiff(b), &Error{Kind: ErrDamaged, Op: "read payload", Key: k, Detail: describeRow(row) + ": " + segment.Name(p.FileNum), Err: err}
 	}
-	g := sr.segs.Get(p.Slot, p.Inc)
+	g := sr.segs.Get(p.FileNum, p.UseNum)
 	if g == nil {
 		return damaged(errors.New("segment is missing or was reused"))
 	}
 	if _, err := g.ReadAt(b, p.Off); err != nil && err != io.EOF {
 		return damaged(err)
 	}
-	if p.Flaw(b) != 0 {
+	if p.CRCDiff(b) != 0 {
 		return damaged(errChecksum)
 	}
 	return b, 0, nil
@@ -188,11 +188,11 @@ func (sr *segmentReader) readPayloadFromDisk(k Key, row []byte, p wal.Place) (ca
 }
 
 func (sr *segmentReader) isPayloadIntact(p wal.Place) bool {
-	g := sr.segs.Get(p.Slot, p.Inc)
+	g := sr.segs.Get(p.FileNum, p.UseNum)
 	if g == nil {
 		return false
 	}
 	b := make([]byte, p.N)
 	n, _ := g.ReadDirect(b, p.Off) // short after an error
-	return n == len(b) && p.Flaw(b) == 0
+	return n == len(b) && p.CRCDiff(b) == 0
 }

@@ -192,9 +192,9 @@ func (c *sealedChunk) parseSizes(v []byte) (err error) {
 		case 14:
 			c.header.Size = uint32(f.Value)
 		case 15:
-			e.Slot = uint32(f.Value)
+			e.FileNum = uint32(f.Value)
 		case 16:
-			e.Inc = f.Value
+			e.UseNum = f.Value
 		case 17:
 			e.Off = int64(f.Value)
 		case 18:

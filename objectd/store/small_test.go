@@ -89,7 +89,7 @@ func TestEmptiedStoresShareASmallDisk(t *testing.T) {
 }
 
 // Regression: two stores took their next segments, and the third could no longer delete.
-func TestAFrugalStoreUsesTheRestOfItsSegment(t *testing.T) {
+func TestASmallStoreUsesTheRestOfItsSegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		mem.SetCapacity(5 * MinSegmentSize / 2)
@@ -105,7 +105,7 @@ func TestAFrugalStoreUsesTheRestOfItsSegment(t *testing.T) {
 }
 
 // Each store needs a new segment after a restart, and has no free file.
-func TestFrugalStoresRestartOnTheDiskThatTheyFilled(t *testing.T) {
+func TestSmallStoresRestartOnTheDiskThatTheyFilled(t *testing.T) {
 	const size = 1 << 20
 	for capacity := int64(9 * size); capacity < 12*size; capacity += size / 2 {
 		t.Run(fmt.Sprint(capacity), func(t *testing.T) {

@@ -52,13 +52,13 @@ func (s *Store) Split(parent Key, c Child) error {
 	if !old.canEndAt(c.Start) {
 		return &Error{Kind: ErrInvalid, Op: "split", Key: parent, Detail: "key is outside the replica's range"}
 	}
-	if err := s.splitter.prepareNarrow(c.Rows); err != nil {
+	if err := s.splitter.prepareShorten(c.Rows); err != nil {
 		return err
 	}
 	if err := s.splitter.prepareChild(&c); err != nil {
 		return err
 	}
-	return s.splitter.narrow(r, &narrowRecord{
+	return s.splitter.shorten(r, &shortenRecord{
 		share: newShare(old.root, old.start, c.Start, old.end), childKey: c.Key,
 		child: &imageRecord{of: chain.KindIndex, state: c.State, applied: c.Applied, share: newShare(old.root, c.Start, old.end, old.end)},
 	})
@@ -68,9 +68,9 @@ func (sh *share) canEndAt(key []byte) bool {
 	return (&chain.Tablet{Start: sh.start, End: sh.end}).CanSplitAt(key)
 }
 
-// prepareNarrow marks the store. It returns ErrFull unless there is room for a flush and for a child's rows. They may use the
+// prepareShorten marks the store. It returns ErrFull unless there is room for a flush and for a child's rows. They may use the
 // reserve, because no object of the child can be deleted until the split ends.
-func (sp *splitter) prepareNarrow(rows []index.Row) error {
+func (sp *splitter) prepareShorten(rows []index.Row) error {
 	need := int64(sp.cfg.MemTableBytes)
 	for i := range rows {
 		need += int64(RowSize(&rows[i]))
@@ -109,15 +109,15 @@ func (s *Store) Trim(k Key, end []byte) error {
 	if !hasChild && !old.canEndAt(end) {
 		return nil
 	}
-	if err := s.splitter.prepareNarrow(nil); err != nil {
+	if err := s.splitter.prepareShorten(nil); err != nil {
 		return err
 	}
-	return s.splitter.narrow(r, &narrowRecord{share: newShare(old.root, old.start, end, end)})
+	return s.splitter.shorten(r, &shortenRecord{share: newShare(old.root, old.start, end, end)})
 }
 
-// narrow writes a narrowRecord. Afterwards the replica must never apply its earlier entries again, because they change rows
+// shorten writes a shortenRecord. Afterwards the replica must never apply its earlier entries again, because they change rows
 // that it no longer owns. The flush prevents that in a replay, and the position in the record prevents it in a rebuild.
-func (sp *splitter) narrow(r *replica, c *narrowRecord) error {
+func (sp *splitter) shorten(r *replica, c *shortenRecord) error {
 	current, err := sp.replicas.find("applied", r.key, chain.KindIndex)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (sp *splitter) narrow(r *replica, c *narrowRecord) error {
 	}
 	err = sp.appender.appendAndWait(Record{key: r.key, content: c, finalize: func(rec *Record) {
 		_, childErr := sp.replicas.find("split", c.childKey, chain.KindIndex)
-		if r.dropSettled || c.child != nil && errors.Is(childErr, ErrGone) { // write a record without effect
+		if r.dropPublished || c.child != nil && errors.Is(childErr, ErrGone) { // write a record without effect
 			rec.content = &pageRecord{}
 		}
 	}})
@@ -152,8 +152,8 @@ func (s *Store) storedRange(k Key) *tablet.Range {
 	return keys
 }
 
-// narrowRecord shortens the range of a replica. The rows beyond it pass to a child, or are deleted if there is none.
-type narrowRecord struct {
+// shortenRecord shortens the range of a replica. The rows beyond it pass to a child, or are deleted if there is none.
+type shortenRecord struct {
 	share *share
 	// applied is a position that the replica's rows have durably reached.
 	applied  index.Applied
@@ -163,8 +163,8 @@ type narrowRecord struct {
 	losesRows bool
 }
 
-// narrow changes the shares in memory too, because a drop in the same batch must see them.
-func (st *stager) narrow(r *Record, c *narrowRecord) error {
+// shorten changes the shares in memory too, because a drop in the same batch must see them.
+func (st *stager) shorten(r *Record, c *shortenRecord) error {
 	b, old := st.batch(r), r.rep.shareOrAll()
 	defer st.replicas.indexShares()
 	r.rep.share.Store(c.share)
@@ -203,10 +203,10 @@ func (st *stager) dropShare(r *Record, sh *share) error {
 		st.b.Set([]byte{keyDropped}, binary.AppendUvarint(nil, r.no), nil))
 }
 
-func (*narrowRecord) kind() recordKind  { return recNarrow }
-func (*narrowRecord) chain() chain.Kind { return chain.KindIndex }
+func (*shortenRecord) kind() recordKind  { return recShorten }
+func (*shortenRecord) chain() chain.Kind { return chain.KindIndex }
 
-func (c *narrowRecord) size() int {
+func (c *shortenRecord) size() int {
 	n := 128 + len(c.share.encode())
 	if c.child != nil {
 		n += c.child.size()
@@ -214,20 +214,20 @@ func (c *narrowRecord) size() int {
 	return n
 }
 
-func (c *narrowRecord) encode(e *codec.Encoder, inc uint64, off int64) {
+func (c *shortenRecord) encode(e *codec.Encoder, useNum uint64, off int64) {
 	e.Bytes(10, c.share.encode())
 	e.Bytes(11, appendApplied(nil, c.applied))
 	if c.child != nil {
 		var image codec.Encoder
-		c.child.encode(&image, inc, off)
+		c.child.encode(&image, useNum, off)
 		e.Uint(12, uint64(c.childKey.Chain))
 		e.Uint(13, c.childKey.Incarnation)
 		e.Bytes(14, image.B)
 	}
 }
 
-func decodeNarrow(b []byte) (*narrowRecord, error) {
-	c := &narrowRecord{}
+func decodeShorten(b []byte) (*shortenRecord, error) {
+	c := &shortenRecord{}
 	err := format.Fields(b, func(f codec.Field) (err error) {
 		switch f.Num {
 		case 10:

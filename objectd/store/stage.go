@@ -33,7 +33,7 @@ type stager struct {
 // not mark a record that was copied forward after its replica was dropped.
 func (st *stager) batch(r *Record) *pebble.Batch {
 	b := st.begin()
-	if r.rep == nil || !r.rep.dropSettled {
+	if r.rep == nil || !r.rep.dropPublished {
 		st.newest[r.key] = r.no
 	}
 	return b
@@ -116,8 +116,8 @@ func (st *stager) stage(r *Record) error {
 		return st.quarantine(r, c.copy)
 	case *dropQuarantineRecord:
 		return st.dropQuarantined(r, c)
-	case *narrowRecord:
-		return st.narrow(r, c)
+	case *shortenRecord:
+		return st.shorten(r, c)
 	case *dropRecord:
 		return st.drop(r, c)
 	}

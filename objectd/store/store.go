@@ -34,7 +34,7 @@ type Store struct {
 	damage    *damage.Tracker
 	pins      *pins
 	wake      wakeup
-	erasures  erasures
+	eraseRuns eraseRuns
 
 	// These come from loadSegments.
 	segs       *segment.Dir
@@ -53,11 +53,11 @@ type Store struct {
 	chunks     *openchunk.Writer
 	countCheck *countCheck
 
-	// These come from addBackground. Before that, sweep has no feeds, and Apply can already use it.
+	// These come from addBackground. Before that, logScan has no cursors, and Apply can already use it.
 	tasks       *tasks
 	catalog     *catalogKeeper
 	fileChecks  *fileChecks
-	sweep       sweep
+	logScan     logScan
 	maintenance *maintenance
 }
 

@@ -29,7 +29,7 @@ type Cursor struct {
 	Position uint64 `json:"position,omitempty"`
 	// Key is the next row for releases up to 0.4, which verify the contents by key. Each order ignores the other's progress.
 	Key []byte `json:"key,omitempty"`
-	// Next and Last bound the incarnations of segments, or the numbers of tables, that are left. Last is fixed when the phase
+	// Next and Last bound the use numbers of segments, or the numbers of tables, that are left. Last is fixed when the phase
 	// begins, so that a pass ends however fast clients write. Offset is where segment Next continues.
 	Next   uint64 `json:"next,omitempty"`
 	Last   uint64 `json:"last,omitempty"`
@@ -151,7 +151,7 @@ func (v *verifier) verifyNextHeaders(limit int) (more bool, err error) {
 	segs := v.s.segs
 	views := v.nextSegments(limit, segment.Free, segment.Record, segment.Chunk)
 	for _, g := range views {
-		if loss := segs.Check(g.Slot); loss != nil { // the open file may be intact; fileChecks fails the store
+		if loss := segs.Check(g.FileNum); loss != nil { // the open file may be intact; fileChecks fails the store
 			return false, loss
 		}
 		damage := segs.VerifyHeader(g)
@@ -159,11 +159,11 @@ func (v *verifier) verifyNextHeaders(limit int) (more bool, err error) {
 			damage = segs.VerifyHeader(g)
 		}
 		if damage != nil && v.reportSegment(g, damage) {
-			if err := v.s.RepairSegment(g.Slot, g.Inc, false /* hasDamagedRecords */); err != nil {
+			if err := v.s.RepairSegment(g.FileNum, g.UseNum, false /* hasDamagedRecords */); err != nil {
 				return false, err
 			}
 		}
-		v.Cursor.Next = g.Inc + 1
+		v.Cursor.Next = g.UseNum + 1
 		v.Bytes += segment.HeaderBytes
 	}
 	return len(views) == limit, nil
@@ -181,24 +181,24 @@ func (v *verifier) verifyLog() (more bool, err error) {
 	var damage error
 	v.Cursor.Next, v.Cursor.Offset, damage = v.verifyBatches(g, v.Cursor.Next, v.Cursor.Offset, verifyBytes)
 	if damage != nil && v.reportSegment(g, damage) {
-		return true, v.s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */)
+		return true, v.s.RepairSegment(g.FileNum, g.UseNum, true /* hasDamagedRecords */)
 	}
 	return true, nil
 }
 
-// verifyBatches verifies about limit bytes of a record segment. inc and offset are a position in or before it. It returns the
+// verifyBatches verifies about limit bytes of a record segment. useNum and offset are a position in or before it. It returns the
 // next position, which after damage is in the next segment.
-func (v *verifier) verifyBatches(g *segment.File, inc uint64, offset, limit int64) (nextInc uint64, nextOffset int64, damage error) {
+func (v *verifier) verifyBatches(g *segment.File, useNum uint64, offset, limit int64) (nextUseNum uint64, nextOffset int64, damage error) {
 	from := int64(segment.HeaderBytes)
-	if g.Inc == inc {
+	if g.UseNum == useNum {
 		from = max(from, offset)
 	}
 	next, more, damage := v.s.log.Verify(g, from, limit, v.s.positions.completed.Load())
 	v.Bytes += next - from
 	if !more {
-		return g.Inc + 1, 0, damage
+		return g.UseNum + 1, 0, damage
 	}
-	return g.Inc, next, nil
+	return g.UseNum, next, nil
 }
 
 // reportSegment counts and logs the damage of a segment. It reports whether the segment needs a repair: a read may also fail

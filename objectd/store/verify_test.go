@@ -98,10 +98,10 @@ func TestVerifyFindsEachKindOfDamage(t *testing.T) {
 }
 
 func fileToDamage(t *testing.T, s *Store, kind string) (name string) {
-	active, _ := s.log.ActiveSlot()
+	active, _ := s.log.ActiveFileNum()
 	name = map[string]string{
 		"STORE": "d/STORE", "chunks": segmentPath(s, segment.Chunk), "active": "d/seg/" + segment.Name(active),
-		"ended": "d/seg/" + segment.Name(s.segs.ByKind(segment.Record)[0].Slot),
+		"ended": "d/seg/" + segment.Name(s.segs.ByKind(segment.Record)[0].FileNum),
 	}[kind]
 	names, err := s.dir.FS.List("d/rows")
 	require.NoError(t, err)

@@ -44,8 +44,8 @@ func (c *sealedChunk) blocks() blockRange {
 // contentWalk is what this phase keeps in memory between steps. Without it, a step sorts the rows again.
 type contentWalk struct {
 	// order is nil once the walk is closed.
-	order  *DiskOrder
-	screen screen
+	order        *DiskOrder
+	bulkVerifier bulkVerifier
 	// steps is the Cursor.steps that the walk belongs to.
 	steps int
 	// next is the next chunk or payload, or nil if it is still in order. After the last one, it is the end of the log.
@@ -59,7 +59,7 @@ func (v *verifier) verifyContents() (more bool, err error) {
 	if c.walk == nil || c.walk.order == nil || c.walk.steps != c.steps {
 		c.Close()
 		after := appendPosition(nil, c.Next, c.Offset)
-		c.walk = &contentWalk{order: v.s.locator.allInDiskOrder(v.s.SortConfig(), after, c.Pace), screen: screen{segs: v.s.segs}}
+		c.walk = &contentWalk{order: v.s.locator.allInDiskOrder(v.s.SortConfig(), after, c.Pace), bulkVerifier: bulkVerifier{segs: v.s.segs}}
 	}
 	c.steps++
 	c.walk.steps = c.steps
@@ -85,7 +85,7 @@ func (v *verifier) verifyNext(w *contentWalk) (more bool, err error) {
 		w.next = &l
 	}
 	l := w.next
-	if !w.hasLogProblems && v.screenLog(w, l) {
+	if !w.hasLogProblems && v.verifyLogBefore(w, l) {
 		return true, nil
 	}
 	if w.isAtEnd {
@@ -95,9 +95,9 @@ func (v *verifier) verifyNext(w *contentWalk) (more bool, err error) {
 	if !v.isNeeded(l.Key) {
 		return true, nil
 	}
-	before := w.screen.chunkBytes
-	isIntact := w.screen.clears(l)
-	v.Bytes += w.screen.chunkBytes - before
+	before := w.bulkVerifier.chunkBytes
+	isIntact := w.bulkVerifier.verify(l)
+	v.Bytes += w.bulkVerifier.chunkBytes - before
 	if l.chunk == nil && w.hasLogProblems {
 		v.Bytes += int64(l.Size)
 	}
@@ -107,8 +107,8 @@ func (v *verifier) verifyNext(w *contentWalk) (more bool, err error) {
 	return true, v.verifySuspect(l)
 }
 
-// screenLog verifies the next batches, and reports whether any are left that begin before l.
-func (v *verifier) screenLog(w *contentWalk, l *Located) bool {
+// verifyLogBefore verifies the next batches, and reports whether any are left that begin before l.
+func (v *verifier) verifyLogBefore(w *contentWalk, l *Located) bool {
 	c := &v.Cursor
 	if c.LogNext > l.Segment || c.LogNext == l.Segment && c.LogOffset > l.Offset {
 		return false
@@ -117,7 +117,7 @@ func (v *verifier) screenLog(w *contentWalk, l *Located) bool {
 	if len(views) == 0 {
 		return false
 	}
-	g := w.screen.through(views[0])
+	g := w.bulkVerifier.through(views[0])
 	next, offset, damage := v.verifyBatches(g, c.LogNext, c.LogOffset, verifyPiece)
 	if w.hasLogProblems = damage != nil && v.s.segs.IsCurrent(g); !w.hasLogProblems {
 		c.LogNext, c.LogOffset = next, offset
@@ -125,7 +125,7 @@ func (v *verifier) screenLog(w *contentWalk, l *Located) bool {
 	return true
 }
 
-// verifySuspect reads what the screen has not cleared, as its row is now, and records damage. Each clone comes here, because
+// verifySuspect reads what the bulkVerifier has not found intact, as its row is now, and records damage. Each clone comes here, because
 // each needs its own repair.
 func (v *verifier) verifySuspect(was *Located) error {
 	s := v.s
@@ -151,6 +151,6 @@ func parseRowPlace(value []byte) (p wal.Place, ok bool, err error) {
 	if err != nil || h.tag != tagPlace {
 		return p, false, err
 	}
-	p, err = parsePlace(rest, h.inc)
+	p, err = parsePlace(rest, h.useNum)
 	return p, err == nil, err
 }

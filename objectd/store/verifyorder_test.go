@@ -46,7 +46,7 @@ func payloadKey(id int) []byte { return append(replicaKey(ix, subRows), fmt.Spri
 func compactLog(t *testing.T, s *Store) {
 	newest := s.segs.ByKind(segment.Record)
 	g := newest[len(newest)-1]
-	require.NoError(t, s.RepairSegment(g.Slot, g.Inc, true /* hasDamagedRecords */))
+	require.NoError(t, s.RepairSegment(g.FileNum, g.UseNum, true /* hasDamagedRecords */))
 	finishRepair(t, s)
 }
 
@@ -154,7 +154,7 @@ func (d *scrubbedStore) pick() (key []byte, l Located, exists bool) {
 // damageBytes changes a byte of a chunk or payload, or makes its sector unreadable.
 func (d *scrubbedStore) damageBytes() {
 	_, hit, _ := d.pick()
-	name := "d/" + segmentFile(d.segs.Views(hit.Segment, hit.Segment, 1, segment.Record, segment.Chunk)[0].Slot)
+	name := "d/" + segmentFile(d.segs.Views(hit.Segment, hit.Segment, 1, segment.Record, segment.Chunk)[0].FileNum)
 	off, size := hit.Offset+d.rng.Int64N(int64(hit.Size)), int64(1)
 	if d.rng.IntN(2) == 0 {
 		invertByte(d.t, d.mem, name, func([]byte) int { return int(off) })
@@ -175,21 +175,21 @@ func (d *scrubbedStore) damageBytes() {
 // damageRow makes a row point at other bytes, or at none.
 func (d *scrubbedStore) damageRow() {
 	key, l, _ := d.pick()
-	slot, inc, off := &l.place.Slot, &l.place.Inc, &l.place.Off
+	fileNum, useNum, off := &l.place.FileNum, &l.place.UseNum, &l.place.Off
 	if l.chunk != nil {
-		slot, inc, off = &l.chunk.extent.Slot, &l.chunk.extent.Inc, &l.chunk.extent.Off
+		fileNum, useNum, off = &l.chunk.extent.FileNum, &l.chunk.extent.UseNum, &l.chunk.extent.Off
 	}
 	switch d.rng.IntN(4) {
 	case 0:
-		*slot++
+		*fileNum++
 	case 1:
-		*inc += 1000
+		*useNum += 1000
 	case 2:
 		*off += format.Block
 	case 3:
 		*off += d.cfg.SegmentSize
 	}
-	value := appendPlace(appendRowHead(nil, rowHead{tag: tagPlace, inc: *inc}), l.place)
+	value := appendPlace(appendRowHead(nil, rowHead{tag: tagPlace, useNum: *useNum}), l.place)
 	if l.chunk != nil {
 		value = appendChunk(binary.AppendUvarint([]byte{1}, 1), l.chunk)
 	}

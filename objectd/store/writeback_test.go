@@ -79,7 +79,7 @@ func writeUnsealed(t *testing.T, s *Store, n, size int) (seal func(done func(err
 	require.NoError(t, err)
 	r, err := s.replicas.find("test", dt, chain.KindData)
 	require.NoError(t, err)
-	return func(done func(error)) { s.Seal(dt, h, sums, done) }, segment.Name(r.open[h.ID].Extent.Slot)
+	return func(done func(error)) { s.Seal(dt, h, sums, done) }, segment.Name(r.open[h.ID].Extent.FileNum)
 }
 
 // A sync of the log fails, and the server restarts without a reboot. The lost entry is still in
@@ -193,7 +193,7 @@ func TestFullDiskAtAHeaderSyncDoesNotSplitTheLog(t *testing.T) {
 		f := vfs.NewFault(mem)
 		s := open(t, f)
 		require.NoError(t, appendAll(s, CreateReplica(ix, chain.KindIndex)))
-		active := segment.Name(s.segs.ByKind(segment.Record)[0].Slot)
+		active := segment.Name(s.segs.ByKind(segment.Record)[0].FileNum)
 		f.Fail(vfs.OpSyncData, func(op vfs.Op) bool { return filepath.Base(op.Name) != active }, i, false, vfs.ErrNoSpace)
 		acked := 0
 		for n := range uint64(12) {

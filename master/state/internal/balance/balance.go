@@ -17,7 +17,7 @@ type Usage struct {
 	Capacity int64
 	// Kept is the part of it that chunks leave to the index.
 	Kept int64
-	// bytes and replicas count members and joiners, but not the leavers of moves.
+	// bytes and replicas count members and joiners, but not the members that moves replace.
 	bytes, replicas [Kinds]int64
 }
 

@@ -60,7 +60,7 @@ func (t Table) Release(r pebble.Reader, e space.Extent) error {
 	return err
 }
 
-// AddExtents adds the result of a census.
+// AddExtents adds the result of a counter.
 func (t Table) AddExtents(found space.Counts) {
 	for use, sum := range found.Segments {
 		t.add(segmentKey(use), segmentValue(sum), 1)

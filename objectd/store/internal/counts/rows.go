@@ -45,10 +45,10 @@ func replicaKey(k storeerr.Key) key {
 	return key{kindReplica, [3]uint64{uint64(k.Chain), k.Incarnation}}
 }
 
-func segmentKey(u segment.Use) key { return key{kindSegment, [3]uint64{u.Inc, uint64(u.Slot)}} }
+func segmentKey(u segment.Use) key { return key{kindSegment, [3]uint64{u.UseNum, uint64(u.FileNum)}} }
 
 func sharedKey(e space.ExtentID) key {
-	return key{kindShared, [3]uint64{e.Inc, uint64(e.Slot), uint64(e.Off)}}
+	return key{kindShared, [3]uint64{e.UseNum, uint64(e.FileNum), uint64(e.Off)}}
 }
 
 func (k key) encode() []byte {
@@ -156,9 +156,9 @@ func (s *Summary) add(k key, v value) {
 	case kindReplica:
 		s.Replicas[storeerr.Key{Chain: chain.ChainID(n[0]), Incarnation: n[1]}] = v.tally()
 	case kindSegment:
-		s.Segments[segment.Use{Inc: n[0], Slot: uint32(n[1])}] = space.Sum{Extents: v[0], Hash: v[1], Bytes: v[2], Padded: v[3]}
+		s.Segments[segment.Use{UseNum: n[0], FileNum: uint32(n[1])}] = space.Sum{Extents: v[0], Hash: v[1], Bytes: v[2], Padded: v[3]}
 	case kindShared:
-		s.Shared[space.ExtentID{Inc: n[0], Slot: uint32(n[1]), Off: int64(n[2])}] = int(v[0])
+		s.Shared[space.ExtentID{UseNum: n[0], FileNum: uint32(n[1]), Off: int64(n[2])}] = int(v[0])
 	}
 }
 

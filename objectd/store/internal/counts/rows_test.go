@@ -9,7 +9,7 @@ import (
 )
 
 func FuzzRow(f *testing.F) {
-	f.Add(sharedKey(space.ExtentID{Slot: 1, Inc: 2, Off: 3}).encode(), value{1, 1 << 63}.encode())
+	f.Add(sharedKey(space.ExtentID{FileNum: 1, UseNum: 2, Off: 3}).encode(), value{1, 1 << 63}.encode())
 	f.Fuzz(func(t *testing.T, rawKey, rawValue []byte) {
 		if k, err := decodeKey(rawKey); err == nil {
 			require.Equal(t, rawKey[1:], k.encode()[1:])

@@ -18,7 +18,7 @@ const LogFile = "log.damaged"
 type LogRepair struct {
 	Disk
 	mu sync.Mutex // serializes changes of until and its file
-	// until is the incarnation of the newest damaged record segment, or 0.
+	// until is the use number of the newest damaged record segment, or 0.
 	until atomic.Uint64
 	// isNew is set until a round of maintenance has seen until.
 	isNew atomic.Bool
@@ -43,7 +43,7 @@ func (r *LogRepair) begin(until uint64, now time.Time) {
 	r.isNew.Store(true)
 }
 
-// Until returns the incarnation of the newest damaged record segment, or 0.
+// Until returns the use number of the newest damaged record segment, or 0.
 func (r *LogRepair) Until() uint64 { return r.until.Load() }
 
 // IsActive reports whether the log has a segment that is known to be damaged.
@@ -55,21 +55,21 @@ func (r *LogRepair) BeganAt() *time.Time { return r.beganAt.Load() }
 // TakeNew reports whether Until was set since the last call.
 func (r *LogRepair) TakeNew() bool { return r.isNew.Swap(false) }
 
-// Begin extends the repair to the segment with this incarnation. It returns an error if the next Open may not continue the repair.
-func (r *LogRepair) Begin(inc uint64, now time.Time) error {
+// Begin extends the repair to the segment with this use number. It returns an error if the next Open may not continue the repair.
+func (r *LogRepair) Begin(useNum uint64, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if inc <= r.until.Load() {
+	if useNum <= r.until.Load() {
 		return nil
 	}
-	r.begin(inc, now)
+	r.begin(useNum, now)
 	r.Wake()
-	return vfs.WriteFile(r.FS, r.Dir, LogFile, strconv.AppendUint(nil, inc, 10))
+	return vfs.WriteFile(r.FS, r.Dir, LogFile, strconv.AppendUint(nil, useNum, 10))
 }
 
 // Count returns how many of the oldest segments the repair must free.
 func (r *LogRepair) Count(old []*segment.File) (n int) {
-	for n < len(old) && old[n].Inc <= r.until.Load() {
+	for n < len(old) && old[n].UseNum <= r.until.Load() {
 		n++
 	}
 	return n

@@ -25,9 +25,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Seed returns the initial value of a checksum. It depends on the use of the segment and on
 // an offset or record number. So data of an earlier use, or data that was written to the
 // wrong offset, does not match its checksum.
-func Seed(incarnation, at uint64) uint32 {
+func Seed(useNum, at uint64) uint32 {
 	var b [16]byte
-	binary.LittleEndian.PutUint64(b[:], incarnation)
+	binary.LittleEndian.PutUint64(b[:], useNum)
 	binary.LittleEndian.PutUint64(b[8:], at)
 	return crc32.Update(0, castagnoli, b[:])
 }

@@ -30,7 +30,7 @@ type catalog struct {
 	// exists is set if the file is in use. distrusted keeps it from being created again.
 	exists, distrusted bool
 	// listed has a bit for each entry of the pages that this process has synced. Any other page below inherited may
-	// list every slot: the disk need not have what an earlier process wrote, even if it can be read.
+	// list every file: the disk need not have what an earlier process wrote, even if it can be read.
 	listed    map[uint32]uint64
 	inherited uint32
 }
@@ -38,11 +38,11 @@ type catalog struct {
 func (c *catalog) lock()   { c.token <- struct{}{} }
 func (c *catalog) unlock() { <-c.token }
 
-func (c *catalog) mayList(slot uint32) bool {
-	if bits, ok := c.listed[pageOf(slot)]; ok {
-		return bits&(1<<(slot%pageSlots)) != 0
+func (c *catalog) mayList(fileNum uint32) bool {
+	if bits, ok := c.listed[pageOf(fileNum)]; ok {
+		return bits&(1<<(fileNum%filesPerPage)) != 0
 	}
-	return pageOf(slot) < c.inherited
+	return pageOf(fileNum) < c.inherited
 }
 
 func catalogPath(segments string) string { return vfs.Join(filepath.Dir(segments), CatalogFile) }
@@ -82,7 +82,7 @@ func (d *Dir) change(g *File, write func() error, update func()) error {
 	d.mu.Lock()
 	g.changing = true
 	d.mu.Unlock()
-	if err := d.revoke(g.Slot); err != nil {
+	if err := d.revoke(g.FileNum); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
@@ -91,18 +91,18 @@ func (d *Dir) change(g *File, write func() error, update func()) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	update()
-	g.changing, d.outdated[pageOf(g.Slot)] = false, true
+	g.changing, d.outdated[pageOf(g.FileNum)] = false, true
 	return nil
 }
 
-// revoke durably removes the entry of a slot. Its segment must be one that takePage omits.
-func (d *Dir) revoke(slot uint32) error {
+// revoke durably removes the entry of a file. Its segment must be one that takePage omits.
+func (d *Dir) revoke(fileNum uint32) error {
 	d.catalog.lock()
 	defer d.catalog.unlock()
-	if !d.catalog.mayList(slot) {
+	if !d.catalog.mayList(fileNum) {
 		return d.cfg.Failure.Err() // after a failed write, the file may list anything
 	}
-	return d.handleCatalogError(d.writePages([]uint32{pageOf(slot)}))
+	return d.handleCatalogError(d.writePages([]uint32{pageOf(fileNum)}))
 }
 
 // SaveCatalog creates or updates the catalog. A full disk is no error. Any error has failed the store.
@@ -134,8 +134,8 @@ func (d *Dir) ensureCatalog() error {
 	}
 	c.exists, c.listed = true, map[uint32]uint64{}
 	d.mu.Lock()
-	for slot := range d.bySlot {
-		d.outdated[pageOf(slot)] = true
+	for fileNum := range d.byFileNum {
+		d.outdated[pageOf(fileNum)] = true
 	}
 	d.mu.Unlock()
 	return d.handleCatalogError(vfs.WriteFile(d.cfg.FS, filepath.Dir(d.cfg.Path), CatalogFile, nil))
@@ -168,10 +168,10 @@ func (d *Dir) takePage(no uint32) (p page) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.outdated, no)
-	for i := range uint32(pageSlots) {
-		g := d.bySlot[no*pageSlots+i]
+	for i := range uint32(filesPerPage) {
+		g := d.byFileNum[no*filesPerPage+i]
 		if g != nil && g.isStable() && !g.changing && g.Length() == d.cfg.Size && (g.Kind != Record || g.first != 0) {
-			p[i] = entry{kind: g.Kind, inc: g.Inc, floor: g.floor, follows: g.follows, begins: g.begins, first: g.first, allocated: g.allocated}
+			p[i] = entry{kind: g.Kind, useNum: g.UseNum, floor: g.floor, follows: g.follows, begins: g.begins, first: g.first, allocated: g.allocated}
 		}
 	}
 	return p

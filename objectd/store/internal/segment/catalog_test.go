@@ -26,8 +26,8 @@ func openWith(t *testing.T, fs vfs.FS, useCatalog bool) *Dir {
 
 func describe(d *Dir) map[uint32]string {
 	all := map[uint32]string{}
-	for slot, g := range d.bySlot {
-		all[slot] = fmt.Sprint(g.Kind, g.Inc, g.floor, g.follows, g.begins, g.Length())
+	for fileNum, g := range d.byFileNum {
+		all[fileNum] = fmt.Sprint(g.Kind, g.UseNum, g.floor, g.follows, g.begins, g.Length())
 	}
 	return all
 }
@@ -119,12 +119,12 @@ func TestGoldenPage(t *testing.T) {
 	b := make([]byte, format.Block)
 	_, err := hex.Decode(b, []byte(sample))
 	require.NoError(t, err)
-	want := page{5: {kind: Record, inc: 9, floor: 7, follows: 8, begins: true, first: 100, allocated: 4096}}
+	want := page{5: {kind: Record, useNum: 9, floor: 7, follows: 8, begins: true, first: 100, allocated: 4096}}
 	require.Equal(t, want, decodePage(b, store, 3))
 }
 
 func FuzzPage(f *testing.F) {
-	p := page{1: {kind: Chunk, inc: 2}}
+	p := page{1: {kind: Chunk, useNum: 2}}
 	b := p.encode(store, 0)
 	f.Add(b)
 	f.Add(b[16 : 16+b[8]])

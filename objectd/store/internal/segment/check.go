@@ -24,9 +24,9 @@ func (l *LostError) Error() string {
 	return fmt.Sprintf("%s was removed or replaced while it was in use", l.Path)
 }
 
-// Check returns the loss of the segment in a slot, or nil if there is none or stat fails.
-func (d *Dir) Check(slot uint32) *LostError {
-	g, kind := d.stable(slot)
+// Check returns the loss of the segment with this file number, or nil if there is none or stat fails.
+func (d *Dir) Check(fileNum uint32) *LostError {
+	g, kind := d.stable(fileNum)
 	if g == nil {
 		return nil
 	}
@@ -37,39 +37,39 @@ func (d *Dir) Check(slot uint32) *LostError {
 	if !removed && !truncated {
 		return nil
 	}
-	if again, _ := d.stable(slot); again != g {
+	if again, _ := d.stable(fileNum); again != g {
 		return nil
 	}
-	return &LostError{Path: d.path(slot), Kind: kind, Truncated: truncated}
+	return &LostError{Path: d.path(fileNum), Kind: kind, Truncated: truncated}
 }
 
-// stable returns the segment in a slot, or nil while it is being created, reused or removed.
-func (d *Dir) stable(slot uint32) (*File, Kind) {
+// stable returns the segment with this file number, or nil while it is being created, reused or removed.
+func (d *Dir) stable(fileNum uint32) (*File, Kind) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if g := d.bySlot[slot]; g != nil && g.isStable() {
+	if g := d.byFileNum[fileNum]; g != nil && g.isStable() {
 		return g, g.Kind
 	}
 	return nil, 0
 }
 
-// Slots returns the slots of all segments, sorted. Files with adjacent names tend to have adjacent inodes.
-func (d *Dir) Slots() []uint32 {
+// FileNums returns the file numbers of all segments, sorted. Files with adjacent names tend to have adjacent inodes.
+func (d *Dir) FileNums() []uint32 {
 	d.mu.RLock()
-	slots := slices.AppendSeq(make([]uint32, 0, len(d.bySlot)), maps.Keys(d.bySlot))
+	fileNums := slices.AppendSeq(make([]uint32, 0, len(d.byFileNum)), maps.Keys(d.byFileNum))
 	d.mu.RUnlock()
-	slices.Sort(slots)
-	return slots
+	slices.Sort(fileNums)
+	return fileNums
 }
 
-// TakeWritten returns the slots of the segments that were written since its last call, in no order.
-func (d *Dir) TakeWritten() (slots []uint32) {
+// TakeWritten returns the file numbers of the segments that were written since its last call, in no order.
+func (d *Dir) TakeWritten() (fileNums []uint32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, g := range d.written {
 		g.written.Store(false)
-		slots = append(slots, g.Slot)
+		fileNums = append(fileNums, g.FileNum)
 	}
 	d.written = nil
-	return slots
+	return fileNums
 }

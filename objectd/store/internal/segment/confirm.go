@@ -30,9 +30,9 @@ func (d *Dir) Start() error {
 	return nil
 }
 
-// Confirm compares the file in a slot with the catalog, if there is one and that was not done yet.
-func (d *Dir) Confirm(slot uint32) error {
-	if g, _ := d.stable(slot); g != nil {
+// Confirm compares a file with the catalog, if there is one and that was not done yet.
+func (d *Dir) Confirm(fileNum uint32) error {
+	if g, _ := d.stable(fileNum); g != nil {
 		return g.confirm()
 	}
 	return nil
@@ -48,7 +48,7 @@ func (f *File) confirm() (err error) {
 // source is a File as a vfs.Source.
 type source File
 
-func (s *source) Path() string { return s.dir.path(s.Slot) }
+func (s *source) Path() string { return s.dir.path(s.FileNum) }
 
 func (s *source) Open(fs vfs.FS) (vfs.File, error) {
 	f, err := fs.OpenRW(s.Path())
@@ -66,15 +66,15 @@ func (s *source) Open(fs vfs.FS) (vfs.File, error) {
 	return f, nil
 }
 
-// hasOtherHeader reports whether the file belongs to another store, slot or use. Damaged headers do not count: the content
+// hasOtherHeader reports whether the file belongs to another store, file number or use. Damaged headers do not count: the content
 // has its own checksums, and RewriteHeader can repair them.
 func (s *source) hasOtherHeader(f vfs.File) bool {
 	b, _ := readCopies(f) // an unreadable copy is not valid
 	var newest *Header
 	for block := range slices.Chunk(b, format.Block) {
-		if h, _ := decodeHeader(block, claimedStore(block)); h != nil && (newest == nil || h.Incarnation > newest.Incarnation) {
+		if h, _ := decodeHeader(block, claimedStore(block)); h != nil && (newest == nil || h.UseNum > newest.UseNum) {
 			newest = h
 		}
 	}
-	return newest != nil && (newest.Store != s.dir.cfg.Store || newest.Slot != s.Slot || newest.Incarnation != s.Inc)
+	return newest != nil && (newest.Store != s.dir.cfg.Store || newest.FileNum != s.FileNum || newest.UseNum != s.UseNum)
 }

@@ -27,7 +27,7 @@ type Config struct {
 	Floor func() uint64
 	// Failure prevents writes after the store failed.
 	Failure *storeerr.Failure
-	// ReadOnly makes Open change nothing, and continue after damage: see Flaws. It is optional.
+	// ReadOnly makes Open change nothing, and continue after damage: see HeaderProblems. It is optional.
 	ReadOnly bool
 	// SkipUnreadable makes a header that the disk cannot read count as damaged. It is optional. A repair must not set it,
 	// because it would give up the file after a passing error.
@@ -39,10 +39,10 @@ type Config struct {
 
 // Dir manages the segment files of a store.
 type Dir struct {
-	cfg     Config
-	fs      *vfs.Pool
-	flaws   Flaws
-	catalog catalog
+	cfg      Config
+	fs       *vfs.Pool
+	problems HeaderProblems
+	catalog  catalog
 	// reliesOnCatalog is set if Open has left headers unread. started is set by Start.
 	reliesOnCatalog bool
 	started         atomic.Bool
@@ -54,9 +54,9 @@ type Dir struct {
 	written []*File
 	// outdated holds the pages of the catalog whose segments have changed.
 	outdated map[uint32]bool
-	// incarnation is the highest incarnation ever seen. Each use of a segment gets a higher
+	// lastUseNum is the highest use number ever seen. Each use of a segment gets a higher
 	// one.
-	incarnation uint64
+	lastUseNum uint64
 	// noReuseUpTo is the result of StopReuse, or 0.
 	noReuseUpTo uint64
 }
@@ -84,14 +84,14 @@ func (d *Dir) writeHeader(g *File, kind Kind) error {
 	var follows uint64
 	d.mu.Lock()
 	if log := d.byKind[Record]; kind == Record && len(log) > 0 {
-		follows = log[len(log)-1].Inc
+		follows = log[len(log)-1].UseNum
 	}
-	d.incarnation++
-	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: d.incarnation, Floor: d.cfg.Floor(), Follows: follows}
+	d.lastUseNum++
+	h := Header{Kind: kind, Size: d.cfg.Size, Store: d.cfg.Store, FileNum: g.FileNum, UseNum: d.lastUseNum, Floor: d.cfg.Floor(), Follows: follows}
 	d.mu.Unlock()
 	return d.replaceHeader(g, h, func() {
 		d.unlink(g)
-		g.Kind, g.Inc, g.floor, g.follows = kind, h.Incarnation, h.Floor, follows
+		g.Kind, g.UseNum, g.floor, g.follows = kind, h.UseNum, h.Floor, follows
 		g.taken, g.begins, g.first = false, false, 0
 		d.link(g)
 	})
@@ -161,16 +161,16 @@ func (d *Dir) takeFree(keep int) *File {
 }
 
 // Avoid keeps new files from using the name of a missing one, so that an operator can put it back.
-func (d *Dir) Avoid(slot uint32) {
+func (d *Dir) Avoid(fileNum uint32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.avoided[slot] = true
+	d.avoided[fileNum] = true
 }
 
 // create creates a segment file. It preallocates the first thin bytes, or all if that is 0.
 func (d *Dir) create(thin int64) (*File, error) {
 	d.mu.Lock()
-	g := &File{dir: d, Slot: d.takeSlot()}
+	g := &File{dir: d, FileNum: d.takeFileNum()}
 	g.length.Store(uint32(d.cfg.Size))
 	g.thin.Store(uint32(thin))
 	g.allocated = uint32(d.Writable(g))
@@ -182,7 +182,7 @@ func (d *Dir) create(thin int64) (*File, error) {
 	}
 	if vfs.IsNoSpace(err) {
 		err = &storeerr.Error{Kind: storeerr.Full, Op: "create segment", Err: err}
-		if rerr := d.fs.RemoveAll(d.path(g.Slot)); rerr != nil {
+		if rerr := d.fs.RemoveAll(d.path(g.FileNum)); rerr != nil {
 			err = rerr
 		}
 	}
@@ -193,10 +193,10 @@ func (d *Dir) create(thin int64) (*File, error) {
 }
 
 func (d *Dir) createFile(g *File) error {
-	if err := d.revoke(g.Slot); err != nil { // the entry of an earlier file
+	if err := d.revoke(g.FileNum); err != nil { // the entry of an earlier file
 		return err
 	}
-	name := d.path(g.Slot)
+	name := d.path(g.FileNum)
 	f, err := d.fs.Create(name)
 	if errors.Is(err, fs.ErrExist) {
 		if err = d.fs.Remove(name); err == nil {
@@ -238,7 +238,7 @@ func (d *Dir) Free(g *File, keep int) error {
 	// If a crash brings back the file of a chunk segment, it has no chunks and is freed again. So its removal needs no sync.
 	needsHeader := stays || g.Kind != Chunk
 	if !needsHeader {
-		d.incarnation++ // for Newest
+		d.lastUseNum++ // for Newest
 	}
 	d.mu.Unlock()
 	if !needsHeader {
@@ -257,7 +257,7 @@ func (d *Dir) remove(g *File) error {
 	if err := g.confirm(); err != nil { // the file may be another one, with live data
 		return err
 	}
-	err := errors.Join(g.File.Close(), d.fs.Remove(d.path(g.Slot)))
+	err := errors.Join(g.File.Close(), d.fs.Remove(d.path(g.FileNum)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.vacate(g) // only now, because create may then use the name again
@@ -278,7 +278,7 @@ func (d *Dir) RemoveFree() (removed bool, err error) {
 func (d *Dir) refill(g *File, keep int) (bool, error) {
 	d.mu.RLock()
 	n := len(d.reusable(d.cfg.Size, keep))
-	mayReuse := g.Inc > d.noReuseUpTo
+	mayReuse := g.UseNum > d.noReuseUpTo
 	d.mu.RUnlock()
 	if n >= keep || !mayReuse || g.Length() != d.cfg.Size {
 		return false, nil
@@ -286,17 +286,17 @@ func (d *Dir) refill(g *File, keep int) (bool, error) {
 	return d.fill(g)
 }
 
-// Get returns a segment, or nil if it has been freed or reused since incarnation inc.
-func (d *Dir) Get(slot uint32, inc uint64) *File {
+// Get returns a segment, or nil if it has been freed or reused since the use useNum.
+func (d *Dir) Get(fileNum uint32, useNum uint64) *File {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if g := d.bySlot[slot]; g != nil && g.Inc == inc {
+	if g := d.byFileNum[fileNum]; g != nil && g.UseNum == useNum {
 		return g
 	}
 	return nil
 }
 
-// ByKind returns the segments of a kind, ordered by incarnation.
+// ByKind returns the segments of a kind, ordered by use number.
 func (d *Dir) ByKind(kind Kind) []*File {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -307,7 +307,7 @@ func (d *Dir) ByKind(kind Kind) []*File {
 func (d *Dir) Close() error {
 	var files []vfs.File
 	d.mu.RLock()
-	for _, g := range d.bySlot {
+	for _, g := range d.byFileNum {
 		if g.File != nil {
 			files = append(files, g.File)
 		}
@@ -337,11 +337,11 @@ func (d *Dir) Oldest(kind Kind, n int) []*File {
 	return slices.Clone(d.byKind[kind][:min(n, len(d.byKind[kind]))])
 }
 
-// Newest returns the incarnation of the newest segment. It changes when a segment is taken or freed.
+// Newest returns the use number of the newest segment. It changes when a segment is taken or freed.
 func (d *Dir) Newest() uint64 {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.incarnation
+	return d.lastUseNum
 }
 
 // Allocated returns the sum of File.Allocated over the segments of some kinds. It does no I/O.
@@ -362,7 +362,7 @@ func (d *Dir) AllocatedBytes(g *File) (int64, error) {
 
 // stat describes the file of a segment, and updates its disk space.
 func (d *Dir) stat(g *File) (vfs.Info, error) {
-	info, err := d.fs.Stat(d.path(g.Slot))
+	info, err := d.fs.Stat(d.path(g.FileNum))
 	if err == nil {
 		d.setAllocated(g, info.Allocated)
 	}
@@ -372,10 +372,10 @@ func (d *Dir) stat(g *File) (vfs.Info, error) {
 func (d *Dir) setAllocated(g *File, bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if n := uint32(bytes); n != g.allocated && d.bySlot[g.Slot] == g {
+	if n := uint32(bytes); n != g.allocated && d.byFileNum[g.FileNum] == g {
 		d.allocated[g.Kind] += int64(n) - int64(g.allocated)
 		g.allocated = n
-		d.outdated[pageOf(g.Slot)] = true
+		d.outdated[pageOf(g.FileNum)] = true
 	}
 }
 
@@ -386,7 +386,7 @@ func (d *Dir) SegmentSize() int64 { return d.cfg.Size }
 func (d *Dir) Floor() (f uint64) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	for _, g := range d.bySlot {
+	for _, g := range d.byFileNum {
 		f = max(f, g.floor)
 	}
 	return f

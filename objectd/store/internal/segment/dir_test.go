@@ -24,15 +24,15 @@ func open(t *testing.T, fs vfs.FS) *Dir {
 	return d
 }
 
-// A file is reused, and each use has a higher incarnation, also after a restart.
-func TestEachUseHasAHigherIncarnation(t *testing.T) {
+// A file is reused, and each use has a higher number, also after a restart.
+func TestEachUseHasAHigherNumber(t *testing.T) {
 	fs := vfs.NewMem()
 	d := open(t, fs)
 	a, err := d.Take(Record, 0)
 	require.NoError(t, err)
 	b, err := d.Take(Chunk, 0)
 	require.NoError(t, err)
-	require.Equal(t, []uint64{1, 2}, []uint64{a.Inc, b.Inc})
+	require.Equal(t, []uint64{1, 2}, []uint64{a.UseNum, b.UseNum})
 	require.NoError(t, d.Free(a, 1))
 	require.Nil(t, d.Get(1, 1), "the first use has ended")
 	require.NoError(t, d.Close())
@@ -43,7 +43,7 @@ func TestEachUseHasAHigherIncarnation(t *testing.T) {
 	require.Len(t, d.ByKind(Chunk), 1)
 	c, err := d.Take(Record, 0)
 	require.NoError(t, err)
-	require.Equal(t, []uint64{1, 4}, []uint64{uint64(c.Slot), c.Inc})
+	require.Equal(t, []uint64{1, 4}, []uint64{uint64(c.FileNum), c.UseNum})
 	require.NoError(t, d.Close())
 }
 
@@ -76,7 +76,7 @@ func TestNewerCopyOfAHeaderCounts(t *testing.T) {
 	d := open(t, fs)
 	f, err := d.Take(Record, 0)
 	require.NoError(t, err)
-	h := Header{Kind: Chunk, Size: size, Store: store, Slot: 1, Incarnation: 9}
+	h := Header{Kind: Chunk, Size: size, Store: store, FileNum: 1, UseNum: 9}
 	_, err = f.WriteAt(h.Encode(), 0)
 	require.NoError(t, err)
 	require.NoError(t, d.Close())
@@ -91,7 +91,7 @@ func TestNewerCopyOfAHeaderCounts(t *testing.T) {
 
 // FuzzHeader decodes headers. Decoding must not panic.
 func FuzzHeader(f *testing.F) {
-	h := Header{Kind: Record, Size: size, Store: store, Slot: 1, Incarnation: 1}
+	h := Header{Kind: Record, Size: size, Store: store, FileNum: 1, UseNum: 1}
 	f.Add(h.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := decodeHeader(b, store); h != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // StopReuse removes the free files, and makes Free remove the files of all present segments too. So every later use begins
-// in a file without their content. It returns the incarnation of the newest present segment. ok is false while a
+// in a file without their content. It returns the use number of the newest present segment. ok is false while a
 // free file is being taken: the caller must then try again. No segment may be freed during the call.
 func (d *Dir) StopReuse() (until uint64, ok bool, err error) {
 	for g := d.takeAnyFree(); g != nil; g = d.takeAnyFree() {
@@ -23,8 +23,8 @@ func (d *Dir) StopReuse() (until uint64, ok bool, err error) {
 	if len(d.byKind[Free]) > 0 {
 		return 0, false, nil
 	}
-	d.noReuseUpTo = d.incarnation
-	return d.incarnation, true, nil
+	d.noReuseUpTo = d.lastUseNum
+	return d.lastUseNum, true, nil
 }
 
 // takeAnyFree is like takeFree, but also returns a truncated file, which a crash can leave.
@@ -42,31 +42,31 @@ func (d *Dir) takeAnyFree() *File {
 
 // Use identifies one use of a segment.
 type Use struct {
-	Slot uint32
-	Inc  uint64
+	FileNum uint32
+	UseNum  uint64
 }
 
-// UsesUpTo returns the present uses of a kind that have at most this incarnation.
-func (d *Dir) UsesUpTo(kind Kind, inc uint64) []Use {
+// UsesUpTo returns the present uses of a kind that have at most this use number.
+func (d *Dir) UsesUpTo(kind Kind, useNum uint64) []Use {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	uses := make([]Use, d.countUpTo(kind, inc))
+	uses := make([]Use, d.countUpTo(kind, useNum))
 	for i, g := range d.byKind[kind][:len(uses)] {
-		uses[i] = Use{g.Slot, g.Inc}
+		uses[i] = Use{g.FileNum, g.UseNum}
 	}
 	return uses
 }
 
 // CountUpTo returns the length of the result of UsesUpTo.
-func (d *Dir) CountUpTo(kind Kind, inc uint64) int {
+func (d *Dir) CountUpTo(kind Kind, useNum uint64) int {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.countUpTo(kind, inc)
+	return d.countUpTo(kind, useNum)
 }
 
-func (d *Dir) countUpTo(kind Kind, inc uint64) int {
+func (d *Dir) countUpTo(kind Kind, useNum uint64) int {
 	files := d.byKind[kind]
-	return sort.Search(len(files), func(i int) bool { return files[i].Inc > inc })
+	return sort.Search(len(files), func(i int) bool { return files[i].UseNum > useNum })
 }
 
 // Range is a part of a segment file.

@@ -15,12 +15,12 @@ import (
 // not its header.
 type File struct {
 	vfs.File
-	dir  *Dir // nil if the file is not part of a Dir, such as a view
-	Slot uint32
-	// Kind and Inc are the kind and the incarnation of the current use. Only Dir changes them:
+	dir     *Dir // nil if the file is not part of a Dir, such as a view
+	FileNum uint32
+	// Kind and UseNum are the kind and the number of the current use. Only Dir changes them:
 	// when the new header is durable, and while nobody uses the segment.
-	Kind Kind
-	Inc  uint64
+	Kind   Kind
+	UseNum uint64
 
 	// headerMu is held while the header is written, while the file is filled or shrunk, and while it is removed.
 	headerMu sync.Mutex
@@ -78,7 +78,7 @@ func (f *File) SetFirst(no uint64) {
 	f.dir.mu.Lock()
 	defer f.dir.mu.Unlock()
 	if f.first != no {
-		f.first, f.dir.outdated[pageOf(f.Slot)] = no, true
+		f.first, f.dir.outdated[pageOf(f.FileNum)] = no, true
 	}
 }
 
@@ -137,8 +137,8 @@ func (f *File) ReadBlocks(off, n int64) ([]byte, error) {
 	return b, err
 }
 
-// Name returns the name of the file with this slot.
-func Name(slot uint32) string { return fmt.Sprintf("%08d.seg", slot) }
+// Name returns the name of the file with this number.
+func Name(fileNum uint32) string { return fmt.Sprintf("%08d.seg", fileNum) }
 
 func parseName(name string) (uint32, bool) {
 	base, ok := strings.CutSuffix(name, ".seg")

@@ -41,28 +41,28 @@ func (d *Dir) isAfterGap(log []*File, i int) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	follows := log[i].follows
-	return follows != 0 && (i == 0 || log[i-1].Inc != follows)
+	return follows != 0 && (i == 0 || log[i-1].UseNum != follows)
 }
 
-// AvoidUsedSlots keeps new files from using any name that an earlier one may have had, so that an operator can restore a
-// lost file. No slot exceeds the highest incarnation.
-func (d *Dir) AvoidUsedSlots() {
+// AvoidUsedFileNums keeps new files from using any name that an earlier one may have had, so that an operator can restore a
+// lost file. No file number exceeds the highest use number.
+func (d *Dir) AvoidUsedFileNums() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.lastAvoided = uint32(d.incarnation)
+	d.lastAvoided = uint32(d.lastUseNum)
 }
 
 // AdvanceBeginning makes the second record segment the beginning of the log, durably. It must be called before the oldest
-// one is freed. oldestLive is the oldest incarnation to which a row refers. A gap stays visible until all older segments
+// one is freed. oldestLive is the oldest use number to which a row refers. A gap stays visible until all older segments
 // are freed and no row refers to the lost one.
 func (d *Dir) AdvanceBeginning(oldestLive uint64) error {
 	log := d.Oldest(Record, 2)
-	if len(log) < 2 || oldestLive < log[0].Inc || d.isAfterGap(log, 1) {
+	if len(log) < 2 || oldestLive < log[0].UseNum || d.isAfterGap(log, 1) {
 		return nil
 	}
 	g := log[1]
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
-	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, Slot: g.Slot, Incarnation: g.Inc, Floor: g.floor, Begins: true}
+	h := Header{Kind: Record, Size: d.cfg.Size, Store: d.cfg.Store, FileNum: g.FileNum, UseNum: g.UseNum, Floor: g.floor, Begins: true}
 	return d.replaceHeader(g, h, func() { g.follows, g.begins = 0, true })
 }

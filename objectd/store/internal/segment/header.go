@@ -37,15 +37,15 @@ const (
 
 // Header is the header of a segment. It describes the current use.
 type Header struct {
-	Kind        Kind
-	Size        int64
-	Store       chain.StoreID
-	Slot        uint32
-	Incarnation uint64
+	Kind    Kind
+	Size    int64
+	Store   chain.StoreID
+	FileNum uint32
+	UseNum  uint64
 	// Floor is the replay position that the rows had durably reached when the header was
 	// written. Rows with a lower position are out of date.
 	Floor uint64
-	// Follows is the incarnation of the previous record segment. It is 0 in the first one, and in other kinds.
+	// Follows is the use number of the previous record segment. It is 0 in the first one, and in other kinds.
 	Follows uint64
 	// Begins is set once all older record segments are obsolete. Follows cannot prove that, because early releases left it 0.
 	Begins bool
@@ -58,8 +58,8 @@ func (h *Header) Encode() []byte {
 	e.Uint(4, uint64(h.Kind))
 	e.Uint(5, uint64(h.Size))
 	e.Bytes(6, h.Store[:])
-	e.Uint(7, uint64(h.Slot))
-	e.Uint(8, h.Incarnation)
+	e.Uint(7, uint64(h.FileNum))
+	e.Uint(8, h.UseNum)
 	e.Uint(9, h.Floor)
 	e.Uint(10, h.Follows)
 	e.Bool(11, h.Begins)
@@ -95,9 +95,9 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 		case 6:
 			return f.Fill(h.Store[:])
 		case 7:
-			h.Slot = uint32(f.Value)
+			h.FileNum = uint32(f.Value)
 		case 8:
-			h.Incarnation = f.Value
+			h.UseNum = f.Value
 		case 9:
 			h.Floor = f.Value
 		case 10:
@@ -116,10 +116,10 @@ func decodeHeader(b []byte, store chain.StoreID) (*Header, error) {
 	return h, nil
 }
 
-// readHeader returns the newer of the two copies, or the first if their incarnations are equal. If they differ, the newer one may never
+// readHeader returns the newer of the two copies, or the first if their use numbers are equal. If they differ, the newer one may never
 // have been synced, so readHeader first writes it again. blank is set, and h is nil, if the
 // whole file is zeros.
-func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank bool, err error) {
+func (d *Dir) readHeader(f vfs.File, fileNum uint32) (h *Header, size int64, blank bool, err error) {
 	size, err = f.Size()
 	if err != nil {
 		return nil, 0, false, err
@@ -136,7 +136,7 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 			return nil, 0, false, err
 		}
 		isDegraded = isDegraded || copied == nil
-		if copied != nil && (h == nil || copied.Incarnation > h.Incarnation) {
+		if copied != nil && (h == nil || copied.UseNum > h.UseNum) {
 			h, newest = copied, c
 		}
 	}
@@ -144,13 +144,13 @@ func (d *Dir) readHeader(f vfs.File, slot uint32) (h *Header, size int64, blank 
 		if blank, err = isBlank(f, size); blank || err != nil {
 			return nil, size, blank, err
 		}
-		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(slot) + ": no readable header"}
+		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(fileNum) + ": no readable header"}
 	}
-	if h.Slot != slot || h.Store != d.cfg.Store || h.Size != d.cfg.Size {
-		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(slot) + ": header belongs to another file"}
+	if h.FileNum != fileNum || h.Store != d.cfg.Store || h.Size != d.cfg.Size {
+		return nil, 0, false, &storeerr.Error{Kind: storeerr.Damaged, Op: "open", Detail: d.path(fileNum) + ": header belongs to another file"}
 	}
 	if isDegraded {
-		d.flaws.Degraded = append(d.flaws.Degraded, slot)
+		d.problems.Degraded = append(d.problems.Degraded, fileNum)
 	}
 	if !d.cfg.ReadOnly && !bytes.Equal(b[:format.Block], b[format.Block:]) {
 		if err := d.putHeader(f, newest); err != nil {

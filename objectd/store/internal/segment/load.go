@@ -23,29 +23,29 @@ func (d *Dir) load() error {
 	defer entries.close()
 	files := make([]*File, 0, len(names))
 	for _, name := range names {
-		slot, ok := parseName(name)
+		fileNum, ok := parseName(name)
 		if !ok {
 			continue
 		}
-		g, err := d.loadOne(slot, entries.get(slot))
+		g, err := d.loadOne(fileNum, entries.get(fileNum))
 		switch {
 		case d.cfg.ReadOnly && errors.Is(err, storeerr.Damaged), d.cfg.SkipUnreadable && IsUnreadable(err):
-			d.flaws.Unreadable = append(d.flaws.Unreadable, slot)
+			d.problems.Unreadable = append(d.problems.Unreadable, fileNum)
 		case err != nil:
 			return err
 		case g != nil:
 			files = append(files, g)
 		case !d.cfg.ReadOnly:
-			if err := d.fs.Remove(d.path(slot)); err != nil {
+			if err := d.fs.Remove(d.path(fileNum)); err != nil {
 				return err
 			}
 		}
 	}
 	slices.SortFunc(files, compareUses) // so that link only appends
-	d.bySlot = make(map[uint32]*File, len(files))
+	d.byFileNum = make(map[uint32]*File, len(files))
 	for _, g := range files {
 		d.link(g)
-		d.incarnation = g.Inc
+		d.lastUseNum = g.UseNum
 	}
 	if err := d.openUnlisted(files[max(len(files)-d.cfg.MaxOpen, 0):]); err != nil || !d.cfg.ReadOnly {
 		return err
@@ -67,7 +67,7 @@ func (d *Dir) openUnlisted(files []*File) error {
 	return nil
 }
 
-// excludeObsolete closes the record segments that precede the beginning of the log, and lists them in Flaws.
+// excludeObsolete closes the record segments that precede the beginning of the log, and lists them in HeaderProblems.
 func (d *Dir) excludeObsolete() (err error) {
 	log := d.ByKind(Record)
 	first := 0
@@ -77,7 +77,7 @@ func (d *Dir) excludeObsolete() (err error) {
 		}
 	}
 	for _, g := range log[:first] {
-		d.flaws.Obsolete = append(d.flaws.Obsolete, g.Slot)
+		d.problems.Obsolete = append(d.problems.Obsolete, g.FileNum)
 		d.unlink(g)
 		err = errors.Join(err, g.Close())
 	}
@@ -91,8 +91,8 @@ func IsUnreadable(err error) bool {
 }
 
 // AssumeChunks makes a file without a valid header readable as a chunk segment. It writes nothing.
-func (d *Dir) AssumeChunks(slot uint32, inc uint64) {
-	g := &File{dir: d, Slot: slot, Kind: Chunk, Inc: inc}
+func (d *Dir) AssumeChunks(fileNum uint32, useNum uint64) {
+	g := &File{dir: d, FileNum: fileNum, Kind: Chunk, UseNum: useNum}
 	g.File = d.fs.OpenLazily((*source)(g))
 	g.length.Store(uint32(d.cfg.Size))
 	d.mu.Lock()
@@ -100,20 +100,20 @@ func (d *Dir) AssumeChunks(slot uint32, inc uint64) {
 	d.link(g)
 }
 
-func (d *Dir) path(slot uint32) string { return vfs.Join(d.cfg.Path, Name(slot)) }
+func (d *Dir) path(fileNum uint32) string { return vfs.Join(d.cfg.Path, Name(fileNum)) }
 
-// loadOne returns the segment in a slot, or nil if its file is blank. e is its entry in the catalog, or zero.
-func (d *Dir) loadOne(slot uint32, e entry) (g *File, err error) {
+// loadOne returns the segment with this file number, or nil if its file is blank. e is its entry in the catalog, or zero.
+func (d *Dir) loadOne(fileNum uint32, e entry) (g *File, err error) {
 	isListed, length := e.kind != 0, d.cfg.Size
 	if isListed {
 		d.reliesOnCatalog = true
 	} else {
-		if e, length, err = d.readEntry(slot); err != nil || e.kind == 0 {
+		if e, length, err = d.readEntry(fileNum); err != nil || e.kind == 0 {
 			return nil, err
 		}
-		d.outdated[pageOf(slot)] = true
+		d.outdated[pageOf(fileNum)] = true
 	}
-	g = &File{dir: d, Slot: slot, Kind: e.kind, Inc: e.inc, floor: e.floor, follows: e.follows, begins: e.begins, first: e.first, allocated: e.allocated}
+	g = &File{dir: d, FileNum: fileNum, Kind: e.kind, UseNum: e.useNum, floor: e.floor, follows: e.follows, begins: e.begins, first: e.first, allocated: e.allocated}
 	g.File = d.fs.OpenLazily((*source)(g))
 	g.length.Store(uint32(length))
 	g.unconfirmed.Store(isListed)
@@ -121,15 +121,15 @@ func (d *Dir) loadOne(slot uint32, e entry) (g *File, err error) {
 }
 
 // readEntry describes a segment from its file. The entry is zero if the file is blank.
-func (d *Dir) readEntry(slot uint32) (e entry, length int64, err error) {
-	f, err := d.fs.OpenRW(d.path(slot))
+func (d *Dir) readEntry(fileNum uint32) (e entry, length int64, err error) {
+	f, err := d.fs.OpenRW(d.path(fileNum))
 	if err != nil {
 		return e, 0, err
 	}
-	h, length, blank, err := d.readHeader(f, slot)
+	h, length, blank, err := d.readHeader(f, fileNum)
 	if err = errors.Join(err, f.Close()); err != nil || blank {
 		return e, 0, err
 	}
-	info, err := d.fs.Stat(d.path(slot))
-	return entry{kind: h.Kind, inc: h.Incarnation, floor: h.Floor, follows: h.Follows, begins: h.Begins, allocated: uint32(info.Allocated)}, length, err
+	info, err := d.fs.Stat(d.path(fileNum))
+	return entry{kind: h.Kind, useNum: h.UseNum, floor: h.Floor, follows: h.Follows, begins: h.Begins, allocated: uint32(info.Allocated)}, length, err
 }

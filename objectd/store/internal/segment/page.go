@@ -10,25 +10,25 @@ import (
 )
 
 const (
-	// pageSlots is the number of slots in a page. Their largest entries fit in a block.
-	pageSlots = 64
-	pageMagic = "CATENACT"
+	// filesPerPage is the number of files in a page. Their largest entries fit in a block.
+	filesPerPage = 64
+	pageMagic    = "CATENACT"
 )
 
-func pageOf(slot uint32) uint32 { return slot / pageSlots }
+func pageOf(fileNum uint32) uint32 { return fileNum / filesPerPage }
 
-// entry is what the catalog has about a segment of full length: see File. Its kind is 0 if the slot is not listed.
+// entry is what the catalog has about a segment of full length: see File. Its kind is 0 if the file is not listed.
 type entry struct {
-	kind                       Kind
-	begins                     bool
-	allocated                  uint32
-	inc, floor, follows, first uint64
+	kind                          Kind
+	begins                        bool
+	allocated                     uint32
+	useNum, floor, follows, first uint64
 }
 
 // page is one block of the catalog.
-type page [pageSlots]entry
+type page [filesPerPage]entry
 
-// listed returns a bit for each slot with an entry.
+// listed returns a bit for each file with an entry.
 func (p *page) listed() (bits uint64) {
 	for i := range p {
 		if p[i].kind != 0 {
@@ -53,7 +53,7 @@ func (p *page) encode(store chain.StoreID, no uint32) []byte {
 		one.B = one.B[:0]
 		one.Uint(1, uint64(i))
 		one.Uint(2, uint64(e.kind))
-		one.Uint(3, e.inc)
+		one.Uint(3, e.useNum)
 		one.Uint(4, e.floor)
 		one.Uint(5, e.follows)
 		one.Bool(6, e.begins)
@@ -106,17 +106,17 @@ func (p *page) decodeEntry(b []byte) error {
 		}
 		return nil
 	})
-	if err != nil || v[1] >= pageSlots || v[2] < uint64(Free) || v[2] > uint64(Chunk) {
+	if err != nil || v[1] >= filesPerPage || v[2] < uint64(Free) || v[2] > uint64(Chunk) {
 		return format.ErrFields
 	}
-	p[v[1]] = entry{kind: Kind(v[2]), inc: v[3], floor: v[4], follows: v[5], begins: v[6] != 0, first: v[7], allocated: uint32(v[8])}
+	p[v[1]] = entry{kind: Kind(v[2]), useNum: v[3], floor: v[4], follows: v[5], begins: v[6] != 0, first: v[7], allocated: uint32(v[8])}
 	return nil
 }
 
 // readPages is the number of pages that a pageReader reads at once.
 const readPages = 256
 
-// pageReader looks up entries by ascending slot. A nil reader has none.
+// pageReader looks up entries by ascending file number. A nil reader has none.
 type pageReader struct {
 	f     vfs.File
 	store chain.StoreID
@@ -127,14 +127,14 @@ type pageReader struct {
 	current   page
 }
 
-func (r *pageReader) get(slot uint32) entry {
-	if r == nil || pageOf(slot) >= r.pages {
+func (r *pageReader) get(fileNum uint32) entry {
+	if r == nil || pageOf(fileNum) >= r.pages {
 		return entry{}
 	}
-	if no := pageOf(slot); r.buf == nil || no != r.no {
+	if no := pageOf(fileNum); r.buf == nil || no != r.no {
 		r.no, r.current = no, decodePage(r.block(no), r.store, no)
 	}
-	return r.current[slot%pageSlots]
+	return r.current[fileNum%filesPerPage]
 }
 
 func (r *pageReader) block(no uint32) []byte {

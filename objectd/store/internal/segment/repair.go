@@ -11,24 +11,24 @@ import (
 )
 
 // RewriteHeader writes both headers of a use of a segment again, durably. It returns its kind, or 0 if the use has ended.
-func (d *Dir) RewriteHeader(slot uint32, inc uint64) (Kind, error) {
-	g := d.Get(slot, inc)
+func (d *Dir) RewriteHeader(fileNum uint32, useNum uint64) (Kind, error) {
+	g := d.Get(fileNum, useNum)
 	if g == nil {
 		return 0, nil
 	}
 	g.headerMu.Lock()
 	defer g.headerMu.Unlock()
-	if now, _ := d.stable(slot); now != g || g.Inc != inc {
+	if now, _ := d.stable(fileNum); now != g || g.UseNum != useNum {
 		return 0, nil
 	}
-	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, Slot: slot, Incarnation: inc, Floor: g.floor, Follows: g.follows, Begins: g.begins}
+	h := Header{Kind: g.Kind, Size: d.cfg.Size, Store: d.cfg.Store, FileNum: fileNum, UseNum: useNum, Floor: g.floor, Follows: g.follows, Begins: g.begins}
 	return h.Kind, d.replaceHeader(g, h, func() {})
 }
 
 // RestoreHeader durably writes a header to a file in path that has no valid one. It leaves the second copy to Open,
 // which takes equal copies as proof that the first was synced.
 func RestoreHeader(fs vfs.FS, path string, h Header) error {
-	f, err := fs.OpenRW(vfs.Join(path, Name(h.Slot)))
+	f, err := fs.OpenRW(vfs.Join(path, Name(h.FileNum)))
 	if err != nil {
 		return err
 	}
@@ -39,22 +39,22 @@ func RestoreHeader(fs vfs.FS, path string, h Header) error {
 	return f.SyncData()
 }
 
-// Flaws lists the slots whose headers Open found damaged.
-type Flaws struct {
+// HeaderProblems lists the files whose headers Open found damaged.
+type HeaderProblems struct {
 	// Unreadable files have no valid header, and are not part of the Dir. Degraded ones have one valid copy.
 	Unreadable, Degraded []uint32
 	// Obsolete files are record segments that were already freed, oldest first. They are not part of a read-only Dir.
 	Obsolete []uint32
 }
 
-// Flaws returns the damage that Open found. Unless Config.ReadOnly is set, Open has repaired it.
-func (d *Dir) Flaws() Flaws { return d.flaws }
+// HeaderProblems returns the damage that Open found. Unless Config.ReadOnly is set, Open has repaired it.
+func (d *Dir) HeaderProblems() HeaderProblems { return d.problems }
 
-// SkipIncarnations makes later uses get incarnations above inc, which a lost file may have had.
-func (d *Dir) SkipIncarnations(inc uint64) {
+// SkipUseNums makes later uses get use numbers above useNum, which a lost file may have had.
+func (d *Dir) SkipUseNums(useNum uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.incarnation = max(d.incarnation, inc)
+	d.lastUseNum = max(d.lastUseNum, useNum)
 }
 
 // Identify returns the store and the segment size on which all valid headers in a directory agree.

@@ -8,8 +8,8 @@ import (
 	"catena/objectd/vfs"
 )
 
-// A slot is reused only after the file that had it before is removed.
-func TestSlotIsNotReusedBeforeItsFileIsRemoved(t *testing.T) {
+// A file number is reused only after the file that had it before is removed.
+func TestFileNumberIsNotReusedBeforeItsFileIsRemoved(t *testing.T) {
 	mem := vfs.NewMem()
 	var d *Dir
 	var next *File
@@ -31,5 +31,5 @@ func TestSlotIsNotReusedBeforeItsFileIsRemoved(t *testing.T) {
 	require.NotNil(t, next)
 	names, err := mem.List("seg")
 	require.NoError(t, err)
-	require.Equal(t, []string{Name(next.Slot)}, names)
+	require.Equal(t, []string{Name(next.FileNum)}, names)
 }

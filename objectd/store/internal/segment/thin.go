@@ -24,11 +24,11 @@ func (d *Dir) thinBytes() int64 { return min(max(d.cfg.Size/thinDivisor, minThin
 // isAlmostEmpty reports whether the store may have a thin segment. unused is the part of its files that is still unwritten.
 func (d *Dir) isAlmostEmpty(unused int64) bool {
 	_, bytes := d.Count()
-	return bytes-unused < d.thinBytes()/2 && !d.IsCrowded()
+	return bytes-unused < d.thinBytes()/2 && !d.IsLowOnSpace()
 }
 
-// IsCrowded reports whether the disk has room for only a few more segments.
-func (d *Dir) IsCrowded() bool { return !d.HasSpace(thinHeadroom, 0) }
+// IsLowOnSpace reports whether the disk has room for only a few more segments.
+func (d *Dir) IsLowOnSpace() bool { return !d.HasSpace(thinHeadroom, 0) }
 
 // metadataDivisor divides the segment size. The result is more than a file system adds to a thin segment for its own records.
 const metadataDivisor = 1024

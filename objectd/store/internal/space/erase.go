@@ -12,12 +12,12 @@ import (
 //
 // Erase does nothing and returns false unless these are exactly the live extents. They differ if chunks were written or removed
 // since the scan, or if a reader or a crash may still need a removed one. A segment that was freed counts as erased.
-func (s *Space) Erase(slot uint32, inc uint64, found []Extent) (ok bool, err error) {
+func (s *Space) Erase(fileNum uint32, useNum uint64, found []Extent) (ok bool, err error) {
 	slices.SortFunc(found, func(a, b Extent) int { return cmp.Compare(a.Off, b.Off) })
 	found = slices.Compact(found) // clones share an extent
-	c := s.holdIfExact(slot, inc, found)
+	c := s.holdIfExact(fileNum, useNum, found)
 	if c == nil {
-		return s.cfg.Segments.Get(slot, inc) == nil, nil
+		return s.cfg.Segments.Get(fileNum, useNum) == nil, nil
 	}
 	err = c.Zero(rangesBetween(found, c.Length()))
 	s.mu.Lock()
@@ -28,15 +28,15 @@ func (s *Space) Erase(slot uint32, inc uint64, found []Extent) (ok bool, err err
 
 // holdIfExact closes a segment. If it has exactly these live extents, holdIfExact returns it, and counts another one so that
 // it is not freed.
-func (s *Space) holdIfExact(slot uint32, inc uint64, extents []Extent) *chunkSegment {
+func (s *Space) holdIfExact(fileNum uint32, useNum uint64, extents []Extent) *chunkSegment {
 	var sum Sum
 	for _, e := range extents {
 		sum.add(e, 1)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.segs[slot]
-	if c == nil || c.Inc != inc {
+	c := s.segs[fileNum]
+	if c == nil || c.UseNum != useNum {
 		return nil
 	}
 	s.setNext(c, s.cfg.Segments.SegmentSize())

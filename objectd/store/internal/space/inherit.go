@@ -7,7 +7,7 @@ import (
 	"catena/objectd/store/internal/segment"
 )
 
-// A segment is inherited from the start of the store until a census has confirmed its counts. They may come from the rows, and a wrong
+// A segment is inherited from the start of the store until a recount has confirmed its counts. They may come from the rows, and a wrong
 // one could cost live chunks. So an inherited segment gets no chunk and no hole, and is not freed.
 
 // Inherit adds the existing chunk segments, and keeps counts.Shared. chunks is the number of sealed and quarantined chunks.
@@ -36,21 +36,21 @@ func (c *chunkSegment) excess(extents Sum) int64 {
 	return max(c.Allocated()-int64(extents.Padded)-segment.HeaderBytes-metadataBytes, 0)
 }
 
-// toleratedSegments is the excess of the inherited segments that is not worth a census, in segments. Most starts find a little.
+// toleratedSegments is the excess of the inherited segments that is not worth a recount, in segments. Most starts find a little.
 const toleratedSegments = 16
 
-// AwaitsCensus reports whether Confirm would free space.
-func (s *Space) AwaitsCensus() bool {
+// AwaitsRecount reports whether Confirm would free space.
+func (s *Space) AwaitsRecount() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.held) > 0 || s.inheritedExcess > toleratedSegments*s.cfg.Segments.SegmentSize()
 }
 
-// Confirm ends the inheritance, after a census has agreed with the counts. No record after the number no has removed a chunk that
-// the census lacks, and no reader after the generation gen can see one.
+// Confirm ends the inheritance, after a recount has agreed with the counts. No record after the number no has removed a chunk that
+// the recount lacks, and no reader after the generation gen can see one.
 //
-// Only a census from BeginCensus lets segments get further chunks. It must precede all removals.
-func (s *Space) Confirm(census *Census, no, gen uint64) {
+// Only a counter from NewCounter lets segments get further chunks. It must precede all removals.
+func (s *Space) Confirm(counter *ExtentCounter, no, gen uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	size := s.cfg.Segments.SegmentSize()
@@ -58,12 +58,12 @@ func (s *Space) Confirm(census *Census, no, gen uint64) {
 		if !c.isInherited {
 			continue
 		}
-		found := census.segments[c.use()]
+		found := counter.segments[c.use()]
 		if found == nil {
 			found = &countedSegment{end: segment.HeaderBytes}
 		}
 		// No chunk may be written to a hole, for which a full disk may have no space.
-		staysOpen := census.isExact && c.Allocated() >= c.Length()
+		staysOpen := counter.isExact && c.Allocated() >= c.Length()
 		if staysOpen {
 			c.next, c.mayHaveHoles = found.end, true
 			s.room += size - c.next

@@ -18,7 +18,7 @@ func (s *Space) MakeRoom() (punched bool, err error) {
 	taken := s.takeForHoles()
 	defer s.putBack(taken)
 	for i, e := range taken {
-		err := s.cfg.Segments.Get(e.Slot, e.Inc).PunchHole(e.Off, format.Align(int64(e.N)))
+		err := s.cfg.Segments.Get(e.FileNum, e.UseNum).PunchHole(e.Off, format.Align(int64(e.N)))
 		switch {
 		case err == nil:
 			taken[i].isPunched, punched = true, true

@@ -18,7 +18,7 @@ func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err e
 	holes := joinAdjacent(append(s.unpunched, s.takeFreeable(position)...))
 	s.unpunched = nil
 	for _, e := range holes {
-		g := s.cfg.Segments.Get(e.Slot, e.Inc)
+		g := s.cfg.Segments.Get(e.FileNum, e.UseNum)
 		if g == nil {
 			continue
 		}
@@ -44,7 +44,7 @@ func (s *Space) Reclaim(position, completed uint64, keep int) (freed bool, err e
 
 // joinAdjacent sorts extents, and joins those that touch. Chunks that were written together are often removed together.
 func joinAdjacent(extents []Extent) (joined []Extent) {
-	slices.SortFunc(extents, func(a, b Extent) int { return cmp.Or(cmp.Compare(a.Inc, b.Inc), cmp.Compare(a.Off, b.Off)) })
+	slices.SortFunc(extents, func(a, b Extent) int { return cmp.Or(cmp.Compare(a.UseNum, b.UseNum), cmp.Compare(a.Off, b.Off)) })
 	for _, e := range extents {
 		if last := len(joined) - 1; last >= 0 && joined[last].Use() == e.Use() && e.Off <= joined[last].end() {
 			joined[last].N = uint32(max(e.end(), joined[last].end()) - joined[last].Off)
@@ -67,12 +67,12 @@ func (s *Space) takeFreeable(position uint64) []Extent {
 			keep = append(keep, f)
 			continue
 		}
-		s.addLive(s.segs[f.Slot], -1)
+		s.addLive(s.segs[f.FileNum], -1)
 		out = append(out, f.Extent)
 	}
 	clear(s.freeing[len(keep):])
 	s.freeing = keep
-	out = slices.DeleteFunc(out, func(e Extent) bool { return s.segs[e.Slot].live <= 0 })
+	out = slices.DeleteFunc(out, func(e Extent) bool { return s.segs[e.FileNum].live <= 0 })
 	return append(out, s.takeShortEnds(out)...)
 }
 
@@ -81,7 +81,7 @@ func (s *Space) takeFreeable(position uint64) []Extent {
 func (s *Space) takeShortEnds(holes []Extent) (ends []Extent) {
 	size := s.cfg.Segments.SegmentSize()
 	for _, e := range holes {
-		c := s.segs[e.Slot]
+		c := s.segs[e.FileNum]
 		if room := size - c.next; room > 0 && room < (size-segment.HeaderBytes)/8 && c.reservations == 0 && c.Length() == size {
 			ends = append(ends, c.extent(c.next, size))
 			s.setNext(c, size)
@@ -97,12 +97,12 @@ func (s *Space) takeEmpty(position, completed uint64) []*segment.File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*segment.File
-	for slot, since := range s.empty {
-		if s.empty[slot] = cmp.Or(since, completed+1); s.empty[slot] <= position {
-			c := s.segs[slot]
+	for fileNum, since := range s.empty {
+		if s.empty[fileNum] = cmp.Or(since, completed+1); s.empty[fileNum] <= position {
+			c := s.segs[fileNum]
 			s.setNext(c, s.cfg.Segments.SegmentSize())
-			delete(s.segs, slot)
-			delete(s.empty, slot)
+			delete(s.segs, fileNum)
+			delete(s.empty, fileNum)
 			out = append(out, c.File)
 		}
 	}

@@ -75,12 +75,12 @@ func (s *Space) closeIfSparse(c *chunkSegment) {
 }
 
 func (c *chunkSegment) extent(from, to int64) Extent {
-	return Extent{Slot: c.Slot, Inc: c.Inc, Off: from, N: uint32(to - from)}
+	return Extent{FileNum: c.FileNum, UseNum: c.UseNum, Off: from, N: uint32(to - from)}
 }
 
 // reserveIn allocates the next extent of a segment. The caller holds mu.
 func (s *Space) reserveIn(c *chunkSegment, n uint32, direct bool) Extent {
-	e := Extent{Slot: c.Slot, Inc: c.Inc, Off: c.next, N: n}
+	e := Extent{FileNum: c.FileNum, UseNum: c.UseNum, Off: c.next, N: n}
 	s.removeFromRoomList(c)
 	c.direct = direct
 	s.setNext(c, c.next+format.Align(int64(n)))
@@ -94,7 +94,7 @@ func (s *Space) reserveIn(c *chunkSegment, n uint32, direct bool) Extent {
 type roomList []*chunkSegment
 
 func fullestFirst(a, b *chunkSegment) int {
-	return cmp.Or(cmp.Compare(b.next, a.next), cmp.Compare(a.Slot, b.Slot))
+	return cmp.Or(cmp.Compare(b.next, a.next), cmp.Compare(a.FileNum, b.FileNum))
 }
 
 // upTo returns the segments whose next extent begins at offset or before it.

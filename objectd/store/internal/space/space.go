@@ -11,10 +11,10 @@ import (
 
 // Extent is the location of a chunk's content, which is contiguous in a chunk segment.
 type Extent struct {
-	Slot uint32
-	Inc  uint64
-	Off  int64
-	N    uint32
+	FileNum uint32
+	UseNum  uint64
+	Off     int64
+	N       uint32
 }
 
 // Config configures a Space. All fields are required.
@@ -39,7 +39,7 @@ type Space struct {
 	stats Stats
 	// shared counts the references to an extent beyond the first. Most have none, so a chunk takes no memory.
 	shared map[ExtentID]int
-	// empty has the slots of the segments without live extents. The value is the number of the next record when Reclaim first
+	// empty has the file numbers of the segments without live extents. The value is the number of the next record when Reclaim first
 	// saw that, or 0.
 	empty map[uint32]uint64
 	// room is the sum of the space after next in all segments.
@@ -78,16 +78,16 @@ type Stats struct {
 
 // ExtentID identifies an extent by its beginning.
 type ExtentID struct {
-	Slot uint32
-	Inc  uint64
-	Off  int64
+	FileNum uint32
+	UseNum  uint64
+	Off     int64
 }
 
 // ID returns the id of the extent.
-func (e Extent) ID() ExtentID { return ExtentID{e.Slot, e.Inc, e.Off} }
+func (e Extent) ID() ExtentID { return ExtentID{e.FileNum, e.UseNum, e.Off} }
 
 // Use returns the segment of the extent.
-func (e Extent) Use() segment.Use { return segment.Use{Slot: e.Slot, Inc: e.Inc} }
+func (e Extent) Use() segment.Use { return segment.Use{FileNum: e.FileNum, UseNum: e.UseNum} }
 
 type freedExtent struct {
 	Extent
@@ -115,7 +115,7 @@ type chunkSegment struct {
 	sealed Sum
 }
 
-func (c *chunkSegment) use() segment.Use { return segment.Use{Slot: c.Slot, Inc: c.Inc} }
+func (c *chunkSegment) use() segment.Use { return segment.Use{FileNum: c.FileNum, UseNum: c.UseNum} }
 
 // New returns a space without segments. If chunk segments exist, the caller must call Inherit before it reserves or removes any.
 func New(cfg Config) *Space {
@@ -124,7 +124,7 @@ func New(cfg Config) *Space {
 
 // add adds a segment, but not to a roomList. The caller holds mu.
 func (s *Space) add(c *chunkSegment) {
-	s.segs[c.Slot] = c
+	s.segs[c.FileNum] = c
 	s.room += s.cfg.Segments.SegmentSize() - c.next
 	s.addLive(c, 0)
 }
@@ -132,9 +132,9 @@ func (s *Space) add(c *chunkSegment) {
 // addLive changes the number of live extents. The caller holds mu.
 func (s *Space) addLive(c *chunkSegment, n int32) {
 	if c.live += n; c.live > 0 {
-		delete(s.empty, c.Slot)
+		delete(s.empty, c.FileNum)
 	} else {
-		s.empty[c.Slot] = 0
+		s.empty[c.FileNum] = 0
 	}
 }
 
@@ -163,7 +163,7 @@ func (s *Space) Release(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stats.Reserved -= int64(e.N)
-	c := s.segs[e.Slot]
+	c := s.segs[e.FileNum]
 	c.reservations--
 	if c.next == e.Off+format.Align(int64(e.N)) {
 		s.setNext(c, e.Off)
@@ -181,11 +181,11 @@ func (s *Space) Release(e Extent) {
 func (s *Space) Seal(e Extent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.segs[e.Slot].sealed.add(e, 1)
+	s.segs[e.FileNum].sealed.add(e, 1)
 	s.stats.Chunks++
 	s.stats.Bytes += int64(e.N)
 	s.stats.Reserved -= int64(e.N)
-	s.segs[e.Slot].reservations--
+	s.segs[e.FileNum].reservations--
 }
 
 // Ref adds a reference to an extent, for a clone.
@@ -228,8 +228,8 @@ func (s *Space) Unref(e Extent, no, gen uint64) {
 		}
 		return
 	}
-	c := s.segs[e.Slot]
-	if c == nil || c.Inc != e.Inc {
+	c := s.segs[e.FileNum]
+	if c == nil || c.UseNum != e.UseNum {
 		return
 	}
 	c.sealed.add(e, -1)

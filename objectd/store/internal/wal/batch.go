@@ -26,7 +26,7 @@ type BatchHeader struct {
 }
 
 // Put encodes the header to the start of b, for a batch at offset off of a segment.
-func (h *BatchHeader) Put(b []byte, incarnation uint64, off int64) {
+func (h *BatchHeader) Put(b []byte, useNum uint64, off int64) {
 	clear(b[:BatchHeaderSize])
 	binary.LittleEndian.PutUint32(b, batchMagic)
 	b[4] = format.Version
@@ -40,14 +40,14 @@ func (h *BatchHeader) Put(b []byte, incarnation uint64, off int64) {
 	binary.LittleEndian.PutUint32(b[16:], h.Count)
 	binary.LittleEndian.PutUint64(b[20:], h.First)
 	binary.LittleEndian.PutUint64(b[28:], h.SyncedTo)
-	binary.LittleEndian.PutUint32(b[44:], format.Sum(format.Seed(incarnation, uint64(off)), b[:44]))
+	binary.LittleEndian.PutUint32(b[44:], format.Sum(format.Seed(useNum, uint64(off)), b[:44]))
 }
 
 // ReadBatchHeader decodes a batch header. ok is false unless the header belongs to this use of
 // the segment and to this offset.
-func ReadBatchHeader(b []byte, incarnation uint64, off int64) (h BatchHeader, ok bool, err error) {
+func ReadBatchHeader(b []byte, useNum uint64, off int64) (h BatchHeader, ok bool, err error) {
 	if len(b) < BatchHeaderSize || binary.LittleEndian.Uint32(b) != batchMagic ||
-		binary.LittleEndian.Uint32(b[44:]) != format.Sum(format.Seed(incarnation, uint64(off)), b[:44]) {
+		binary.LittleEndian.Uint32(b[44:]) != format.Sum(format.Seed(useNum, uint64(off)), b[:44]) {
 		return h, false, nil
 	}
 	// Byte 4 is the version, 5 compatible and 6 incompatible flags, 8 the kind of batch, 9

@@ -78,7 +78,7 @@ func (rp *replay) checkEnd(g *logSegment, off int64) error {
 }
 
 func damage(g *logSegment, off int64, why string) error {
-	return &storeerr.Error{Kind: storeerr.Damaged, Op: "replay", Detail: fmt.Sprintf("%s at %d: %s", segment.Name(g.Slot), off, why)}
+	return &storeerr.Error{Kind: storeerr.Damaged, Op: "replay", Detail: fmt.Sprintf("%s at %d: %s", segment.Name(g.FileNum), off, why)}
 }
 
 // findSynced looks for batch headers of this use of the segment in every block from off. It
@@ -92,7 +92,7 @@ func findSynced(g *logSegment, off int64) (synced uint64, afterMark bool, err er
 			return 0, false, err
 		}
 		for i := 0; i < len(b); i += format.Block {
-			h, ok, err := ReadBatchHeader(b[i:], g.Inc, off+int64(i))
+			h, ok, err := ReadBatchHeader(b[i:], g.UseNum, off+int64(i))
 			if err != nil {
 				return 0, false, err
 			}

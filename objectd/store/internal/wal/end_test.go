@@ -17,7 +17,7 @@ import (
 
 // seglay describes a handwritten record segment.
 type seglay struct {
-	inc     uint64
+	useNum  uint64
 	batches []batchlay
 	marked  bool
 	// garbage is written at the position of the next batch.
@@ -30,7 +30,7 @@ type batchlay struct {
 	records         []text
 }
 
-// lay creates record segments in slots 1, 2, ...
+// lay creates record segments in the files 1, 2, ...
 func lay(t *testing.T, fs vfs.FS, segs ...seglay) {
 	t.Helper()
 	require.NoError(t, fs.MkdirAll("seg"))
@@ -38,15 +38,15 @@ func lay(t *testing.T, fs vfs.FS, segs ...seglay) {
 		f, err := fs.Create(vfs.Join("seg", segment.Name(uint32(i+1))))
 		require.NoError(t, err)
 		require.NoError(t, f.Preallocate(segmentSize))
-		putHeader(t, f, segment.Header{Kind: segment.Record, Size: segmentSize, Store: store, Slot: uint32(i + 1), Incarnation: l.inc})
-		g := newLogSegment(&segment.File{File: f, Slot: uint32(i + 1), Inc: l.inc})
+		putHeader(t, f, segment.Header{Kind: segment.Record, Size: segmentSize, Store: store, FileNum: uint32(i + 1), UseNum: l.useNum})
+		g := newLogSegment(&segment.File{File: f, FileNum: uint32(i + 1), UseNum: l.useNum})
 		for _, b := range l.batches {
 			buf := make([]byte, BatchHeaderSize)
 			for j, r := range b.records {
-				buf, _ = AppendRecord(buf, r, b.first+uint64(j), l.inc, g.end)
+				buf, _ = AppendRecord(buf, r, b.first+uint64(j), l.useNum, g.end)
 			}
 			h := BatchHeader{Length: uint32(len(buf) - BatchHeaderSize), Count: uint32(len(b.records)), First: b.first, SyncedTo: b.syncedTo, AfterMark: b.afterMark}
-			h.Put(buf, l.inc, g.end)
+			h.Put(buf, l.useNum, g.end)
 			_, err := f.WriteAt(buf, g.end)
 			require.NoError(t, err)
 			g.noteBatch(h, g.end, segmentSize)
@@ -76,9 +76,9 @@ func putHeader(t *testing.T, f vfs.File, h segment.Header) {
 }
 
 // overwrite changes bytes of the first segment.
-func overwrite(t *testing.T, fs vfs.FS, slot uint32, off int64, b []byte) {
+func overwrite(t *testing.T, fs vfs.FS, fileNum uint32, off int64, b []byte) {
 	t.Helper()
-	f, err := fs.OpenRW(vfs.Join("seg", segment.Name(slot)))
+	f, err := fs.OpenRW(vfs.Join("seg", segment.Name(fileNum)))
 	require.NoError(t, err)
 	_, err = f.WriteAt(b, off)
 	require.NoError(t, err)
@@ -89,7 +89,7 @@ func TestD1RecordsBeyondTheEndDoNotComeBack(t *testing.T) {
 	// Records 1 and 2 in the first segment and 3 in the second were not synced. A crash kept
 	// only 3.
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1}, seglay{inc: 2, batches: []batchlay{{first: 3, records: []text{"old 3"}}}})
+	lay(t, fs, seglay{useNum: 1}, seglay{useNum: 2, batches: []batchlay{{first: 3, records: []text{"old 3"}}}})
 	l := open(t, fs)
 	require.Empty(t, l.got, "the log ends before record 3")
 	require.NoError(t, l.append("1"))
@@ -103,7 +103,7 @@ func TestD2TheEndThatAReplayFoundIsFinal(t *testing.T) {
 	// The first segment ends with a torn record after a crash. Then a new record 3 is
 	// acknowledged in the second segment.
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}, garbage: []byte("torn")})
+	lay(t, fs, seglay{useNum: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}, garbage: []byte("torn")})
 	l := open(t, fs)
 	require.NoError(t, l.append("3"))
 	l = open(t, fs.CrashClone(0, 1))
@@ -115,8 +115,8 @@ func TestD2TheEndThatAReplayFoundIsFinal(t *testing.T) {
 // and neither this empty segment nor any later one was ever recycled.
 func TestSegmentWithOnlyATornBatchIsFreed(t *testing.T) {
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, marked: true, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
-		seglay{inc: 2, batches: []batchlay{{first: 3, syncedTo: 2, afterMark: true, records: []text{"torn"}}}})
+	lay(t, fs, seglay{useNum: 1, marked: true, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
+		seglay{useNum: 2, batches: []batchlay{{first: 3, syncedTo: 2, afterMark: true, records: []text{"torn"}}}})
 	overwrite(t, fs, 2, segment.HeaderBytes+BatchHeaderSize, make([]byte, 8))
 	l := open(t, fs)
 	require.Equal(t, []string{"1", "2"}, l.got)
@@ -127,7 +127,7 @@ func TestSegmentWithOnlyATornBatchIsFreed(t *testing.T) {
 func TestD3AnEmptySegmentDoesNotEndTheLog(t *testing.T) {
 	// The second segment was prepared but is empty. Later records are in other segments.
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}}, seglay{inc: 2})
+	lay(t, fs, seglay{useNum: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}}, seglay{useNum: 2})
 	want := []string{"1", "2"}
 	for _, next := range []text{"3", "4", "5", "6"} {
 		l := open(t, fs)
@@ -145,8 +145,8 @@ func TestD3AnEmptySegmentDoesNotEndTheLog(t *testing.T) {
 // seemed to begin at record 1.
 func TestFirstRecordAfterAnEmptySegment(t *testing.T) {
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, marked: true},
-		seglay{inc: 2, batches: []batchlay{{first: 5, syncedTo: 4, afterMark: true, records: []text{"5"}}}})
+	lay(t, fs, seglay{useNum: 1, marked: true},
+		seglay{useNum: 2, batches: []batchlay{{first: 5, syncedTo: 4, afterMark: true, records: []text{"5"}}}})
 	l := open(t, fs)
 	require.EqualValues(t, 5, l.First())
 	require.Equal(t, []string{"5"}, l.got)
@@ -156,8 +156,8 @@ func TestFirstRecordAfterAnEmptySegment(t *testing.T) {
 func TestLostEndMarkAloneIsSkipped(t *testing.T) {
 	fs := vfs.NewMem()
 	lay(t, fs,
-		seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
-		seglay{inc: 2, batches: []batchlay{{first: 3, syncedTo: 2, afterMark: true, records: []text{"3"}}}})
+		seglay{useNum: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
+		seglay{useNum: 2, batches: []batchlay{{first: 3, syncedTo: 2, afterMark: true, records: []text{"3"}}}})
 	l := open(t, fs)
 	require.Equal(t, []string{"1", "2", "3"}, l.got)
 	require.Equal(t, 1, l.skipped)
@@ -167,8 +167,8 @@ func TestLostEndMarkAloneIsSkipped(t *testing.T) {
 func TestLostEndMarkAndRecordIsDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	lay(t, fs,
-		seglay{inc: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
-		seglay{inc: 2, batches: []batchlay{{first: 4, syncedTo: 2, afterMark: true, records: []text{"4"}}}})
+		seglay{useNum: 1, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}},
+		seglay{useNum: 2, batches: []batchlay{{first: 4, syncedTo: 2, afterMark: true, records: []text{"4"}}}})
 	_, err := tryOpen(t, fs)
 	require.ErrorIs(t, err, storeerr.Damaged)
 	require.ErrorContains(t, err, "end mark is missing")
@@ -176,7 +176,7 @@ func TestLostEndMarkAndRecordIsDamage(t *testing.T) {
 
 func TestInvalidSyncedRecordIsDamage(t *testing.T) {
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, batches: []batchlay{
+	lay(t, fs, seglay{useNum: 1, batches: []batchlay{
 		{first: 1, records: []text{"1"}}, {first: 2, syncedTo: 1, records: []text{"2"}}, {first: 3, syncedTo: 2, records: []text{"3"}}}})
 	overwrite(t, fs, 1, segment.HeaderBytes+format.Block+BatchHeaderSize+recordHeader, []byte{0xff})
 	_, err := tryOpen(t, fs)
@@ -186,7 +186,7 @@ func TestInvalidSyncedRecordIsDamage(t *testing.T) {
 
 func TestMissingRecordBeforeAnEndMarkIsDamage(t *testing.T) {
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 1, marked: true, batches: []batchlay{
+	lay(t, fs, seglay{useNum: 1, marked: true, batches: []batchlay{
 		{first: 1, records: []text{"1"}}, {first: 2, records: []text{"2"}}}})
 	// The mark's syncedTo is 0 here, so only the gap shows the damage.
 	overwrite(t, fs, 1, segment.HeaderBytes+format.Block, make([]byte, format.Block))
@@ -196,19 +196,19 @@ func TestMissingRecordBeforeAnEndMarkIsDamage(t *testing.T) {
 
 func TestBatchesOfAnEarlierUseAreInvalid(t *testing.T) {
 	// The old batches are at the right offsets and have the expected record numbers. Only the
-	// incarnation is different.
+	// use number is different.
 	fs := vfs.NewMem()
-	lay(t, fs, seglay{inc: 7, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}})
+	lay(t, fs, seglay{useNum: 7, batches: []batchlay{{first: 1, records: []text{"1", "2"}}}})
 	f, err := fs.OpenRW(vfs.Join("seg", segment.Name(1)))
 	require.NoError(t, err)
-	putHeader(t, f, segment.Header{Kind: segment.Record, Size: segmentSize, Store: store, Slot: 1, Incarnation: 8})
+	putHeader(t, f, segment.Header{Kind: segment.Record, Size: segmentSize, Store: store, FileNum: 1, UseNum: 8})
 	l := open(t, fs)
 	require.Empty(t, l.got)
 	l.close(t)
 }
 
 func TestHeaderIsSyncedBeforeTheFirstBatch(t *testing.T) {
-	// Otherwise a crash could lose the header but keep a batch, and the incarnation would be
+	// Otherwise a crash could lose the header but keep a batch, and the use number would be
 	// used twice.
 	tr := vfs.NewTrace(vfs.NewMem(), vfs.OpWrite|vfs.OpSyncs)
 	l := open(t, tr)

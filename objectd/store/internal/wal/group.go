@@ -30,7 +30,7 @@ func (l *Log) split(it Item) (parts []Item) {
 		if i > from && part.size+n > l.maxGroup() {
 			part.Records, part.Done = it.Records[from:i], nil
 			parts = append(parts, part)
-			part, from = Item{Done: it.Done, Bulk: it.Bulk, Vital: it.Vital}, i
+			part, from = Item{Done: it.Done, Bulk: it.Bulk, BlocksReads: it.BlocksReads}, i
 		}
 		part.size += n
 	}

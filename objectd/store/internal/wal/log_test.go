@@ -23,10 +23,10 @@ var store = chain.StoreID{1}
 // text is a record whose fields are its text.
 type text string
 
-func (r text) Size() int64                                         { return recordHeader + int64(len(r)) }
-func (r text) AppendFields(b []byte, inc uint64, off int64) []byte { return append(b, r...) }
-func (r text) AppendPayload(b []byte) []byte                       { return b }
-func (r text) Placed(no uint64, payload Place)                     {}
+func (r text) Size() int64                                            { return recordHeader + int64(len(r)) }
+func (r text) AppendFields(b []byte, useNum uint64, off int64) []byte { return append(b, r...) }
+func (r text) AppendPayload(b []byte) []byte                          { return b }
+func (r text) Placed(no uint64, payload Place)                        {}
 
 // testLog is an open log and the records that it had when it was opened.
 type testLog struct {
@@ -122,7 +122,7 @@ func TestFreeOldest(t *testing.T) {
 		require.NoError(t, l.append(text(make([]byte, 60_000))))
 	}
 	ended := l.Ended(11)
-	require.NoError(t, l.FreeOldest(l.segs[1].Inc))
+	require.NoError(t, l.FreeOldest(l.segs[1].UseNum))
 	require.Equal(t, ended[1:], l.Ended(11))
 	first := l.First()
 	require.Greater(t, first, uint64(1))

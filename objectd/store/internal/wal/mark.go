@@ -30,10 +30,10 @@ func appendMark(b []byte, g *logSegment) []byte {
 		entry.Uint(2, x.first)
 		e.Raw(3, entry.B)
 	}
-	binary.LittleEndian.PutUint32(e.B[start:], format.Sum(format.Seed(g.Inc, uint64(g.end)), e.B[start+4:]))
+	binary.LittleEndian.PutUint32(e.B[start:], format.Sum(format.Seed(g.UseNum, uint64(g.end)), e.B[start+4:]))
 	return e.B
 }
 
-func markOK(b []byte, inc uint64, off int64) bool {
-	return len(b) >= 4 && binary.LittleEndian.Uint32(b) == format.Sum(format.Seed(inc, uint64(off)), b[4:])
+func markOK(b []byte, useNum uint64, off int64) bool {
+	return len(b) >= 4 && binary.LittleEndian.Uint32(b) == format.Sum(format.Seed(useNum, uint64(off)), b[4:])
 }

@@ -59,7 +59,7 @@ func (g *logSegment) readFirst() error {
 	if err != nil {
 		return err
 	}
-	h, ok, err := ReadBatchHeader(b, g.Inc, segment.HeaderBytes)
+	h, ok, err := ReadBatchHeader(b, g.UseNum, segment.HeaderBytes)
 	if g.marked = ok && h.Mark; ok && !h.Mark && h.Count > 0 {
 		g.first, g.afterMark = h.First, h.AfterMark
 	}

@@ -23,8 +23,8 @@ type Item struct {
 	// Prepare, if set, completes the records just before they are encoded. Everything before
 	// them is durable and published then.
 	Prepare func()
-	// Vital is set if reads stop until the item is durable: see vital.go.
-	Vital bool
+	// BlocksReads is set if reads stop until the item is durable: see unblock.go.
+	BlocksReads bool
 	// urgent is set for items of maintenance, which may use the last free segment.
 	urgent bool
 	// size is an upper bound of the size of Records, or 0 if the item is refused.

@@ -16,22 +16,22 @@ func MaxRecord(segmentSize int64) int64 {
 }
 
 // Place is the location of a record's payload, or of a part of it. The checksum is seeded with the
-// incarnation and the offset.
+// use number and the offset.
 type Place struct {
-	Slot uint32
+	FileNum uint32
 	// Head is the length of the record before Off. It is 0 for a part, and is not stored.
-	Head uint32
-	Inc  uint64
-	Off  int64
-	N    uint32
-	CRC  uint32
+	Head   uint32
+	UseNum uint64
+	Off    int64
+	N      uint32
+	CRC    uint32
 }
 
-// Flaw returns 0 if b is what was written to the place. Otherwise it returns the difference between their
+// CRCDiff returns 0 if b is what was written to the place. Otherwise it returns the difference between their
 // checksums. A CRC is linear, so the difference does not depend on the seed, and is the same wherever b is
 // stored.
-func (p Place) Flaw(b []byte) uint32 {
-	return format.Sum(format.Seed(p.Inc, uint64(p.Off)), b) ^ p.CRC
+func (p Place) CRCDiff(b []byte) uint32 {
+	return format.Sum(format.Seed(p.UseNum, uint64(p.Off)), b) ^ p.CRC
 }
 
 // Encoder encodes a record.
@@ -39,9 +39,9 @@ type Encoder interface {
 	// Size returns an upper bound of the record's size, including its header, once Item.Prepare has completed it.
 	Size() int64
 	// AppendFields appends the fields to b. The payload will follow them. b[0] is at offset off
-	// of a segment with incarnation inc. AppendFields may be called again with another
+	// of a segment with the number useNum. AppendFields may be called again with another
 	// position, if the record does not fit in the segment.
-	AppendFields(b []byte, inc uint64, off int64) []byte
+	AppendFields(b []byte, useNum uint64, off int64) []byte
 	// AppendPayload appends the payload to b.
 	AppendPayload(b []byte) []byte
 	// Placed sets the record's number and the location of its payload.
@@ -60,28 +60,28 @@ type Record struct {
 	Damaged bool
 }
 
-// AppendRecord encodes a record with number no, for the segment with incarnation inc. off is
+// AppendRecord encodes a record with number no, for the segment with the number useNum. off is
 // the offset of b[0] in the segment.
-func AppendRecord(b []byte, r Encoder, no, inc uint64, off int64) (record []byte, payload Place) {
+func AppendRecord(b []byte, r Encoder, no, useNum uint64, off int64) (record []byte, payload Place) {
 	start := len(b)
 	b = append(b, make([]byte, recordHeader)...)
-	b = r.AppendFields(b, inc, off)
+	b = r.AppendFields(b, useNum, off)
 	fields := len(b) - start - recordHeader
 	at := off + int64(len(b))
 	b = r.AppendPayload(b)
 	pay := b[start+recordHeader+fields:]
-	payload = Place{Head: uint32(recordHeader + fields), Inc: inc, Off: at, N: uint32(len(pay)), CRC: format.Sum(format.Seed(inc, uint64(at)), pay)}
+	payload = Place{Head: uint32(recordHeader + fields), UseNum: useNum, Off: at, N: uint32(len(pay)), CRC: format.Sum(format.Seed(useNum, uint64(at)), pay)}
 	h := b[start:]
 	binary.LittleEndian.PutUint32(h, uint32(fields))
 	binary.LittleEndian.PutUint32(h[4:], payload.N)
 	binary.LittleEndian.PutUint32(h[8:], payload.CRC)
-	binary.LittleEndian.PutUint32(h[12:], format.Sum(format.Sum(format.Seed(inc, no), h[:12]), h[recordHeader:recordHeader+fields]))
+	binary.LittleEndian.PutUint32(h[12:], format.Sum(format.Sum(format.Seed(useNum, no), h[:12]), h[recordHeader:recordHeader+fields]))
 	return b, payload
 }
 
 // ReadRecord reads the record at the start of b. off is the offset of b in the segment. n is the
 // length of the record, or 0 if there is no valid record with this number.
-func ReadRecord(b []byte, no, inc uint64, off int64) (r Record, n int) {
+func ReadRecord(b []byte, no, useNum uint64, off int64) (r Record, n int) {
 	if len(b) < recordHeader {
 		return r, 0
 	}
@@ -91,10 +91,10 @@ func ReadRecord(b []byte, no, inc uint64, off int64) (r Record, n int) {
 		return r, 0
 	}
 	r = Record{No: no, Fields: b[recordHeader : recordHeader+fields], Payload: b[recordHeader+fields : total]}
-	if binary.LittleEndian.Uint32(b[12:]) != format.Sum(format.Sum(format.Seed(inc, no), b[:12]), r.Fields) {
+	if binary.LittleEndian.Uint32(b[12:]) != format.Sum(format.Sum(format.Seed(useNum, no), b[:12]), r.Fields) {
 		return r, 0
 	}
-	r.At = Place{Head: uint32(recordHeader + fields), Inc: inc, Off: off + recordHeader + fields, N: uint32(pay), CRC: binary.LittleEndian.Uint32(b[8:])}
-	r.Damaged = r.At.Flaw(r.Payload) != 0
+	r.At = Place{Head: uint32(recordHeader + fields), UseNum: useNum, Off: off + recordHeader + fields, N: uint32(pay), CRC: binary.LittleEndian.Uint32(b[8:])}
+	r.Damaged = r.At.CRCDiff(r.Payload) != 0
 	return r, int(total)
 }

@@ -5,11 +5,11 @@ import (
 	"catena/objectd/store/internal/segment"
 )
 
-// RotatePast makes the next record begin a new segment, if the active one has at most this incarnation.
+// RotatePast makes the next record begin a new segment, if the active one has at most this use number.
 // It reports whether it requested a rotation.
-func (l *Log) RotatePast(inc uint64) bool {
+func (l *Log) RotatePast(useNum uint64) bool {
 	g := l.supply.active.Load()
-	if g == nil || g.Inc > inc {
+	if g == nil || g.UseNum > useNum {
 		return false
 	}
 	l.leaving.Store(g)
@@ -19,7 +19,7 @@ func (l *Log) RotatePast(inc uint64) bool {
 // Restart replaces Replay and Finish for a damaged log. The log continues in a new segment, above the record last.
 // The caller's rows must not need a replay of the old segments.
 //
-// An empty segment separates both parts, and Restart returns its incarnation. It has no end mark, so a replay from an
+// An empty segment separates both parts, and Restart returns its use number. It has no end mark, so a replay from an
 // earlier record fails until compaction has freed it.
 func (l *Log) Restart(last uint64) (separator uint64, err error) {
 	f, err := l.cfg.Segments.Take(segment.Record, 0)
@@ -27,7 +27,7 @@ func (l *Log) Restart(last uint64) (separator uint64, err error) {
 		return 0, err
 	}
 	l.end = nil
-	return f.Inc, l.Finish(last + 1) // the gap in the numbers shows the loss to Walk
+	return f.UseNum, l.Finish(last + 1) // the gap in the numbers shows the loss to Walk
 }
 
 // nextBatch is like scanner.next, but skips damage that does not matter to the replay.
@@ -72,7 +72,7 @@ func (sc *scanner) findHeader() (h BatchHeader, off int64, err error) {
 		if err != nil {
 			return h, 0, err
 		}
-		if h, ok, err := ReadBatchHeader(b, sc.g.Inc, off); ok || err != nil {
+		if h, ok, err := ReadBatchHeader(b, sc.g.UseNum, off); ok || err != nil {
 			return h, off, err
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"catena/objectd/vfs"
 )
 
-// A start usually ends the last segment, returns its rest to the file system, and begins another one. On a crowded disk, another
+// A start usually ends the last segment, returns its rest to the file system, and begins another one. If the disk is low on space, another
 // program may take that space first. So the log keeps its blocks there, and continues in the replayed segment.
 
-// resume makes a replayed segment without an end mark the active one if the disk is crowded. It reports whether it did.
+// resume makes a replayed segment without an end mark the active one if the disk is low on space. It reports whether it did.
 func (l *Log) resume(g *logSegment) (bool, error) {
 	segs := l.cfg.Segments
-	if !segs.IsCrowded() || len(g.unreadable) > 0 {
+	if !segs.IsLowOnSpace() || len(g.unreadable) > 0 {
 		return false, nil
 	}
 	limit, err := segs.AllocatedPrefix(g.File)

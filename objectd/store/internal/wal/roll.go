@@ -57,7 +57,7 @@ func (l *Log) mark(g *logSegment, synced uint64) error {
 	if first == 0 {
 		h.First = 0
 	}
-	h.Put(b, g.Inc, g.end)
+	h.Put(b, g.UseNum, g.end)
 	b = append(b, make([]byte, format.Align(int64(len(b)))-int64(len(b)))...)
 	if _, err := g.WriteAt(b, g.end); err != nil {
 		return l.cfg.Failure.Fail("write end mark", err)

@@ -50,7 +50,7 @@ func (sc *scanner) next() (*batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, ok, err := ReadBatchHeader(b, sc.g.Inc, sc.off)
+	h, ok, err := ReadBatchHeader(b, sc.g.UseNum, sc.off)
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -65,16 +65,16 @@ func (sc *scanner) next() (*batch, error) {
 	out := &batch{h: h, off: sc.off}
 	pos, damaged := int64(BatchHeaderSize), false
 	for i := range h.Count {
-		r, n := ReadRecord(b[pos:], h.First+uint64(i), sc.g.Inc, sc.off+pos)
+		r, n := ReadRecord(b[pos:], h.First+uint64(i), sc.g.UseNum, sc.off+pos)
 		if n == 0 {
 			return nil, nil
 		}
-		r.At.Slot = sc.g.Slot
+		r.At.FileNum = sc.g.FileNum
 		out.records = append(out.records, r)
 		pos, damaged = pos+int64(n), damaged || r.Damaged
 	}
 	if h.Mark {
-		if !markOK(b[BatchHeaderSize:], sc.g.Inc, sc.off) {
+		if !markOK(b[BatchHeaderSize:], sc.g.UseNum, sc.off) {
 			return nil, nil
 		}
 	} else if pos != int64(len(b)) || h.Count == 0 {

@@ -11,8 +11,8 @@ import (
 // Open, Replay and Finish, or the writer for the active segment.
 type logSegment struct {
 	*segment.File
-	// inc is a copy of Inc that stays when the segment is freed.
-	inc uint64
+	// useNum is a copy of UseNum that stays when the segment is freed.
+	useNum uint64
 
 	mu sync.Mutex // guards first and last, which the recycler reads
 	// first and last are the record numbers in the segment. first is 0 if it is empty.
@@ -37,7 +37,7 @@ type indexEntry struct {
 }
 
 func newLogSegment(f *segment.File) *logSegment {
-	return &logSegment{File: f, inc: f.Inc, end: segment.HeaderBytes}
+	return &logSegment{File: f, useNum: f.UseNum, end: segment.HeaderBytes}
 }
 
 func (g *logSegment) records() (first, last uint64) {

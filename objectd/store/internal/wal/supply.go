@@ -13,7 +13,7 @@ import (
 	"catena/objectd/vfs"
 )
 
-// supply provides the log's segments. The log is ordered by incarnation, so record segments
+// supply provides the log's segments. The log is ordered by use number, so record segments
 // are created one at a time, and a prepared one is used before any newer one.
 type supply struct {
 	mu sync.Mutex // held while a segment is created or taken
@@ -54,7 +54,7 @@ const (
 	// rows take the space of one segment when they need some, and the log begins another one after a restart.
 	ballast   = 3
 	largeDisk = 512
-	// A store of fewer than smallStore segments, on a disk of fewer than smallDisk, is frugal: see IsFrugal.
+	// A store of fewer than smallStore segments, on a disk of fewer than smallDisk, keeps no spare segments: see IsSmallOnSmallDisk.
 	smallStore = 8
 	smallDisk  = 32
 )
@@ -96,7 +96,7 @@ func (l *Log) checkSpace() error {
 // lentFor is how long other items wait for maintenance to free a segment after it last wrote to the log.
 const lentFor = 5 * time.Second
 
-// awaitRoom returns when there is room for a group of this size that is not from maintenance. Meanwhile it writes vital items and
+// awaitRoom returns when there is room for a group of this size that is not from maintenance. Meanwhile it writes the items that block reads, and
 // those of maintenance. Once it has written the latter, others also wait until maintenance has freed a segment: they must
 // not fill the one that it took. awaitRoom also returns if the store fails, or if it closes, which ends the log.
 //
@@ -110,7 +110,7 @@ func (l *Log) awaitRoom(items []Item, size int64, full error, lent bool) (rest [
 	default:
 	}
 	for lent && time.Since(lentAt) < lentFor || l.ensureRoom(size) != nil {
-		items = l.writeVital(items)
+		items = l.unblockReads(items)
 		l.cfg.Wake()
 		select {
 		case <-l.cfg.Failure.Done():
@@ -129,10 +129,10 @@ func (l *Log) awaitRoom(items []Item, size int64, full error, lent bool) (rest [
 	return items
 }
 
-// ensureRoom makes room for a group of this size, which leaves vitalRoom. It returns storeerr.Full if that would take the last
+// ensureRoom makes room for a group of this size, which leaves roomToUnblockReads. It returns storeerr.Full if that would take the last
 // free segment.
 func (l *Log) ensureRoom(size int64) error {
-	least := spaceFor(size) + l.vitalRoom()
+	least := spaceFor(size) + l.roomToUnblockReads()
 	if g := l.supply.active.Load(); g != nil && l.Room() < least && l.endError() == nil {
 		_ = l.cfg.Segments.Grow(g.File, l.cfg.Segments.SegmentSize()) // after an error, the store has failed
 	}
@@ -142,7 +142,7 @@ func (l *Log) ensureRoom(size int64) error {
 	if err := l.checkSpace(); err != nil {
 		// Other stores may have just taken the space that this one counted on. Without a free file, it needs the rest
 		// of its segment for deletes. So does a store that has started on a full disk.
-		if (l.IsFrugal() || l.supply.active.Load() == l.supply.resumed) && l.Room() >= least {
+		if (l.IsSmallOnSmallDisk() || l.supply.active.Load() == l.supply.resumed) && l.Room() >= least {
 			return nil
 		}
 		return err
@@ -262,8 +262,8 @@ func (l *Log) WaitingForSpace() bool { return l.supply.starving.Load() }
 func (l *Log) RunsOut() bool {
 	g := l.supply.active.Load()
 	unusable := l.roomFor(0)
-	if g != nil && (g.IsThin() || g == l.supply.resumed || l.IsFrugal()) {
-		unusable = l.vitalRoom()
+	if g != nil && (g.IsThin() || g == l.supply.resumed || l.IsSmallOnSmallDisk()) {
+		unusable = l.roomToUnblockReads()
 	}
 	return l.Room() < unusable+l.cfg.Segments.SegmentSize()/32 && l.checkSpace() != nil
 }
@@ -301,14 +301,14 @@ func (l *Log) Prepare() error {
 	return err
 }
 
-// adjustFree creates a free segment if one is missing, or removes one from a frugal store.
+// adjustFree creates a free segment if one is missing, or removes one from a small store on a small disk.
 func (l *Log) adjustFree() error {
 	switch n, _ := l.cfg.Segments.Count(); {
 	case l.isInUse() && n[segment.Free] < l.supply.spare:
 		if err := l.cfg.Segments.AddFree(); err != nil {
 			return l.createError(err)
 		}
-	case l.IsFrugal() && l.supply.active.Load() != nil: // after a restart, the log may need the file
+	case l.IsSmallOnSmallDisk() && l.supply.active.Load() != nil: // after a restart, the log may need the file
 		if _, err := l.cfg.Segments.RemoveFree(); err != nil {
 			return l.cfg.Failure.Fail("remove free segment", err)
 		}
@@ -365,14 +365,14 @@ func (l *Log) isSmall() bool {
 	return bytes < int64(smallStore+n[segment.Free])*l.cfg.Segments.SegmentSize()
 }
 
-// IsFrugal reports whether the store must return every segment that it can spare. Other stores cannot use its free or dead
-// segments, and a few of those fill a small disk.
-func (l *Log) IsFrugal() bool { return l.supply.onSmallDisk && l.isSmall() }
+// IsSmallOnSmallDisk reports whether the store and its disk are both small. The store must then return every segment that it
+// can spare. Other stores cannot use its free or dead segments, and a few of those fill a small disk.
+func (l *Log) IsSmallOnSmallDisk() bool { return l.supply.onSmallDisk && l.isSmall() }
 
 // KeepFree returns the number of free segment files to keep.
 func (l *Log) KeepFree() int {
 	switch {
-	case l.IsFrugal():
+	case l.IsSmallOnSmallDisk():
 		return 0
 	case l.isInUse():
 		return max(2, l.supply.spare)
@@ -380,10 +380,10 @@ func (l *Log) KeepFree() int {
 	return 1
 }
 
-// ActiveSlot returns the slot of the segment that is being written. ok is false if there is none yet.
-func (l *Log) ActiveSlot() (slot uint32, ok bool) {
+// ActiveFileNum returns the file number of the segment that is being written. ok is false if there is none yet.
+func (l *Log) ActiveFileNum() (fileNum uint32, ok bool) {
 	if g := l.supply.active.Load(); g != nil {
-		return g.Slot, true
+		return g.FileNum, true
 	}
 	return 0, false
 }
@@ -408,7 +408,7 @@ func (l *Log) HasEnded(n int, before uint64) bool {
 	return n == 0 || n <= len(segs) && segs[n-1] != l.supply.active.Load() && segs[n-1].endsBefore(before) && len(l.Ended(before)) >= n
 }
 
-// FreeOldest frees the oldest segment, durably. It must be one that Ended returned. oldestLive is the oldest incarnation
+// FreeOldest frees the oldest segment, durably. It must be one that Ended returned. oldestLive is the oldest use number
 // to which a row refers.
 func (l *Log) FreeOldest(oldestLive uint64) error {
 	segs := l.list()

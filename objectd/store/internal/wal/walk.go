@@ -10,9 +10,9 @@ import (
 
 // Gap is a place at which the log lacks durable records or an end mark.
 type Gap struct {
-	// Slot and Inc name the segment in which the log continues, or ends.
-	Slot uint32
-	Inc  uint64
+	// FileNum and UseNum name the segment in which the log continues, or ends.
+	FileNum uint32
+	UseNum  uint64
 	// From is the first missing record, or 0 at the beginning of the log. To is the next one that exists, or 0 at the end.
 	// They are equal if only an end mark is missing.
 	From, To uint64
@@ -57,8 +57,8 @@ func Walk(d *segment.Dir, synced uint64, visit func(Record) error) (Survey, erro
 			return Survey{}, err
 		}
 		w.isBroken = w.isBroken || !marked
-		if w.Last != before || end.Inc == 0 {
-			end, lacksEnd = Gap{Slot: g.Slot, Inc: g.Inc}, false
+		if w.Last != before || end.UseNum == 0 {
+			end, lacksEnd = Gap{FileNum: g.FileNum, UseNum: g.UseNum}, false
 		}
 		lacksEnd = lacksEnd || !marked && g.Length() < d.SegmentSize() || w.Last == before && d.FollowsGap(f)
 		if wasActive := !marked && (w.Last != before || !isOpen); wasActive && g.hasUnreadable(w.tailFrom, w.tailTo) {
@@ -83,7 +83,7 @@ func (w *walker) segment(g *logSegment) (marked bool, err error) {
 		return false, err
 	}
 	for off := int64(segment.HeaderBytes); off < int64(len(b)); {
-		h, ok, err := ReadBatchHeader(b[off:], g.Inc, off)
+		h, ok, err := ReadBatchHeader(b[off:], g.UseNum, off)
 		if err != nil {
 			return false, err
 		}
@@ -94,7 +94,7 @@ func (w *walker) segment(g *logSegment) (marked bool, err error) {
 		w.Synced = max(w.Synced, h.SyncedTo)
 		end := min(off+BatchHeaderSize+int64(h.Length), int64(len(b)))
 		if h.Mark {
-			return markOK(b[off+BatchHeaderSize:end], g.Inc, off), nil
+			return markOK(b[off+BatchHeaderSize:end], g.UseNum, off), nil
 		}
 		if err := w.batch(g, h, b[:end], off+BatchHeaderSize); err != nil {
 			return false, err
@@ -108,14 +108,14 @@ func (w *walker) segment(g *logSegment) (marked bool, err error) {
 // batch walks the records in b[off:]. The lengths of an invalid record may still lead to the next one.
 func (w *walker) batch(g *logSegment, h BatchHeader, b []byte, off int64) error {
 	for no := h.First; no < h.First+uint64(h.Count) && off+recordHeader <= int64(len(b)); no++ {
-		r, n := ReadRecord(b[off:], no, g.Inc, off)
+		r, n := ReadRecord(b[off:], no, g.UseNum, off)
 		off += recordHeader + int64(binary.LittleEndian.Uint32(b[off:])) + int64(binary.LittleEndian.Uint32(b[off+4:]))
 		if n == 0 || no <= w.Last {
 			w.isBroken = true
 			continue
 		}
 		w.advance(g, no)
-		r.At.Slot = g.Slot
+		r.At.FileNum = g.FileNum
 		if err := w.visit(r); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (w *walker) batch(g *logSegment, h BatchHeader, b []byte, off int64) error 
 
 // advance notes a valid record, and the gap before it if there is one.
 func (w *walker) advance(g *logSegment, no uint64) {
-	gap := Gap{Slot: g.Slot, Inc: g.Inc, From: w.Last + 1, To: no}
+	gap := Gap{FileNum: g.FileNum, UseNum: g.UseNum, From: w.Last + 1, To: no}
 	if w.First == 0 {
 		w.First, gap.From = no, 0
 	}

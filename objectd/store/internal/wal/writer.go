@@ -289,7 +289,7 @@ func (l *Log) add(r Encoder) error {
 			}
 		}
 		start := len(t.buf)
-		t.buf, payload = AppendRecord(t.buf, r, t.next, t.seg.Inc, t.seg.end)
+		t.buf, payload = AppendRecord(t.buf, r, t.next, t.seg.UseNum, t.seg.end)
 		fits, err := l.batchFits()
 		if err != nil {
 			return err
@@ -302,7 +302,7 @@ func (l *Log) add(r Encoder) error {
 			return err
 		}
 	}
-	payload.Slot = t.seg.Slot
+	payload.FileNum = t.seg.FileNum
 	r.Placed(t.next, payload)
 	t.next++
 	if len(t.buf) >= maxBatch {
@@ -319,7 +319,7 @@ func (l *Log) writeBatch() error {
 	}
 	g := t.seg
 	h := BatchHeader{Length: uint32(len(t.buf) - BatchHeaderSize), Count: uint32(t.next - t.first), First: t.first, SyncedTo: t.synced, AfterMark: true}
-	h.Put(t.buf, g.Inc, g.end)
+	h.Put(t.buf, g.UseNum, g.end)
 	size := format.Align(int64(len(t.buf)))
 	for int64(len(t.buf)) < size {
 		t.buf = append(t.buf, zeros[:min(format.Block, size-int64(len(t.buf)))]...)

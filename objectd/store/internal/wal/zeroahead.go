@@ -13,8 +13,8 @@ const (
 // zeroAhead writes zeros after a group of this size, if that has reached the end of the earlier ones. The group's sync covers them.
 func (l *Log) zeroAhead(groupBytes int64) error {
 	g, segs := l.tail.seg, l.cfg.Segments
-	// A file system that copies on write needs new blocks for the zeros, which a crowded disk cannot spare.
-	if g.end < g.zeroed || groupBytes > maxZeroedGroup || !l.pace.isSlow() || segs.IsCrowded() {
+	// A file system that copies on write needs new blocks for the zeros, which a disk that is low on space cannot spare.
+	if g.end < g.zeroed || groupBytes > maxZeroedGroup || !l.pace.isSlow() || segs.IsLowOnSpace() {
 		return nil
 	}
 	g.zeroed = min(g.end+zeroStep, segs.Writable(g.File))

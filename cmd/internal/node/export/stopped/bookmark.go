@@ -17,7 +17,7 @@ const maxCarried = 4 << 10
 // position is the number of a directory, and a place in it.
 type position struct {
 	dir int
-	store.Spot
+	store.Location
 }
 
 const positionBytes = 2 + 8 + 8
@@ -127,7 +127,7 @@ type recorder struct {
 	*store.Reader
 	rows []carriedRow
 	// body is the position of the last payload.
-	body store.Spot
+	body store.Location
 }
 
 func (r *recorder) Get(key []byte) ([]byte, bool, error) {

@@ -7,12 +7,12 @@ import (
 	"catena/objectd/store/internal/segment"
 )
 
-// Census counts the extents that a scan of the rows finds, in any order.
-type Census struct {
+// ExtentCounter counts the extents that a scan of the rows finds, in any order.
+type ExtentCounter struct {
 	segmentSize int64
 	segments    map[segment.Use]*countedSegment
 	shared      map[ExtentID]int
-	// isExact is set if the census remembers every extent. Otherwise it recognizes only those in wasSeen when it meets them again.
+	// isExact is set if the counter remembers every extent. Otherwise it recognizes only those in wasSeen when it meets them again.
 	isExact bool
 	wasSeen map[ExtentID]bool
 }
@@ -21,31 +21,31 @@ type countedSegment struct {
 	sum Sum
 	// end is the offset after the last extent.
 	end int64
-	// extents is nil unless the census remembers those of this segment.
+	// extents is nil unless the counter remembers those of this segment.
 	extents *extentSet
 }
 
 const (
-	// maxRemembered limits the segments whose gaps a census with little memory finds. Each takes up to 2 KiB.
+	// maxRemembered limits the segments whose gaps a counter with little memory finds. Each takes up to 2 KiB.
 	maxRemembered = 1 << 14
 	// excessDivisor divides the segment size. The result is the excess that is not worth a place among these.
 	excessDivisor = 64
 )
 
-// CensusBytes is the most memory that BeginCensus needs for each segment of the default size.
-const CensusBytes = 2560
+// CounterBytes is the most memory that NewCounter needs for each segment of the default size.
+const CounterBytes = 2560
 
-// BeginCensus returns a census that finds all shared extents.
-func (s *Space) BeginCensus() *Census {
-	c := s.newCensus()
+// NewCounter returns a counter that finds all shared extents.
+func (s *Space) NewCounter() *ExtentCounter {
+	c := s.emptyCounter()
 	c.isExact = true
 	return c
 }
 
-// BeginSmallCensus returns a census that takes little memory, because it knows which extents should be shared. If another one
+// NewSmallCounter returns a counter that takes little memory, because it knows which extents should be shared. If another one
 // is, it counts that twice, so its result differs from what the caller expects.
-func (s *Space) BeginSmallCensus(shared map[ExtentID]int) *Census {
-	c := s.newCensus()
+func (s *Space) NewSmallCounter(shared map[ExtentID]int) *ExtentCounter {
+	c := s.emptyCounter()
 	for id := range shared {
 		c.wasSeen[id] = false
 	}
@@ -59,15 +59,15 @@ func (s *Space) BeginSmallCensus(shared map[ExtentID]int) *Census {
 	return c
 }
 
-func (s *Space) newCensus() *Census {
-	return &Census{
+func (s *Space) emptyCounter() *ExtentCounter {
+	return &ExtentCounter{
 		segmentSize: s.cfg.Segments.SegmentSize(), segments: map[segment.Use]*countedSegment{},
 		shared: map[ExtentID]int{}, wasSeen: map[ExtentID]bool{},
 	}
 }
 
 // Add counts the extent of a chunk.
-func (c *Census) Add(e Extent) {
+func (c *ExtentCounter) Add(e Extent) {
 	g := c.segments[e.Use()]
 	if g == nil {
 		g = &countedSegment{end: segment.HeaderBytes}
@@ -84,8 +84,8 @@ func (c *Census) Add(e Extent) {
 	g.end = max(g.end, e.end())
 }
 
-// remember reports whether the census has met an extent before.
-func (c *Census) remember(in *countedSegment, e Extent) (isKnown bool) {
+// remember reports whether the counter has met an extent before.
+func (c *ExtentCounter) remember(in *countedSegment, e Extent) (isKnown bool) {
 	if in.extents != nil {
 		return !in.extents.add(span{uint32(e.Off), uint32(e.end())}, c.segmentSize)
 	}
@@ -97,7 +97,7 @@ func (c *Census) remember(in *countedSegment, e Extent) (isKnown bool) {
 }
 
 // Counts returns the result.
-func (c *Census) Counts() Counts {
+func (c *ExtentCounter) Counts() Counts {
 	counts := Counts{make(map[segment.Use]Sum, len(c.segments)), c.shared}
 	for use, g := range c.segments {
 		if g.sum.Extents > 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // A start must arrive at the counts of the last process, with few chunks in a segment and with more than maxSpans.
-func TestACensusRestoresTheCounts(t *testing.T) {
+func TestAnExtentCounterRestoresTheCounts(t *testing.T) {
 	for seed, largest := range []int{format.Block, format.Block + 500, 3 * format.Block, segmentSize * 3 / 4} {
 		var reader uint64
 		rng, old := rand.New(rand.NewPCG(uint64(seed), 0)), begin(t, &reader)
@@ -31,7 +31,7 @@ func TestACensusRestoresTheCounts(t *testing.T) {
 			}
 		}
 		s := New(old.cfg)
-		exact, small := s.BeginCensus(), s.BeginSmallCensus(old.Counts().Shared)
+		exact, small := s.NewCounter(), s.NewSmallCounter(old.Counts().Shared)
 		for _, i := range rng.Perm(len(chunks)) {
 			exact.Add(chunks[i])
 			small.Add(chunks[i])
@@ -43,7 +43,7 @@ func TestACensusRestoresTheCounts(t *testing.T) {
 		require.Equal(t, old.Counts(), s.Counts())
 		for _, gap := range s.freeing {
 			for _, e := range chunks {
-				require.False(t, gap.Slot == e.Slot && gap.Off < e.Off+int64(e.N) && e.Off < gap.Off+int64(gap.N), "%v is freed with %v", e, gap)
+				require.False(t, gap.FileNum == e.FileNum && gap.Off < e.Off+int64(e.N) && e.Off < gap.Off+int64(gap.N), "%v is freed with %v", e, gap)
 			}
 		}
 	}

@@ -24,14 +24,14 @@ func (r *reportedSpace) Usage(string) (vfs.Usage, error) {
 }
 
 // Regression: a log that waited for space also held back the epochs of its replicas, which then served no reads.
-func TestVitalItemsAreWrittenWhileTheLogWaits(t *testing.T) {
+func TestItemsThatBlockReadsAreWrittenWhileTheLogWaits(t *testing.T) {
 	for name, c := range map[string]struct {
 		diskSegments, written int64
 		restarts              bool
 	}{
 		"thin":            {diskSegments: largeDisk},
 		"allocated":       {diskSegments: largeDisk, written: segmentSize / 4},
-		"frugal":          {diskSegments: smallDisk / 2, written: segmentSize / 4},
+		"small disk":      {diskSegments: smallDisk / 2, written: segmentSize / 4},
 		"after a restart": {diskSegments: largeDisk, written: segmentSize / 4, restarts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,10 +48,10 @@ func TestVitalItemsAreWrittenWhileTheLogWaits(t *testing.T) {
 					l = open(t, fs)
 				}
 				done := make(chan error, 1000)
-				add := func(isVital bool) {
+				add := func(blocksReads bool) {
 					record := fmt.Sprint(len(want))
 					want = append(want, record)
-					l.Append(Item{Records: []Encoder{text(record)}, Vital: isVital, Done: func(err error) { done <- err }})
+					l.Append(Item{Records: []Encoder{text(record)}, BlocksReads: blocksReads, Done: func(err error) { done <- err }})
 					time.Sleep(time.Second)
 				}
 				if c.restarts {
@@ -63,7 +63,7 @@ func TestVitalItemsAreWrittenWhileTheLogWaits(t *testing.T) {
 				}
 				require.True(t, l.WaitingForSpace())
 				add(true)
-				require.Len(t, done, len(want)-1, "the vital item takes it along")
+				require.Len(t, done, len(want)-1, "the item that blocks reads takes it along")
 				require.True(t, l.WaitingForSpace())
 				add(false)
 				require.Len(t, done, len(want)-2, "later items wait")

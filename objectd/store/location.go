@@ -10,43 +10,43 @@ import (
 	"catena/objectd/vfs"
 )
 
-// Spot is where bytes begin on a disk: the incarnation of their segment, and their offset in it. A bookmark stores its fields.
-type Spot struct {
+// Location is where bytes begin on a disk: the use number of their segment, and their offset in it. A bookmark stores its fields.
+type Location struct {
 	Segment uint64
 	Offset  int64
 }
 
-func (p Spot) compare(o Spot) int {
+func (p Location) compare(o Location) int {
 	return cmp.Or(cmp.Compare(p.Segment, o.Segment), cmp.Compare(p.Offset, o.Offset))
 }
 
 // LocatePayload returns where the payload of a row is, and a reference with which PayloadAt needs no row. The reference is nil if there
-// is no such row, and valid only in a ReadOnly. The Spot is zero for a payload in Pebble.
-func (r *Reader) LocatePayload(key []byte) (at Spot, ref []byte, err error) {
+// is no such row, and valid only in a ReadOnly. The Location is zero for a payload in Pebble.
+func (r *Reader) LocatePayload(key []byte) (at Location, ref []byte, err error) {
 	h, v, ok, err := r.getRow(key)
 	if !ok {
 		return at, nil, err
 	}
 	if h.tag == tagPlace {
-		p, _ := parsePlace(v, h.inc) // PayloadAt returns the error
-		at = Spot{p.Inc, p.Off}
+		p, _ := parsePlace(v, h.useNum) // PayloadAt returns the error
+		at = Location{p.UseNum, p.Off}
 	}
-	return at, append(binary.BigEndian.AppendUint64([]byte{byte(h.tag)}, h.inc), v...), nil
+	return at, append(binary.BigEndian.AppendUint64([]byte{byte(h.tag)}, h.useNum), v...), nil
 }
 
 // PayloadAt is like Payload, for a reference from LocatePayload.
 func (r *Reader) PayloadAt(key, ref []byte) ([]byte, error) {
-	b, _, err := r.s.segReader.payload(r.key, key, rowHead{tag: rowTag(ref[0]), inc: binary.BigEndian.Uint64(ref[1:])}, ref[9:])
+	b, _, err := r.s.segReader.payload(r.key, key, rowHead{tag: rowTag(ref[0]), useNum: binary.BigEndian.Uint64(ref[1:])}, ref[9:])
 	return b, err
 }
 
 // LocateChunk returns where the copy of a chain's chunk is that ReadChunk tries first, and a reference with which ReadChunkAt needs
 // no row. The reference is nil if there is no copy, or only one in quarantine.
-func (r *ReadOnly) LocateChunk(on chain.ChainID, id chain.ChunkID) (at Spot, ref []byte) {
+func (r *ReadOnly) LocateChunk(on chain.ChainID, id chain.ChunkID) (at Location, ref []byte) {
 	for _, k := range slices.Backward(r.data[on]) {
 		if c, err := r.s.segReader.sealedChunk("locate", k, id); err == nil {
 			c.header = data.Header{ID: id, Size: c.header.Size} // the object's key may be long
-			return Spot{c.extent.Inc, c.extent.Off + int64(c.offset)}, appendChunk(nil, c)
+			return Location{c.extent.UseNum, c.extent.Off + int64(c.offset)}, appendChunk(nil, c)
 		}
 	}
 	return at, nil

@@ -18,34 +18,34 @@ const maxLostVoters = 2
 // hostLevel and diskLevel are indexes into a store's Domain.
 const hostLevel, diskLevel = 2, 3
 
-// seats finds the directories that can hold a voter: one for each store of a master, and one for a master without stores.
+// voterDirs finds the directories that can hold a voter: one for each store of a master, and one for a master without stores.
 // It changes nothing.
-type seats struct {
+type voterDirs struct {
 	stores []*Store
 	nodes  nodeList
 }
 
-func (st *State) seats() seats { return seats{stores: st.Stores, nodes: st.Nodes} }
+func (st *State) voterDirs() voterDirs { return voterDirs{stores: st.Stores, nodes: st.Nodes} }
 
 // MayVote reports whether the directories of a node may get a voter.
 func (st *State) MayVote(n *chain.Node) bool {
-	return n.Voter || hasMasterRole(n) && st.seats().canSpreadVoters(st.VotersForCoding())
+	return n.Voter || hasMasterRole(n) && st.voterDirs().canSpreadVoters(st.VotersForCoding())
 }
 
 // canSpreadVoters reports whether there are enough nodes to spread the voters. With voters on two nodes, the loss of
 // either could stop the masters. With all voters on the first, only its loss does. The voters of a drained node must move anyway.
 // Five voters on two nodes depend on only one of them. needed is VotersForCoding.
-func (se seats) canSpreadVoters(needed int) bool {
-	if needed > voterSpread && se.count() >= needed {
+func (vd voterDirs) canSpreadVoters(needed int) bool {
+	if needed > voterSpread && vd.count() >= needed {
 		return true
 	}
 	n := 0
-	for _, node := range se.nodes {
+	for _, node := range vd.nodes {
 		if hasMasterRole(&node) {
 			n++
 		}
 	}
-	return n >= voterSpread || slices.ContainsFunc(se.nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
+	return n >= voterSpread || slices.ContainsFunc(vd.nodes, func(n chain.Node) bool { return n.Voter && n.Intent != "" })
 }
 
 // VotersForCoding returns VotersForParity of the strongest code.
@@ -59,22 +59,22 @@ func VotersForParity(parity uint8) int { return VotersFor(min(parity, maxLostVot
 func VotersFor(losses uint8) int { return 2*int(losses) + 1 }
 
 // Seats returns the number of directories that stay and can hold a voter.
-func (st *State) Seats() int { return st.seats().count() }
+func (st *State) Seats() int { return st.voterDirs().count() }
 
-func (se seats) count() int { return len(se.domains((*Store).Stays, hasMasterRole)) }
+func (vd voterDirs) count() int { return len(vd.domains((*Store).Stays, hasMasterRole)) }
 
 // VotingSeats is like Seats, but counts only the nodes for which MayVote is true.
-func (st *State) VotingSeats() int { return len(st.seats().domains((*Store).Stays, st.MayVote)) }
+func (st *State) VotingSeats() int { return len(st.voterDirs().domains((*Store).Stays, st.MayVote)) }
 
 // domains returns the failure domains of the directories that can hold a voter. It skips stores that are not usable, and
 // nodes that are not eligible.
-func (se seats) domains(isUsable func(*Store) bool, isEligible func(*chain.Node) bool) (domains [][4]string) {
-	for _, s := range se.stores {
-		if node := se.nodes.get(s.Node); isUsable(s) && (node == nil || isEligible(node)) {
+func (vd voterDirs) domains(isUsable func(*Store) bool, isEligible func(*chain.Node) bool) (domains [][4]string) {
+	for _, s := range vd.stores {
+		if node := vd.nodes.get(s.Node); isUsable(s) && (node == nil || isEligible(node)) {
 			domains = append(domains, s.Domain)
 		}
 	}
-	for _, node := range se.nodes {
+	for _, node := range vd.nodes {
 		if node.Intent == "" && isEligible(&node) && !node.Roles.HasAny(chain.RoleStore) {
 			domains = append(domains, [4]string{hostLevel: node.Host, diskLevel: node.ID.String()})
 		}
@@ -85,18 +85,18 @@ func (se seats) domains(isUsable func(*Store) bool, isEligible func(*chain.Node)
 func hasMasterRole(n *chain.Node) bool { return n.Roles.HasAny(chain.RoleMaster) }
 
 // hosts returns the number of hosts that stay and can hold a voter.
-func (se seats) hosts() int {
+func (vd voterDirs) hosts() int {
 	hosts := map[string]bool{}
-	for _, d := range se.domains((*Store).Stays, hasMasterRole) {
+	for _, d := range vd.domains((*Store).Stays, hasMasterRole) {
 		hosts[d[hostLevel]] = true
 	}
 	return len(hosts)
 }
 
 // voterHosts returns the number of hosts that have a voter.
-func (se seats) voterHosts() int {
+func (vd voterDirs) voterHosts() int {
 	hosts := map[string]bool{}
-	for _, n := range se.nodes {
+	for _, n := range vd.nodes {
 		if n.Voter {
 			hosts[n.Host] = true
 		}
