@@ -78,6 +78,22 @@ func TestAStoreThatLosesASegmentFails(t *testing.T) {
 	}
 }
 
+// Regression: allocating the rest of a thin segment restored its length, so the checks missed that it was truncated.
+func TestGrowingASegmentHidesNoTruncation(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := testConfig(mem)
+	cfg.SegmentSize = DefaultSegmentSize
+	s, err := Open(cfg)
+	require.NoError(t, err)
+	require.NoError(t, appendAll(s, CreateReplica(dt, chain.KindData)))
+	g := s.segs.ByKind(segment.Record)[0]
+	require.True(t, g.IsThin())
+	require.NoError(t, truncateToHeader(mem, segmentPath(s, segment.Record)))
+	require.NoError(t, s.segs.Grow(g, s.segs.SegmentSize()))
+	s.CheckFiles()
+	require.True(t, IsTruncated(s.Close()))
+}
+
 // largeStore returns a store with a chunk. Its round of checks has more segments left than any test checks.
 func largeStore(t *testing.T, mem *vfs.Mem) *Store {
 	s, check := storeWithChunk(t, mem)

@@ -111,6 +111,10 @@ func (d *Dir) Grow(g *File, end int64) error {
 	if !g.IsThin() || d.isAlmostEmpty(d.cfg.Size-end) || !d.HasSpace(1, 0) {
 		return nil
 	}
+	// An allocation restores the length of a truncated file, and the checks of the files would then miss the loss.
+	if d.Check(g.FileNum) != nil {
+		return nil
+	}
 	if _, err := d.fill(g); err != nil {
 		return d.cfg.Failure.Fail("allocate segment", err)
 	}
