@@ -53,18 +53,25 @@ const (
 	eachChunk lossScan = iota
 	// firstOfEachChain takes a bounded time for any size. It misses an object only if a stale disk has brought back some of its chunks.
 	firstOfEachChain
+	// everyChain also probes the chunks on chains that were not given up. It finds those that a forced start has lost.
+	everyChain
 )
+
+// covers reports whether the scan probes an extent from the given time.
+func (s lossScan) covers(losses chain.Losses, e *tablet.Extent, modified int64) bool {
+	return s == everyChain || mayBeLost(losses, e, modified)
+}
 
 func (o *object) hasLostBytes(ctx context.Context, off, n int64, scan lossScan) (lost bool, err error) {
 	losses, row := o.req.c.cfg.Losses(), &o.row.Object
 	mayConcern := func(l chain.Loss) bool { return l.Kind.HasChunks() && row.Modified <= l.AtMs+lossMargin }
-	if !row.Layout.HasChunks() || !slices.ContainsFunc(losses, mayConcern) {
+	if !row.Layout.HasChunks() || scan != everyChain && !slices.ContainsFunc(losses, mayConcern) {
 		return false, nil
 	}
 	var readErr error
 	isDone := map[chain.ChainID]bool{}
 	err = o.eachPlace(ctx, off, func(p Place) bool {
-		if mayBeLost(losses, &p.Extent, row.Modified) && !isDone[p.Extent.Chain] {
+		if p.Row == nil && scan.covers(losses, &p.Extent, row.Modified) && !isDone[p.Extent.Chain] {
 			isDone[p.Extent.Chain] = scan == firstOfEachChain
 			from := max(off-p.Offset, 0)
 			lost, readErr = o.req.c.prober.isLost(ctx, p.Extent, from, off+n-p.Offset-from)
@@ -94,10 +101,19 @@ type LostPage struct {
 }
 
 // ListLost checks a page of a bucket's versions. It takes no delimiter.
-func (c *Cluster) ListLost(ctx context.Context, l objects.ListVersions) (page LostPage, err error) {
+func (c *Cluster) ListLost(ctx context.Context, l objects.ListVersions) (LostPage, error) {
+	return c.listLost(ctx, l, eachChunk)
+}
+
+// ListUnreadable is like ListLost, but probes every chunk. So it also finds the versions that lack bytes since a forced start.
+func (c *Cluster) ListUnreadable(ctx context.Context, l objects.ListVersions) (LostPage, error) {
+	return c.listLost(ctx, l, everyChain)
+}
+
+func (c *Cluster) listLost(ctx context.Context, l objects.ListVersions, scan lossScan) (page LostPage, err error) {
 	r := c.request("list lost objects", l.Bucket, "")
 	page.NextKey, page.NextVersion, err = r.eachVersion(ctx, askRows(l), func(it *tablet.VersionItem) error {
-		v, err := r.lostVersion(ctx, it, eachChunk)
+		v, err := r.lostVersion(ctx, it, scan)
 		if v != nil {
 			page.Versions = append(page.Versions, *v)
 		}
@@ -150,9 +166,9 @@ func (c *Cluster) RemoveLost(ctx context.Context, bucket, key, version string) e
 // lacksBytes reports whether a listed version has bytes that were given up. It is false if the version is gone by now.
 func (c *Cluster) lacksBytes(ctx context.Context, bucket string, it *tablet.VersionItem, scan lossScan) (bool, error) {
 	losses := c.cfg.Losses()
-	isOnLostChain := func(e tablet.Extent) bool { return mayBeLost(losses, &e, it.Row.Modified) }
+	isProbed := func(e tablet.Extent) bool { return scan.covers(losses, &e, it.Row.Modified) }
 	l := &it.Row.Layout
-	if !l.HasChunks() || l.Kind == tablet.LayoutExtents && !slices.ContainsFunc(l.Extents, isOnLostChain) {
+	if !l.HasChunks() || l.Kind == tablet.LayoutExtents && !slices.ContainsFunc(l.Extents, isProbed) {
 		return false, nil
 	}
 	r := c.request("list lost objects", bucket, it.Key)

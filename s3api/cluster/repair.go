@@ -102,7 +102,7 @@ func (c *Cluster) openDamaged(ctx context.Context, bucket, key, version string) 
 // probeBlob returns the blob that has the byte at an offset, without its ETag and its parts. It reports whether the blob is damaged.
 func (s *source) probeBlob(ctx context.Context, offset int64) (_ *oldBlob, isDamaged bool, err error) {
 	o := &s.row.Object
-	b := &oldBlob{size: o.Size, row: &tablet.PartResult{Part: tablet.Part{Layout: o.Layout}, Extents: s.row.Extents}}
+	b := &oldBlob{size: o.Size, row: &tablet.PartResult{Part: tablet.Part{Size: o.Size, Layout: o.Layout}, Extents: s.row.Extents}}
 	var read tablet.Ask = tablet.AskObject{Version: o.VersionID, Bytes: true}
 	if o.Layout.Kind == tablet.LayoutUpload {
 		res, _, err := s.r.queryIn(ctx, s.ref, tablet.Query{Key: s.r.key, Ask: tablet.AskParts{Upload: o.Layout.Upload, Offset: offset, OmitsBytes: true}})
@@ -144,6 +144,13 @@ func (s *source) probeExtent(ctx context.Context, e tablet.Extent) (isDamaged bo
 // Repair replaces a damaged blob with the bytes of body. The version keeps all that a client sees, whatever its lock. The error is
 // ErrIntact, ErrOtherBytes or ErrSuperseded if that had no effect. If ctx has an Import, its run must be that of the bucket.
 func (c *Cluster) Repair(ctx context.Context, bucket, key, version string, d Damage, body io.Reader) error {
+	return c.repair(ctx, bucket, key, version, d, func(src *source, old *oldBlob) (*blob, error) {
+		return src.r.storeVerified(ctx, src, old, body)
+	})
+}
+
+// repair replaces a damaged blob with the one that store returns.
+func (c *Cluster) repair(ctx context.Context, bucket, key, version string, d Damage, store func(*source, *oldBlob) (*blob, error)) error {
 	src, err := c.openDamaged(ctx, bucket, key, version)
 	if err != nil {
 		return err
@@ -165,7 +172,7 @@ func (c *Cluster) Repair(ctx context.Context, bucket, key, version string, d Dam
 	if !isDamaged || old.offset != d.Offset || old.size != d.Size {
 		return r.fail(objects.KindConflict, "", ErrIntact)
 	}
-	b, err := r.storeVerified(ctx, src, old, body)
+	b, err := store(src, old)
 	if err != nil {
 		return err
 	}

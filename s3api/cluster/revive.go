@@ -94,11 +94,17 @@ func (r *request) share(ctx context.Context, bucket chain.BucketID, from *reques
 
 // storeAgain is like share, but writes the bytes. It verifies ciphertext against its CRC. pace is as in Convert.
 func (r *request) storeAgain(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult, pace func(int) error) (*blob, error) {
-	c, stored := old.Part.Layout.Ciphertext, old.Part.Layout.StoredSize(old.Part.Size)
+	stored := old.Part.Layout.StoredSize(old.Part.Size)
 	body := &extentReader{ctx: ctx, r: from, content: r.c.storedContent(old, 0), left: stored, mem: buffer{from: &r.c.buffers}}
 	defer body.mem.release()
+	return r.storeLike(ctx, bucket, from, old, pacedReader{body, pace})
+}
+
+// storeLike is storeAgain with the stored bytes of the old blob in body.
+func (r *request) storeLike(ctx context.Context, bucket chain.BucketID, from *request, old *tablet.PartResult, body io.Reader) (*blob, error) {
+	c, stored := old.Part.Layout.Ciphertext, old.Part.Layout.StoredSize(old.Part.Size)
 	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	b, err := r.storeAsIs(ctx, bucket, pacedReader{io.TeeReader(body, crc), pace}, stored, formOf(c))
+	b, err := r.storeAsIs(ctx, bucket, io.TeeReader(body, crc), stored, formOf(c))
 	if err != nil {
 		return nil, err
 	}
