@@ -25,6 +25,41 @@ type LossOutcome struct {
 	// Lost has the chains that may be given up, and Losses those that were.
 	Lost   []state.LostChain `json:"lost,omitempty"`
 	Losses chain.Losses      `json:"losses,omitempty"`
+	// Older has the chains that a forced start can bring back. It is set only for an order that changes nothing.
+	Older []OlderChain `json:"older,omitempty"`
+	// WasForced is set if a chain has ever started from an older replica.
+	WasForced bool `json:"was_forced,omitempty"`
+}
+
+// OlderChain is a chain that is down, and has a replica left that may lack acknowledged writes.
+type OlderChain struct {
+	Chain chain.ChainID `json:"chain"`
+	// Epoch is its current epoch, and Replica the newest one that can serve.
+	Epoch    chain.Epoch     `json:"epoch"`
+	Replica  chain.ReplicaID `json:"replica"`
+	IsSystem bool            `json:"is_system,omitempty"`
+	// Stores has the stores of the newer replicas.
+	Stores []chain.StoreID `json:"stores,omitempty"`
+}
+
+// olderChains returns the chains that are down but not lost, each with the replica from which a forced start is allowed.
+func olderChains(st *state.State, obs state.Observed, by state.Confirm, lost []state.LostChain) (out []OlderChain) {
+	for _, c := range st.Chains {
+		id := c.Config.Chain
+		if c.Config.Kind == chain.KindCoded || !st.IsUnreadable(c, by) || slices.ContainsFunc(lost, func(l state.LostChain) bool { return l.Chain == id }) {
+			continue
+		}
+		older := OlderChain{Chain: id, Epoch: c.Config.Epoch, IsSystem: st.Tablets[0].Chain == id}
+		for _, s := range c.LastServed() {
+			if state.CheckForce(st, obs, id, s.Replica, true /* withoutNewer */) == nil {
+				older.Replica = s.Replica
+				out = append(out, older)
+				break
+			}
+			older.Stores = append(older.Stores, s.Replica.Store)
+		}
+	}
+	return out
 }
 
 func (s *Server) handleLoss(ctx context.Context, o *LossOrder) (*LossOutcome, error) {
@@ -44,7 +79,12 @@ func (s *Server) handleLoss(ctx context.Context, o *LossOrder) (*LossOutcome, er
 	if err != nil {
 		return nil, err
 	}
-	return &LossOutcome{Lost: state.LostChains(st, obs), Losses: st.Losses}, nil
+	out := &LossOutcome{Lost: state.LostChains(st, obs), Losses: st.Losses}
+	out.WasForced = slices.ContainsFunc(st.Forced, func(f state.Forced) bool { return !f.GivenUp })
+	if len(o.Accept) == 0 && o.Release == 0 {
+		out.Older = olderChains(st, obs, s.obs.Confirm(), out.Lost)
+	}
+	return out, nil
 }
 
 // giveUp commits one command for each chain. After a failure, the operator repeats the order for those that are still lost.

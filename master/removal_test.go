@@ -28,7 +28,7 @@ func TestRemovalOfGivenUpWritesNeedsConfirmation(t *testing.T) {
 		_, err := w.srv.Execute(t.Context(), Order{Preview: &p})
 		require.NoError(t, err)
 		_, err = w.srv.Execute(t.Context(), Order{Apply: &p})
-		require.ErrorContains(t, err, "may have the only copies of writes that `catena force` gave up, and a removal deletes them")
+		require.ErrorContains(t, err, "may have the only copies of writes that `catena recover` gave up, and a removal deletes them")
 		require.Empty(t, w.srv.newest().Store(id).Intent)
 
 		p.AcceptDataLoss = true

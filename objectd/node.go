@@ -88,7 +88,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("objectd: all disks are full; free some space on each and restart: %w", last)
 	}
 	if opened == 0 && store.IsDamage(last) {
-		return nil, fmt.Errorf("objectd: cannot open any disk; see `catena store rebuild --help`: %w", last)
+		return nil, fmt.Errorf("objectd: cannot open any disk; see `catena recover --help`: %w", last)
 	}
 	if opened == 0 && last != nil {
 		return nil, fmt.Errorf("objectd: cannot open any disk: %w", last)

@@ -95,7 +95,7 @@ func TestRestoreWritesLostKeys(t *testing.T) {
 	restore := func(data []byte, dirs []string) string {
 		fixture.LoseKeys(t, dirs)
 		require.NoError(t, os.WriteFile(file, data, 0o600))
-		_, stdout, stderr := command(t, operatorEnv("127.0.0.1:1"), append([]string{"restore", file}, dirs...)...)
+		_, stdout, stderr := command(t, operatorEnv("127.0.0.1:1"), append([]string{"recover", "--yes", "--backup", file}, dirs...)...)
 		return stdout + stderr
 	}
 	require.Contains(t, restore(backupFor(t, chain.ClusterID{1}), dirs), "but the backup to cluster")
@@ -131,7 +131,7 @@ func TestRestoreFromADirectoryThatMissedTheLastStart(t *testing.T) {
 	env, args := operatorEnv("127.0.0.1:1"), []string{"restore", file, dirs[2], "--state-dir", stateDir}
 	code, _, stderr := command(t, env, args...)
 	require.Equal(t, cli.ExitFailed, code)
-	require.Contains(t, stderr, "give --older-state to `catena restore` first")
+	require.Contains(t, stderr, "run `catena recover` without the backup")
 
 	files := filepath.Join(dirs[2], datadir.StoreFolder)
 	require.NoError(t, os.Rename(files, files+".away"))

@@ -56,7 +56,7 @@ func TestServerWithoutAnIdentityFile(t *testing.T) {
 			_, err = harness.Start(t.Context(), opts)
 			require.ErrorIs(t, err, harness.ErrEnded)
 			require.Contains(t, log.String(), "only 1 of the 3 recorded voters are present")
-			require.Contains(t, log.String(), "start once with --rebuild-identity "+opts.Dirs[0])
+			require.Contains(t, log.String(), "stop the server and run `catena recover DIR...`")
 
 			opts.Args = []string{"--rebuild-identity", opts.Dirs[0], "--rebuild-identity", opts.Dirs[1]}
 			srv, err = harness.Start(t.Context(), opts)

@@ -207,7 +207,7 @@ func TestAClusterOutlivesTheHostOfItsSystemTablet(t *testing.T) {
 	require.Equal(t, "no chain is lost\n", c.console().run("lost"))
 
 	gone := c.killHost(true /* withSystem */)
-	require.Contains(t, c.gateway.statusText(), "`catena lost`")
+	require.Contains(t, c.gateway.statusText(), "`catena recover`")
 	c.console().fails(2, "lost accept", "named keys are lost")
 	require.Regexp(t, `\(host `+gone.host+`, .*absent since`, c.console().run("lost"))
 	c.console().run("node maintain " + gone.host + " --accept-outage")

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain"
 	"catena/chain/longtest"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/recovery"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/minio/minio-go/v7"
@@ -112,7 +114,7 @@ func (h *pageHost) lose(disks ...string) {
 
 // command returns a shell command on this host.
 func (h *pageHost) command(ctx context.Context, line string) *exec.Cmd {
-	line = strings.NewReplacer(" /", " "+h.root+"/", "catena ", h.opts.Binary+" ").Replace(line)
+	line = strings.NewReplacer(" /", " "+h.root+"/", ",/", ","+h.root+"/", "catena ", h.opts.Binary+" ").Replace(line)
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
 	cmd.Env = append(h.opts.Operator(ctx).Env, "CATENA_STATE_DIR="+h.opts.StateDir)
 	return cmd
@@ -192,7 +194,7 @@ func TestRecoveryPage(t *testing.T) {
 	blocks := recoveryBlocks(t)
 	scenarios := map[string]func(t *testing.T, blocks []string){
 		"A disk is lost": func(t *testing.T, blocks []string) {
-			h := newPageHost(t, 3)
+			h := newPageHost(t, 4)
 			h.write()
 			h.lose("disk1")
 			h.start()
@@ -209,10 +211,12 @@ func TestRecoveryPage(t *testing.T) {
 			hosts[0].await(isHealthy)
 			hosts[0].serves()
 		},
-		"Most hosts are lost":            mostHostsAreLost,
-		"All copies of a chain are lost": allCopiesAreLost,
+		"Most hosts are lost": mostHostsAreLost,
+		"All copies of a chain are lost": func(t *testing.T, own []string) {
+			allCopiesAreLost(t, own[0], blocks["A lost disk or host comes back"][0])
+		},
 		"Get the files out": func(t *testing.T, blocks []string) {
-			h := newPageHost(t, 3)
+			h := newPageHost(t, 4)
 			h.write()
 			h.lose("disk1", "disk2")
 			h.run(blocks[0])
@@ -223,32 +227,35 @@ func TestRecoveryPage(t *testing.T) {
 			}
 		},
 		"Verify everything now": func(t *testing.T, blocks []string) {
-			h := newPageHost(t, 3)
+			h := newPageHost(t, 4)
 			h.write()
 			h.run(blocks[0])
 		},
 		"Back up a server": func(t *testing.T, backUp []string) {
-			h := newPageHost(t, 3)
+			h := newPageHost(t, 4)
 			h.write()
 			require.NoError(t, os.MkdirAll(h.path("/mnt/backup"), 0o700))
 			h.run(backUp[0])
 			saved := slices.Clone(h.objects.kept)
 			h.write()
-			h.lose("disk1", "disk2", "disk3")
-			require.Contains(t, h.run(blocks["Start from an older copy"][0]), "this host has run the server since")
+			h.lose("disk1", "disk2", "disk3", "disk4")
+			require.NoError(t, os.RemoveAll(h.opts.StateDir)) // a new host
+			require.Contains(t, h.run(blocks["Start from an older copy"][0]), "later writes ARE LOST")
+			// A recovery number in the map's version is what holds replications.
+			require.GreaterOrEqual(t, status(t, h.srv).MapVersion, chain.FirstOfRecovery(1))
 			h.objects.kept = saved
 			h.serves()
 		},
 	}
-	require.ElementsMatch(t, slices.Collect(maps.Keys(blocks)), append(slices.Collect(maps.Keys(scenarios)), "Start from an older copy"))
+	require.ElementsMatch(t, slices.Collect(maps.Keys(blocks)), append(slices.Collect(maps.Keys(scenarios)), "Start from an older copy", "A lost disk or host comes back"))
 	for _, heading := range slices.Sorted(maps.Keys(scenarios)) {
 		t.Run(heading, func(t *testing.T) { scenarios[heading](t, blocks[heading]) })
 	}
 }
 
-// Two disks and the state directory are lost. The third has every object, and the users.
+// Two disks and the state directory are lost. The other two have every object, and the users.
 func mostDisksAreLost(t *testing.T, blocks []string) {
-	h := newPageHost(t, 3)
+	h := newPageHost(t, 4)
 	h.write()
 	h.run("catena user add alice")
 	h.lose("disk1", "disk2")
@@ -282,8 +289,22 @@ func mostHostsAreLost(t *testing.T, blocks []string) {
 	added.serves()
 }
 
+// Three of four disks are lost, and one of them is found later.
+func allCopiesAreLost(t *testing.T, accept, heal string) {
+	h := newPageHost(t, 4)
+	h.write()
+	h.lose("disk2", "disk3", "disk4")
+	h.launch()
+	h.awaitWay(recovery.RestartChains)
+	h.run(accept)
+	h.run("mount /data/disk2\nmount /data/disk3\nmount /data/disk4\nmount /mnt\ncatena status --wait 2m")
+	require.NoError(t, os.Rename(h.path("/lost/disk2"), h.path("/mnt/old")))
+	require.Contains(t, h.run(heal), "Still lost: 0")
+}
+
 // Five disks have two copies of everything, and those with the voters are lost.
-func allCopiesAreLost(t *testing.T, blocks []string) {
+func TestRecoverWithoutVotersStartsLostChainsEmpty(t *testing.T) {
+	longtest.Skip(t)
 	h := newPageHost(t, 5, "--coded", "off", "--tablets", "12", "--data-chains", "32")
 	h.run("catena factor 2\ncatena plan wait")
 	for range 5 {
@@ -293,7 +314,7 @@ func allCopiesAreLost(t *testing.T, blocks []string) {
 	out, err := h.try("catena recover --yes /data/disk4 /data/disk5")
 	require.Error(t, err)
 	require.Contains(t, out, "add --i-accept-data-loss")
-	h.run(blocks[0])
+	h.run("catena recover --yes --i-accept-data-loss /data/disk4 /data/disk5\nsystemctl start catena\ncatena lost")
 	h.objects.n, h.objects.kept = 0, nil
 	require.Eventually(t, func() bool {
 		err := h.objects.c.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{})

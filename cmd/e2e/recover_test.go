@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"io/fs"
@@ -10,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"catena/chain"
 	"catena/chain/longtest"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/recovery"
 	"catena/cmd/internal/rig/process/harness"
 
 	"github.com/stretchr/testify/require"
@@ -43,9 +46,14 @@ func TestRecoverChangesNothingByMistake(t *testing.T) {
 	h := newPageHost(t, 3)
 	h.write()
 	const all = " /data/disk1 /data/disk2 /data/disk3"
-	h.refuses("catena recover --yes"+all, "a server is running")
+	require.Contains(t, h.run("catena recover --yes"+all), "runs, and its masters work\n\nNo recovery is needed")
+	h.refuses("catena recover --yes --older-copy"+all, "a server is running")
+	h.refuses("catena recover --yes --found /data/disk1", "a server uses one of these")
+	h.refuses("catena recover --yes --found /data/nowhere", "cannot read the directories")
+	h.refuses("catena lost --bucket nowhere --keys", "no such bucket")
 	h.run("systemctl stop catena")
 	before := h.digests("/")
+	h.refuses("catena recover --yes", "give its directories")
 	require.Contains(t, h.run("catena recover --yes"+all), "No recovery is needed")
 	h.refuses("catena recover --yes /data/disk3", "still has its store")
 	h.refuses("catena recover --yes /data/nowhere", "none of the directories has a store")
@@ -63,6 +71,7 @@ func TestRecoverChangesNothingByMistake(t *testing.T) {
 	h.start()
 	h.serves()
 	require.Contains(t, h.run("catena status"), "another history")
+	require.Contains(t, h.run("catena recover --yes --found /data/disk1"), "Healed: 0 objects")
 	h.kill()
 	require.Equal(t, before, h.digests("/data/disk1"))
 	h.opts.Dirs = h.opts.Dirs[:2]
@@ -159,4 +168,53 @@ func TestRecoverOnAHostWithoutAVoter(t *testing.T) {
 	h.await(func(st adminapi.Status) bool { return st.Leader != "" })
 	left[1].serves()
 	joinPageHost(t, h, "h6").serves()
+}
+
+// Damaged identities and a damaged store need no new history, so the directories stay usable with any disk that is absent.
+func TestRecoverRepairsWithoutANewHistory(t *testing.T) {
+	longtest.Skip(t)
+	const command = "catena recover --yes --json /data/disk1 /data/disk2 /data/disk3 /data/disk4"
+	h := newPageHost(t, 4)
+	h.write()
+	for _, damaged := range [][]string{
+		{"disk1/identity", "disk2/identity", "disk3/identity"},
+		{"disk4/identity", "disk4/identity.spare"},
+		{"disk1/store/STORE", "disk2/store/STORE", "disk3/store/STORE", "disk2/identity"},
+	} {
+		h.run("systemctl stop catena")
+		for _, name := range damaged {
+			require.NoError(t, os.WriteFile(h.path("/data/"+name), []byte("damaged"), 0o600))
+		}
+		before := h.digests("/")
+		require.Contains(t, h.run(command+" --dry-run"), `"way": "repair_`)
+		require.Equal(t, before, h.digests("/"))
+		require.Contains(t, h.run(command), `"way": "nothing"`)
+		h.run("systemctl start catena\ncatena status --wait 1m")
+		h.serves()
+		require.Less(t, status(t, h.srv).MapVersion, chain.FirstOfRecovery(1))
+	}
+}
+
+// The only store loses the end of its log. The command salvages it, and after the start it lets its chains serve.
+func TestRecoverSalvagesTheOnlyStore(t *testing.T) {
+	longtest.Skip(t)
+	h := newPageHost(t, 1)
+	h.write()
+	require.NoError(t, h.objects.put()) // a large one, so that the last batch has no payload
+	h.run("systemctl stop catena")
+	segment := h.path("/data/disk1/" + firstSegment)
+	log, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	require.NoError(t, os.Truncate(segment, int64(bytes.LastIndex(log, []byte("BTCH")))))
+	before := h.digests("/")
+	h.refuses("catena recover --yes /data/disk1", "add --i-accept-data-loss")
+	require.Equal(t, before, h.digests("/"))
+	h.refuses("catena recover --yes --i-accept-data-loss /data/disk1", "--uncertain keep")
+	require.Contains(t, h.run("catena recover --yes --i-accept-data-loss --uncertain keep /data/disk1"), "run `catena recover` while the server runs")
+	h.launch()
+	h.awaitWay(recovery.RestartChains)
+	h.run("catena recover --yes --i-accept-data-loss /data/disk1\ncatena status --wait 1m")
+	require.NoError(t, h.srv.WaitReady(t.Context()))
+	h.serves()
+	require.Contains(t, h.run("catena lost"), "have their data")
 }

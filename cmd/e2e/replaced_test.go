@@ -101,7 +101,7 @@ func TestRemovedDiskIsKeptWhileChainsAreDown(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(log.String(), "last ones may be among these files") }, time.Minute, 100*time.Millisecond, "%s", log)
 	require.DirExists(t, filepath.Join(removed, "store"))
 	text, _ := operate(t, srv, "status")
-	require.Contains(t, text, "unmount or copy it before you use `catena force`")
+	require.Contains(t, text, "unmount or copy it before you use `catena recover`")
 	restart(all...)
 	require.Eventually(t, func() bool { left, _ := os.ReadDir(removed); return len(left) == 0 }, time.Minute, 100*time.Millisecond, "%s", log)
 

@@ -80,11 +80,11 @@ func salvageAndForce(t *testing.T, n *clusterNode, uncertain string) {
 	require.NoError(t, json.Unmarshal([]byte(out), &report))
 	n.launch()
 	require.Eventually(t, func() bool { _, err := operate(t, n.Server, "status"); return err == nil }, time.Minute, 50*time.Millisecond)
-	st := n.await(func(st adminapi.Status) bool {
+	n.await(func(st adminapi.Status) bool {
 		text, _ := json.Marshal(st.Trouble)
 		return bytes.Count(text, []byte("can start the chain from")) >= len(report.Replicas)
 	})
-	require.Contains(t, n.statusText(), "`catena force all "+st.Stores[0].ID[:8]+" --reason TEXT --i-accept-data-loss`")
+	require.Contains(t, n.statusText(), "`catena recover` can start the chain")
 	n.must("force", "all", n.Dirs[0], "--reason", "test", "--i-accept-data-loss")
 	n.await(func(st adminapi.Status) bool { return st.Below == 0 })
 	require.NoError(t, n.WaitReady(t.Context()))

@@ -374,7 +374,7 @@ func (r *simulation) notes(before *State) (notes []string) {
 // removalNotes describes what holds up the removal of a store, and what it may lose. See unkeptOn for givenUp.
 func (st *State) removalNotes(s *Store, givenUp int) (notes []string) {
 	if givenUp > 0 && s.Intent == chain.IntentRemove {
-		notes = append(notes, fmt.Sprintf("disk %s may have the only copies of writes that `catena force` gave up; "+
+		notes = append(notes, fmt.Sprintf("disk %s may have the only copies of writes that `catena recover` gave up; "+
 			"the removal deletes them, so first copy its directory", shortID(s.ID)))
 	}
 	if s.Intent == chain.IntentRemove && !s.Removed && st.Losses.KeepsStore(s.ID) {

@@ -164,7 +164,7 @@ func TestALostGroupIsRebuiltWithoutItsShards(t *testing.T) {
 	s.settleDown()
 	_, takesChunks := s.st.Map().Positions(group)
 	require.False(t, takesChunks)
-	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[group], "`catena lost`")
+	require.Contains(t, Explain(s.st, s.observed(nil)).Waits[group], "`catena recover`")
 
 	s.giveUp()
 	require.Equal(t, []chain.ChainID{group, group + 1}, s.st.Losses.Of(group).Positions)

@@ -9,7 +9,7 @@ import (
 	"catena/master/state/internal/reports"
 )
 
-// This file explains what is left to do about a chain without serving members. `catena status` and `catena force`
+// This file explains what is left to do about a chain without serving members. `catena status` and `catena recover`
 // show the same explanation.
 
 // lossChecker decides what is left of a chain that has lost its complete replicas: from which one an operator may force a start
@@ -26,8 +26,7 @@ type lossChecker struct {
 // waitReasonDead describes what a chain without serving members is waiting for, and what is lost if that never happens.
 func (lc *lossChecker) waitReasonDead(c *Chain) string {
 	if r, ok := lc.forceable(c); ok && lc.isLost(c) && lc.reports.IsSalvaged(&c.Config, r) {
-		return fmt.Sprintf("no member serves, and only salvaged replicas are left. `catena force all %.8s --reason TEXT --i-accept-data-loss` "+
-			"can start the chain from %s, ", r.Store, r) + lc.caveat(c, r) + lc.accessWarning(c)
+		return fmt.Sprintf("no member serves, and only salvaged replicas are left. `catena recover` can start the chain from %s, ", r) + lc.caveat(c, r) + lc.accessWarning(c)
 	}
 	names := make([]string, len(c.Config.Recoverable))
 	for i, r := range c.Config.Recoverable {
@@ -54,7 +53,7 @@ func (lc *lossChecker) forceable(c *Chain) (r chain.ReplicaID, ok bool) {
 // lastResort describes what is left to do if no complete replica of a chain comes back.
 func (lc *lossChecker) lastResort(c *Chain) string {
 	if r, ok := lc.forceable(c); ok {
-		return fmt.Sprintf("If they are lost for good, `catena force` can start the chain from %s, ", r) + lc.caveat(c, r) + lc.accessWarning(c)
+		return fmt.Sprintf("If they are lost for good, `catena recover` can start the chain from %s, ", r) + lc.caveat(c, r) + lc.accessWarning(c)
 	}
 	lost := "If all %d replicas are lost for good, so is the chain's data, and "
 	if lc.isLost(c) {
@@ -78,7 +77,7 @@ func (lc *lossChecker) caveat(c *Chain, r chain.ReplicaID) string {
 	}
 	const lacks = "without the writes that it lacks"
 	if s, ok := lc.newer(c, r, false); ok {
-		return lacks + fmt.Sprintf(". But %s is newer (%s): bring it back first, or confirm with --without-newer that it is lost for good", s.Replica, lc.members.whyDown(s.Replica.Store))
+		return lacks + fmt.Sprintf(". But %s is newer (%s): bring it back first, unless it is lost for good", s.Replica, lc.members.whyDown(s.Replica.Store))
 	}
 	return lacks
 }
@@ -89,7 +88,7 @@ func (lc *lossChecker) isLost(c *Chain) bool {
 }
 
 // acceptAdvice tells an operator how to go on without a lost chain.
-const acceptAdvice = "`catena lost` shows what is lost, and how to go on with all other objects"
+const acceptAdvice = "`catena recover` shows what is lost, and goes on with all other objects"
 
 // lossOf describes what the loss of a chain's data means.
 func (lc *lossChecker) lossOf(c *Chain) string {

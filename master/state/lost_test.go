@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression: status and `catena force` kept asking for a replica of a chain whose replicas were all lost for good.
+// Regression: status and `catena recover` kept asking for a replica of a chain whose replicas were all lost for good.
 func TestAChainWithoutReplicasIsExplained(t *testing.T) {
 	s := scene(t, 5, 3)
 	members := s.cfg(1).Clone().Serving
@@ -28,7 +28,7 @@ func TestAChainWithoutReplicasIsExplained(t *testing.T) {
 	for id, loss := range kinds {
 		kinds[id] = p.losses.lossOf(s.st.Chain(id))
 		require.Contains(t, kinds[id], loss)
-		require.Contains(t, kinds[id], "`catena lost`")
+		require.Contains(t, kinds[id], "`catena recover` shows what is lost")
 	}
 	force := func() string {
 		err := CheckForce(s.st, s.observed(nil), 1, members[0], false)
@@ -59,7 +59,7 @@ func TestTheReplicaForAForcedStartIsNamed(t *testing.T) {
 	require.Contains(t, why(), "If all 4 replicas are lost for good")
 	for _, r := range []chain.ReplicaID{older, newer} {
 		s.bringBack(r)
-		require.Contains(t, why(), "If they are lost for good, `catena force` can start the chain from "+r.String()+", without the writes that it lacks")
+		require.Contains(t, why(), "If they are lost for good, `catena recover` can start the chain from "+r.String()+", without the writes that it lacks")
 		require.NoError(t, CheckForce(s.st, s.observed(nil), 1, r, true))
 	}
 }

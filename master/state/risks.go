@@ -52,7 +52,7 @@ func (p *Proposal) checkDataLoss(st *State) error {
 	}
 	for _, s := range st.Stores {
 		if st.unkeptOn(s.ID) > 0 && removal.names(st, s) {
-			return &RefusedError{Reason: fmt.Sprintf("disk %s may have the only copies of writes that `catena force` gave up, and a removal "+
+			return &RefusedError{Reason: fmt.Sprintf("disk %s may have the only copies of writes that `catena recover` gave up, and a removal "+
 				"deletes them: copy its directory if it still exists, and then confirm with --i-accept-data-loss", shortID(s.ID))}
 		}
 	}

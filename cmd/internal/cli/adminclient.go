@@ -38,14 +38,18 @@ const AdminHelp = "\n\n" +
 	"The command needs a running server, and the admin credentials: run eval \"$(catena keys DIR)\" first, or add --dir DIR.\n" +
 	"It also reads the server's variables and --config file."
 
-func AddAdminFlags(c *cobra.Command, env Env) *AdminFlags {
+// AddAdminFlags adds the flags to a command, with those of any further settings.
+func AddAdminFlags(c *cobra.Command, env Env, settings ...string) *AdminFlags {
 	f := &AdminFlags{Env: env}
-	f.settings = AddKeySettings(c, env, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")
+	f.settings = AddKeySettings(c, env, append(settings, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")...)
 	c.Flags().StringVar(&f.Dir, "dir", "", "data `directory` with the keys (and, with --tls-self-signed, the certificate)")
 	c.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificates to trust; implies https")
 	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a response")
 	return f
 }
+
+// Settings returns the settings among the flags.
+func (f *AdminFlags) Settings() *Settings { return f.settings }
 
 // Client returns a client for the admin listener, with its keys and TLS configuration.
 func (f *AdminFlags) Client() (adminapi.Client, error) {

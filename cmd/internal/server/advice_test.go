@@ -288,7 +288,7 @@ func TestStatusShowsAReplacedStoreThatFailsToOpen(t *testing.T) {
 		reason, next string
 	}{
 		{syscall.EACCES, "permission denied", "Give " + dirs[3] + " and all files in it to the server's user with `chown -R`, and restart"},
-		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "Its data is damaged. The server repairs that if the other disks have all files. If they do not, see `catena store rebuild --help`"},
+		{&store.Error{Kind: store.ErrDamaged, Op: "replay"}, "damaged", "Its data is damaged. The server repairs that if the other disks have all files. If they do not, stop it, and run `catena recover DIR...`"},
 	} {
 		fs := vfs.NewFault(vfs.NewOS())
 		fs.Fail(vfs.OpLock, func(op vfs.Op) bool { return strings.HasPrefix(op.Name, filepath.Join(dirs[3], datadir.StoreFolder)) }, 0, true, c.err)

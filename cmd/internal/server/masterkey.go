@@ -14,7 +14,7 @@ import (
 // This file protects the master key of a cluster that has only one node.
 
 const lostKeysAdvice = "the file has the cluster secret, which decrypts the secret keys of all users and accounts\n" +
-	"to get it back, copy the file keys from another directory of this cluster, even an old one, or run `catena restore BACKUP DIR...`\n" +
+	"to get it back, copy the file keys from another directory of this cluster, even an old one, or run `catena recover --backup FILE DIR...`\n" +
 	"if it is lost for good, start once with --new-cluster-secret: " + keys.MasterKeyLoss
 
 const firstAccountLoss = "this release has not served from these directories yet, so a new cluster secret also changes the id of the first account: " +

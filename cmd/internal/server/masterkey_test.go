@@ -45,7 +45,7 @@ func TestExistingNodeWithoutKeysIsRefused(t *testing.T) {
 		c.AccessKey, c.SecretKey = given.Access, given.Secret
 		_, _, err := OpenDirs(quiet(), c, rootkey.Set{}, datadir.Overrides{}, nil)
 		require.ErrorIs(t, err, keys.ErrNoKeys)
-		require.Regexp(t, "(?s)damaged.*another directory.*catena restore.*--new-cluster-secret", err.Error())
+		require.Regexp(t, "(?s)damaged.*another directory.*catena recover --backup.*--new-cluster-secret", err.Error())
 		fixture.RequireDamagedFile(t, c.Dirs[0], keys.FileName)
 	}
 }

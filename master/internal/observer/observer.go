@@ -367,7 +367,7 @@ func (o *Observer) graceIsOver(now chain.Instant) bool {
 func (o *Observer) prune(st *state.State) {
 	for k, r := range o.reports {
 		c := st.Chain(k.chain)
-		// A replica that has reported itself as lost stays lost after it has left. `catena force` must not recommend it.
+		// A replica that has reported itself as lost stays lost after it has left. `catena recover` must not recommend it.
 		if c == nil || !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
 			k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
 			st.IsOverruled(r) ||
@@ -396,7 +396,7 @@ func (o *Observer) ForgetProcess(st *state.State, node chain.NodeID) {
 	maps.DeleteFunc(o.reports, func(k reportKey, _ chain.Report) bool {
 		store, c := st.Store(k.from.Store), st.Chain(k.chain)
 		isOwn := store != nil && store.Node == node && k.from == k.of
-		// A former member does not repeat that it is lost, and `catena force` must not recommend it.
+		// A former member does not repeat that it is lost, and `catena recover` must not recommend it.
 		return isOwn && (k.kind == chain.ReportJoining || k.kind == chain.ReportDiverged && c != nil && c.Config.Member(k.of))
 	})
 }

@@ -61,4 +61,4 @@ func (o *Operator) GiveUp(ctx context.Context, in adminapi.GiveUpRequest) (out a
 	return adminapi.GiveUpResponse{Stores: in.Stores}, nil
 }
 
-const NoRestore = "this node is not restoring the masters: ask the one whose directories got `catena restore`"
+const NoRestore = "this node is not restoring the masters: ask the one whose directories got `catena recover --backup`"

@@ -24,6 +24,7 @@ func init() {
 	bind(adminapi.OpAcceptLoss, (*Operator).AcceptLoss)
 	bind(adminapi.OpReleaseLoss, (*Operator).ReleaseLoss)
 	bind(adminapi.OpLostObjects, (*Operator).LostObjects)
+	bind(adminapi.OpDeleteLost, (*Operator).DeleteLost)
 }
 
 const (
@@ -112,7 +113,11 @@ func (o *Operator) orderLoss(ctx context.Context, order master.LossOrder) (admin
 	}
 	out := lostFor(&res, srv.bucketsForLoss(ctx, &res))
 	if isPreview := len(order.Accept) == 0 && order.Release == 0; isPreview { // an order that is done must not fail
-		out.Stores, err = srv.lostStores(ctx, res.Lost)
+		down := slices.Clone(res.Lost)
+		for _, c := range res.Older {
+			down = append(down, state.LostChain{Chain: c.Chain, Stores: c.Stores})
+		}
+		out.Stores, err = srv.lostStores(ctx, down)
 	}
 	return out, err
 }
@@ -132,7 +137,10 @@ func (srv *Server) bucketsForLoss(ctx context.Context, res *master.LossOutcome) 
 }
 
 func lostFor(res *master.LossOutcome, buckets map[string]tablet.Record) adminapi.Lost {
-	out := adminapi.Lost{Chains: []adminapi.LostChain{}, GivenUp: []adminapi.LostChain{}, KnowsBuckets: buckets != nil}
+	out := adminapi.Lost{Chains: []adminapi.LostChain{}, GivenUp: []adminapi.LostChain{}, KnowsBuckets: buckets != nil, WasForced: res.WasForced}
+	for _, c := range res.Older {
+		out.Older = append(out.Older, adminapi.OlderChain{Chain: c.Chain, Epoch: c.Epoch, Replica: adminapi.Replica(c.Replica), System: c.IsSystem, Stores: c.Stores})
+	}
 	for _, l := range res.Lost {
 		out.Chains = append(out.Chains, lostChainFor(&l, buckets))
 	}
@@ -173,19 +181,32 @@ func lostChainFor(l *state.LostChain, buckets map[string]tablet.Record) adminapi
 
 // LostObjects handles adminapi.OpLostObjects.
 func (o *Operator) LostObjects(ctx context.Context, at adminapi.LostPosition) (adminapi.LostObjects, error) {
+	srv, err := o.bucketGateway()
+	if err != nil {
+		return adminapi.LostObjects{}, err
+	}
+	return srv.lostObjects(ctx, at)
+}
+
+// lostObjects returns the lost versions from a position on that it finds in about lostScanTime.
+func (srv *Server) lostObjects(ctx context.Context, at adminapi.LostPosition) (adminapi.LostObjects, error) {
 	out := adminapi.LostObjects{Objects: []adminapi.LostObject{}}
-	srv := o.server.Load()
-	switch {
-	case srv == nil:
-		return out, adminapi.ErrUnavailable
-	case !srv.has(chain.RoleGateway):
-		return out, &adminapi.Refusal{Reason: noGateway}
+	losses, err := srv.Operator.Loss(ctx, master.LossOrder{})
+	if err != nil {
+		return out, operatorError(err)
+	}
+	list := srv.Backend.ListLost
+	if losses.WasForced { // the map does not show which chains may lack chunks
+		list = srv.Backend.ListUnreadable
 	}
 	buckets, err := srv.Backend.AllBuckets(ctx)
 	if err != nil {
 		return out, adminapi.Temporary(err)
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(buckets)), func(name string) bool { return name < at.Bucket })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(buckets)), func(name string) bool { return name < at.Bucket || at.OneBucket && name != at.Bucket })
+	if at.OneBucket && len(names) == 0 {
+		return out, &adminapi.Refusal{Reason: "no such bucket: " + at.Bucket}
+	}
 	for end := time.Now().Add(lostScanTime); len(names) > 0; {
 		if at.Bucket != names[0] {
 			at = adminapi.LostPosition{Bucket: names[0]}
@@ -194,7 +215,7 @@ func (o *Operator) LostObjects(ctx context.Context, at adminapi.LostPosition) (a
 			out.Next = &at
 			break
 		}
-		page, err := srv.Backend.ListLost(ctx, objects.ListVersions{Bucket: at.Bucket, AfterKey: at.Key, AfterVersion: at.Version, Max: lostPage})
+		page, err := list(ctx, objects.ListVersions{Bucket: at.Bucket, AfterKey: at.Key, AfterVersion: at.Version, Max: lostPage})
 		if err != nil && objects.KindOf(err) != objects.KindNoSuchBucket {
 			return out, adminapi.Temporary(err)
 		}
@@ -207,6 +228,24 @@ func (o *Operator) LostObjects(ctx context.Context, at adminapi.LostPosition) (a
 		if at.Key == "" {
 			names = names[1:]
 		}
+	}
+	return out, nil
+}
+
+// DeleteLost handles adminapi.OpDeleteLost.
+func (o *Operator) DeleteLost(ctx context.Context, in adminapi.DeleteLostRequest) (out adminapi.DeletedLost, err error) {
+	srv, err := o.bucketGateway()
+	if err != nil {
+		return out, err
+	}
+	call := listener.CallOf(ctx)
+	for _, v := range in.Objects {
+		result, err := srv.Backend.DeleteLost(ctx, v.Bucket, v.Key, v.Version)
+		if err != nil {
+			return out, bucketError(err)
+		}
+		call.Info("deletion of a lost version", "bucket", v.Bucket, "key", v.Key, "version", v.Version, "result", result)
+		out.Results = append(out.Results, string(result))
 	}
 	return out, nil
 }

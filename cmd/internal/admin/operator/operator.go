@@ -53,6 +53,7 @@ type Server struct {
 	tracer  *activity.Tracer
 	history *activity.History
 	fscks   *polled.Jobs[*fsck.Checker]
+	heals   *polled.Jobs[*healJob]
 	paths   knownPaths
 }
 
@@ -72,7 +73,7 @@ func (srv *Server) has(roles chain.Roles) bool { return srv.Config.Roles.HasAny(
 // SetServer makes the operator available, also to those of other nodes. Masters and stores must have started.
 func (o *Operator) SetServer(srv *Server) {
 	srv.tracer, srv.history = activity.NewTracer(network.HostName(srv.Config)), activity.NewHistory()
-	srv.fscks = newFsckJobs()
+	srv.fscks, srv.heals = newFsckJobs(), newHealJobs()
 	if srv.Network != nil {
 		srv.serveActivity()
 		srv.serveView()

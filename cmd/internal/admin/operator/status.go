@@ -35,7 +35,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 		err = adminapi.ErrRemoved
 	} else if srv.IsRemovalWithheld() {
 		err = &adminapi.Refusal{Reason: masterclient.ErrRemovalWithheld.Error() + "; keep its disks while chains are down, because they may have the last copies; " +
-			"stop it before you use `catena force`, or it deletes them; " +
+			"stop it before you use `catena recover`, or it deletes them; " +
 			"`catena status` on another node shows the cluster"}
 	}
 	if err != nil {

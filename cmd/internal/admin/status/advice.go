@@ -208,7 +208,7 @@ func (s *subject) isRefilledInOutage() bool {
 func (s *subject) refilledAdvice() Finding {
 	return Finding{
 		Lines: nonEmpty(
-			"The old folder "+filepath.Join(s.api.Path, datadir.StoreFolder)+" may have the unreadable files. If it still exists, do not use `catena force`.",
+			"The old folder "+filepath.Join(s.api.Path, datadir.StoreFolder)+" may have the unreadable files. If it still exists, do not use `catena recover`.",
 			"Keep the new folder until all files have their copies again, because it may have later writes.",
 			when(OnlyChains(s.store) > s.store.DownCopies, "The new one has the only working copy of some files, so first let other disks copy them, or download them."),
 		),

@@ -30,7 +30,7 @@ func (s *subject) absentAdvice() Finding {
 	var f Finding
 	switch {
 	case lost.Store.GivenUp:
-		f.Lines = []string{"The others went on without it. Any data on it belongs to another history, and `catena export` reads that."}
+		f.Lines = []string{"The others went on without it. Any data on it belongs to another history: `catena recover --found " + s.path() + "` heals lost objects from it, and `catena export` reads it."}
 		f.Step = phrase.Sentence(s.emptyText())
 		if slices.Contains([]datadir.State{datadir.Missing, datadir.Dead, datadir.Unmounted}, lost.State) {
 			f.Step = phrase.Sentence(s.mountEmptyText()) + " Or " + s.replaceText() + "."
@@ -108,9 +108,9 @@ func (s *subject) replaceObstacles() []string {
 func (s *subject) returnWarnings() []string {
 	const copyFirst = " gave up, and the server removes them when it is back: first copy its directory to another disk."
 	return nonEmpty(
-		when(s.store.GivenUp > s.store.Kept, "It may have the only copies of writes that `catena force`"+copyFirst),
+		when(s.store.GivenUp > s.store.Kept, "It may have the only copies of writes that `catena recover`"+copyFirst),
 		when(s.store.Kept > 0, "It may have the only copies of files whose loss was accepted. If it returns, it keeps them for `catena export --given-up` until `catena lost release`."),
-		when(s.store.Reason == state.ReasonGivenUp && !s.view.Lost.Store.GivenUp && !hasHold(s.masters.Losses), "It may have the only copies of writes that `catena restore give-up`"+copyFirst),
+		when(s.store.Reason == state.ReasonGivenUp && !s.view.Lost.Store.GivenUp && !hasHold(s.masters.Losses), "It may have the only copies of writes that a restore from a backup"+copyFirst),
 	)
 }
 
@@ -156,11 +156,11 @@ func (s *subject) wayBack() string {
 	case failure.Rebuilt:
 		return "Its index is damaged, and the server rebuilds it. If the disk stays away, read the server's log, and restart."
 	case s.lacksIdentity():
-		return "Unless it is an older copy, start once with `--rebuild-identity " + path + "`."
+		return "Stop the server, and run `catena recover DIR...` with all its directories: that writes the identity file of " + path + " again."
 	case lost.OlderCopy:
 		return "Mount the disk with its newest state at " + path + ", and restart."
 	case failure.Damaged:
-		return "Its data is damaged. The server repairs that if the other disks have all files. If they do not, see `catena store rebuild --help`."
+		return "Its data is damaged. The server repairs that if the other disks have all files. If they do not, stop it, and run `catena recover DIR...`."
 	case failure.Truncated:
 		return "One of its files was truncated, so find out what changes its directory. " +
 			"The server repairs that if the other disks have all files. If they do not, restart with " + path + " as it is."

@@ -30,10 +30,7 @@ func whyUnknown(st adminapi.Status) Finding {
 	for _, a := range st.Restore.Awaited {
 		f.Lines = append(f.Lines, fmt.Sprintf("It needs disk %.8s on %s, which may have newer writes.", a.Store, cmp.Or(a.Host, "an unknown host")))
 		f.Details = append(f.Details, fmt.Sprintf("Store %.8s is in %s: %s.", a.Store, phrase.CountOf(a.Chains, "chain"), a.Reason))
-		f.Step, f.EndsByItself = "Start Catena with these disks. Only if they are lost for good, stop this server and run `catena recover DIR...`.", false
-	}
-	if len(st.Restore.Awaited) > 0 {
-		f.Details = append(f.Details, "After `catena restore`, `catena restore give-up HOST|STORE... --i-accept-data-loss` goes on without them.")
+		f.Step, f.EndsByItself = "Start Catena with these disks. Only if they are lost for good, run `catena recover`.", false
 	}
 	return f
 }

@@ -153,13 +153,13 @@ func cautions(st adminapi.Status, causes []Finding) (out findings) {
 	add(cannotStart, "cannot_start", "The server cannot start again until most of its disks are back.")
 	add((cannotStart || st.Leader == "") && hasDiskLeft, "recovery",
 		"Nothing is repaired until most hosts and disks work. Only if they are lost for good, stop this server and run `catena recover DIR...`.")
-	add(st.Leader != "" && isDown, "giving_up", "Only if the missing disks are lost for good, `catena lost` and `catena status --verbose` show how to go on without them.")
+	add(st.Leader != "" && isDown, "giving_up", "Only if the missing disks are lost for good, `catena recover` goes on without them. It first shows what would be lost.")
 	add(replacedMayHelp(st) && len(StoresInUse(st.Stores)) < len(st.Stores) && !hasKind(causes, diskWantedBack), "replaced_disk_may_help",
 		"A replaced disk may still have the unreadable files. To use it again, start once with its directory and `--replaced-store DIR`.")
 	add(countSoleCopies(st) > 0 && hasWitness(st) && liveStores(st) <= 1 && st.Coding == nil, "one_copy_left", fmt.Sprintf(
 		"To accept writes with one copy, run `catena factor 2`, and `catena factor %d` when the disks are replaced. Until then, the loss of one more disk loses the new files too.", st.Factor))
 	add(len(kept) > 0 && isDown, "removed_disk_may_help", "The removed "+disksText(st, kept)+" may still have the unreadable files, which are deleted there once all files "+
-		"have their copies. To keep them, unmount or copy the directory before you use `catena force`.")
+		"have their copies. To keep them, unmount or copy the directory before you use `catena recover`.")
 	return out
 }
 
@@ -207,7 +207,7 @@ func lossFindings(st adminapi.Status) (out findings) {
 	})
 	out.addIf(hasUnreleasedLoss(st.Forced), Finding{
 		Kind: "data_lost", Level: Danger, Title: "Data was lost.", Step: "List the lost files, and restore them from a backup.", Command: "catena lost",
-		Lines: append(lossRepairLines(st.Replication), "What is left of it is kept for `catena export`, in case a lost disk is found. `catena lost release` frees that space."),
+		Lines: append(lossRepairLines(st.Replication), "If a lost disk is found, `catena recover --found DIR` heals files from it. What is left of the others is kept for `catena export`, and `catena lost release` frees that space."),
 	})
 	out.addIf(st.MissingReads > 0 && len(damaged) == 0, Finding{
 		Kind: "reads_failed", Level: Warning, Title: "Some reads have not found their data since the server started.",

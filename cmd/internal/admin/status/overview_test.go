@@ -135,7 +135,7 @@ var conditions = []struct {
 	{Danger, "Reads and writes can fail", "", func(s *scene) { s.shorten(1, 2, adminapi.Chain{Unwritable: true}) }},
 	{Danger, "Some files cannot be read", `b "k"`, func(s *scene) { s.DamagedObjects = []adminapi.DamagedObject{{Bucket: "b", Key: "k"}} }},
 	{Danger, "Some files cannot be read", "Do not delete", func(s *scene) { s.MalformedRows = []adminapi.MalformedRow{{}} }},
-	{Danger, "Some files cannot be read", "catena lost", func(s *scene) { s.code(adminapi.Coding{Degraded: 1, Unreadable: 1, Margin: -1}) }},
+	{Danger, "Some files cannot be read", "catena recover", func(s *scene) { s.code(adminapi.Coding{Degraded: 1, Unreadable: 1, Margin: -1}) }},
 	{Danger, "was replaced, but may have the last copy", "Use it again", func(s *scene) {
 		s.shorten(1, 0, adminapi.Chain{Down: true})
 		s.Stores[2].State, s.Stores[2].Next = "replaced", "use it again"

@@ -58,54 +58,74 @@ func checkAdvice(r store.Report) error {
 	var inside, beside error
 	for _, f := range r.Findings {
 		if f.Part == partBesideStore {
-			beside = errors.New(`a start repairs files outside the store if other directories or masters have them, but needs --rebuild-identity ` +
-				"if the identity and its spare are both damaged; see docs/reference/recovery.md#files-beside-the-store")
+			beside = errors.New("a start repairs files outside the store if other directories or masters have them; if the identity and its spare " +
+				"are both damaged, run `catena recover` with all directories; see docs/reference/recovery.md#files-beside-the-store")
 		} else {
 			inside = errors.New("the store is damaged; if other stores have its data, start the server and run `catena scrub --wait`; " +
-				"otherwise upload objects with a damaged chunk or payload again, and see `catena store rebuild --help` for other damage")
+				"otherwise upload objects with a damaged chunk or payload again, and run `catena recover` with all directories for other damage")
 		}
 	}
 	return errors.Join(inside, beside)
 }
 
+// StoreRebuildCommand returns `catena store rebuild`, an older form of `catena recover`.
 func StoreRebuildCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "rebuild DIR", Short: "Repair or salvage the store of a stopped server", Args: oneDirectory,
-		Long: "Rebuilds a missing or damaged index from the store's log, and a damaged log from its index. If records are missing from both,\n" +
-			"it salvages the store: it keeps what verifies, and lists the rest. Salvaged replicas serve again only after `catena force`.\n" +
-			"A running server does all this by itself if the other stores have the data. An interrupted run can be repeated." + offlineHelp,
+		Use: "rebuild DIR", Short: "Repair or salvage the store of a stopped server; an older form of `catena recover`", Args: oneDirectory, Hidden: true,
 	}
-	out := cli.AddOutput(c, env)
-	var opts store.RebuildOptions
-	c.Flags().BoolVar(&opts.Salvage, "i-accept-data-loss", false, "salvage the store if it has lost records; this cannot be undone")
-	c.Flags().BoolVar(&opts.KeepSettings, "keep-settings", false, "with --uncertain omit, keep the uncertain settings and identities")
-	uncertain := c.Flags().String("uncertain", "list",
-		"for objects and settings that a lost record may have deleted: omit, keep, or list, which changes nothing if it lists any key")
+	out, rebuilder := cli.AddOutput(c, env), AddRebuildFlags(c)
+	salvage := c.Flags().Bool("i-accept-data-loss", false, "salvage the store if it has lost records; this cannot be undone")
 	c.RunE = func(_ *cobra.Command, args []string) error {
-		policy, ok := uncertainPolicies[*uncertain]
-		if !ok {
-			return cli.Usage(fmt.Errorf("--uncertain %q: want list, omit or keep", *uncertain))
-		}
 		dir, err := env.Path(args[0])
 		if err != nil {
 			return err
 		}
-		report, err := withStoppedStore(dir, func(cfg store.Config) (store.Report, error) {
-			if err := checkOwner(cfg.Dir, os.Geteuid()); err != nil {
-				return store.Report{}, err
-			}
-			opts.Uncertain = policy
-			return store.Rebuild(cfg, opts)
-		})
-		return printRebuild(out, report, err)
+		report, err := rebuilder.Rebuild(dir, *salvage)
+		return PrintRebuild(out, report, err)
 	}
 	return c
 }
 
+// Rebuilder repairs or salvages the stores of a stopped server.
+type Rebuilder struct {
+	uncertain    string
+	keepSettings bool
+}
+
+// AddRebuildFlags adds the flags of a salvage to a command.
+func AddRebuildFlags(c *cobra.Command) *Rebuilder {
+	r := &Rebuilder{}
+	c.Flags().StringVar(&r.uncertain, "uncertain", "list",
+		"in a salvage, for objects and settings that a lost record may have deleted: omit, keep, or list, which changes nothing if it lists any key")
+	c.Flags().BoolVar(&r.keepSettings, "keep-settings", false, "with --uncertain omit, keep the uncertain settings and identities")
+	return r
+}
+
+// Validate returns a usage error if a flag is wrong.
+func (r *Rebuilder) Validate() error {
+	if _, ok := uncertainPolicies[r.uncertain]; !ok {
+		return cli.Usage(fmt.Errorf("--uncertain %q: want list, omit or keep", r.uncertain))
+	}
+	return nil
+}
+
+// Rebuild is store.Rebuild for the store in a data directory.
+func (r *Rebuilder) Rebuild(dir string, salvage bool) (store.Report, error) {
+	if err := r.Validate(); err != nil {
+		return store.Report{}, err
+	}
+	return withStoppedStore(dir, func(cfg store.Config) (store.Report, error) {
+		if err := checkOwner(cfg.Dir, os.Geteuid()); err != nil {
+			return store.Report{}, err
+		}
+		return store.Rebuild(cfg, store.RebuildOptions{Salvage: salvage, Uncertain: uncertainPolicies[r.uncertain], KeepSettings: r.keepSettings})
+	})
+}
+
 var uncertainPolicies = map[string]store.UncertainPolicy{"list": store.ListUncertain, "omit": store.OmitUncertain, "keep": store.KeepUncertain}
 
-// printRebuild prints the result of a rebuild, and adds advice to its error.
-func printRebuild(out *cli.Output, r store.Report, err error) error {
+// PrintRebuild prints the result of a rebuild, and adds advice to its error.
+func PrintRebuild(out *cli.Output, r store.Report, err error) error {
 	text := findingsText(r, rebuildScope) + affectedText(r)
 	switch {
 	case err == nil:
@@ -219,8 +239,6 @@ func salvagedText(r store.Report) string {
 			"Only an intact copy on another store, or a new upload, repairs those.\n"
 	}
 	return "The store was salvaged. Its replicas may lack acknowledged writes and deletes, so they do not serve.\n" + replicasText(r) +
-		fmt.Sprintf("Start the server: other stores refill this one. If chains have no other copy, restart them with\n"+
-			"`catena force all %.8s --reason salvage --i-accept-data-loss`.\n", r.Store) +
-		"Then `catena fsck` lists the objects with lost or damaged bytes.\n" +
-		"Policies and revocations may be lost too: after a force, keep clients away until you have checked them (docs/reference/recovery.md#salvage-a-store).\n"
+		"After the next start, other stores refill this one. If chains have no other copy, run `catena recover` while the server runs.\n" +
+		"Policies and revocations may be lost too, so keep clients away until you have checked them (docs/reference/recovery.md#salvage-a-store).\n"
 }

@@ -22,24 +22,16 @@ const forceWarning = "If the chain has the system tablet, " + status.RevocationW
 // allChains replaces the chain number to force all chains of a store.
 const allChains = "all"
 
+// ForceCommand returns `catena force`, an older form of `catena recover`.
 func ForceCommand(env cli.Env) *cobra.Command {
 	var flags *cli.AdminFlags
 	var out *cli.Output
 	var reason string
 	var accept, withoutNewer bool
 	c := &cobra.Command{
-		Use:   "force CHAIN REPLICA --reason TEXT --i-accept-data-loss",
-		Short: "Last resort: restart a chain from a replica that may lack acknowledged writes",
-		Long: "Use this when every complete replica of a chain is lost for good. The chain restarts from another replica, and writes\n" +
-			"that only the lost replicas had are lost permanently. If no other replica is left,\n" +
-			"`catena lost` goes on without the chain's data. The server refuses while a complete or newer replica can serve.\n" + forceWarning +
-			"The chain's other replicas are soon replaced by copies of this one. If there is room, first stop the server and copy all directories.\n" +
-			"Removed disks and hosts that have kept their files delete them once all chains are complete. To keep them, take them offline first.\n" +
-			"`catena status --chains` shows CHAIN and REPLICA. Members that serve are the newest replicas, then come the \"former\" ones, newest first.\n" +
-			"`catena force all STORE`, with the same flags, restarts every chain that is down from its replica on that store, for example\n" +
-			"after a salvage. It takes the store's id or directory.\n" +
-			"REPLICA is STORE/INCARNATION; the first 8 digits of the store are enough. The server keeps a permanent record of who forced a chain, when,\n" +
-			"and why." + cli.AdminHelp,
+		Use:    "force CHAIN REPLICA --reason TEXT --i-accept-data-loss",
+		Short:  "Restart a chain, or `all`, from a replica that may lack acknowledged writes; an older form of `catena recover`",
+		Hidden: true,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 2 {
 				return cli.Usage(fmt.Errorf("force: want a chain and a replica; see %s --help", c.CommandPath()))

@@ -16,20 +16,42 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
+const lostHelp = "Show what is lost since `catena recover`, or would be lost with the disks that are absent now.\n" +
+	"A lost tablet takes the names of its objects with it, so these are shown by bucket and range of keys. Other lost objects stay in the listings,\n" +
+	"and `aws s3 sync` takes them for intact. The command checks every version in all buckets, and names those that cannot be read.\n\n" +
+	"--keys prints only their keys, one a line, for a new upload. --delete deletes them, so that a sync uploads them again. It bypasses no lock,\n" +
+	"and in a bucket with versions it leaves a delete marker, so that no older version takes the place of a lost one."
+
 // LostCommand returns `catena lost` with its subcommands.
 func LostCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "lost",
-		Short: "Show what is lost with chains that have no copy left, and go on without them",
-		Long: "Show the chains that have no usable replica, the coding groups that cannot be decoded, and what is lost with them. It changes nothing.\n" +
-			"A tablet's objects are listed by bucket and range of keys, because their names are lost too. After `catena lost accept`, it also checks\n" +
-			"every version in all buckets, and lists those that cannot be read by name. Upload these again, or delete them.\n" +
-			"docs/reference/lost.md has the details." + cli.AdminHelp,
-		Args: cli.NoSubcommand,
+		Use: "lost", Short: "List the lost objects for a new upload, or delete them", Long: lostHelp + cli.AdminHelp, Args: cli.NoSubcommand,
+		Example: "  catena lost --bucket photos --keys > lost.txt\n" +
+			"  rclone copy --files-from-raw lost.txt --ignore-times /srv/photos catena:photos\n" +
+			"  catena lost --delete --i-accept-data-loss",
 	}
-	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
+	l := &lostObjects{env: env, flags: cli.AddAdminFlags(c, env), out: cli.AddOutput(c, env)}
+	c.Flags().StringVar(&l.bucket, "bucket", "", "check only the objects of the bucket `NAME`")
+	onlyKeys := c.Flags().Bool("keys", false, "print only the keys whose current version is lost; needs --bucket")
+	deletes := c.Flags().Bool("delete", false, "delete the lost versions")
+	accept := c.Flags().Bool("i-accept-data-loss", false, "with --delete, confirm that no disk or replica may heal them any more")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return showLost(c.Context(), flags, out, cli.NewProgress(env))
+		switch {
+		case *onlyKeys && (l.bucket == "" || *deletes || l.out.AsJSON):
+			return cli.Usage(errors.New("lost: --keys needs --bucket, and takes neither --delete nor --json"))
+		case *accept && !*deletes:
+			return cli.Usage(errors.New("lost: --i-accept-data-loss applies only to --delete; `catena recover` goes on without lost disks"))
+		}
+		lost, err := readLost(c.Context(), l.flags)
+		switch {
+		case err != nil:
+			return err
+		case *onlyKeys:
+			return l.printKeys(c.Context(), &lost)
+		case *deletes:
+			return l.delete(c.Context(), &lost, *accept)
+		}
+		return l.show(c.Context(), &lost)
 	}
 	c.AddCommand(lostAcceptCommand(env), lostReleaseCommand(env))
 	return c
@@ -43,88 +65,13 @@ func readLost(ctx context.Context, flags *cli.AdminFlags) (lost adminapi.Lost, e
 	return lost, err
 }
 
-// lostReport is the JSON output of `catena lost`.
-type lostReport struct {
-	adminapi.Lost
-	// Objects is null if the objects were not checked.
-	Objects []adminapi.LostObject `json:"objects"`
-}
-
-func showLost(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, p *cli.Progress) error {
-	lost, err := readLost(ctx, flags)
-	if err != nil {
-		return err
-	}
-	report := lostReport{Lost: lost}
-	if err := out.Text(describeLost(&lost) + describeStores(lost.Stores, lost.Chains)); err != nil {
-		return err
-	}
-	if mayHaveLostObjects(&lost) {
-		if report.Objects, err = listLostObjects(ctx, flags, out, p); err != nil {
-			return fmt.Errorf("the list of lost objects is incomplete; repeat the command once `catena status --verbose` shows that all chains work: %w", err)
-		}
-	}
-	return out.Print(report, lostAdvice(&lost))
-}
-
-// mayHaveLostObjects reports whether objects with rows may be lost, and whether they can be listed now.
-func mayHaveLostObjects(lost *adminapi.Lost) bool {
-	leavesRows := func(c adminapi.LostChain) bool { return c.System || !c.IsHold() && c.Kind != chain.KindIndex.String() }
-	return len(lost.Chains) == 0 && slices.ContainsFunc(lost.GivenUp, leavesRows)
-}
-
-// listLostObjects prints the lost objects as it finds them. It returns them only for JSON.
-func listLostObjects(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, p *cli.Progress) ([]adminapi.LostObject, error) {
-	defer p.Clear()
-	all, count, size := []adminapi.LostObject{}, 0, int64(0)
-	for at := (&adminapi.LostPosition{}); at != nil; {
-		var page adminapi.LostObjects
-		err := flags.CallThroughFailover(ctx, p, func(ctx context.Context, cl adminapi.Client) (err error) {
-			page, err = adminapi.OpLostObjects.Call(ctx, cl, *at)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		p.Clear()
-		for _, o := range page.Objects {
-			text := describeLostObject(&o)
-			if count == 0 {
-				text = "lost objects that are still listed:\n" + text
-			}
-			count, size = count+1, size+o.Size
-			if err := out.Text(text); err != nil {
-				return nil, err
-			}
-		}
-		if out.AsJSON {
-			all = append(all, page.Objects...)
-		}
-		at = page.Next
-		if at != nil {
-			p.Show("checking bucket " + at.Bucket)
-		}
-	}
-	if count == 0 {
-		return all, out.Text("all objects that the buckets list have their data and their keys\n")
-	}
-	return all, out.Text(fmt.Sprintf("%s (%s) cannot be read: upload them again, or delete them. Tools that compare only names, sizes or dates take them for intact\n"+
-		"If this site has a copy elsewhere, `catena replicate copy-back` fetches them first. A standby gets them again from its source, "+
-		"and a single replica after `catena replicate resync` there\n",
-		phrase.CountOf(count, "object"), phrase.FormatSize(size)))
-}
-
+// lostAcceptCommand returns `catena lost accept`, an older form of `catena recover`.
 func lostAcceptCommand(env cli.Env) *cobra.Command {
 	var in adminapi.AcceptLossRequest
 	c := &cobra.Command{
-		Use:   "accept [CHAIN...] --reason TEXT --i-accept-data-loss",
-		Short: "Give up the lost chains, so that all other objects are served and every key can be written",
-		Long: "Give up the chains that `catena lost` shows, or only the named ones. They start again empty. First bring back every disk and host that you can:\n" +
-			"a tablet's old replica never serves again, and only `catena export` reads it.\n" +
-			"It is refused while a store of these chains is on a host in maintenance, or has closed only because its disk is full.\n" +
-			"While the masters still wait for such a store, usually for ten minutes, it also needs --without-waiting.\n" +
-			"This deletes nothing. The old replicas, and the data of the objects in lost tablets, stay until `catena lost release`.\n" +
-			"It needs `catena upgrade`. After a failure, repeat it. The server keeps a permanent record of who has given up a chain, when, and why." + cli.AdminHelp,
+		Use:    "accept [CHAIN...] --reason TEXT --i-accept-data-loss",
+		Short:  "Give up the lost chains, which then start empty; an older form of `catena recover`",
+		Hidden: true,
 	}
 	flags, out := cli.AddAdminFlags(c, env), cli.AddOutput(c, env)
 	c.Flags().StringVar(&in.Reason, "reason", "", "why this is necessary; kept permanently")
@@ -157,7 +104,7 @@ func acceptLoss(ctx context.Context, flags *cli.AdminFlags, out *cli.Output, in 
 		return out.Print(lost, "no chain is lost, so nothing was given up\n")
 	}
 	chosen := slices.DeleteFunc(slices.Clone(lost.Chains), func(c adminapi.LostChain) bool { return !slices.Contains(in.Chains, c.Chain) })
-	if err := out.Text(describeChains("lost", chosen, lost.KnowsBuckets) + describeStores(lost.Stores, chosen)); err != nil {
+	if err := out.Text(DescribeChains("lost", chosen, lost.KnowsBuckets) + describeStores(lost.Stores, chosen)); err != nil {
 		return err
 	}
 	if !in.AcceptDataLoss || strings.TrimSpace(in.Reason) == "" {
@@ -179,7 +126,7 @@ func lostReleaseCommand(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "release --i-accept-data-loss",
 		Short: "Free the space that is kept in case the lost disks are found",
-		Long: "After `catena lost accept` or `catena recover`, the stores keep the data of the objects in lost tablets, and all old replicas of the lost chains. If a lost disk is\n" +
+		Long: "After `catena recover`, the stores keep the data of the objects in lost tablets, and all old replicas of the lost chains. If a lost disk is\n" +
 			"found, `catena export` can then still read these objects. This command ends that, for all chains that were given up.\n" +
 			"The stores delete the old replicas, and the chunks without a row that are older than a day. The lost stores and hosts can then be removed." + cli.AdminHelp,
 		Args: cli.NoArgs,

@@ -16,7 +16,7 @@ func describeLost(lost *adminapi.Lost) string {
 		return "no chain is lost\n"
 	}
 	givenUp := slices.DeleteFunc(slices.Clone(lost.GivenUp), adminapi.LostChain.IsHold)
-	return describeHolds(lost.GivenUp) + describeChains("given up", givenUp, lost.KnowsBuckets) + describeChains("lost", lost.Chains, lost.KnowsBuckets)
+	return describeHolds(lost.GivenUp) + DescribeChains("given up", givenUp, lost.KnowsBuckets) + DescribeChains("lost", lost.Chains, lost.KnowsBuckets)
 }
 
 // describeHolds returns a line for each restore after which the stores have kept data.
@@ -47,8 +47,8 @@ func listStores(chains []adminapi.LostChain) string {
 	return strings.Join(slices.Compact(stores), ", ")
 }
 
-// describeChains returns a paragraph for each kind of chain, and a line with their stores.
-func describeChains(state string, chains []adminapi.LostChain, knowsBuckets bool) string {
+// DescribeChains returns a paragraph for each kind of chain, and a line with their stores.
+func DescribeChains(state string, chains []adminapi.LostChain, knowsBuckets bool) string {
 	if len(chains) == 0 {
 		return ""
 	}
@@ -126,11 +126,11 @@ func describeLostObject(o *adminapi.LostObject) string {
 // lostAdvice returns the next step.
 func lostAdvice(lost *adminapi.Lost) string {
 	switch {
-	case len(lost.Chains) > 0:
-		return "Bring back these stores if you can: nothing is lost then. If they are lost for good, go on without them:\n" +
-			"  catena lost accept --reason TEXT --i-accept-data-loss\n"
+	case hasDownChains(lost):
+		return "Bring back the absent disks if you can: nothing is lost then. If they are lost for good, go on without them:\n" +
+			"  catena recover\n"
 	case isKept(lost):
-		return "If a lost disk is found, `catena export --given-up` can still read its objects, together with the other directories. Once you no longer hope for that:\n" +
+		return "If a lost disk is found, `catena export --given-up` can still read the objects of lost tablets, together with the other directories. Once you no longer hope for that:\n" +
 			"  catena lost release --i-accept-data-loss\n"
 	}
 	return ""

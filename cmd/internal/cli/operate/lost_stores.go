@@ -18,7 +18,7 @@ func describeStores(stores []adminapi.LostStore, chains []adminapi.LostChain) st
 		if !slices.ContainsFunc(chains, func(c adminapi.LostChain) bool { return slices.Contains(c.Stores, s.ID) }) {
 			continue
 		}
-		fmt.Fprintf(&b, "  store %.8s (host %s, directory %s): %s\n", s.ID, cmp.Or(s.Host, "unknown"), cmp.Or(s.Path, "unknown"), describeAbsence(&s))
+		fmt.Fprintf(&b, "  %s\n", DescribeStore(&s))
 		if s.Obstacle != "" {
 			fmt.Fprintf(&b, "    its chains cannot be given up now, because %s\n", s.Obstacle)
 		} else if !s.AwaitedUntil.IsZero() {
@@ -26,6 +26,11 @@ func describeStores(stores []adminapi.LostStore, chains []adminapi.LostChain) st
 		}
 	}
 	return phrase.Printable(b.String(), "\n")
+}
+
+// DescribeStore describes where a store is, and why and since when it is away.
+func DescribeStore(s *adminapi.LostStore) string {
+	return fmt.Sprintf("store %.8s (host %s, directory %s): %s", s.ID, cmp.Or(s.Host, "unknown"), cmp.Or(s.Path, "unknown"), describeAbsence(s))
 }
 
 func describeAbsence(s *adminapi.LostStore) string {

@@ -18,7 +18,7 @@ import (
 	"catena/cmd/internal/node/backup"
 )
 
-const backupHelp = "Save what `catena restore` needs after the logs of most masters are lost: the list of nodes, stores and chains, the admin\n" +
+const backupHelp = "Save what `catena recover --backup` needs after the logs of most masters are lost: the list of nodes, stores and chains, the admin\n" +
 	"credentials, the cluster secret, and the key of its CA. The file has NO OBJECTS, buckets or users. Keep it on another machine.\n" +
 	"An old backup is good enough, because a restore asks the nodes what has changed since. But make a new one\n" +
 	"whenever `catena secrets replace` says so. The file never has an outside KMS root key.\n\n" +

@@ -16,7 +16,8 @@ import (
 
 // absentee is a node or store that a recovery gives up.
 type absentee struct {
-	id string
+	// node is the id of a store's node, if that may name it too.
+	id, node string
 	// name is its host or directory, if it has one of its own.
 	name string
 	// why is the reason that the operator must name it. It is empty if that is optional.
@@ -26,10 +27,10 @@ type absentee struct {
 // absentees returns what the recovery gives up. The node's own disks need no naming unless they seem to work.
 func (f *findings) absentees() (all []absentee) {
 	for _, n := range f.AbsentNodes {
-		all = append(all, absentee{n.ID.String(), n.Host, fmt.Sprintf("host %s (node %.8s) does not answer: start it if you can", n.Host, n.ID)})
+		all = append(all, absentee{id: n.ID.String(), name: n.Host, why: fmt.Sprintf("host %s (node %.8s) does not answer: start it if you can", n.Host, n.ID)})
 	}
 	for _, a := range f.AbsentStores {
-		all = append(all, absentee{a.Store.String(), "", fmt.Sprintf("store %.8s on %s is missing: bring it back if you can", a.Store, cmp.Or(a.Host, "an unknown host"))})
+		all = append(all, absentee{id: a.Store.String(), why: fmt.Sprintf("store %.8s on %s is missing: bring it back if you can", a.Store, cmp.Or(a.Host, "an unknown host"))})
 	}
 	for _, l := range f.dirs.Lost {
 		a := absentee{id: l.Store.ID.String(), name: l.Store.Path}
@@ -43,7 +44,7 @@ func (f *findings) absentees() (all []absentee) {
 
 func (a absentee) hasName(name string) bool {
 	path, _ := filepath.Abs(name) // empty after an error
-	return a.name != "" && (name == a.name || path == a.name) || cli.HasIDPrefix(a.id, name)
+	return a.name != "" && (name == a.name || path == a.name) || cli.HasIDPrefix(a.id, name) || cli.HasIDPrefix(a.node, name)
 }
 
 // checkGone returns an error unless the names cover all absentees that need one, and each name is that of an absentee.
@@ -61,7 +62,8 @@ func checkGone(all []absentee, names []string) error {
 		}
 	}
 	if len(unnamed) > 0 {
-		errs = append(errs, fmt.Errorf("only if they are gone for good, and stay switched off, add --gone %s", strings.Join(unnamed, ",")))
+		slices.Sort(unnamed)
+		errs = append(errs, fmt.Errorf("only if they are gone for good, and stay switched off, add --gone %s", strings.Join(slices.Compact(unnamed), ",")))
 	}
 	return errors.Join(errs...)
 }

@@ -9,9 +9,11 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/recovery"
 	"catena/cmd/internal/secrets/keys"
 	"catena/master/state"
+	"catena/objectd/store"
 )
 
 // This file describes a recovery to the operator.
@@ -19,9 +21,12 @@ import (
 // recoveryPlan is the result of `catena recover`.
 type recoveryPlan struct {
 	Cluster chain.ClusterID `json:"cluster"`
-	// Needed is false if the server can start and serve as it is. Prepared is set once the directories are changed.
+	Way     recovery.Way    `json:"way"`
+	// Needed is false if the server can start and serve as it is. Prepared is set once the directories are changed for their next
+	// start, and Done once a running server has carried out the plan.
 	Needed   bool `json:"needed"`
 	Prepared bool `json:"prepared"`
+	Done     bool `json:"done,omitempty"`
 	// ID identifies the new history.
 	ID chain.ID128 `json:"id,omitzero"`
 	// The lists have sentences. Losses need --i-accept-data-loss, and Unknown is what no directory can show.
@@ -33,12 +38,29 @@ type recoveryPlan struct {
 	// OlderChains go on from an older replica, and LostChains have none.
 	OlderChains []chain.ChainID `json:"older_chains,omitempty"`
 	LostChains  []chain.ChainID `json:"lost_chains,omitempty"`
+	// Repairs describes the stores that this run has repaired or salvaged. Heal and Restore are the results of their ways.
+	Repairs []store.Report `json:"repairs,omitempty"`
+	Heal    *adminapi.Heal `json:"heal,omitempty"`
+	Restore *restoreResult `json:"restore,omitempty"`
+
+	// result says what the step has done, or why none is needed.
+	result string
+	// isSequel is set if this run has already carried out another step.
+	isSequel bool
 }
 
 func (p *recoveryPlan) text() string {
 	text := section("Found", p.Found)
-	if !p.Needed {
-		return text + "\nNo recovery is needed, so nothing was changed: the server can start with these directories.\n" + section("Next", p.Next)
+	if p.isSequel {
+		text = "\nThat is done.\n\n" + text
+	}
+	switch {
+	case !p.Needed && p.isSequel:
+		return text + "\nNothing else is needed: " + p.result + ".\n" + section("Next", p.Next)
+	case !p.Needed:
+		return text + "\nNo recovery is needed, so nothing was changed: " + p.result + ".\n" + section("Next", p.Next)
+	case len(p.Steps) == 0:
+		return text
 	}
 	losses := p.Losses
 	if len(losses) == 0 {
@@ -47,35 +69,58 @@ func (p *recoveryPlan) text() string {
 	return text + "\n" + section("Plan", p.Steps) + "\n" + section("Lost", slices.Concat(losses, p.Unknown))
 }
 
-func (p *recoveryPlan) nextText() string {
-	return fmt.Sprintf("\nRecovery %s is prepared.\n", p.ID) + section("Next", p.Next)
+const lostAdvice = "`catena lost` lists the lost objects; keep the lost disks, because `catena recover --found DIR` heals objects from one that works again"
+
+// chainSteps describes what happens to the chains that have only an older replica, and to those that have none.
+func chainSteps(older, lost int) (lines []string) {
+	if older > 0 {
+		lines = append(lines, fmt.Sprintf("go on with the newest copy that is left of %s", phrase.CountOf(older, "chain")))
+	}
+	if lost > 0 {
+		lines = append(lines, fmt.Sprintf("start %s empty, so that every key can be written again", phrase.CountOf(lost, "lost chain")))
+	}
+	return lines
+}
+
+func olderChainsLoss(n int) string {
+	return fmt.Sprintf("the latest writes and deletes of %s, including locked versions, because no complete copy is left", phrase.CountOf(n, "chain"))
 }
 
 func section(title string, lines []string) string {
 	return title + ":\n  - " + strings.Join(lines, "\n  - ") + "\n"
 }
 
-func (f *findings) describe() recoveryPlan {
-	p := recoveryPlan{Cluster: f.dirs.Record.Cluster, Needed: f.isNeeded(), Found: slices.Concat(f.foundDirs(), f.foundCluster())}
-	if !p.Needed {
-		p.Next = append(f.salvageAdvice(), "start the server, and read `catena status`", "if the start is refused, run this command with the server's --state-dir")
-		return p
+func (f *findings) describeSalvage(p *recoveryPlan) {
+	for _, dir := range f.Incomplete {
+		p.Steps = append(p.Steps, fmt.Sprintf("salvage the store in %s; that cannot be undone, so first put back any missing files, and copy the directory", dir))
 	}
+	p.Steps = append(p.Steps, "if a lost record may have deleted objects or settings, only list them, until --uncertain says whether to omit or keep them")
+	p.Losses = []string{"the writes and deletes in the lost records, unless another store has them"}
+}
+
+func (f *findings) describeNewHistory(p *recoveryPlan) {
+	p.Found = append(p.Found, f.foundCluster()...)
 	p.ID, p.Steps, p.Losses, p.Unknown, p.Next = f.Plan.Orders.ID, f.steps(), f.losses(), f.unknown(), f.next()
-	if f.dirs.Refusal == nil && f.MastersWork && !f.isPending && len(p.Losses) == 0 {
-		p.Found = append(p.Found, "the server can also start WITHOUT a recovery, and what is absent can then still return; `catena status` says what serves meanwhile")
+	if f.canStart() && !f.isOlderCopy {
+		p.Found = append(p.Found, "the server can also start WITHOUT a recovery, and what is absent can then still return; `catena recover` also works while it runs")
 	}
 	p.OlderChains = f.Effects.Older
 	for _, lost := range f.Effects.Lost {
 		p.LostChains = append(p.LostChains, lost.Chain)
 	}
-	return p
 }
 
 func (f *findings) foundDirs() (lines []string) {
 	for _, u := range f.dirs.Use {
 		line := fmt.Sprintf("%s has store %.8s", u.Path, u.Store)
-		if slices.Contains(f.dirs.Copies, u.Store) {
+		switch {
+		case slices.Contains(f.Incomplete, u.Path):
+			line += ", which has lost records"
+		case slices.Contains(f.Repairable, u.Path):
+			line += ", which is damaged"
+		case slices.Contains(f.dirs.Unidentified, u):
+			line += ", but its identity file is damaged or missing"
+		case slices.Contains(f.dirs.Copies, u.Store):
 			line += ", but only an older copy of it"
 		}
 		lines = append(lines, line)
@@ -124,7 +169,7 @@ func (f *findings) foundKeys() string {
 
 func (f *findings) steps() (lines []string) {
 	if n := len(f.dirs.Lost); n > 0 {
-		lines = append(lines, fmt.Sprintf("give up %s for good; a disk that returns is refused, and heals no object, but `catena export` reads it", phrase.CountOf(n, "absent store")))
+		lines = append(lines, fmt.Sprintf("give up %s for good; a disk that returns is refused, but `catena recover --found` and `catena export` read it", phrase.CountOf(n, "absent store")))
 	}
 	lines = append(lines, f.goneSteps()...)
 	if f.Follows {
@@ -132,12 +177,11 @@ func (f *findings) steps() (lines []string) {
 	} else {
 		lines = append(lines, "start new masters on this host")
 	}
-	if n := len(f.Effects.Older); n > 0 {
-		lines = append(lines, fmt.Sprintf("go on with the newest copy that is left of %s", phrase.CountOf(n, "chain")))
+	lost := len(f.Effects.Lost)
+	if f.State.Feature < chain.FeatureRecovery {
+		lost = 0 // they stay down
 	}
-	if n := len(f.Effects.Lost); n > 0 && f.State.Feature >= chain.FeatureRecovery {
-		lines = append(lines, fmt.Sprintf("start %s empty, so that every key can be written again", phrase.CountOf(n, "lost chain")))
-	}
+	lines = append(lines, chainSteps(len(f.Effects.Older), lost)...)
 	if n := len(f.Effects.Lowered); n > 0 {
 		lines = append(lines, fmt.Sprintf("serve reads and writes with ONLY ONE COPY of %s, until another disk has a second; the factor stays %d", phrase.CountOf(n, "chain"), f.State.Factor))
 	}
@@ -148,7 +192,7 @@ func (f *findings) steps() (lines []string) {
 func (f *findings) goneSteps() (lines []string) {
 	level := f.State.Feature
 	if n := len(f.AbsentNodes); n > 0 {
-		then := "a host that returns is refused, and heals no object, but `catena export` reads its disks"
+		then := "a host that returns is refused, but `catena recover --found` and `catena export` read its disks"
 		if level < chain.FeatureRecovery && (level < chain.FeatureSecrets || !f.usesTLS) {
 			then = fmt.Sprintf("at feature level %d, A HOST THAT RETURNS IS OVERWRITTEN, so keep them switched off", level)
 		}
@@ -171,11 +215,15 @@ func (f *findings) losses() (lines []string) {
 	if f.Follows {
 		return nil // the other nodes have everything
 	}
-	if f.dirs.IsBehind {
-		lines = append(lines, f.newestWrite()+"; later writes ARE LOST: this host has run the server since with other directories, or with a newer state of these")
+	switch {
+	case f.isOlderCopy:
+		lines = append(lines, f.newestWrite()+"; later writes ARE LOST")
+	case f.dirs.IsBehind:
+		lines = append(lines, f.newestWrite()+"; later writes ARE LOST: this host has run the server since with other directories, or with a newer state of these; "+
+			"if those still work, start them, and give these to `catena recover --found`")
 	}
 	if n := len(f.Effects.Older); n > 0 {
-		lines = append(lines, fmt.Sprintf("the latest writes and deletes of %s, including locked versions, because no complete copy is left", phrase.CountOf(n, "chain")))
+		lines = append(lines, olderChainsLoss(n))
 	}
 	if f.dirs.IsBehind || slices.Contains(f.Effects.Older, f.systemChain()) {
 		lines = append(lines, status.RevocationWarning)
@@ -252,9 +300,9 @@ func (f *findings) next() []string {
 	lines = append(lines, f.salvageAdvice()...)
 	switch hasLost := len(f.Effects.Lost) > 0; {
 	case hasLost && f.State.Feature < chain.FeatureRecovery:
-		lines = append(lines, fmt.Sprintf("the lost chains stay down at feature level %d: run `%s`, and then `catena lost accept`", f.State.Feature, f.upgradeCommand()))
+		lines = append(lines, fmt.Sprintf("the lost chains stay down at feature level %d: run `%s`, and then `catena recover` while the server runs", f.State.Feature, f.upgradeCommand()))
 	case hasLost || len(f.Effects.Older) > 0:
-		lines = append(lines, "`catena lost` and `catena fsck` list the objects that are lost")
+		lines = append(lines, lostAdvice)
 	}
 	if f.Plan.Orders.NewCA && f.State.Feature < chain.FeatureSecrets {
 		lines = append(lines, fmt.Sprintf("if no host has the CA key, none can join: run `%s`, and then `catena secrets replace ca`", f.upgradeCommand()))
@@ -280,5 +328,5 @@ func (f *findings) salvageAdvice() []string {
 	if len(f.Effects.Salvaged) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("only salvaged copies are left of %s; `catena force all` starts these: see docs/reference/recovery.md#salvage-a-store", phrase.CountOf(len(f.Effects.Salvaged), "chain"))}
+	return []string{fmt.Sprintf("only salvaged copies are left of %s; to start these, repeat this command while the server runs, but keep clients away: see docs/reference/recovery.md#salvage-a-store", phrase.CountOf(len(f.Effects.Salvaged), "chain"))}
 }

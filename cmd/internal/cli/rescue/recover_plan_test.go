@@ -18,9 +18,9 @@ func TestThePlanSaysWhatItCannotKnow(t *testing.T) {
 		dirs:   &datadir.Remains{},
 	}
 	f.dirs.Lost = append(f.dirs.Lost, datadir.Lost{})
-	text := func() string { p := f.describe(); return p.text() }
+	text := func() string { return (&recoverRequest{}).stoppedStep(f, recovery.NewHistory).plan.text() }
 	require.Contains(t, text(), "2026-05-04T03:02:01Z; later writes that only the absent disks or hosts accepted ARE LOST")
-	require.Contains(t, text(), "heals no object")
+	require.Contains(t, text(), "catena recover --found")
 	require.NotContains(t, text(), "--state-dir")
 
 	f.dirs.LacksWitness = true

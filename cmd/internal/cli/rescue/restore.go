@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -19,27 +18,14 @@ import (
 	"catena/cmd/internal/node/backup"
 	"catena/cmd/internal/node/config"
 	"catena/cmd/internal/node/datadir"
+	"catena/cmd/internal/node/recovery"
 	"catena/cmd/internal/secrets/keys"
 	"catena/cmd/internal/secrets/rootkey"
 	"catena/cmd/internal/server"
 	"catena/master"
 )
 
-const restoreHelp = "Use this when the logs of most masters are lost for good. It prepares the directories of ONE stopped node, and changes no store.\n" +
-	"If a node with the role master is left, prefer `catena recover`, which needs no backup.\n" +
-	"DIR... is one of these:\n" +
-	"  all directories of a `catena server` or `catena master` of the cluster, or those that are left of them\n" +
-	"  an empty directory, which becomes a new `catena master`, or with --server a new `catena server`\n\n" +
-	"If the directories that are left missed the last start, add --older-state, both here and to the next start.\n\n" +
-	"If no directory has a readable file keys, the command restores that file with the cluster secret, even if the masters work.\n" +
-	"It also replaces keys that are older than the backup's, but never newer ones. With an outside KMS root key, it needs the kms settings.\n" +
-	"The keys in the backup are encrypted. Without --passphrase-file, the command tries the secret key of the admin credentials from DIR..., from the\n" +
-	"settings (CATENA_ACCESS_KEY and CATENA_SECRET_KEY), and from AWS_SECRET_ACCESS_KEY.\n\n" +
-	"Then start that node as usual, and leave the others running. It asks them what has changed since the backup, and waits for every\n" +
-	"store that may know more. `catena status` on that node names these stores; see `catena restore give-up` for lost ones.\n" +
-	"The masters then start with a higher recovery number, and all nodes ignore the earlier ones. Further voters are added as usual."
-
-// restoreRequest has the arguments of `catena restore`.
+// restoreRequest has the arguments of a restore from a backup. It prepares the directories of one stopped node, and changes no store.
 type restoreRequest struct {
 	file      string
 	settings  config.Config
@@ -54,11 +40,18 @@ type restoreRequest struct {
 	passphraseFile string
 }
 
+func (r *restoreRequest) addFlags(c *cobra.Command) {
+	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup; the default is the secret key of the admin credentials")
+	c.Flags().BoolVar(&r.asServer, "server", false, "with a backup, make empty directories a node for catena server, instead of catena master")
+	c.Flags().BoolVar(&r.unsealed, "unsealed", false, "with a backup, write the keys in plaintext, because the outside KMS root key is lost")
+}
+
+// RestoreCommand returns `catena restore`, an older form of `catena recover --backup`.
 func RestoreCommand(env cli.Env) *cobra.Command {
 	var r restoreRequest
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost cluster secret back from a backup", Long: restoreHelp,
+		Use: "restore FILE DIR...", Short: "Bring lost masters or a lost cluster secret back from a backup; an older form of `catena recover --backup`", Hidden: true,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return cli.Usage(fmt.Errorf("restore: want a backup and the directories of a node; see %s --help", c.CommandPath()))
@@ -67,9 +60,7 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 		},
 	}
 	s := cli.AddKeySettings(c, env, "state-dir")
-	c.Flags().StringVar(&r.passphraseFile, "passphrase-file", "", "`file` with the passphrase of the backup")
-	c.Flags().BoolVar(&r.asServer, "server", false, "make empty directories a node for catena server, instead of catena master")
-	c.Flags().BoolVar(&r.unsealed, "unsealed", false, "write the keys in plaintext, because the outside KMS root key is lost")
+	r.addFlags(c)
 	addRestoreOverrides(c, &r.overrides)
 	c.Flags().BoolVar(&asJSON, "json", false, "describe the result as JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -85,14 +76,18 @@ func RestoreCommand(env cli.Env) *cobra.Command {
 		}
 		r.settings = l.Config
 		r.hasStateDirFlag = c.Flags().Changed("state-dir")
-		out, err := r.run(c.Context(), env)
+		found, err := r.inspect(c.Context(), env)
+		if err != nil {
+			return err
+		}
+		out, err := r.write(found)
 		if err != nil {
 			return err
 		}
 		if asJSON {
 			return json.NewEncoder(env.Stdout).Encode(out)
 		}
-		out.print(env.Stdout)
+		fmt.Fprintf(env.Stdout, "%s\n%s\n", out.text(), strings.Join(out.next(), "\n"))
 		return nil
 	}
 	c.AddCommand(giveUpCommand(env))
@@ -114,21 +109,21 @@ func addRestoreOverrides(c *cobra.Command, o *datadir.Overrides) {
 
 // explainOverrides extends an error of datadir.Open, whose advice about flags is worded for a start of the server.
 func explainOverrides(err error) error {
-	advises := func(flag string) bool { return strings.Contains(err.Error(), "--"+flag) }
 	errs := []error{err}
-	for _, flag := range restoreOverrides {
-		if advises(flag) {
-			errs = append(errs, fmt.Errorf("to follow that advice, give --%s to `catena restore` first: it prints the command that starts the node", flag))
-		}
+	if strings.Contains(err.Error(), "--new-store") {
+		errs = append(errs, errors.New("to follow that advice, give --new-store to this command first: it prints the command that starts the node"))
 	}
-	if advises("join") || advises("new-cluster") {
+	if strings.Contains(err.Error(), "--join") || strings.Contains(err.Error(), "--new-cluster") {
 		errs = append(errs, errors.New("--join and --new-cluster apply only to `catena server`, and do not restore masters: "+
-			"to restore without these directories, keep them as they are, and give `catena restore` an empty one"))
+			"to restore without these directories, keep them as they are, and give this command an empty one"))
+	}
+	if strings.Contains(err.Error(), "`catena recover") {
+		errs = append(errs, errors.New("run `catena recover` without the backup, which these directories do not need"))
 	}
 	return errors.Join(errs...)
 }
 
-// restoreResult is the result of `catena restore`.
+// restoreResult is the result of a restore.
 type restoreResult struct {
 	backupSummary
 	Node chain.NodeID `json:"node"`
@@ -140,52 +135,101 @@ type restoreResult struct {
 	Masters bool `json:"restores_masters"`
 }
 
-func (r restoreResult) print(w io.Writer) {
+func (r restoreResult) text() string {
 	source := fmt.Sprintf("cluster %s from the backup of %s", r.Cluster, r.Created.Format(time.RFC3339))
+	var lines []string
 	if r.Keys {
-		fmt.Fprintf(w, "restored the cluster secret and the admin credentials of %s\nIf you have replaced the admin credentials since, the old ones work again, unless another node has the new ones.\n", source)
+		lines = append(lines, "restored the cluster secret and the admin credentials of "+source, oldCredentialsWarning)
 	}
 	if r.Masters {
-		fmt.Fprintf(w, "prepared the restore of %s\nAfter the restore, use `catena node remove` for each old master that will not return.\n", source)
-		fmt.Fprintf(w, "Now start this node, and `catena status` shows what it waits for:\n  %s\n", r.Start)
-		return
+		lines = append(lines, "prepared the restore of "+source)
 	}
-	fmt.Fprintf(w, "The masters were not restored. If most of them are lost too, run this command again. Otherwise start this node:\n  %s\n", r.Start)
+	return strings.Join(lines, "\n")
 }
 
-func (r *restoreRequest) run(ctx context.Context, env cli.Env) (out restoreResult, err error) {
+const oldCredentialsWarning = "If you have replaced the admin credentials since, the old ones work again, unless another node has the new ones."
+
+func (r restoreResult) next() []string {
+	if r.Masters {
+		return []string{
+			"After the restore, use `catena node remove` for each old master that will not return.",
+			"Now start this node, and `catena status` shows what it waits for:\n  " + r.Start,
+		}
+	}
+	return []string{"The masters were not restored. If most of them are lost too, run this command again. Otherwise start this node:\n  " + r.Start}
+}
+
+// restoreFindings is what a restore has found before it changes anything.
+type restoreFindings struct {
+	backup *backup.Backup
+	// before is the record of the directories, or zero if they are empty. config opens them.
+	before               datadir.Record
+	config               datadir.Config
+	hasLeader, lacksKeys bool
+}
+
+// inspect opens the backup, and asks the other nodes. It returns an error if there is nothing to restore.
+func (r *restoreRequest) inspect(ctx context.Context, env cli.Env) (*restoreFindings, error) {
 	b, err := r.openBackup(ctx, env)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
 	before, exists := datadir.Peek(r.settings.Dirs)
 	cfg, err := r.identityConfig(b, before, exists)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
 	leader, err := b.FindLeader(ctx, r.settings.Dirs)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
 	lacksKeys := exists && keys.Need(server.KeysNode(before), dirfile.OS{}, r.settings.Dirs, b.Keys)
 	if leader != nil && !lacksKeys {
-		return out, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
+		return nil, fmt.Errorf("the masters of cluster %s work, with their leader on node %s, so nothing was changed: "+
 			"they replace lost voters by themselves, and `catena token create` admits new masters", b.State.Cluster, leader.Node)
 	}
 	if lacksKeys || !before.Formed {
 		if err := r.sealKeys(ctx, b, before); err != nil {
-			return out, err
+			return nil, err
 		}
 	}
 	cfg.Probe, cfg.Restoring = env.Probe, cfg.Restoring && leader == nil
-	set, err := datadir.Open(cfg)
+	return &restoreFindings{backup: b, before: before, config: cfg, hasLeader: leader != nil, lacksKeys: lacksKeys}, nil
+}
+
+// write prepares the directories.
+func (r *restoreRequest) write(f *restoreFindings) (out restoreResult, err error) {
+	set, err := datadir.Open(f.config)
 	if err != nil {
 		return out, explainOverrides(err)
 	}
 	defer set.Close()
-	out = restoreResult{backupSummary: summarize(r.file, b), Node: set.Record().Node, Start: r.startCommand(b, set.Record())}
-	out.Keys, out.Masters = findLosses(set, before, b.Keys, leader != nil)
-	return out, out.install(b, set)
+	out = restoreResult{backupSummary: summarize(r.file, f.backup), Node: set.Record().Node, Start: r.startCommand(f.backup, set.Record())}
+	out.Keys, out.Masters = findLosses(set, f.before, f.backup.Keys, f.hasLeader)
+	return out, out.install(f.backup, set)
+}
+
+// step plans the restore for `catena recover`.
+func (r *restoreRequest) step(ctx context.Context, env cli.Env) (*step, error) {
+	f, err := r.inspect(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	p := recoveryPlan{Cluster: f.backup.State.Cluster, Way: recovery.RestoreBackup, Needed: true}
+	p.Found = []string{fmt.Sprintf("%s is a backup of cluster %.8s from %s", r.file, p.Cluster, f.backup.Created.Format(time.RFC3339))}
+	if f.lacksKeys || !f.before.Formed {
+		p.Steps, p.Unknown = []string{"write the cluster secret and the admin credentials from the backup"}, []string{oldCredentialsWarning}
+	}
+	if !f.hasLeader {
+		p.Steps = append(p.Steps, "if most masters have lost their logs, start new ones on this host, which first wait for every store that may know more than the backup")
+	}
+	return &step{plan: p, carryOut: func(_ context.Context, p *recoveryPlan) error {
+		out, err := r.write(f)
+		if err == nil {
+			p.Prepared, p.Restore, p.result, p.Next = true, &out, out.text(), out.next()
+		}
+		return err
+	}}, nil
 }
 
 // sealKeys seals the keys of a backup before they reach a directory. rec is the record of the directories, or zero.

@@ -14,17 +14,14 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 )
 
+// giveUpCommand returns `catena restore give-up`, an older form of `catena recover --gone`.
 func giveUpCommand(env cli.Env) *cobra.Command {
 	var flags *cli.AdminFlags
 	var in adminapi.GiveUpRequest
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "give-up NAME... --i-accept-data-loss", Short: "Let a restore go on without nodes or stores that are lost for good",
-		Long: "A restore waits for every store that may know of writes which no other store has. Use this if such a store cannot come back.\n" +
-			"If the other stores were in their chains until the masters were lost, they have every acknowledged write. If they were away\n" +
-			"then, the writes since are lost. The node must be off for good or stay off until the restore has ended. If it returns later, its\n" +
-			"replicas are replaced by copies of the others, so first copy its directories if they may have newer writes.\n\n" +
-			"NAME is a host, or at least the first 4 digits of a node or a store. Ask the node that restores the masters." + cli.AdminHelp,
+		Use: "give-up NAME... --i-accept-data-loss", Hidden: true,
+		Short: "Let a restore go on without hosts, nodes or stores that are lost for good; an older form of `catena recover --gone`",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.Usage(fmt.Errorf("give-up: want a host, a node or a store; see %s --help", c.CommandPath()))

@@ -115,6 +115,6 @@ func TestRestoreHasTheFlagsThatSelectDirectories(t *testing.T) {
 
 func TestRestoreExplainsFlagsThatItLacks(t *testing.T) {
 	err := explainOverrides(errors.New("join as a new node with --join TOKEN@HOST"))
-	require.ErrorContains(t, err, "give `catena restore` an empty one")
+	require.ErrorContains(t, err, "give this command an empty one")
 	require.EqualError(t, explainOverrides(errors.New("no data directory")), "no data directory")
 }

@@ -42,7 +42,7 @@ type Chain struct {
 	Former      []Replica     `json:"former"`       // the earlier members that may still have their rows, newest first
 	FormerUntil []chain.Epoch `json:"former_until"` // the last epoch in which each of `former` served, or 0 if that is unknown
 	Unwritable  bool          `json:"unwritable"`   // whether it accepts no writes
-	// Down reports whether no complete member can serve. It then accepts no reads or writes until one is back, or until `catena force` starts it
+	// Down reports whether no complete member can serve. It then accepts no reads or writes until one is back, or until `catena recover` starts it
 	// from another replica.
 	Down       bool   `json:"down"`
 	Confirming bool   `json:"confirming,omitempty"` // true if `chains_confirming` counts it

@@ -2,6 +2,9 @@ package adminapi
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"catena/chain"
@@ -19,14 +22,33 @@ var OpReleaseLoss = declare[ReleaseLossRequest, Lost](Route{Path: "/v1/lost/rele
 // OpLostObjects lists the objects that still have a name, but cannot be read since chains were given up.
 var OpLostObjects = declare[LostPosition, LostObjects](Route{Path: "/v1/lost/objects", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
 
+// OpDeleteLost deletes versions if they are still lost. It bypasses no lock.
+var OpDeleteLost = declare[DeleteLostRequest, DeletedLost](Route{Path: "/v1/lost/delete", MaxBody: 1 << 20, Replay: ReplayJobs, NeedsChains: true})
+
+// OpHeal repairs the lost objects with the chunks in directories that the cluster has gone on without. It changes nothing in them.
+var OpHeal = declare[HealRequest, Heal](Route{Path: "/v1/lost/heal", Replay: ReplayJobs, NeedsChains: true})
+
 // Lost describes the lost chains of a cluster.
 type Lost struct {
 	Chains  []LostChain `json:"chains"`   // those without a usable replica now, and the coding groups that cannot be decoded
 	GivenUp []LostChain `json:"given_up"` // all that were ever given up, oldest first
 	// KnowsBuckets is false if the node cannot read the names of buckets. No chain has `ranges` then.
 	KnowsBuckets bool `json:"knows_buckets"`
-	// Stores has the stores of `chains`. Only GET /v1/lost sets it.
+	// Stores has the stores of `chains` and `older`. Only GET /v1/lost sets it.
 	Stores []LostStore `json:"stores,omitempty"`
+	// Older has the chains that are down, but can start from an older replica. Only GET /v1/lost sets it.
+	Older []OlderChain `json:"older,omitempty"`
+	// WasForced is true if a chain has ever started from an older replica, so that objects on any chain may be lost.
+	WasForced bool `json:"was_forced,omitempty"`
+}
+
+// OlderChain is a chain whose complete replicas are all absent.
+type OlderChain struct {
+	Chain   chain.ChainID   `json:"chain"`            // its number
+	Epoch   chain.Epoch     `json:"epoch"`            // its epoch
+	Replica Replica         `json:"replica"`          // the newest replica that can serve
+	System  bool            `json:"system,omitempty"` // whether it has the system tablet
+	Stores  []chain.StoreID `json:"stores,omitempty"` // the stores of the newer replicas
 }
 
 // LostStore is a store that had a replica of a lost chain.
@@ -108,6 +130,8 @@ type LostPosition struct {
 	Bucket  string `json:"bucket,omitempty"`  // the first bucket to check
 	Key     string `json:"key,omitempty"`     // the key after which the check continues
 	Version string `json:"version,omitempty"` // the version of that key after which it continues
+	// OneBucket ends the check with `bucket`, which must exist.
+	OneBucket bool `json:"one_bucket,omitempty"`
 }
 
 // LostObjects has the lost objects that a node with the role `s3api` has found in about two seconds.
@@ -124,4 +148,55 @@ type LostObject struct {
 	IsLatest bool   `json:"is_latest"`           // whether it is the current version
 	Size     int64  `json:"size"`                // in bytes
 	LacksKey bool   `json:"lacks_key,omitempty"` // whether its named key is lost, instead of its bytes
+}
+
+// MaxDeleteLost is the number of versions in a DeleteLostRequest.
+const MaxDeleteLost = 100
+
+// DeleteLostRequest is the body of POST /v1/lost/delete.
+type DeleteLostRequest struct {
+	Objects        []LostObject `json:"objects"`          // at most 100 versions from POST /v1/lost/objects
+	AcceptDataLoss bool         `json:"accept_data_loss"` // must be true
+}
+
+// Validate returns an error if the request is malformed or not confirmed.
+func (r DeleteLostRequest) Validate() error {
+	isUnnamed := func(o LostObject) bool { return o.Bucket == "" || o.Key == "" || o.Version == "" }
+	switch {
+	case len(r.Objects) > MaxDeleteLost || slices.ContainsFunc(r.Objects, isUnnamed):
+		return fmt.Errorf("want at most %d objects, each with bucket, key and version", MaxDeleteLost)
+	case !r.AcceptDataLoss:
+		return &Refusal{Reason: "no disk that is found later could heal these objects: confirm with --i-accept-data-loss"}
+	}
+	return nil
+}
+
+// DeletedLost is the response to a DeleteLostRequest.
+type DeletedLost struct {
+	// Results has a word for each version: `deleted`; `not_lost`; `locked`, if it stays, but not as the current version; or
+	// `above_null_version`, if it stays because a delete marker would replace the null version.
+	Results []string `json:"results"`
+}
+
+// HealRequest is the body of POST /v1/lost/heal. It has one of its fields. The job ends if no request asks for it for 30 seconds.
+type HealRequest struct {
+	Dirs []string `json:"dirs,omitempty"` // begins a job with these absolute paths, on the host of the node that responds
+	Job  string   `json:"job,omitempty"`  // asks for the progress of that job
+}
+
+// Validate returns an error if the request is malformed.
+func (r HealRequest) Validate() error {
+	if (len(r.Dirs) == 0) == (r.Job == "") || slices.ContainsFunc(r.Dirs, func(dir string) bool { return !filepath.IsAbs(dir) }) {
+		return errors.New("want either job, or dirs with absolute paths")
+	}
+	return nil
+}
+
+// Heal is the progress of a job that repairs lost objects.
+type Heal struct {
+	Job       string `json:"job"`             // its id
+	Done      bool   `json:"done"`            // whether it has ended
+	Healed    int    `json:"healed"`          // the versions that can be read again
+	StillLost int    `json:"still_lost"`      // those for which the directories have too little
+	Error     string `json:"error,omitempty"` // why it has ended before it had tried all versions
 }

@@ -116,7 +116,7 @@ func setAsideHistories(given []DirState, h History) []DirState {
 	for i := range found {
 		if d := &found[i]; d.State == Identified && !d.belongsTo(h) {
 			d.State, d.File = OtherHistory, File{Store: d.File.Store}
-			d.Detail = "it belongs to another history, because `catena recover` went on without it; it is left as it is, and `catena export` reads it"
+			d.Detail = "it belongs to another history, because `catena recover` went on without it; it is left as it is: `catena recover --found` heals lost objects from it, and `catena export` reads it"
 		}
 	}
 	return found
@@ -126,7 +126,7 @@ func setAsideHistories(given []DirState, h History) []DirState {
 func checkHalted(known []DirState, record Record) (problems []string) {
 	if record.Gone {
 		problems = append(problems, "the cluster was recovered without this node, so its directories belong to another history, and are left as they are: "+
-			"`catena export` reads them; to bring the host back, join with --join TOKEN@HOST and empty directories")
+			"`catena recover --found` heals lost objects from them, and `catena export` reads them; to bring the host back, join with --join TOKEN@HOST and empty directories")
 	}
 	for _, d := range known {
 		if id := d.File.Recovering; !id.IsZero() && id != record.History.Last() {

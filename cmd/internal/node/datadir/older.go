@@ -137,7 +137,7 @@ func (p *Plan) ignoreCopy(d DirState, s *Store) {
 		newest = "bring back its newest state"
 	}
 	p.ignore(d.Path, fmt.Sprintf("it has an older copy of disk %s, which lacks what was written since: %s; "+
-		"if that is lost and objects are missing, start once with --older-state, which uses the copy", s.ID, newest))
+		"if that is lost and objects are missing, stop the server and run `catena recover DIR...`, which uses the copy", s.ID, newest))
 }
 
 // checkCopies returns an error if the copies among the DIRs in use contradict the newest state among them. That

@@ -49,7 +49,7 @@ func TestOlderCopies(t *testing.T) {
 		"two have moved, but their copies are given": {[]DirState{has(1, moved), has(2, old), has(3, old)},
 			"refused: missing: store " + id(2).String() + " at /n2 (/d2 has only an older copy)"},
 		"all are copies":        {[]DirState{has(1, old), has(2, old), has(3, old)}, "refused: the last start of this cluster used /n1, /n2, /n3, which has newer data than /d1, /d2, /d3"},
-		"the newest is missing": {[]DirState{has(2, old), has(3, old)}, "refused: start once with --older-state"},
+		"the newest is missing": {[]DirState{has(2, old), has(3, old)}, "refused: run `catena recover"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := opts()
@@ -80,7 +80,7 @@ func TestOlderStateGivesUpTheMissingStores(t *testing.T) {
 	o.OlderState = false
 	back, err := Decide([]DirState{has(1, now), has(2, p.Record), has(3, p.Record)}, o)
 	require.NoError(t, err)
-	require.Equal(t, "/d2=2; /d3=3; lost 1: the others went on from an older state without it (--older-state); ignored /d1", line(back))
+	require.Equal(t, "/d2=2; /d3=3; lost 1: the others went on from an older state without it; ignored /d1", line(back))
 	back, err = Decide([]DirState{is(1, Empty), has(2, p.Record), has(3, p.Record)}, o)
 	require.NoError(t, err)
 	require.Contains(t, line(back), "/d1=100 create for 1")
@@ -121,7 +121,7 @@ func TestOlderStateUsesACopyOfOneStore(t *testing.T) {
 func TestOlderStateFromCopiesOfDifferentAge(t *testing.T) {
 	tuesday, monday := started(3), with(record(3), func(r *Record) { r.Generation = 3 })
 	_, err := Decide([]DirState{has(2, monday), has(3, tuesday)}, opts())
-	require.ErrorContains(t, err, "start once with --older-state")
+	require.ErrorContains(t, err, "run `catena recover")
 	o := opts()
 	o.OlderState = true
 	p, err := Decide([]DirState{has(2, monday), has(3, tuesday)}, o)

@@ -111,7 +111,7 @@ func TestDecide(t *testing.T) {
 		{name: "a device that died after its identity was read", found: []DirState{has(1, r3), has(2, r3), {Path: "/moved", State: Dead, Detail: "eio", File: File{Store: id(3)}}},
 			want: "/d1=1; /d2=2; lost 3: the device fails: eio; ignored /moved", gen: 5},
 		{name: "one identity is damaged", found: []DirState{has(1, r3), is(2, Damaged), has(3, r3)},
-			want: "/d1=1; /d3=3; lost 2: its identity file is unreadable: why; unless it is an older copy, start once with --rebuild-identity /d2; ignored /d2", gen: 5},
+			want: "/d1=1; /d3=3; lost 2: its identity file is unreadable: why; to use it again, stop the server and run `catena recover DIR...`; ignored /d2", gen: 5},
 		{name: "one cannot be written", found: []DirState{has(1, r3), is(2, NotUsable), has(3, r3)},
 			want: "/d1=1; /d3=3; lost 2: the directory cannot be written: why; ignored /d2", gen: 5, notes: []string{"(/d2) is missing: the directory cannot be written"}},
 		{name: "one that has moved cannot be written", found: []DirState{has(1, r3), has(2, r3), {Path: "/moved", State: NotUsable, Detail: "ro", File: File{Store: id(3)}}},

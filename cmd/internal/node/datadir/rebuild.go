@@ -120,6 +120,6 @@ func (c Config) lockAndWrite(path string, f File) error {
 	if err != nil {
 		return err
 	}
-	defer l.release(false)
+	defer l.release(true) // a lock file that root has created would keep the server out
 	return writeIdentity(heldFS{c.FS, func(string) *lock { return l }}, path, f)
 }

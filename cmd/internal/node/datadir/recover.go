@@ -26,6 +26,8 @@ type Remains struct {
 	Plan
 	// Copies has the stores in use that may be older copies.
 	Copies []chain.StoreID
+	// Unidentified has the DIRs in use whose identity file is damaged or missing.
+	Unidentified []Use
 	// Refusal is why a start with the same DIRs would fail, or nil.
 	Refusal error
 	// IsBehind is set if the host knows that the node went on without any of the DIRs in use.
@@ -51,7 +53,12 @@ func recoverCommand(stateDir string) string {
 	return "`catena recover --state-dir " + phrase.ShellQuote(stateDir) + " DIR...`"
 }
 
-// Look returns what the DIRs have. It changes nothing, and holds no lock.
+// RunningError means that a server uses a DIR.
+type RunningError struct{ Dir string }
+
+func (e *RunningError) Error() string { return "a server is running on " + e.Dir }
+
+// Look returns what the DIRs have. It changes nothing, and holds no lock. It returns a *RunningError if one is in use.
 func Look(cfg Config) (*Remains, error) {
 	cfg = cfg.withDefaults()
 	var err error
@@ -63,6 +70,9 @@ func Look(cfg Config) (*Remains, error) {
 	t := &start{cfg: cfg, hanging: cfg.findHanging(cfg.Dirs)}
 	for _, path := range cfg.Dirs {
 		t.found = append(t.found, t.peek(path))
+	}
+	if used := byState(t.found, InUse); len(used) > 0 {
+		return nil, &RunningError{Dir: used[0].Path}
 	}
 	if err := refuse(checkReadable(t.found)...); err != nil {
 		return nil, err
@@ -79,7 +89,11 @@ func Look(cfg Config) (*Remains, error) {
 		return nil, err
 	}
 	for _, u := range r.Use {
-		r.read = append(r.read, t.found[indexOf(t.found, u.Path)])
+		d := t.found[indexOf(t.found, u.Path)]
+		r.read = append(r.read, d)
+		if d.State == Damaged {
+			r.Unidentified = append(r.Unidentified, u)
+		}
 	}
 	r.findLeftOut()
 	return r, nil
@@ -109,8 +123,6 @@ func (t *start) peek(path string) DirState {
 func checkReadable(found []DirState) (problems []string) {
 	for _, d := range found {
 		switch {
-		case d.State == InUse:
-			problems = append(problems, fmt.Sprintf("a server is running on %s: read `catena status` first, because it may need no recovery; then stop it", d.Path))
 		case d.State == NotUsable && d.Denied:
 			problems = append(problems, fmt.Sprintf("directory %s cannot be read (%s): run this command as root, or as the server's user", d.Path, d.Detail))
 		case d.State == Newer || d.State == NotOpened:
@@ -130,7 +142,7 @@ func (c Config) withSpares(given []DirState) []DirState {
 		}
 		spare, errSpare := c.readSpare(d.Path)
 		id, errStore := c.StoreOf(d.Path)
-		if errSpare == nil && errStore == nil && spare.Store == id {
+		if errSpare == nil && (errStore != nil || spare.Store == id) { // a repair of the store can restore its id
 			d.State, d.File, d.Detail = Identified, spare, ""
 		}
 	}
@@ -252,6 +264,23 @@ func (r *Remains) Dirs() (dirs []string) {
 		dirs = append(dirs, u.Path)
 	}
 	return dirs
+}
+
+// RebuildIdentities writes the identities of the Unidentified DIRs. Those without a current spare get the newest record, so they
+// count as current afterwards.
+func (r *Remains) RebuildIdentities() error {
+	cfg := r.cfg
+	cfg.FS = ownerFS{cfg.FS}
+	for _, u := range r.Unidentified {
+		f := r.files[u.Path]
+		if slices.Contains(r.Copies, u.Store) {
+			f = File{Store: u.Store, Record: r.Record}
+		}
+		if err := cfg.lockAndWrite(u.Path, f); err != nil {
+			return fmt.Errorf("directory %s: %w", u.Path, err)
+		}
+	}
+	return nil
 }
 
 // Recover begins a new history with the DIRs in use, and gives up all other stores. prepare writes the files that the next start needs.

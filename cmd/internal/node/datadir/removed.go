@@ -202,7 +202,7 @@ func setAsideRemoved(found []DirState, r Record, o Options) {
 			d.Detail = "the disk was removed: take it off the command line, or use it again with `catena store add`"
 			if isOwn {
 				d.Detail = "the disk was removed, and what is left on it is deleted when all files have all their copies: keep it while files cannot be read, " +
-					"because it may have their last copies, and unmount or copy it before you use `catena force`; " +
+					"because it may have their last copies, and unmount or copy it before you use `catena recover`; " +
 					"otherwise take it off the command line, or use it again with `catena store add`"
 			}
 		}

@@ -74,8 +74,7 @@ func useCopies(found []DirState, record Record, o Options, refused error) (Plan,
 			"use --older-state only if all nodes were restored from copies"))
 	}
 	if !o.OlderState {
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, start once with --older-state: what none of the given directories has is lost, revoked keys may work again, "+
-			"and directories that are missing at that start can never return with their data; "+recoverCommand(o.StateDir)+" does the same, and first shows what is left"), err)
+		return Plan{}, errors.Join(refused, refuse("if they are lost for good, run "+recoverCommand(o.StateDir)+": it shows what is left, and asks before it gives up the rest"))
 	}
 	if err == nil && refused != nil {
 		p.goOnFromCopies(o)
@@ -142,7 +141,8 @@ func (p *Plan) ignore(path, why string) {
 
 // ignoreGivenUp ignores a DIR whose store was given up.
 func (p *Plan) ignoreGivenUp(d DirState) {
-	p.ignore(d.Path, fmt.Sprintf("the others went on from an older state without its disk %s (--older-state); stop the server, move everything in it elsewhere, and start with the empty directory", d.File.Store))
+	p.ignore(d.Path, fmt.Sprintf("the others went on from an older state without its disk %s; `catena recover --found %s` heals lost objects from it; "+
+		"to use the disk again, stop the server, move everything in it elsewhere, and start with the empty directory", d.File.Store, d.Path))
 }
 
 // noteReplaced ignores the DIRs with replaced stores and adds notes about them. Their data may be
@@ -190,7 +190,7 @@ func (p *Plan) findLost(found []DirState) {
 			l.Store.Path, l.Reason, l.State = d.Path, d.absence(), d.State
 			l.Hidden, l.Hung = d.State == Covering, d.Hung
 			if d.State == Damaged {
-				l.Reason += "; unless it is an older copy, start once with --rebuild-identity " + d.Path
+				l.Reason += "; to use it again, stop the server and run `catena recover DIR...`"
 			}
 			if d.State == Identified {
 				l.Found, l.Hidden = d.File.Store, isUnmounted(d.Mount, s.Mount)
@@ -202,10 +202,10 @@ func (p *Plan) findLost(found []DirState) {
 				}
 			}
 			if s.GivenUp {
-				l.Reason, l.Found, l.Hidden = "the others went on from an older state without it (--older-state)", chain.StoreID{}, false
+				l.Reason, l.Found, l.Hidden = "the others went on from an older state without it", chain.StoreID{}, false
 			}
 			if s.GivenUp && len(p.Record.History) > 0 {
-				l.Reason = "the others went on without it; if it still has data, that belongs to another history, and `catena export` reads it"
+				l.Reason = "the others went on without it; if it still has data, that belongs to another history: `catena recover --found` heals lost objects from it, and `catena export` reads it"
 			}
 			if l.Hidden && d.State == Identified {
 				l.Reason = fmt.Sprintf("it is below the mount point, and a disk with another store, %s, is mounted there", l.Found)

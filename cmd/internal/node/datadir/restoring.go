@@ -5,7 +5,7 @@ import (
 	"catena/cmd/internal/base/dirfile"
 )
 
-// This file supports `catena restore`.
+// This file supports `catena recover --backup`.
 
 // Peek returns the newest formed record in some DIRs, and false if there is none. It neither locks nor changes them.
 func Peek(dirs []string) (Record, bool) {

@@ -35,7 +35,7 @@ func OpenStopped(rec datadir.Record, dirs []string) (s Stopped, err error) {
 	case err != nil:
 		return s, err
 	case s.Credentials.NeedsToken():
-		return s, fmt.Errorf("the certificate of this node expired at %s, and it lacks the CA key: use a host that had a voter, or `catena restore` with a backup; "+
+		return s, fmt.Errorf("the certificate of this node expired at %s, and it lacks the CA key: use a host that had a voter, or add --backup; "+
 			"`catena export` needs neither", s.Credentials.Expiry().UTC())
 	default:
 		s.Credentials.Follow(s.Map)

@@ -1,9 +1,11 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"time"
 
 	"catena/chain"
 	"catena/chain/index"
@@ -43,25 +45,35 @@ func (t readOnlyTree) OpenRW(name string) (vfs.File, error) { return t.Open(name
 
 func (readOnlyTree) MkdirAll(dir string) error { return fmt.Errorf("%s has no files", dir) }
 
-// survey returns what the node would answer to a restore if it ran, and the time of its newest replicated write in milliseconds.
-func (cfg Config) survey() (out state.Survey, newestMs int64, _ error) {
-	out = state.Survey{Missing: cfg.Missing}
+// survey returns what the node would answer to a restore if it ran. It sets NewestWrite, Repairable and Incomplete.
+func (r *Report) survey(cfg Config) (state.Survey, error) {
+	out := state.Survey{Missing: cfg.Missing}
 	if n := cfg.Network; n != nil {
 		out = state.Survey{Node: n.Self, Map: n.Map}
 		if !n.Self.Roles.HasAny(chain.RoleStore) {
-			return out, 0, nil
+			return out, nil
 		}
 	}
+	var newestMs int64
 	for _, d := range cfg.Disks {
-		held, ms, err := d.holdings()
-		if err != nil {
-			return out, 0, fmt.Errorf("the store in %s cannot be used: %w\nrepair it with `catena store rebuild %s` if it may have the only copy of "+
-				"anything; otherwise leave it out, and name it with --gone", d.Dir, err, d.Dir)
+		c, err := d.read()
+		switch {
+		case err != nil:
+			return out, fmt.Errorf("the store in %s cannot be read: %w\nif its disk is failing, copy the directory to another one; "+
+				"if it is lost for good, leave it out, and name it with --gone", d.Dir, err)
+		case c.lacksRecords || d.LacksRecords:
+			r.Incomplete = append(r.Incomplete, d.Dir)
+			continue
+		case c.isDamaged:
+			r.Repairable = append(r.Repairable, d.Dir)
 		}
-		wiring.AddToSurvey(&out, state.Offer{Store: state.NewStore{ID: d.Store, Node: out.Node.ID}}, held)
-		newestMs = max(newestMs, ms)
+		wiring.AddToSurvey(&out, state.Offer{Store: state.NewStore{ID: d.Store, Node: out.Node.ID}}, c.held)
+		newestMs = max(newestMs, c.newestMs)
 	}
-	return out, newestMs, nil
+	if newestMs > 0 {
+		r.NewestWrite = time.UnixMilli(newestMs)
+	}
+	return out, nil
 }
 
 // replicatedUntil returns the time of the newest entry of a replica that has not stayed with the head, in milliseconds. A head that
@@ -73,25 +85,33 @@ func replicatedUntil(id chain.StoreID, h objectd.Holding, applied index.Applied)
 	return h.Last.Time
 }
 
-// holdings returns the replicas of a disk, and their latest replicatedUntil. It returns an error if a server could not open the store.
-func (d Disk) holdings() (held []objectd.Holding, newestMs int64, err error) {
+// contents describes the store of a disk.
+type contents struct {
+	held []objectd.Holding
+	// newestMs is the latest replicatedUntil of the replicas.
+	newestMs                int64
+	isDamaged, lacksRecords bool
+}
+
+// read returns the contents of a disk. It works around damage.
+func (d Disk) read() (c contents, err error) {
 	folder := filepath.Join(d.Dir, datadir.StoreFolder)
-	if _, exists, err := store.Identity(d.FS, folder); err != nil || !exists {
-		return nil, 0, err // a start creates an empty store
+	if _, exists, err := store.Identity(d.FS, folder); !exists && !errors.Is(err, store.ErrDamaged) {
+		return c, err // without an error, a start creates an empty store
 	}
 	cfg := store.Config{FS: d.FS, Dir: folder, StoreID: d.Store, DecodeRows: tablet.DecodeRows, Logger: slog.New(slog.DiscardHandler)}
 	cfg.UseCatalog = true
 	st, err := store.OpenReadOnly(cfg, "")
 	if err != nil {
-		return nil, 0, err
+		return c, err
 	}
 	defer st.Close()
+	c.isDamaged = len(st.Findings()) > 0
 	for _, r := range st.Replicas() {
-		if r.MayLackRows && len(st.Findings()) > 0 {
-			return nil, 0, store.ErrNeedsSalvage
-		}
 		h := objectd.HoldingOf(r.Recovered)
-		held, newestMs = append(held, h), max(newestMs, replicatedUntil(d.Store, h, r.Applied))
+		c.held = append(c.held, h)
+		c.newestMs = max(c.newestMs, replicatedUntil(d.Store, h, r.Applied))
+		c.lacksRecords = c.lacksRecords || r.MayLackRows && c.isDamaged
 	}
-	return held, newestMs, nil
+	return c, nil
 }

@@ -44,6 +44,8 @@ type Disk struct {
 	Dir   string
 	// IsCopy is set if it was restored from an older copy.
 	IsCopy bool
+	// LacksRecords is set if a rebuild has found that records are lost.
+	LacksRecords bool
 }
 
 // Network connects a stopped node to the others.
@@ -91,6 +93,11 @@ type Report struct {
 	AbsentNodes []chain.Node
 	// AbsentStores has such stores of other nodes that have answered, or whose node is unknown.
 	AbsentStores []state.Awaited
+	// Repairable has the directories whose stores have damage that may need no salvage.
+	Repairable []string
+	// Incomplete has those whose stores have lost records. The report treats them as absent, so its Plan must not be used then.
+	// If nothing can be planned without them, State is nil.
+	Incomplete []string
 }
 
 // ChainsNeedHelp reports whether some chains would not serve with what is left.
@@ -104,36 +111,45 @@ func Inspect(ctx context.Context, cfg Config, id chain.ID128, now time.Time) (*R
 	if err != nil {
 		return nil, err
 	}
-	own, newestMs, err := cfg.survey()
+	r := &Report{Plan: Plan{Orders: state.Orders{ID: id, AtMs: now.UnixMilli()}}}
+	own, err := r.survey(cfg)
 	if err != nil {
 		return nil, err
 	}
 	own.HasVoter, own.Voters = len(logs.Intact) > 0, min(len(logs.Intact), logs.Newest)
-	r := &Report{Plan: Plan{Orders: state.Orders{ID: id, AtMs: now.UnixMilli()}}}
-	if newestMs > 0 {
-		r.NewestWrite = time.UnixMilli(newestMs)
+	err = r.plan(ctx, cfg, logs, own)
+	if err != nil && len(r.Incomplete) > 0 && ctx.Err() == nil {
+		return &Report{Repairable: r.Repairable, Incomplete: r.Incomplete}, nil
 	}
-	if err := r.chooseBase(cfg, logs, own); err != nil {
-		return nil, err
-	}
-	f, err := cfg.ask(ctx, r.Plan.Base, own)
 	if err != nil {
 		return nil, err
 	}
+	return r, nil
+}
+
+// plan asks the other nodes, and completes the report.
+func (r *Report) plan(ctx context.Context, cfg Config, logs master.Logs, own state.Survey) error {
+	if err := r.chooseBase(cfg, logs, own); err != nil {
+		return err
+	}
+	f, err := cfg.ask(ctx, r.Plan.Base, own)
+	if err != nil {
+		return err
+	}
 	r.findAbsent(cfg, f)
 	if err := r.preview(cfg, f, own.Node); err != nil {
-		return nil, err
+		return err
 	}
 	r.MastersWork = cfg.mastersWork(logs, f)
 	r.Follows = cfg.Network != nil && r.MastersWork && !r.ChainsNeedHelp() && cfg.Earlier == nil
 	switch {
 	case r.Follows:
-		r.Plan.Orders = state.Orders{ID: id, Stores: cfg.Missing}
+		r.Plan.Orders = state.Orders{ID: r.Plan.Orders.ID, Stores: cfg.Missing}
 		r.AbsentNodes, r.AbsentStores = nil, nil
 	case cfg.Network == nil || r.MastersWork:
 		r.Plan.Fence = f.Recovery() + 1
 	}
-	return r, nil
+	return nil
 }
 
 // chooseBase sets the state that takes the place of a backup.

@@ -32,7 +32,7 @@ func (k Keys) CheckGiven(given Pair) error {
 
 // errNoSharedKeys is returned if a node that shares its cluster has no readable keys. New ones would have another cluster secret.
 var errNoSharedKeys = errors.New("no directory has a readable keys file: copy the file " + FileName + " from a directory of another node, " +
-	"or run `catena restore BACKUP DIR...` on a server or master; a cluster of several nodes cannot start without its cluster secret")
+	"or run `catena recover --backup FILE DIR...` on a server or master; a cluster of several nodes cannot start without its cluster secret")
 
 // LoadShared is like Load for a node that shares its cluster with others. It neither creates nor replaces keys.
 func LoadShared(n Node, fsys dirfile.FS, dirs []string) (Decision, error) {

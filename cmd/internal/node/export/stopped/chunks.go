@@ -20,6 +20,16 @@ type chunkReader struct {
 	dirs []*directory
 	// carried has those of the version that is being read.
 	carried []carriedChunk
+	// running reads the copies that the directories lack. It may be nil.
+	running CopyReader
+}
+
+// CopyReader reads a range of a chunk or shard of a chain, and reports whether it has found an intact copy.
+type CopyReader func(on chain.ChainID, id chain.ChunkID, p []byte, off uint32) bool
+
+// Chunks returns a reader of the directories' chunks. It combines their shards with those that running reads.
+func (s *Set) Chunks(running CopyReader) cluster.ChunkSource {
+	return chunkReader{dirs: s.dirs, running: running}
 }
 
 // chunkError means that a range of a chunk has no intact copy.
@@ -116,5 +126,5 @@ func (c chunkReader) readCopy(on chain.ChainID, p []byte, off uint32, failure *c
 			failure.damage = fmt.Errorf("%s: %w", d.path, err)
 		}
 	}
-	return false
+	return c.running != nil && c.running(on, failure.extent.Chunk, p, off)
 }

@@ -38,6 +38,9 @@ type Config struct {
 	CustomerKeys []objects.CustomerKey
 	// GivenUp selects the replicas that a recovery has given up, instead of those that have replaced them.
 	GivenUp bool
+	// ChunksOnly opens the directories only for Set.Chunks, and reads no rows. A running server may then have locked a directory
+	// whose store it does not use.
+	ChunksOnly bool
 	// Opening is called before a directory is opened, which may take long.
 	Opening func(dir string)
 }
@@ -71,6 +74,9 @@ type directory struct {
 	id   chain.StoreID
 	*store.ReadOnly
 }
+
+// ErrInUse means that a server has locked a directory.
+var ErrInUse = errors.New("in use")
 
 // cacheBytes is the size of the block cache of all indexes. An export reads them in order, so it needs little.
 const cacheBytes = 16 << 20
@@ -113,6 +119,9 @@ func (s *Set) open(ctx context.Context) error {
 	if len(s.dirs) == 0 {
 		return errors.Join(failures...)
 	}
+	if s.cfg.ChunksOnly {
+		return nil
+	}
 	s.readCatalog()
 	return s.startBackend()
 }
@@ -133,14 +142,18 @@ func distinct(paths []string) (kept []string) {
 // lock takes shared locks where a server takes exclusive ones. That needs no write access. Other errors than a conflict do not
 // count, because the file may be lost, and not all file systems have locks.
 func (s *Set) lock(dir string) error {
-	for _, name := range []string{dir, filepath.Join(dir, datadir.LockName), filepath.Join(dir, datadir.StoreFolder, datadir.LockName)} {
+	names := []string{filepath.Join(dir, datadir.StoreFolder, datadir.LockName)}
+	if !s.cfg.ChunksOnly {
+		names = append(names, dir, filepath.Join(dir, datadir.LockName))
+	}
+	for _, name := range names {
 		f, err := os.Open(name)
 		if err != nil {
 			continue
 		}
 		s.locks = append(s.locks, f)
 		if err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
-			return fmt.Errorf("%s is in use: stop its server, or copy the objects from the running server with an S3 client", dir)
+			return fmt.Errorf("%s is %w: stop its server, or copy the objects from the running server with an S3 client", dir, ErrInUse)
 		}
 	}
 	return nil
@@ -183,7 +196,7 @@ func (s *Set) openStore(dir, scratch string) error {
 		s.problems = append(s.problems, Problem{Dir: dir, Detail: filepath.Join(datadir.StoreFolder, f.File) + ": " + f.Detail})
 	}
 	for _, found := range d.Replicas() {
-		if found.Kind == chain.KindIndex {
+		if found.Kind == chain.KindIndex && !s.cfg.ChunksOnly {
 			s.addReplica(d, found)
 		}
 	}
