@@ -90,7 +90,7 @@ func TestWaitSaysWhatItWaitsFor(t *testing.T) {
 func TestWaitNamesTheDamagedFile(t *testing.T) {
 	for want, damaged := range map[string][]adminapi.DamagedObject{
 		`photos "cat", and 1 more file .*hold up repairs and drains.*Bring back any absent or replaced disk`: {{Bucket: "photos", Key: "cat"}, {Bucket: "photos", Key: "dog"}},
-		"no current file needs.*removed after `--release-grace`.*drain":                             {{Bucket: "photos", Key: "cat", Resolved: true}},
+		"no current file needs.*removed after `--release-grace`.*drain":                                      {{Bucket: "photos", Key: "cat", Resolved: true}},
 	} {
 		r := waitForDrain(t, false, func(st *adminapi.Status, _ time.Duration) error {
 			st.DamagedObjects = damaged
