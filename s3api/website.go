@@ -49,10 +49,12 @@ func (a *API) ServeWebsite(ctx context.Context, v *edge.Visit) (*edge.Response, 
 		return resp, nil
 	}
 	failure := s3err.From(err)
-	if status, location := site.Route(v.Page, failure.Status); status != 0 {
+	switch status, location := site.Route(v.Page, failure.Status); {
+	case status == http.StatusOK:
+		return v.ReadInstead(location, failure)
+	case status != 0:
 		return redirect(status, location), nil
-	}
-	if site.ErrorKey != "" && isMissingOrPrivate(err) {
+	case site.ErrorKey != "" && isMissingOrPrivate(err):
 		return v.Substitute(site.ErrorKey, failure)
 	}
 	return nil, err

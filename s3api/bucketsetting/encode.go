@@ -1,19 +1,32 @@
 package bucketsetting
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"slices"
 
+	"catena/chain"
 	"catena/chain/lifecycle"
 	"catena/s3api/objects"
 	"catena/s3api/s3err"
 	"catena/s3api/s3xml"
+	"catena/s3api/website"
 )
 
 // Encode validates the document of a setting for which IsDocument is true. It returns the write that stores it, without a bucket.
 func (s *Setting) Encode(doc io.Reader) (objects.PutSetting, error) {
 	value, err := s.Recode(doc)
-	return objects.PutSetting{Name: s.Stored, Value: value, NeedsFeature: s.feature}, err
+	put := objects.PutSetting{Name: s.Stored, Value: value, NeedsFeature: s.feature}
+	if err == nil && s == Website && servesObjectsByRule(value) {
+		put.NeedsFeature = chain.FeaturePeople // the level of the first release whose gateways can read such a rule
+	}
+	return put, err
+}
+
+func servesObjectsByRule(doc []byte) bool {
+	site, _ := s3xml.DecodeWebsite(bytes.NewReader(doc)) // Recode has validated it
+	return slices.ContainsFunc(site.Rules, website.Rule.ServesObject)
 }
 
 // ErrLargeLifecycle means that lifecycle rules do not fit into a stored setting.

@@ -113,18 +113,27 @@ func (v *Visit) Check(key string) error {
 	return err
 }
 
-// Substitute returns a whole object as the page for an error of Read. It returns that error if the object cannot be sent.
-func (v *Visit) Substitute(key string, failure *s3err.Error) (*Response, error) {
+// ReadInstead returns a whole object after an error of Read, as a success. It returns that error if the object cannot be sent.
+func (v *Visit) ReadInstead(key string, failure *s3err.Error) (*Response, error) {
 	resp, err := v.readOther(v.ex.h.Method, key)
 	if err != nil || resp.Status == http.StatusMovedPermanently {
 		return nil, failure
 	}
-	v.ex.code, v.ex.err = string(failure.Code), failure
-	resp.Status = failure.Status
 	// These headers describe another object than the address names.
 	resp.Header = slices.DeleteFunc(resp.Header, func(h Header) bool {
 		return h.Name == "ETag" || h.Name == "Last-Modified" || h.Name == "Accept-Ranges"
 	})
+	return resp, nil
+}
+
+// Substitute is like ReadInstead, but the object is the page for the error, and has its status.
+func (v *Visit) Substitute(key string, failure *s3err.Error) (*Response, error) {
+	resp, err := v.ReadInstead(key, failure)
+	if err != nil {
+		return nil, err
+	}
+	v.ex.code, v.ex.err = string(failure.Code), failure
+	resp.Status = failure.Status
 	return resp.Set(errorCodeHeader, string(failure.Code)), nil
 }
 

@@ -39,7 +39,7 @@ type Redirect struct {
 	Protocol, Host string
 	// NewKey replaces the whole key, and NewPrefix the Prefix of the rule. Both may be empty, or begin a query or a fragment.
 	NewKey, NewPrefix *string
-	// Status defaults to 301.
+	// Status defaults to 301. With 200, the rule is no redirect: it answers with the object NewKey.
 	Status int64
 }
 
@@ -73,8 +73,25 @@ func (r Rule) validate() error {
 	if r.OnStatus != 0 && (r.OnStatus < 400 || r.OnStatus > 599) {
 		return fmt.Errorf("the error code %d is not between 400 and 599", r.OnStatus)
 	}
-	return r.Redirect.validate()
+	if r.Status != statusOK {
+		return r.Redirect.validate()
+	}
+	if r.OnStatus != 403 && r.OnStatus != 404 || r.NewKey == nil || *r.NewKey == "" || r.NewPrefix != nil || r.Address() != "" {
+		return errors.New("the code 200 is not a redirect, so it needs the error code 403 or 404, a new key, and nothing else")
+	}
+	return Redirect{NewKey: r.NewKey}.validate()
 }
+
+// statusOK in a rule is an extension of Amazon's setting. Nobody gets it unasked, because Amazon refuses that code.
+const statusOK = 200
+
+// AppRule returns the rule with which a single-page application answers its deep links.
+func AppRule(index string) Rule {
+	return Rule{OnStatus: 404, Redirect: Redirect{NewKey: &index, Status: statusOK}}
+}
+
+// ServesObject reports whether the rule answers with an object instead of a redirect.
+func (r Rule) ServesObject() bool { return r.Status == statusOK }
 
 func (r Redirect) validate() error {
 	isLong := func(key *string) bool { return key != nil && len(*key) > route.MaxKeyLength }

@@ -24,14 +24,18 @@ func (p Page) AsFolder() string {
 }
 
 // Route returns the redirect of the first rule that applies to a page, or 0 and "". failure is the status with which the
-// read has failed, or 0 before the read.
+// read has failed, or 0 before the read. With the status 200, location is the key of the object to send.
 func (c *Config) Route(p Page, failure int) (status int, location string) {
 	rules := c.Rules
 	if c.RedirectAll != nil {
 		rules = []Rule{{Redirect: *c.RedirectAll}}
 	}
 	for _, r := range rules {
-		if int(r.OnStatus) == failure && strings.HasPrefix(p.Key, r.Prefix) {
+		switch {
+		case int(r.OnStatus) != failure || !strings.HasPrefix(p.Key, r.Prefix):
+		case r.ServesObject():
+			return statusOK, *r.NewKey
+		default:
 			return cmp.Or(int(r.Status), 301), r.location(p)
 		}
 	}

@@ -31,7 +31,10 @@ buckets:
         - {prefix: news/, new-prefix: posts/}
         - {prefix: v1/, new-prefix: "", status: 302}
         - {prefix: thumbs/, on-error: 404, redirect-to: "https://resize.test", new-prefix: "make?key=", status: 307}
+        - {prefix: app/, on-error: 404, new-key: index.html, status: 200}
+        - {prefix: leak/, on-error: 404, new-key: drafts/index.html, status: 200}
   - {name: closed, website: {error: index.html}}
+  - {name: amazon, public: true, website: {error: index.html}}
   - {name: plain, public: true, website: false}
   - {name: console, public: true, website: true}
   - {name: localhost, public: true, website: true}
@@ -61,7 +64,7 @@ func TestWebsites(t *testing.T) {
 		{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::blog/drafts/*"},
 		{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::blog/*","Condition":{"StringLike":{"aws:Referer":"*other*"}}}]}`)
 	for _, path := range strings.Fields(`blog/index.html blog/404.html blog/posts/index.html blog/drafts/index.html blog/thumbs/a blog/gone blog/%C3%BC%20%3F/index.html
-		blog/minio/health/live closed/index.html plain/index.html console/index.html localhost/index.html www.own.test/index.html`) {
+		blog/minio/health/live closed/index.html amazon/index.html plain/index.html console/index.html localhost/index.html www.own.test/index.html`) {
 		s.Call(t, "PUT", path, path, "Content-Type", "text/html")
 	}
 	s.Call(t, "DELETE", "blog/gone", "")
@@ -93,6 +96,9 @@ func (s sites) testAddresses(t *testing.T) {
 		blog + "%C3%BC%20%3F":          {status: 302, location: "/%C3%BC%20%3F/"},
 		blog + "missing":               {status: 404, body: errorPage},
 		blog + "missing/":              {status: 404, body: errorPage},
+		blog + "app/orders/7":          {status: 200, body: "blog/index.html"},
+		blog + "leak/a":                {status: 404, body: "<h1>404 Not Found"},
+		"http://amazon.sites.test/a":   {status: 404, body: "amazon/index.html"},
 		blog + "gone":                  {status: 404, body: errorPage},
 		blog + "drafts":                {status: 404, body: errorPage},
 		blog + "drafts/":               {status: 403, body: errorPage},

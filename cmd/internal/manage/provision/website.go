@@ -32,7 +32,7 @@ func (d *decoder) websiteRule(n node) (r bucketspec.WebsiteRule) {
 		"redirect-to": scalar(d, &r.RedirectTo, verbatim),
 		"new-key":     scalar(d, &r.NewKey, optional(verbatim)),
 		"new-prefix":  scalar(d, &r.NewPrefix, optional(verbatim)),
-		"status":      scalar(d, &r.Status, atLeast(301)),
+		"status":      scalar(d, &r.Status, atLeast(200)),
 	})
 	return r
 }
