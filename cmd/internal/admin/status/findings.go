@@ -68,6 +68,9 @@ func FindingsOf(st adminapi.Status) []Finding {
 	return diagnose(st, nil)
 }
 
+// delays has the kinds that put no file at risk. They come last within their level, so that the headline has the gravest finding.
+var delays = []Kind{"audit_webhook_fails", "event_target", "people_lapsing", "expiry_late"}
+
 // diagnose returns one finding for each cause, and those that follow from them. d is nil for the status of an earlier release.
 func diagnose(st adminapi.Status, d *adviser) []Finding {
 	if !KnowsCluster(st) {
@@ -80,7 +83,9 @@ func diagnose(st adminapi.Status, d *adviser) []Finding {
 		keyFindings(st.Encryption), serviceFindings(st), directoryFindings(st), TargetFindings(st.Events), siteFindings(st.Replication),
 		setupFindings(st), layoutFindings(st, d), hintFindings(st),
 	)
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(slices.Index(delays, a.Kind), slices.Index(delays, b.Kind)))
+	})
 	return append([]Finding{}, all...) // nil would pass for an earlier release
 }
 
