@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +16,15 @@ import { AwsClient } from "aws4fetch";
 
 /** @type {Key} */
 export const root = { access: "consoleroot", secret: "the-secret-of-the-console-tests" };
+
+/** @param {string} dir */
+function hasRoom(dir) {
+  const { bavail, blocks, bsize } = statfsSync(dir);
+  return bavail > blocks / 5 && bavail * bsize > 4 * 2 ** 30;
+}
+
+// A server warns once less than a tenth of its disk is free, and the specs expect no warning. Memory does not fill with the host's disk.
+const base = ["/dev/shm", tmpdir()].filter(existsSync).find(hasRoom) ?? assert.fail("set TMPDIR to a file system with a fifth and 4 GiB free");
 
 const binary = process.env.CATENA ?? "catena";
 const sourceKeys = { CATENA_SOURCE_ACCESS_KEY: root.access, CATENA_SOURCE_SECRET_KEY: root.secret };
@@ -52,7 +61,7 @@ export async function eventually(what, check) {
  * @param {{disks?: number, args?: string[], env?: Record<string, string>, address?: string}} options address is that of the console.
  */
 export async function startServer({ disks = 1, args = [], env = {}, address } = {}) {
-  const dir = mkdtempSync(join(tmpdir(), "catena-"));
+  const dir = mkdtempSync(join(base, "catena-"));
   const dirs = Array.from({ length: disks }, (_, i) => join(dir, `d${i + 1}`));
   const [s3, admin, free] = await freeAddresses(3);
   address ??= free;
