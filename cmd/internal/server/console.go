@@ -11,6 +11,7 @@ import (
 	"catena/cmd/internal/base/rungroup"
 	"catena/cmd/internal/console/buckets"
 	"catena/cmd/internal/console/cluster"
+	"catena/cmd/internal/console/manual"
 	"catena/cmd/internal/console/objects"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/node/config"
@@ -25,7 +26,7 @@ func (g *gateway) consoleAreas() []web.Area {
 			WebsiteURL: g.srv.Config.WebsiteURL(), WebsiteHosts: g.srv.Config.WebsiteHosts(),
 		}),
 		g.accessArea(), g.ssoArea(),
-		objects.Area(),
+		objects.Area(), manual.Area(),
 		cluster.Pages{API: g.srv.Admin, History: g.srv.API.History}.Area(),
 	}
 }

@@ -28,13 +28,9 @@ type entryList struct {
 // openList returns the page of a list that the request asks for, and remembers it as the user's place.
 func openList(r *web.Request, list string, kind iamclient.Kind, all []iamclient.Entry) entryList {
 	l := entryList{Search: field(r, "search"), May: permits{r: r, kind: kind}}
-	found := slices.DeleteFunc(all, func(e iamclient.Entry) bool {
-		names := e.Name
-		if e.Person != nil {
-			names += "\n" + e.Person.Name
-		}
-		return !strings.Contains(strings.ToLower(names), strings.ToLower(l.Search))
-	})
+	matches := web.Matcher(l.Search)
+	found := slices.DeleteFunc(all, func(e iamclient.Entry) bool { return !matches(e.Name) && (e.Person == nil || !matches(e.Person.Name)) })
+	slices.SortFunc(found, func(a, b iamclient.Entry) int { return web.CompareNames(a.Name, b.Name) })
 	l.Matches, l.Pages = len(found), (len(found)+pageSize-1)/pageSize
 	// A deletion can remove the last page, so any number leads to the nearest page that exists.
 	wanted, _ := strconv.Atoi(r.FormValue("page"))

@@ -28,9 +28,10 @@ type row struct {
 	Name    string
 	Created time.Time `xml:"CreationDate"`
 	// Folder is set if the user's policies name only a part of the bucket.
-	Folder                          string
-	IsPublic, IsVersioned, IsLocked bool
-	Size                            adminapi.BucketUsage
+	Folder                string
+	Openings              []badge
+	IsVersioned, IsLocked bool
+	Size                  adminapi.BucketUsage
 }
 
 type listing struct {
@@ -51,14 +52,16 @@ type listPage struct {
 
 // selectPage keeps the rows that match the search and follow a name, up to a page.
 func (p *listPage) selectPage(after string) {
-	all := slices.DeleteFunc(p.Rows, func(r row) bool { return !strings.Contains(r.Name, p.Search) })
+	matches := web.Matcher(p.Search)
+	all := slices.DeleteFunc(p.Rows, func(r row) bool { return !matches(r.Name) })
+	slices.SortFunc(all, func(a, b row) int { return web.CompareNames(a.Name, b.Name) })
 	pageAt := func(i int) string {
 		if i <= 0 {
 			return web.URL("buckets", "search", p.Search)
 		}
 		return web.URL("buckets", "search", p.Search, "after", all[i-1].Name)
 	}
-	start := slices.IndexFunc(all, func(r row) bool { return r.Name > after })
+	start := slices.IndexFunc(all, func(r row) bool { return web.CompareNames(r.Name, after) > 0 })
 	if start < 0 { // the buckets of that page are gone
 		start = max(len(all)-pageSize, 0)
 	}
@@ -74,17 +77,16 @@ func (p *listPage) selectPage(after string) {
 }
 
 func (cfg *Config) list(r *web.Request) error {
-	p := listPage{Search: strings.ToLower(strings.TrimSpace(r.FormValue("search"))), Connect: connectionOf(r)}
-	err := r.Require("s3:ListAllMyBuckets", "")
-	if p.MayList = err == nil; p.MayList {
-		p.Rows, err = listBuckets(r)
-	} else if web.IsDenied(err) {
-		p.Rows, err = namedInPolicies(r), nil
-	}
+	p := listPage{Search: strings.ToLower(strings.TrimSpace(r.FormValue("search")))}
+	var err error
+	p.Rows, p.MayList, err = knownBuckets(r)
 	if err != nil {
 		return err
 	}
 	p.MayCreate = mayCreate(r)
+	if len(p.Rows) == 0 {
+		p.Connect = connectionOf(r, nil)
+	}
 	if p.MayList {
 		p.selectPage(r.FormValue("after"))
 	}
@@ -96,11 +98,24 @@ func (cfg *Config) list(r *web.Request) error {
 	sizes := cfg.sizes(r.Context(), buckets...)
 	for i, b := range buckets {
 		row := &p.Rows[i]
-		row.Size, row.IsPublic, row.IsVersioned = sizes[b.Name], b.isPublic(), b.versioning().Value.Status == enabled
+		row.Size, row.Openings, row.IsVersioned = sizes[b.Name], b.publicAccess().Openings(), b.versioning().Value.Status == enabled
 		row.IsLocked = row.IsVersioned && b.lock().IsSet
 		p.IsPending = p.IsPending || row.Size.Pending
 	}
 	return r.Render("buckets", p)
+}
+
+// knownBuckets returns the buckets of the account if the user may list them, and otherwise those that their policies name.
+func knownBuckets(r *web.Request) (rows []row, mayList bool, err error) {
+	err = r.Require("s3:ListAllMyBuckets", "")
+	if web.IsDenied(err) {
+		return namedInPolicies(r), false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	rows, err = listBuckets(r)
+	return rows, true, err
 }
 
 // listBuckets returns all buckets of the account, sorted. Only the details of a row are costly.
@@ -161,14 +176,19 @@ func (b bucket) exists() bool {
 }
 
 // mayUse reports whether the user may list a folder, or upload into it.
-func (b bucket) mayUse(folder string) bool {
-	return slices.ContainsFunc([]access.Simulation{
-		{Action: "s3:ListBucket", Bucket: b.Name, Keys: policy.Keys{"s3:prefix": {folder}, "s3:delimiter": {"/"}}},
-		{Action: "s3:PutObject", Bucket: b.Name, Key: folder + anyFile},
-	}, func(s access.Simulation) bool {
-		d, err := b.DecideS3(s)
-		return err != nil || d.Effect == policy.Allow // an outage must not look like a missing bucket
-	})
+func (b bucket) mayUse(folder string) bool { return b.mayListIn(folder) || b.mayUploadTo(folder) }
+
+func (b bucket) mayListIn(folder string) bool {
+	return b.mayTry(access.Simulation{Action: "s3:ListBucket", Bucket: b.Name, Keys: policy.Keys{"s3:prefix": {folder}, "s3:delimiter": {"/"}}})
+}
+
+func (b bucket) mayUploadTo(folder string) bool {
+	return b.mayTry(access.Simulation{Action: "s3:PutObject", Bucket: b.Name, Key: folder + anyFile})
+}
+
+func (b bucket) mayTry(s access.Simulation) bool {
+	d, err := b.DecideS3(s)
+	return err != nil || d.Effect == policy.Allow // an outage must not look like a missing bucket
 }
 
 // isMissing reports whether the user can tell that the bucket does not exist.

@@ -10,6 +10,7 @@ import (
 	"catena/cmd/internal/manage/anonymous"
 	"catena/s3api/access"
 	"catena/s3api/bucketsetting"
+	"catena/s3api/policy"
 	"catena/s3api/s3xml"
 )
 
@@ -55,7 +56,37 @@ type publicAccess struct {
 	// HasACLs is set if ACLs can publish the bucket or single objects. ACLErr is set if that is unknown.
 	HasACLs bool
 	ACLErr  error
-	URL     string
+	// IsReported is set if S3 calls the bucket public. That covers its ACL, and a policy that the user may not read.
+	IsReported bool
+	URL        string
+}
+
+// badge is a state of a bucket, with its colour and a sentence that explains it.
+type badge struct{ Label, Tone, Means string }
+
+// Openings returns a badge for each way in which clients without a key can use the bucket. All pages take theirs from here.
+func (p publicAccess) Openings() (all []badge) {
+	add := func(applies bool, o badge) {
+		if applies {
+			all = append(all, o)
+		}
+	}
+	parsed, err := policy.Parse(string(p.Policy.Value), policy.BucketPolicy)
+	isOpenToAll := err == nil && parsed.IsPublic() // the block has no effect on a policy that admits only certain networks
+	applies := p.Policy.Err == nil && !(isOpenToAll && p.Blocks.RestrictPublicBuckets)
+	whole, tone := p.Whole(), "warn"
+	if whole.AllowsWrites {
+		tone = "bad"
+	}
+	add(applies && p.Level != anonymous.None, badge{whole.Label, tone, whole.Means})
+	add(applies && p.Level == anonymous.None && len(p.Folders) > 0,
+		badge{"Partly public", "warn", "Anybody can download the files in " + web.Plural(int64(len(p.Folders)), "folder") + "."})
+	add(applies && len(p.Others) > 0,
+		badge{"Public by policy", "warn", "The bucket policy has " + web.Plural(int64(len(p.Others)), "statement") + " of its own for clients without a key."})
+	add(applies && !isOpenToAll && p.IsReported && !p.Blocks.IgnorePublicACLs, badge{"Public by ACL", "warn", "Its ACL admits clients without a key."})
+	add(!applies && p.IsReported && (p.HasACLs || p.ACLErr != nil || !p.Blocks.RestrictPublicBuckets),
+		badge{"May be public", "warn", "Its policy or its ACL is public, and no block is known to override both."})
+	return all
 }
 
 // Whole describes the level of the whole bucket.
@@ -79,18 +110,10 @@ func (b bucket) block() setting[*s3xml.PublicAccessBlock] {
 	return read(b, bucketsetting.AccessBlock, s3xml.DecodePublicAccessBlock)
 }
 
-// isPublic reports whether the bucket has a public policy or ACL, unless a block overrides both.
-func (b bucket) isPublic() bool {
-	if !read(b, policyStatus, decodeXML[s3xml.PolicyStatus]).Value.IsPublic {
-		return false
-	}
-	block := orZero(b.block().Value)
-	return !block.RestrictPublicBuckets || !block.IgnorePublicACLs
-}
-
 func (b bucket) publicAccess() publicAccess {
 	p := publicAccess{Policy: b.policy(), Block: b.block(), Levels: levels, URL: b.S3URL() + "/" + b.Name + "/"}
 	p.Blocks = orZero(p.Block.Value)
+	p.IsReported = read(b, policyStatus, decodeXML[s3xml.PolicyStatus]).Value.IsPublic
 	if p.Policy.Err == nil {
 		p.Exposure, p.Policy.Err = anonymous.Inspect(string(p.Policy.Value), b.Name)
 	}

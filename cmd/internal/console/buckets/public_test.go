@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -98,7 +99,12 @@ func TestTheWebsiteFormKeepsRoutingRules(t *testing.T) {
 	s.Call(t, "PUT", "data?website", "<WebsiteConfiguration><IndexDocument><Suffix>a</Suffix></IndexDocument>"+rules+"</WebsiteConfiguration>")
 	require.Contains(t, root.Post("website?bucket=data", "kind", "app", "index", "b").Body, "does not serve websites")
 	require.Contains(t, root.Post("website?bucket=data", "kind", "redirect", "target", "a.test").Body, "The rule that /* leads to /new")
-	require.Contains(t, s.Call(t, "GET", "data?website", ""), "<Key>b</Key></ErrorDocument>"+rules)
+	require.Contains(t, s.Call(t, "GET", "data?website", ""), "<Key>b</Key></ErrorDocument>"+strings.TrimSuffix(rules, "</RoutingRules>"))
+
+	require.Contains(t, root.Post("website?bucket=data", "kind", "app", "index", "c").Body, "/*, after error 404, gets /c with the status 200")
+	require.Contains(t, root.Get("website?bucket=data").Body, `value="app" checked`)
+	root.Post("website?bucket=data", "kind", "pages", "index", "c", "error", "c")
+	require.Contains(t, s.Call(t, "GET", "data?website", ""), "<Key>c</Key></ErrorDocument>"+rules)
 }
 
 func TestAFolderFromMcLosesItsListingToo(t *testing.T) {
@@ -141,4 +147,56 @@ func TestPublishingReturnsToThePlaceInTheFolder(t *testing.T) {
 
 	typed := root.Post("publish?bucket=data&search=x&from=folder", "folder", "www")
 	require.Equal(t, "objects?bucket=data&prefix=www/", typed.URL, "the search belongs to another folder")
+}
+
+func TestTheListAndTheSettingsAgreeHowPublicABucketIs(t *testing.T) {
+	s, root := start(t)
+	const reads = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::%s/%s"%s}}`
+	const network = `,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/24"}}`
+	for name, c := range map[string]struct {
+		keys, condition, want string
+		isBlocked             bool
+	}{
+		"whole":   {keys: "*", want: "Public links"},
+		"folder":  {keys: "www/*", want: "Partly public"},
+		"network": {keys: "*", condition: network, isBlocked: true, want: "Public by policy"},
+		"acl":     {want: "Public by ACL"},
+		"blocked": {keys: "*", isBlocked: true},
+	} {
+		s.Call(t, "PUT", name, "")
+		if c.keys == "" {
+			s.Call(t, "DELETE", name+"?ownershipControls", "")
+			s.Call(t, "PUT", name+"?acl", "", "X-Amz-Acl", "public-read")
+		} else {
+			s.Call(t, "PUT", name+"?policy", fmt.Sprintf(reads, name, c.keys, c.condition))
+		}
+		if c.isBlocked {
+			s.Call(t, "PUT", name+"?publicAccessBlock", "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>")
+		}
+		for _, page := range []string{"buckets?search=" + name, "bucket?bucket=" + name} {
+			got := ""
+			for _, m := range regexp.MustCompile(`"badge (?:warn|bad)">(?:<svg.*?</svg>)?(.*?)<`).FindAllStringSubmatch(root.Get(page).Body, -1) {
+				got += m[1]
+			}
+			require.Equal(t, c.want, got, page)
+		}
+	}
+}
+
+func TestConnectShowsWhatTheUserMayDo(t *testing.T) {
+	s, root := start(t, "data")
+	require.Contains(t, root.Get("connect").Body, "aws s3 mb s3://first")
+	reader := s.SignIn(t, s.AddUser(t, "reader", `{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":"*"}`)).Get("connect").Body
+	require.Contains(t, reader, "aws s3 sync s3://data/ downloads")
+	require.NotRegexp(t, "s3 mb|create_bucket|upload_file|restic", reader)
+	writer := s.SignIn(t, s.AddUser(t, "writer", `{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::data/my in/*"}`)).Get("connect").Body
+	require.Contains(t, html.UnescapeString(writer), "docs s3://'data/my in/docs'")
+	require.NotRegexp(t, "s3 mb|create_bucket", writer)
+}
+
+func TestBucketsSortByNumberAndMatchWildcards(t *testing.T) {
+	_, root := start(t, "cam10", "cam9", "webcam1")
+	body := root.Get("buckets?search=cam*").Body
+	require.Regexp(t, "(?s)cam9.*cam10", body)
+	require.NotContains(t, body, "webcam1")
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -83,6 +85,9 @@ func routeText(r website.Rule) string {
 	} else if r.NewPrefix != nil {
 		to = "/" + *r.NewPrefix + "*"
 	}
+	if r.ServesObject() {
+		return from + " gets " + to + " with the status 200"
+	}
 	if r.Host == "" && r.Protocol != "" {
 		return from + " leads to " + to + " over " + r.Protocol
 	}
@@ -107,14 +112,19 @@ func websiteForm(b bucket) error {
 		return err
 	}
 	p := websitePage{Config: s.Value.Config, Bucket: b.Name, Kind: kindPages}
-	p.Index = cmp.Or(p.Index, "index.html")
+	p.Index, p.Rules = cmp.Or(p.Index, "index.html"), otherRules(p.Config)
 	switch {
 	case p.RedirectAll != nil:
 		p.Kind, p.Target = kindRedirect, p.RedirectAll.Address()
-	case p.ErrorKey == p.Index:
+	case len(p.Rules) < len(s.Value.Rules):
 		p.Kind, p.ErrorKey = kindApp, ""
 	}
 	return b.Render("website", p)
+}
+
+// otherRules returns the routing rules that the form has no field for.
+func otherRules(c website.Config) []website.Rule {
+	return slices.DeleteFunc(slices.Clone(c.Rules), func(r website.Rule) bool { return reflect.DeepEqual(r, website.AppRule(c.Index)) })
 }
 
 func saveWebsite(b bucket) error {
@@ -123,19 +133,20 @@ func saveWebsite(b bucket) error {
 		return old.Err
 	}
 	field := func(name string) string { return strings.TrimPrefix(strings.TrimSpace(b.FormValue(name)), "/") }
-	c := website.Config{Index: field("index"), ErrorKey: field("error"), Rules: old.Value.Rules}
+	kept := otherRules(old.Value.Config)
+	c := website.Config{Index: field("index"), ErrorKey: field("error"), Rules: kept}
 	switch b.FormValue("kind") {
 	case kindApp:
-		c.ErrorKey = c.Index
+		c.ErrorKey, c.Rules = c.Index, append(kept, website.AppRule(c.Index))
 	case kindRedirect:
 		c = website.Config{RedirectAll: new(website.RedirectTo(field("target")))}
 	}
 	if err := c.Validate(); err != nil {
 		return invalid("%v.", err)
 	}
-	if len(c.Rules) < len(old.Value.Rules) && !b.Confirmed() {
+	if len(c.Rules) < len(kept) && !b.Confirmed() {
 		return b.Confirm(web.Confirmation{
-			Title: "Redirect all visitors of " + b.Name + "?", Text: "You will lose:", Lost: routeLosses(old.Value.Rules),
+			Title: "Redirect all visitors of " + b.Name + "?", Text: "You will lose:", Lost: routeLosses(kept),
 			Action: "Save website", Back: b.settingsURL(),
 		})
 	}

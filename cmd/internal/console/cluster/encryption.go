@@ -14,7 +14,7 @@ func showEncryption(r request) error {
 		return err
 	}
 	named, err := adminapi.OpKMS.Call(r.Context(), r.admin, adminapi.KMSRequest{Action: adminapi.KMSList})
-	return r.render("encryption", fields{"Root": root.Status, "Keys": named.Keys, "KeysErr": err, "WantsHelp": r.Form.Has("help")})
+	return r.render("encryption", fields{"Root": root.Status, "Keys": named.Keys, "KeysErr": err})
 }
 
 // keyChanges has the notice for each action of the page. The others can give up data, and remain commands.

@@ -7,17 +7,16 @@ import (
 
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/console/web"
 )
 
 var formats = template.FuncMap{
-	"prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency, "aboutTime": phrase.AboutTime,
+	"join": strings.Join, "prose": prose, "lines": lines, "percent": percent, "latency": phrase.Latency, "aboutTime": phrase.AboutTime,
 	"nodeState": status.HostCondition, "nodeLevel": status.NodeLevel, "encryptionText": status.EncryptionText,
-	"tone": tone, "buttonFor": buttonFor,
+	"tone": web.Tone, "buttonFor": buttonFor,
 	"sign": func(l status.Level) string { return [...]string{"check", "info", "alert", "alert"}[l] },
 	"sum":  func(a, b int64) int64 { return a + b },
 }
-
-func tone(l status.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] }
 
 var (
 	// label is what a heading of the page already says.
@@ -27,11 +26,10 @@ var (
 	command   = regexp.MustCompile("`([^`<]+)`")
 	size      = regexp.MustCompile(`([ (][\d.]+)(([KMGTPE]i)?B)\b`)
 	timestamp = regexp.MustCompile(` (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)`)
-	// keyManual matches the references to the manual that the page Encryption answers.
-	keyManual = regexp.MustCompile(`docs/kms\.md(#[-a-z]+)?`)
+	manual    = regexp.MustCompile(`docs/[-a-z/]+\.md(#[-a-z]+)?`)
 )
 
-const keyHelp = `<a href="encryption?help=1#help">the help on keys</a>`
+func linkToManual(path string) string { return `<a href="` + web.ManualURL(path) + `">the manual</a>` }
 
 // prose formats a line of the commands' output for a page. Commands keep their spelling, and so does a line that quotes a key.
 func prose(line string) template.HTML {
@@ -43,7 +41,7 @@ func prose(line string) template.HTML {
 	parts := strings.Split(text, "`")
 	for i := 0; i < len(parts); i += 2 {
 		parts[i] = timestamp.ReplaceAllString(size.ReplaceAllString(parts[i], "$1 $2"), ` <time datetime="$1" data-local>$1</time>`)
-		parts[i] = keyManual.ReplaceAllString(parts[i], keyHelp)
+		parts[i] = manual.ReplaceAllStringFunc(parts[i], linkToManual)
 	}
 	return template.HTML(command.ReplaceAllString(strings.Join(parts, "`"), "<code>$1</code>"))
 }

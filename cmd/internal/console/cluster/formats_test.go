@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/cmd/internal/console/web"
 )
 
 var proseSamples = map[string]string{
@@ -12,7 +14,7 @@ var proseSamples = map[string]string{
 	"run `catena plan add 4TiB` for 4TiB":     "Run <code>catena plan add 4TiB</code> for 4 TiB",
 	"failed since 2030-01-01T00:00:00Z":       `Failed since <time datetime="2030-01-01T00:00:00Z" data-local>2030-01-01T00:00:00Z</time>`,
 	"photos \"a `b` 1B <i>\"":                 "photos &#34;a `b` 1B &lt;i&gt;&#34;",
-	"see docs/kms.md#the-token.":              "See " + keyHelp + ".",
+	"see docs/kms.md#the-token.":              `See <a href="` + web.ManualURL("docs/kms.md#the-token") + `">the manual</a>.`,
 	"alpha:/mnt/4TiB is `<full>":              "alpha:/mnt/4TiB is `&lt;full&gt;",
 }
 
@@ -26,6 +28,6 @@ func FuzzProseHasOnlyItsOwnMarkup(f *testing.F) {
 	for line := range proseSamples {
 		f.Add(line)
 	}
-	safe := regexp.MustCompile(`^([^<>]|<code>[^<>]+</code>|<time datetime="[-:\dTZ]+" data-local>[^<>]+</time>|` + regexp.QuoteMeta(keyHelp) + `)*$`)
+	safe := regexp.MustCompile(`^([^<>]|<code>[^<>]+</code>|<time datetime="[-:\dTZ]+" data-local>[^<>]+</time>|<a href="manual\?page=[-a-z/.#]+">the manual</a>)*$`)
 	f.Fuzz(func(t *testing.T, line string) { require.Regexp(t, safe, string(prose(line))) })
 }

@@ -38,6 +38,9 @@ func TestEveryRouteNeedsItsGrant(t *testing.T) {
 			if page == "trace" {
 				kind = page
 			}
+			if route.Pattern == "POST /replication-add" {
+				kind = "first root"
+			}
 			got := b.Do(method, page+"?id=1", "application/x-www-form-urlencoded", nil)
 			require.Less(t, got.Status, 500, got.Body)
 			require.Equal(t, strings.Contains(u.allowed, kind), got.Status != http.StatusForbidden, "%s: %s", u.name, route.Pattern)

@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"catena/cmd/internal/admin/status"
+	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/replicate/rule"
 )
 
 // shownCopy is a replication with its condition.
@@ -63,4 +68,56 @@ func changeReplication(r request) error {
 		message += " " + note
 	}
 	return r.Done("replication", message)
+}
+
+func showReplicationForm(r request) error {
+	return r.render("replication-add", fields{"Bucket": r.FormValue("bucket")})
+}
+
+// addReplication is only for the first root. A copy gives its target every object, which no grant on the cluster allows.
+func addReplication(r request) error {
+	field := func(name string) string { return strings.TrimSpace(r.FormValue(name)) }
+	in := adminapi.AddReplication{
+		Bucket: field("bucket"), To: field("to"), AccessKey: field("access-key"), SecretKey: field("secret-key"), Region: field("target-region"),
+		Rules: []adminapi.ReplicationRule{{Prefix: r.FormValue("prefix"), Deletes: field("deletes") != "", StorageClass: field("storage-class")}},
+		// If the bucket has the target already, an empty field keeps its setting. The checkbox always applies.
+		Keep: slices.DeleteFunc(rule.SettingNames(), func(name string) bool { return name == "deletes" || r.FormValue(name) != "" }),
+	}
+	if !r.User.IsFirstRoot {
+		return web.Errorf(http.StatusForbidden, "Adding a copy needs the admin credentials.")
+	}
+	if _, _, err := rule.ParseURL(in.To); err != nil {
+		return err
+	}
+	var err error
+	in.Bandwidth, err = input.ParseRate(cmp.Or(field("bandwidth"), "0"))
+	if err != nil {
+		return web.Errorf(http.StatusBadRequest, "Most bytes a second: %v.", err)
+	}
+	if text := field("target-ca"); text != "" {
+		in.CA, err = rule.Certificates(text)
+		if err != nil {
+			return err
+		}
+	}
+	added, err := adminapi.OpAddReplication.Call(r.Context(), r.admin, in)
+	if err != nil {
+		return fmt.Errorf("cannot add the copy: %w", err)
+	}
+	return r.render("result", fields{"Title": "Saved the copy of " + in.Bucket, "Lines": addedLines(added), "Next": "replication"})
+}
+
+func addedLines(added adminapi.AddedReplication) []string {
+	what := "the current version of each key"
+	if added.IsCatena {
+		what = "all versions"
+	}
+	out := []string{"The target " + added.Target + " gets " + what + "."}
+	for _, change := range added.Changes {
+		out = append(out, "Changed "+change+".")
+	}
+	if added.Held != "" {
+		out = append(out, "Nothing is copied yet, because "+added.Held+".")
+	}
+	return append(out, added.Notes...)
 }

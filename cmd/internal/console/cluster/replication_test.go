@@ -74,3 +74,34 @@ func TestACopyIsPausedResumedAndCompared(t *testing.T) {
 	require.Contains(t, root.Post(form, "action", "resync").Body, "being compared again")
 	require.Equal(t, http.StatusBadRequest, root.Post(form, "action", "remove").Status)
 }
+
+func TestOnlyTheFirstRootAddsACopy(t *testing.T) {
+	s := consoletest.Start(t)
+	root, manager := s.SignIn(t, consoletest.Root), s.SignIn(t, s.AddUser(t, "manager", allow(`"catena:*","s3:*"`)))
+	owner := s.SignIn(t, s.AddUser(t, "owner", allow(`"s3:*"`)))
+	s.Call(t, http.MethodPut, "data", "")
+	s.Call(t, http.MethodPut, "data/in/key", "x")
+	require.Contains(t, root.Get("bucket?bucket=data").Body, "is not copied")
+	require.NotContains(t, owner.Get("bucket?bucket=data").Body, "another site")
+	target := refusingTarget(t, s)
+	form := []string{"bucket", "data", "to", target + "/copy", "access-key", s.Admin.Access, "secret-key", s.Admin.Secret + " "}
+
+	require.Equal(t, http.StatusForbidden, manager.Post("replication-add", form...).Status)
+	for field, want := range map[string]string{"bandwidth": "a second: want a size", "target-ca": "no certificate in PEM"} {
+		refused := root.Post("replication-add", append(form, field, "many")...)
+		require.Equal(t, http.StatusBadRequest, refused.Status)
+		require.Regexp(t, `data-refusal>.*`+want, refused.Body)
+		require.NotContains(t, refused.Body, s.Admin.Secret)
+	}
+	require.Contains(t, root.Post("replication-add", append(form, "prefix", "in/")...).Body, "Saved the copy of data")
+	awaitCopy(t, s, func(r adminapi.ReplicationStatus) bool { return r.State == adminapi.ReplicationCurrent })
+	require.Equal(t, "x", s.Call(t, http.MethodGet, "copy/in/key", ""))
+	require.Regexp(t, `"badge ok">current.*`+target, root.Get("bucket?bucket=data").Body)
+	page := owner.Get("bucket?bucket=data").Body
+	require.Contains(t, page, "copy it to another site")
+	require.NotContains(t, page, target)
+
+	require.Contains(t, root.Post("replication-add", append(form, "bandwidth", "10MiB")...).Body, "Changed")
+	report := awaitCopy(t, s, func(r adminapi.ReplicationStatus) bool { return r.Bandwidth == 10<<20 })
+	require.Equal(t, "in/", report.Rules[0].Prefix, "an empty field keeps its setting")
+}

@@ -46,7 +46,7 @@ func (n *news) strip(r *web.Request) *web.Strip {
 	if b == nil || time.Since(b.at) > showNews || len(b.Problems) == 0 {
 		return nil
 	}
-	return &web.Strip{Tone: tone(b.Level), Text: web.Visible(b.Headline()), Step: buttonFor(b.Problems[0], r.May(access.ManageCluster))}
+	return &web.Strip{Tone: web.Tone(b.Level), Text: web.Visible(b.Headline()), Step: buttonFor(b.Problems[0], r.May(access.ManageCluster))}
 }
 
 // update asks for the status unless the last one is recent. Callers share one request, which outlives them.

@@ -35,3 +35,16 @@ func TestTheStripHasTheButtonAndEndsWithTheProblem(t *testing.T) {
 	*s = healthy
 	require.NotContains(t, b.Get("cluster").Body+b.Get("strip").Body, "has failed")
 }
+
+func TestAnOfflineCopyComesBeforeAFailingWebhook(t *testing.T) {
+	f := healthyCluster(3, 1)
+	f.status.Events = &adminapi.Events{Targets: []adminapi.Target{{ID: "hook:webhook", TargetState: adminapi.TargetState{Failing: true}}}}
+	f.status.Replication = &adminapi.ReplicationOverview{Buckets: []adminapi.ReplicationStatus{
+		{Bucket: "data", Target: "https://b.test/data", State: adminapi.ReplicationOffline, Reason: "the differences are being copied"},
+	}}
+	b := f.open(t, cluster.Pages{})
+	require.Regexp(t, "The copy of data .* cannot use its target. There is one more problem", b.Get("strip").Body)
+	page := b.Get("replication").Body
+	require.Contains(t, page, ">offline<")
+	require.NotContains(t, page, "being copied")
+}

@@ -1,11 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"net/http"
-	"strings"
+	"slices"
 
-	"catena/cmd/internal/admin/eventadmin"
 	"catena/cmd/internal/admin/status"
 	"catena/cmd/internal/base/phrase"
 	"catena/cmd/internal/console/web"
@@ -37,22 +35,29 @@ func showTargets(r request) error {
 	return r.render("targets", fields{"Targets": shown, "Problems": status.TargetFindings(all)})
 }
 
-func showTarget(r request) error {
+// target returns the target that the request names.
+func (r request) target() (shownTarget, error) {
 	_, shown, err := r.targets()
+	if err != nil {
+		return shownTarget{}, err
+	}
+	i := slices.IndexFunc(shown, func(t shownTarget) bool { return t.ID == r.FormValue("target") })
+	if i < 0 {
+		return shownTarget{}, web.Errorf(http.StatusNotFound, "The cluster has no target %.100q.", r.FormValue("target"))
+	}
+	return shown[i], nil
+}
+
+func showTarget(r request) error {
+	t, err := r.target()
 	if err != nil {
 		return err
 	}
-	for _, t := range shown {
-		if t.ID != r.FormValue("target") {
-			continue
-		}
-		data := fields{"Target": t, "Problems": status.TargetFindings(&adminapi.Events{Targets: []adminapi.Target{t.Target}})}
-		if t.SetAside > 0 {
-			data["SetAside"], data["SetAsideErr"] = adminapi.OpActOnTarget.Call(r.Context(), r.admin, adminapi.TargetRequest{Action: adminapi.ListSetAside, Target: t.ID})
-		}
-		return r.render("target", data)
+	data := fields{"Target": t, "Problems": status.TargetFindings(&adminapi.Events{Targets: []adminapi.Target{t.Target}})}
+	if t.SetAside > 0 {
+		data["SetAside"], data["SetAsideErr"] = adminapi.OpActOnTarget.Call(r.Context(), r.admin, adminapi.TargetRequest{Action: adminapi.ListSetAside, Target: t.ID})
 	}
-	return web.Errorf(http.StatusNotFound, "The cluster has no target %.100q.", r.FormValue("target"))
+	return r.render("target", data)
 }
 
 func actOnTarget(r request) error {
@@ -73,30 +78,4 @@ func actOnTarget(r request) error {
 		back = "targets"
 	}
 	return r.Done(back, phrase.Sentence(out.Summary))
-}
-
-func showTargetForm(r request) error {
-	all, _ := eventadmin.Kinds() // only a name can be wrong
-	chosen, err := eventadmin.Kinds(cmp.Or(r.FormValue("kind"), all[0].Name))
-	if err != nil {
-		return err
-	}
-	return r.render("target-add", fields{"Kinds": all, "Kind": chosen[0]})
-}
-
-func addTarget(r request) error {
-	in := adminapi.AddTargetRequest{SkipTest: r.FormValue("skip-test") != "", TargetSpec: adminapi.TargetSpec{
-		Name: strings.TrimSpace(r.FormValue("target")), Kind: r.FormValue("kind"), Form: r.FormValue("form"),
-		Accounts: r.Words("account"), Options: map[string]string{},
-	}}
-	for field := range r.PostForm {
-		if name, ok := strings.CutPrefix(field, "option-"); ok {
-			in.Options[name] = strings.TrimSpace(r.PostForm.Get(field))
-		}
-	}
-	added, err := adminapi.OpAddTarget.Call(r.Context(), r.admin, in)
-	if err != nil {
-		return err
-	}
-	return r.Done(web.URL("target", "target", added.Target.ID), "Added the target. Choose it in a bucket's settings.")
 }

@@ -44,3 +44,34 @@ func TestTheFormOfATargetWarnsAndRefusesLikeTheCommand(t *testing.T) {
 	require.Contains(t, added.Body, "flush.messages=1")
 	require.Contains(t, root.Post("target-add?kind=queue", "target", "jobs.v2").Body, "SQS allows no dots")
 }
+
+func TestAnEditKeepsSecretsUnlessItReplacesThem(t *testing.T) {
+	s, hook, other := consoletest.Start(t), fixture.NewWebhook(t), fixture.NewWebhook(t)
+	root, manager := s.SignIn(t, consoletest.Root), s.SignIn(t, s.AddUser(t, "manager", allow(`"catena:*"`)))
+	root.Post("target-add?kind=webhook", "target", "hook", "option-endpoint", hook.URL+"/hush", "option-auth_token", "hush", "option-comment", "first")
+	const editor = "target-edit?kind=webhook&target=hook:webhook"
+	tokenAt := func(receiver *fixture.Webhook) string {
+		require.Contains(t, root.Post("target?target=hook:webhook", "action", "test").Body, "has accepted a test")
+		return receiver.Authorization()
+	}
+	form := root.Get(editor).Body
+	require.Contains(t, form, `value="first"`)
+	require.NotContains(t, form, "hush")
+
+	saved := manager.Post(editor, "option-endpoint", "", "option-auth_token", "", "option-comment", "second").Body
+	require.Regexp(t, "(?s)second.*Saved the target", saved)
+	require.Equal(t, "Bearer hush", tokenAt(hook))
+
+	refused := manager.Post(editor, "option-endpoint", other.URL+"/quiet", "option-auth_token", "")
+	require.Equal(t, http.StatusForbidden, refused.Status)
+	require.Contains(t, refused.Body, "Enter it again")
+	require.NotRegexp(t, "hush|/quiet", refused.Body)
+	require.Empty(t, tokenAt(other), "the stored secret must not reach another address")
+
+	manager.Post(editor, "option-endpoint", other.URL, "option-auth_token", "new")
+	require.Equal(t, "Bearer new", tokenAt(other))
+	root.Post(editor, "option-endpoint", hook.URL)
+	require.Equal(t, "Bearer new", tokenAt(hook))
+	require.NotContains(t, root.Post(editor, "remove", "auth_token").Body, "auth_token")
+	require.Empty(t, tokenAt(hook))
+}

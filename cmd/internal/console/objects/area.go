@@ -17,6 +17,7 @@ func Area() web.Area {
 	routes := []web.Route{
 		{Pattern: "GET /objects", Handle: folder},
 		{Pattern: "GET /objects-scan", Handle: onFolder(scanFolder), Stream: true},
+		{Pattern: "GET /objects-all", Handle: onFolder(selectAll), Stream: true},
 		{Pattern: "POST /folder-add", Handle: onFolder(addFolder), Form: folder},
 		{Pattern: "POST /objects-delete", Handle: onSelection(deleteSelection), Form: folder},
 		{Pattern: "POST /objects-purge", Handle: onSelection(purgeSelection), Form: folder, Stream: true},
@@ -36,6 +37,8 @@ func Area() web.Area {
 		{Pattern: "POST /empty", Handle: onFolder(emptyBucket), Form: onFolder(showEmpty), Stream: true},
 
 		{Pattern: "GET /object", Handle: object},
+		{Pattern: "GET /object-next", Handle: step(false, "This is the last file."), Stream: true},
+		{Pattern: "GET /object-previous", Handle: step(true, "This is the first file."), Stream: true},
 		{Pattern: "GET /content", Handle: onObject(sendContent), Stream: true},
 		{Pattern: "POST /object-tags", Handle: onObject(saveTags), Form: object},
 		{Pattern: "POST /object-metadata", Handle: onObject(saveMetadata), Form: object},

@@ -1,9 +1,7 @@
 package objects
 
 import (
-	"bytes"
 	"cmp"
-	"fmt"
 	"io"
 	"maps"
 	"mime"
@@ -23,9 +21,6 @@ var inlineTypes = map[string]string{
 	".mp3": "audio/mpeg", ".m4a": "audio/mp4", ".ogg": "audio/ogg", ".wav": "audio/wav", ".flac": "audio/flac", ".pdf": "application/pdf",
 }
 
-// maxText is how much of a text is shown.
-const maxText = 64 << 10
-
 // inlineType returns the type under which a browser may display an object, or "". Many clients store no type, so the extension counts too.
 func inlineType(key, stored string) string {
 	stored, _, _ = strings.Cut(strings.ToLower(stored), ";")
@@ -39,20 +34,6 @@ func inlineType(key, stored string) string {
 func kindOf(contentType string) string {
 	kind, _, _ := strings.Cut(strings.TrimPrefix(contentType, "application/"), "/")
 	return kind
-}
-
-// readText returns the beginning of an object that is not empty, or "" if it is no text.
-func readText(r *web.Request, o object) (string, error) {
-	res, err := o.get(r, http.Header{"Range": {fmt.Sprintf("bytes=0-%d", maxText-1)}})
-	if err != nil {
-		return "", err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxText))
-	if err != nil || bytes.IndexByte(text, 0) >= 0 || !strings.HasPrefix(http.DetectContentType(text), "text/") {
-		return "", err
-	}
-	return strings.ToValidUTF8(string(text), "\uFFFD"), nil
 }
 
 // setContentHeaders prepares a response for bytes that a user has uploaded. Without a type it is a download.

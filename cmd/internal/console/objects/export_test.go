@@ -24,6 +24,9 @@ func WaitForResults(t *testing.T) {
 // ReportAlways makes scans report after each listing, and pages wait for only one.
 func ReportAlways(t *testing.T) { override(t, &reportInterval, -1) }
 
+// LimitSelections sets how many entries can be selected at once.
+func LimitSelections(t *testing.T, n int) { override(t, &maxSelected, n) }
+
 // LimitCopies makes larger objects go in parts.
 func LimitCopies(t *testing.T, size int64) { override(t, &maxCopy, size) }
 

@@ -85,6 +85,8 @@ func TestSortAndSearch(t *testing.T) {
 		"sort=-size":                 "z app-INVOICE.log Bb c",
 		"sort=date":                  "z Bb app-INVOICE.log c",
 		"sort=-date":                 "z c app-INVOICE.log Bb",
+		"search=*.LOG":               "app-INVOICE.log",
+		"search=?b":                  "Bb",
 		"search=inVoice":             "app-INVOICE.log",
 		"search=inVoice&below=1":     "z/Invoices app-INVOICE.log z/Invoices/my-invoice",
 		"search=z/M%C3%9CL":          "Mu\u0308ller",
@@ -97,6 +99,48 @@ func TestSortAndSearch(t *testing.T) {
 	}
 	ann := f.SignIn(t, f.AddUser(t, "ann", `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"*","Condition":{"StringLike":{"s3:prefix":"app-*"}}}`))
 	require.Equal(t, []string{"app-INVOICE.log"}, names(ann.Get(at("objects", "search", "app-"))))
+	require.Equal(t, []string{"app-INVOICE.log"}, names(ann.Get(at("objects", "search", "app-*.log"))))
+}
+
+func TestStepsFollowTheViewOfTheFolder(t *testing.T) {
+	f := start(t, false, "dir/file1")
+	for _, key := range []string{"file10.txt", "file2.jpg", "file9.txt"} {
+		time.Sleep(2 * time.Millisecond)
+		f.write(key, key)
+	}
+	for query, order := range map[string]string{
+		"":             "file2.jpg file9.txt file10.txt",
+		"sort=-date":   "file9.txt file2.jpg file10.txt",
+		"search=*.txt": "file9.txt file10.txt",
+		"below=1":      "dir/file1 file2.jpg file9.txt file10.txt",
+	} {
+		keys := strings.Fields(order)
+		for i, key := range keys {
+			require.Equal(t, at("object", "key", keys[min(i+1, len(keys)-1)]), f.root.Get(at("object-next", "key", key)+"&"+query).URL, query)
+			require.Equal(t, at("object", "key", keys[max(i-1, 0)]), f.root.Get(at("object-previous", "key", key)+"&"+query).URL, query)
+		}
+	}
+	require.Contains(t, f.root.Get(at("object-next", "key", "file10.txt")).Body, "This is the last file")
+}
+
+func TestRenamingWarnsOnlyOfWhatApplies(t *testing.T) {
+	f := start(t, false, "a", "dir/b")
+	require.NotRegexp(t, "ACL|KMS|interrupted", f.root.Post(at("objects-rename"), "object", "a").Body)
+	f.Call(t, http.MethodDelete, bucket+"?ownershipControls", "")
+	require.Regexp(t, "(?s)has ACLs.*interrupted", f.root.Post(at("objects-rename"), "folder", "dir/").Body)
+}
+
+func TestSelectionsAndStepsSpanListings(t *testing.T) {
+	f := start(t, false, append(numbered(1150, func(i int) string { return fmt.Sprintf("k%04d", i) }), "z/last")...)
+	var all []string
+	require.NoError(t, json.Unmarshal([]byte(f.root.Get(at("objects-all", "after", "false.0.0.k1100")).Body), &all))
+	require.Len(t, all, 1151)
+	require.Equal(t, []string{"folder=z%2F", "object=k0000"}, all[:2])
+	require.JSONEq(t, `["object=k0149","object=k1149"]`, f.root.Get(at("objects-all", "search", "k?149")).Body)
+	objects.LimitSelections(t, 1150)
+	require.Contains(t, f.root.Get(at("objects-all")).Body, "too many to select")
+	require.Equal(t, at("object", "key", "k1000"), f.root.Get(at("object-next", "key", "k0999")).URL)
+	require.Equal(t, at("object", "key", "k0999"), f.root.Get(at("object-previous", "key", "k1000")).URL)
 }
 
 func TestScansOfSeveralListings(t *testing.T) {

@@ -42,11 +42,7 @@ func (p *folderPage) run(report func() error) error {
 	if err != nil {
 		return err
 	}
-	p.window = w
-	err = p.fill(p.Prefix, report)
-	if web.IsDenied(err) && p.Search != "" && p.Scanned == 0 { // a policy can allow only the names with a certain beginning
-		err = p.fill(p.Prefix+p.Search, report)
-	}
+	err = p.find(w, report)
 	if web.IsDenied(err) && p.Scanned == 0 {
 		p.IsDenied = true
 		return nil
@@ -62,11 +58,29 @@ func (p *folderPage) run(report func() error) error {
 	return nil
 }
 
+// find passes the entries that match the search to a window.
+func (p *folderPage) find(w *window, report func() error) error {
+	p.window = w
+	err := p.fill(p.Prefix, report)
+	if web.IsDenied(err) && p.Search != "" && p.Scanned == 0 { // a policy can allow only the names with a certain beginning
+		beginning, _, _ := strings.Cut(strings.ReplaceAll(p.Search, "?", "*"), "*")
+		return p.fill(p.Prefix+beginning, report)
+	}
+	return err
+}
+
+func (p *folderPage) listing(prefix string) *listing {
+	return &listing{bucket: p.Bucket, prefix: prefix, byFolder: p.Below == "", hasVersions: p.Deleted != "", limit: maxBatch}
+}
+
 // fill lists the keys with a prefix until the page is known.
 func (p *folderPage) fill(prefix string, report func() error) error {
 	w := p.window
-	s := search{prefix: p.Prefix, text: fold(p.Search), isDeep: p.Below != ""}
-	l := &listing{bucket: p.Bucket, prefix: prefix, byFolder: !s.isDeep, hasVersions: p.Deleted != "", limit: maxBatch}
+	s := search{prefix: p.Prefix, isDeep: p.Below != ""}
+	if p.Search != "" {
+		s.accepts = web.Matcher(p.Search)
+	}
+	l := p.listing(prefix)
 	if w.order == keyOrder && w.edge != nil && !w.isBackward {
 		l.startAfter = w.edge.Key
 	}

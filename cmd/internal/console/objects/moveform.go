@@ -12,6 +12,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"catena/cmd/internal/console/web"
+	"catena/s3api/access"
+	"catena/s3api/bucketsetting"
 )
 
 // moveKind is one of the actions that give objects new keys.
@@ -169,6 +171,22 @@ func (f moveForm) Items() []entry { return f.items }
 // HasVersions reports whether the items can have old versions.
 func (f moveForm) HasVersions() bool { return versioning(f.r, f.Bucket) != "" }
 
+// HasSeveral reports whether the selection can be more than one object.
+func (f moveForm) HasSeveral() bool { return len(f.items) > 1 || f.items[0].IsFolder }
+
+// HasACLs reports whether the user can tell that the objects may have ACLs.
+func (f moveForm) HasACLs() bool {
+	setting := bucketsetting.Ownership
+	if !f.r.Allows(setting.GetAction, f.Bucket) {
+		return false
+	}
+	var doc struct {
+		Ownership access.Ownership `xml:"Rule>ObjectOwnership"`
+	}
+	err := call(f.r, http.MethodGet, "/"+f.Bucket+"?"+setting.Query+"=", nil, nil, &doc)
+	return err == nil && doc.Ownership != access.BucketOwnerEnforced || web.Code(err) == string(setting.NotSet)
+}
+
 // Buckets returns suggestions for the destination.
 func (f moveForm) Buckets() []string { return writableBuckets(f.r) }
 
@@ -178,6 +196,7 @@ func (f moveForm) Subfolders() []entry {
 		return nil
 	}
 	entries, _, _ := listing{bucket: f.To.Bucket, prefix: f.To.Prefix, byFolder: true, limit: maxBatch}.page(f.r) // the move itself reports errors
+	slices.SortFunc(entries, compareNames)
 	return slices.DeleteFunc(entries, func(e entry) bool {
 		return !e.IsFolder || slices.ContainsFunc(f.items, func(item entry) bool { return item.object == e.object })
 	})

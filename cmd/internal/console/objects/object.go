@@ -9,15 +9,18 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"catena/cmd/internal/console/web"
+	"catena/s3api/access"
+	"catena/s3api/policy"
 )
 
 type objectPage struct {
 	object
 	// Head is nil if the object is deleted, or cannot be read.
 	Head *head
-	// Kind is a result of kindOf. Text is set if there is none, and the object is a text.
-	Kind, Text string
-	Versions   []entry
+	// Kind is a result of kindOf. The preview is set if there is none, and the object is a text.
+	Kind string
+	preview
+	Versions []entry
 	// After is the version before this page of versions, and Older the one before the next page.
 	After, Older string
 	Tags         []pair
@@ -71,7 +74,7 @@ func (p *objectPage) readVersions() (err error) {
 func (p *objectPage) readDetails() {
 	if p.Head.Size > 0 {
 		if p.Kind = kindOf(inlineType(p.Key, p.Head.Get("Content-Type"))); p.Kind == "" {
-			p.Text, p.ReadErr = readText(p.r, p.object)
+			p.preview, p.ReadErr = readText(p.r, p.object)
 		}
 	}
 	if p.AllowsForVersion("s3:GetObjectTagging") {
@@ -93,6 +96,13 @@ func (p objectPage) AllowsForVersion(action string) bool {
 
 // MayCopy reports whether the user has a place for a copy.
 func (p objectPage) MayCopy() bool { return p.Allows("s3:PutObject") || len(writableBuckets(p.r)) > 0 }
+
+// MayList reports whether to offer the other files of the folder.
+func (p objectPage) MayList() bool {
+	keys := policy.Keys{"s3:prefix": {p.Folder().Prefix}, "s3:delimiter": {"/"}}
+	d, err := p.r.DecideS3(access.Simulation{Action: "s3:ListBucket", Bucket: p.Bucket, Keys: keys})
+	return err != nil || d.Effect == policy.Allow
+}
 
 // PermanentLink returns the address of a public object, or "".
 func (p objectPage) PermanentLink() string { return permanentLink(p.r, p.object, p.Head) }

@@ -1,19 +1,12 @@
 package objects
 
-import (
-	"strings"
-
-	"golang.org/x/text/unicode/norm"
-)
-
-// fold returns the form in which a search compares names. Files from macOS often have their accents as separate characters.
-func fold(name string) string { return strings.ToLower(norm.NFC.String(name)) }
+import "strings"
 
 // search picks the rows of a folder's page from its listing.
 type search struct {
 	prefix string
-	// text is folded. If it is empty, all names match.
-	text string
+	// accepts tests a name. It is nil if the user has typed nothing.
+	accepts func(string) bool
 	// isDeep is set if the listing has the keys of all subfolders, and therefore no folders.
 	isDeep  bool
 	lastKey string
@@ -24,7 +17,7 @@ func (s *search) visit(e entry, found func(entry)) {
 	if !e.IsLatest {
 		return
 	}
-	if s.isDeep && s.text != "" {
+	if s.isDeep && s.accepts != nil {
 		s.visitParents(e, found)
 	}
 	// An empty object with the name of a folder only makes the folder exist.
@@ -46,5 +39,5 @@ func (s *search) visitParents(e entry, found func(entry)) {
 }
 
 func (s *search) matches(key string) bool {
-	return s.text == "" || strings.Contains(fold(baseName(key)), s.text)
+	return s.accepts == nil || s.accepts(baseName(key))
 }

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -37,6 +38,49 @@ func onSelection(handle func(*web.Request, selection) error) func(*web.Request) 
 		s.items = outermost(s.items)
 		return handle(r, s)
 	})
+}
+
+// A selection travels in forms, which have at most 2 MiB and 10,000 fields. A form encodes its names once more.
+var maxSelected, maxSelectedBytes = 5000, 1 << 20
+
+var errTooManySelected = web.Errorf(http.StatusBadRequest,
+	"These are too many to select at once. Narrow the search, or select the folder itself in the one above it.")
+
+// selectAll responds with the entries on all pages of a view, each as FIELD=VALUE for onSelection.
+// The browser keeps those names, so an action never reaches a file that arrives in the view later.
+func selectAll(r *web.Request, f folder) error {
+	w, err := newWindow(view{Sort: "name"})
+	if err != nil {
+		return err
+	}
+	w.nearest.limit = maxSelected
+	checkCount := func() error {
+		if w.total > maxSelected {
+			return errTooManySelected
+		}
+		return nil
+	}
+	err = newFolderPage(r, f).find(w, checkCount)
+	if err := cmp.Or(err, checkCount()); err != nil {
+		return err
+	}
+	fields, size := []string{}, 0
+	for _, e := range w.nearest.Items {
+		field := e.Field() + "=" + url.QueryEscape(e.Key)
+		fields, size = append(fields, field), size+len(field)
+	}
+	if size > maxSelectedBytes {
+		return errTooManySelected
+	}
+	return r.JSON(fields)
+}
+
+// Field returns the field of a form that selects the entry.
+func (e entry) Field() string {
+	if e.IsFolder {
+		return "folder"
+	}
+	return "object"
 }
 
 // outermost sorts items, and drops those inside another. A search can show both a folder and its content.

@@ -64,8 +64,7 @@ func (o order) compare(a, b entry) int {
 }
 
 func compareNames(a, b entry) int {
-	name := func(e entry) string { return strings.ToLower(strings.TrimSuffix(e.Key, "/")) }
-	return cmp.Or(strings.Compare(name(a), name(b)), strings.Compare(a.Key, b.Key))
+	return cmp.Or(web.CompareNames(strings.TrimSuffix(a.Key, "/"), strings.TrimSuffix(b.Key, "/")), strings.Compare(a.Key, b.Key))
 }
 
 func foldersFirst(a, b entry) int {
@@ -105,6 +104,8 @@ type window struct {
 	// The page begins after edge, or ends with it if isBackward is set. The first page has no edge.
 	edge       *entry
 	isBackward bool
+	// skipsFolders is set if only files count.
+	skipsFolders bool
 	// nearest has the page and one more entry, by their distance from the edge.
 	nearest ranking[entry]
 	// total counts all entries, and untilEdge those that do not follow the edge.
@@ -130,6 +131,9 @@ func newWindow(v view) (*window, error) {
 }
 
 func (w *window) add(e entry) {
+	if e.IsFolder && w.skipsFolders {
+		return
+	}
 	w.total++
 	isUntilEdge := w.edge != nil && w.order.compare(e, *w.edge) <= 0
 	if isUntilEdge {

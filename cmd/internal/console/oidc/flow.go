@@ -143,7 +143,7 @@ func (a *area) finish(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.SignIn(keys, f.Next)
+	return r.SignIn(keys, "", f.Next)
 }
 
 func personParams(client *openid.Client, t openid.Token) map[string]string {
@@ -182,7 +182,7 @@ func (a *area) finishWithRole(r *web.Request, f flow, t openid.Token, p iam.Pers
 	case f.For == forKeys:
 		return r.Render("keys", map[string]any{"Role": roles[chosen].Name, "Expires": expires, "Exports": r.Exports(keys)})
 	}
-	return r.SignIn(keys, f.Next)
+	return r.SignIn(keys, p.Name, f.Next)
 }
 
 // protocolClaims describe a token rather than a person.

@@ -86,6 +86,7 @@ func TestOnlyAValidResponseSignsIn(t *testing.T) {
 	b, callback := f.begin(t, nil)
 	require.Equal(t, "buckets", b.Get(callback).Header.Get("Location"))
 	require.Contains(t, b.Get("keys").Body, "assumed-role/staff/auth0_7")
+	require.Contains(t, b.Get("keys").Body, "<strong>李雷</strong>", "the name of the session has only ASCII")
 	require.Equal(t, http.StatusBadRequest, b.Get(callback).Status, "a response counts once")
 
 	refused := func(b *consoletest.Browser, callback, want string) {

@@ -17,7 +17,7 @@ const assumeAction = "AssumeRoleWithWebIdentity"
 
 var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
 
-// sessionName returns the name that the console and the audit log show. People can often change it at their provider.
+// sessionName returns the name that the audit log shows. People can often change it at their provider.
 func sessionName(t openid.Token) string {
 	for _, claim := range []string{"preferred_username", "email", "sub"} {
 		text, _ := t.Claims[claim].(string)

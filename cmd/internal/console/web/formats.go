@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"catena/cmd/internal/base/phrase"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // formats has the template functions that do not depend on the request.
@@ -32,6 +33,9 @@ func Size(n int64) string {
 	unit := strings.IndexFunc(s, unicode.IsLetter)
 	return s[:unit] + " " + s[unit:]
 }
+
+// Tone returns the class for the colour of a level.
+func Tone(l adminapi.Level) string { return [...]string{"ok", "info", "warn", "bad"}[l] }
 
 // Plural returns a number with a regular noun.
 func Plural(n int64, noun string) string {

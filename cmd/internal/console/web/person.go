@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"encoding/xml"
 	"net/http"
 	"strconv"
@@ -71,7 +72,7 @@ func (u *User) OwnName() string {
 	if p := u.Person(); p != nil {
 		return Visible(p.Name)
 	}
-	return u.Name
+	return Visible(cmp.Or(u.providerName, u.Name))
 }
 
 // KeyLapsesSoon reports whether the user has signed in with a key that only a sign-in through the provider keeps working.

@@ -25,8 +25,8 @@ type layout struct {
 	Data any
 	Main template.HTML
 	Nav  []navGroup
-	// Current is the Page of the highlighted Link.
-	Current string
+	// Current is the Page of the highlighted Link, and Page that of the request.
+	Current, Page string
 	// Refusal is set if no form of the page has shown it.
 	Refusal error
 	Notice  string
@@ -40,7 +40,7 @@ type navGroup struct {
 
 func (r *Request) renderPage(area *Area, page string, status int, data any) error {
 	v := r.newView(area, page)
-	l := layout{Data: data, Main: v.execute("main", data), Nav: r.navigation(), Current: r.route.Nav, Strip: r.strip()}
+	l := layout{Data: data, Main: v.execute("main", data), Nav: r.navigation(), Current: r.route.Nav, Page: r.page(), Strip: r.strip()}
 	if !v.hasShownRefusal {
 		l.Refusal = r.refusal
 	}

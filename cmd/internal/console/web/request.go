@@ -42,6 +42,9 @@ func URL(page string, params ...any) string {
 	return strings.TrimSuffix(page+"?"+strings.ReplaceAll(query.Encode(), "%2F", "/"), "?")
 }
 
+// ManualURL returns the relative address of a page of the manual, such as docs/console.md#add-people.
+func ManualURL(path string) string { return "manual?page=" + strings.TrimPrefix(path, "docs/") }
+
 func (r *Request) page() string { return strings.TrimPrefix(r.URL.Path, "/") }
 
 // self returns the relative address of the request.

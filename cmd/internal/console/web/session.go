@@ -27,6 +27,8 @@ type User struct {
 	IsOperator bool
 
 	credentials Credentials
+	// providerName is the name at the provider, if the user has assumed a role.
+	providerName string
 }
 
 // hasLimitedKey reports whether the user has signed in with a key that has fewer rights than its owner.
@@ -68,6 +70,8 @@ type session struct {
 	Stamp     string `json:"stamp"`
 	// Owner is the id of the user or role. It only serves to explain why a session has ended.
 	Owner string `json:"owner,omitempty"`
+	// Name is optional, and is only shown.
+	Name string `json:"name,omitempty"`
 }
 
 // stamp changes when the key is disabled or gets another secret. So enabling a key does not revive its sign-ins.
@@ -140,5 +144,9 @@ func (r *Request) signedInUser() (*User, error) {
 	if isSignedOut(err) {
 		return nil, r.explainEnd(s)
 	}
-	return u, err
+	if err != nil {
+		return nil, err
+	}
+	u.providerName = s.Name
+	return u, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -42,6 +43,11 @@ func showSignIn(r *Request) error {
 func signInWithForm(r *Request) error {
 	c := Credentials{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), SecretKey: r.PostFormValue("secret-key")}
 	refund, ok := r.console.attempts.Take(r.Client.Addr, c.AccessKey)
+	// A pasted secret often has spaces around it, but a password may really have them. They never make a secret count as long.
+	trimmed := strings.TrimSpace(c.SecretKey)
+	if trimmed != c.SecretKey && (ok || guess.IsLong(trimmed)) && r.isSecretOf(c.AccessKey, trimmed) {
+		c.SecretKey = trimmed
+	}
 	if !ok && guess.IsLong(c.SecretKey) && r.beginSession(c) == nil {
 		r.auditSignIn(c)
 		return r.Redirect(r.console.pageOrHome(r.FormValue("next")))
@@ -70,6 +76,11 @@ func signInWithForm(r *Request) error {
 	return r.Redirect(r.console.pageOrHome(r.FormValue("next")))
 }
 
+func (r *Request) isSecretOf(accessKey, secret string) bool {
+	_, err := r.console.findUser(r.Context(), accessKey, "", func(u *User) bool { return u.hasSecret(secret) })
+	return err == nil
+}
+
 // isKey reports whether a name may be the id of an access key.
 func (r *Request) isKey(name string) bool {
 	snapshot, err := r.Identities()
@@ -86,14 +97,17 @@ func (r *Request) auditSignIn(c Credentials) {
 }
 
 // SignIn checks credentials, sets the cookie, and redirects to next if that is a page of the console.
-func (r *Request) SignIn(c Credentials, next string) error {
-	if err := r.beginSession(c); err != nil {
+// name is how pages call the user. The name of a role's session cannot serve, because it has only ASCII.
+func (r *Request) SignIn(c Credentials, name, next string) error {
+	if err := r.beginSessionAs(c, name); err != nil {
 		return err
 	}
 	return r.Redirect(r.console.pageOrHome(next))
 }
 
-func (r *Request) beginSession(c Credentials) error {
+func (r *Request) beginSession(c Credentials) error { return r.beginSessionAs(c, "") }
+
+func (r *Request) beginSessionAs(c Credentials, name string) error {
 	u, err := r.console.findUser(r.Context(), c.AccessKey, c.Token, func(u *User) bool { return u.hasSecret(c.SecretKey) })
 	if isSignedOut(err) {
 		return errWrongKey
@@ -101,7 +115,8 @@ func (r *Request) beginSession(c Credentials) error {
 	if err != nil {
 		return err
 	}
-	sealed := r.console.cookies.seal(sessionCookie, session{c.AccessKey, c.Token, u.stamp(), u.Identity.Entity.ID}, time.Now().Add(sessionLifetime))
+	s := session{AccessKey: c.AccessKey, Token: c.Token, Stamp: u.stamp(), Owner: u.Identity.Entity.ID, Name: fmt.Sprintf("%.64s", name)}
+	sealed := r.console.cookies.seal(sessionCookie, s, time.Now().Add(sessionLifetime))
 	// The cookie outlasts its content, so that the form can say why the sign-in has ended.
 	r.setCookie(sessionCookie, sealed, 3*sessionLifetime)
 	return nil

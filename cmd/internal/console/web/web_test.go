@@ -40,7 +40,7 @@ func FuzzOpen(f *testing.F) {
 func TestTheLongestSessionFitsInCookies(t *testing.T) {
 	w := httptest.NewRecorder()
 	r := &Request{Request: httptest.NewRequest("GET", "/", nil), W: w, console: &Console{}}
-	want := session{strings.Repeat("k", 128), strings.Repeat("t", iam.MaxTokenLength), strings.Repeat("s", 24), strings.Repeat("o", 21)}
+	want := session{strings.Repeat("k", 128), strings.Repeat("t", iam.MaxTokenLength), strings.Repeat("s", 24), strings.Repeat("o", 21), strings.Repeat("<", 64)}
 	r.SetSealed(sessionCookie, want, time.Hour)
 	for _, c := range w.Result().Cookies() {
 		require.Less(t, len(c.String()), 4096)

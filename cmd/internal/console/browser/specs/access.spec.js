@@ -124,7 +124,7 @@ test("access: a user manages its own keys, and nobody else", async (t) => {
   const as = await server.addUser("key-owner", "--policy", "readwrite", "--bucket", "*");
   const page = await open(t, "keys", { as });
   await see(page, "You may not manage your keys");
-  assert.deepEqual(await page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "Check access"]);
+  assert.deepEqual(await page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "Check access", "Manual"]);
   const admin = await open(t, "user?name=key-owner");
   await fill(await dialog(admin, "Grant access"), { "May manage": true });
   await press(admin, "Grant");

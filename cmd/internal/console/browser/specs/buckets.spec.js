@@ -248,3 +248,18 @@ test("buckets: unfinished uploads show in the list, the settings and the health"
   await see(page, "Unfinished uploads: 3");
   await check(page, "health-unfinished");
 });
+
+test("a reader sees how public a bucket is, and how to download from it", async (t) => {
+  await server.s3("PUT", "partly-public");
+  await server.s3("PUT", "partly-public?policy", JSON.stringify({
+    Statement: [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::partly-public/web/*" }],
+  }));
+  const page = await open(t, "bucket?bucket=partly-public", { as: await server.addUserWith("partly-reader", "s3:Get*") });
+  await see(region(page, "Public access"), "Partly public");
+  await press(page, "Connect");
+  await see(page, "download_file");
+  await check(page, "connect-reader");
+  const list = await open(t, "buckets?search=partly*");
+  await see(list.getByRole("row"), "Partly public");
+  await check(list, "buckets-partly-public");
+});

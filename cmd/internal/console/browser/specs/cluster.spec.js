@@ -105,6 +105,7 @@ async function drainAndMaintain(page, on, look) {
   await press(page, "Begin maintenance");
   await sees(page, "so nothing was changed");
   await look(page, "maintain-unsafe");
+  await assertPlain(page);
   await page.getByLabel("Accept that requests fail").check();
   await press(page, "Begin maintenance");
   await sees(page, "Maintenance ends");

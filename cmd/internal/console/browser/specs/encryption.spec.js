@@ -8,9 +8,9 @@ test("encryption: a new key encrypts a bucket, and is rotated and disabled", asy
   await server.s3("PUT", "wages/old.txt", "salaries");
   const page = await open(t, "encryption");
   await see(page, "On the same disks");
-  await page.getByRole("link", { name: "the help on keys" }).click();
-  await see(page, "Keep a copy somewhere else");
-  await check(page, "encryption-help");
+  await press(page, "the manual");
+  await see(page.getByRole("heading"), "Keep the KMS root key in a file");
+  await page.goBack();
   await fill(await dialog(page, "Create key"), { Name: "<b>no name</b>" });
   await press(page, "Create");
   assert.equal(await page.getByRole("dialog").getByLabel("Name").inputValue(), "<b>no name</b>");

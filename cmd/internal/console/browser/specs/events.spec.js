@@ -8,7 +8,7 @@ test("events: a webhook gets the new pictures of a bucket, fails, and is removed
   const on = await startServer();
   let [status, received] = [200, ""];
   const hook = createServer((request, response) => {
-    request.on("data", (text) => (received += text)).on("end", () => response.writeHead(status).end());
+    request.on("data", (text) => (received += text)).on("end", () => response.writeHead(request.headers.authorization === "Bearer hush" ? status : 401).end());
   });
   t.after(() => {
     on.stop();
@@ -23,6 +23,12 @@ test("events: a webhook gets the new pictures of a bucket, fails, and is removed
   await press(page, "Add target");
   await press(page, "Test");
   await see(page, "has accepted a test");
+  await press(page, "Edit");
+  await page.getByText("More options").click();
+  await fill(page, { comment: "Makes thumbnails" });
+  await check(page, "target-edit");
+  await press(page, "Save target");
+  await see(page, "Makes thumbnails");
 
   await page.goto("bucket?bucket=photos");
   await press(region(page, "Events"), "Add rule");

@@ -97,6 +97,42 @@ for (const who of ["root", "user"]) {
   });
 }
 
+test("a selection spans pages, and a preview leads to the next file of the search", async (t) => {
+  await server.s3("PUT", "find-pages");
+  await Promise.all(Array.from({ length: 120 }, (_, i) => server.s3("PUT", `find-pages/file${i + 1}.csv`, Buffer.from(`Größe;${i + 1}`, "latin1"))));
+  for (const key of ["file2.txt", "Zebra", "Übergröße"]) await server.s3("PUT", `find-pages/${key}`, key);
+  const page = await open(t, "objects?bucket=find-pages&search=*.csv");
+  await press(page, "file1.csv");
+  for (const n of [2, 3]) {
+    await press(page, "Next file");
+    await see(page, `Größe;${n}`);
+  }
+  await check(page, "preview-steps");
+  await press(page, "Rename");
+  await check(page, "rename-one");
+  await press(page, "Cancel");
+
+  await page.getByLabel("Select file1.csv").click();
+  await press(page, "Next page");
+  await see(page, "1 selected, 1 not on this page");
+  await page.getByRole("searchbox").fill("file*.csv");
+  await see(page, "1 to 100 of 120");
+  assert.ok(await page.locator("#selected").isHidden(), "another search ends the selection");
+  await page.getByLabel("Select file1.csv").click();
+  await page.getByRole("button", { name: "Select all pages" }).click();
+  await see(page, "120 selected, 20 not on this page");
+  await page.getByLabel("Select file10.csv").click();
+  await press(page, "Next page");
+  await see(page, "119 selected, 99 not on this page");
+  await check(page, "selection-pages");
+  await press(page, "Delete");
+  await press(page, "Delete");
+  await see(page, "Deleted 119 objects");
+  await page.goto("objects?bucket=find-pages");
+  await seeNames(page, "file2.txt", "file10.csv", "Übergröße", "Zebra");
+  assert.ok(await page.locator("#selected").isHidden());
+});
+
 test("a long scan shows its progress, and can be stopped, fail and start again", { skip: !process.env.LONG_TESTS }, async (t) => {
   await server.s3("PUT", "find-long");
   // Each upload needs a request of its own, which makes the scan slow.

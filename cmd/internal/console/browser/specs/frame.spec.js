@@ -58,3 +58,16 @@ test("a page on the S3 port can neither change nor read anything as the user", a
   await page.getByRole("button").click();
   await page.getByText("came from another site").waitFor();
 });
+
+test("each page leads to its part of the manual", async (t) => {
+  const page = await open(t, "connect");
+  await page.getByRole("link", { name: "Manual" }).click();
+  await page.getByRole("heading", { name: "Clients", exact: true }).waitFor();
+  await check(page, "manual");
+  await page.getByRole("link", { name: "Contents" }).click();
+  await page.getByRole("link", { name: "The web console" }).click();
+  await page.getByRole("link", { name: "rename, move or copy" }).click();
+  await page.locator("h3:target").waitFor();
+  await check(page, "manual-reference");
+  assert.equal((await page.goto("manual?page=../go.mod"))?.status(), 404);
+});

@@ -176,7 +176,7 @@ test("a reader is offered no change", async (t) => {
   const page = await open(t, "objects?bucket=projects-user", { as });
   const offered = async () => [...new Set(await page.getByRole("main").getByRole("button").allTextContents())].filter(Boolean);
   await page.getByLabel("Select all").check();
-  assert.deepEqual(await offered(), ["Download zip", "Show size", "Share"]);
+  assert.deepEqual(await offered(), ["Clear", "Download zip", "Show size", "Share"]);
   assert.equal(await link(page, "Make public").count(), 0);
   await follow(link(page, "plan.txt"));
   assert.deepEqual(await offered(), ["Share"]);

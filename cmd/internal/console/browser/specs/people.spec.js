@@ -36,7 +36,7 @@ test("people: a second administrator is one choice, and looks after a person's p
   await fill(await dialog(page, "Create user"), { Name: as.access, Password: as.secret, "Read only": true, "In the buckets": "people-files" });
   await press(page, "Create");
   const [ann, elsewhere] = [await open(t, "buckets", { as }), await open(t, "buckets", { as })];
-  assert.deepEqual(await menu(ann).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "My password", "Check access"]);
+  assert.deepEqual(await menu(ann).getByRole("link").allInnerTexts(), ["Buckets", "Connect", "My password", "Check access", "Manual"]);
   await press(ann, "My password");
   for (const [Current, Repeat, answer] of [
     [as.secret, "a slip", "passwords differ"], ["a guess", "her own password", "current password is wrong"], [as.secret, "her own password", "Changed your password"],

@@ -169,7 +169,7 @@ test("publish: an owner serves a single-page application", async (t) => {
       show();`,
   });
   await site.getByRole("button").click();
-  assert.equal((await site.reload())?.status(), 404);
+  assert.equal((await site.reload())?.status(), 200);
   await see(site, "Route /orders/7?acl");
 });
 

@@ -9,22 +9,59 @@ const typingMillis = 150;
 const query = () => find("#listing").dataset.place ?? "";
 const boxes = () => [...(document.querySelector("#listing tbody")?.querySelectorAll("input") ?? [])];
 
+/** @param {HTMLInputElement} box */
+const fieldOf = (box) => `${box.name}=${box.value}`;
+
+/** Names a list, whatever its order and page. @param {string} place */
+function listOf(place) {
+  const list = new URLSearchParams(place);
+  for (const name of ["sort", "after", "until"]) list.delete(name);
+  return `${list}`;
+}
+
 const last = lastPlace();
 const returned = last?.query === query() ? last : null;
-// A notice means that the action on the selection is done. Only the rows that are shown are ever submitted.
-const selected = new Set(find("#notice").textContent ? [] : returned?.selected);
+/** The list that the selection belongs to. Another search ends it, so that no action reaches a name that the search excludes. */
+let list = listOf(query());
+// A notice means that the action on the selection is done.
+const selected = new Set(last && listOf(last.query) === list && !find("#notice").textContent ? last.selected : []);
 /** The box from which a click with Shift selects. */
 let anchor = "";
 
 function showSelection() {
+  if (list !== listOf(query())) selected.clear();
+  list = listOf(query());
+  const elsewhere = new Set(selected);
+  for (const box of boxes()) box.checked = elsewhere.delete(fieldOf(box));
+  find("#elsewhere").replaceChildren(...[...elsewhere].map((field) => {
+    const [name, value] = field.split("=");
+    return Object.assign(document.createElement("input"), { type: "checkbox", checked: true, name, value });
+  }));
+  const others = elsewhere.size > 0 ? `, ${elsewhere.size.toLocaleString("en")} not on this page` : "";
+  find("#selected").textContent = `${selected.size.toLocaleString("en")} selected${others}`;
+  document.getElementById("rename")?.toggleAttribute("hidden", selected.size !== 1);
   const all = document.getElementById("all");
   if (!(all instanceof HTMLInputElement)) return;
-  for (const box of boxes()) box.checked = selected.has(box.value);
-  const count = boxes().filter((box) => box.checked).length;
+  const count = selected.size - elsewhere.size;
   all.checked = count === boxes().length;
   all.indeterminate = count > 0 && !all.checked;
-  find("#selected").textContent = `${count} selected`;
-  document.getElementById("rename")?.toggleAttribute("hidden", count !== 1);
+}
+
+/** @param {HTMLElement} button */
+async function selectAllPages(button) {
+  const asked = list;
+  button.textContent = "Looking…";
+  find("#stale").hidden = true;
+  try {
+    const response = await fetch(`objects-all${query()}`, { headers: { Accept: "application/json" } });
+    const answer = await response.json();
+    if (!response.ok) throw new Error(answer.message);
+    if (asked === list) for (const field of answer) selected.add(field);
+  } catch (error) {
+    Object.assign(find("#stale"), { hidden: false, textContent: /** @type {Error} */ (error).message }).scrollIntoView();
+  }
+  button.textContent = "Select all pages";
+  showSelection();
 }
 
 /**
@@ -32,15 +69,15 @@ function showSelection() {
  * @param {boolean} isRange
  */
 function select(clicked, isRange) {
-  const values = boxes().map((box) => box.value);
-  const to = values.indexOf(clicked.value);
+  const values = boxes().map(fieldOf);
+  const to = values.indexOf(fieldOf(clicked));
   const from = isRange && values.includes(anchor) ? values.indexOf(anchor) : to;
   const range = clicked.id === "all" ? values : values.slice(Math.min(from, to), Math.max(from, to) + 1);
   for (const value of range) {
     if (clicked.checked) selected.add(value);
     else selected.delete(value);
   }
-  anchor = clicked.value;
+  anchor = fieldOf(clicked);
   showSelection();
 }
 
@@ -81,6 +118,11 @@ addEventListener("click", ({ target, shiftKey }) => {
   if (!(target instanceof Element) || !target.closest("#listing")) return;
   if (target instanceof HTMLInputElement) select(target, shiftKey);
   if (target instanceof HTMLElement && target.dataset.size) toggleSize(target);
+  if (target instanceof HTMLElement && target.id === "all-pages") selectAllPages(target);
+  if (target.id === "none") {
+    selected.clear();
+    showSelection();
+  }
   rememberPlace({ query: query(), selected: [...selected], scroll: target.closest("footer") ? 0 : scrollY, opened: target.closest("a")?.search });
 });
 
@@ -111,7 +153,5 @@ for (const type of ["submit", "covered"]) addEventListener(type, () => clearTime
 addEventListener("uploaded", () => scan());
 addEventListener("scanned", showSelection);
 addEventListener("pageshow", showSelection);
-if (returned) {
-  rememberPlace({ ...returned, selected: [...selected], scroll: 0 });
-  if (returned.scroll > 0 && !document.querySelector("[data-refusal]")) scrollTo(0, returned.scroll);
-}
+if (last && listOf(last.query) === list) rememberPlace({ ...last, selected: [...selected], scroll: 0 });
+if (returned?.scroll && !document.querySelector("[data-refusal]")) scrollTo(0, returned.scroll);

@@ -1,16 +1,24 @@
 // The editors for tags and metadata, and previews that fail.
 import { find } from "./dom.js";
-import { lastPlace } from "./place.js";
+import { lastPlace, rememberPlace } from "./place.js";
 import "./share.js";
 
 // The ways back to the folder lead to the page and the search from which the object was opened.
 const place = lastPlace();
-if (place?.opened === location.search) {
+const [list, own] = [new URLSearchParams(place?.query), new URLSearchParams(location.search)];
+// A step can fail, and the user may then open an object elsewhere.
+const isStep = place?.opened === "step" && list.get("bucket") === own.get("bucket") && own.get("key")?.startsWith(list.get("prefix") ?? "");
+if (place && (place.opened === location.search || isStep)) {
+  rememberPlace({ ...place, opened: location.search });
+  for (const link of /** @type {NodeListOf<HTMLAnchorElement>} */ (document.querySelectorAll(".steps a"))) {
+    link.search = `${place.query}&${new URLSearchParams({ key: own.get("key") ?? "" })}`;
+    link.addEventListener("click", () => rememberPlace({ ...place, opened: "step" }));
+  }
   for (const element of document.querySelectorAll("[data-return]")) {
     const attribute = element.getAttribute("data-return") ?? "";
     const [page] = (element.getAttribute(attribute) ?? "").split("?");
     // After a search in subfolders, the breadcrumb names another folder than that of the search.
-    if (attribute !== "href" || !new URLSearchParams(place.query).has("below")) element.setAttribute(attribute, page + place.query);
+    if (attribute !== "href" || !list.has("below")) element.setAttribute(attribute, page + place.query);
   }
 }
 

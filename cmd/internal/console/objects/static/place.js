@@ -3,9 +3,9 @@
 /**
  * @typedef {object} Place
  * @property {string} query names the folder, the search, the order and the page
- * @property {string[]} selected
+ * @property {string[]} selected on any page, each as FIELD=VALUE
  * @property {number} scroll
- * @property {string} [opened] the query of the link by which the user left
+ * @property {string} [opened] the query of the link by which the user left, or "step" on the way to the next or previous file
  */
 
 /** @returns {Place | null} */
