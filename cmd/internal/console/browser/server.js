@@ -1,7 +1,7 @@
 // Runs real servers on loopback ports.
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -39,11 +39,19 @@ export async function listen(listener) {
   return `127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (listener.address()).port}`;
 }
 
+/** Ports are counted up below those of the system and of the Go tests. So nothing takes one before its server has started. */
+let nextPort = 10_100 + randomInt(1500);
+
 /** @param {number} length */
 export async function freeAddresses(length) {
-  const listeners = Array.from({ length }, () => createServer());
-  const addresses = await Promise.all(listeners.map(listen));
-  await Promise.all(listeners.map((l) => once(l.close(), "close")));
+  const addresses = [];
+  while (addresses.length < length) {
+    const [port, probe] = [nextPort++, createServer()];
+    const isFree = await once(probe.listen(port, "127.0.0.1"), "listening").then(() => true, () => false);
+    if (!isFree) continue;
+    await once(probe.close(), "close");
+    addresses.push(`127.0.0.1:${port}`);
+  }
   return addresses;
 }
 
@@ -68,6 +76,8 @@ export async function startServer({ disks = 1, args = [], env = {}, address } = 
   const shared = { CATENA_ACCESS_KEY: root.access, CATENA_SECRET_KEY: root.secret, CATENA_ADMIN: admin };
   const flags = ["--s3", s3, "--console-address", address, "--state-dir", join(dir, "state"), ...args];
   const child = spawn(binary, ["server", ...flags, ...dirs], { env: { ...shared, ...env }, stdio: ["ignore", "ignore", "pipe"] });
+  // A server that a failed test has left must not keep the run from ending.
+  for (const handle of [child, /** @type {import("node:net").Socket} */ (child.stderr)]) handle.unref();
   let log = "";
   child.stderr.on("data", (text) => {
     log += text;
