@@ -154,6 +154,7 @@ func TestStatusCommand(t *testing.T) {
 	code, _, errOut = command(t, []string{"CATENA_ADMIN=" + addr}, "status")
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errOut, "no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir")
+	require.Contains(t, errOut, `eval "$(catena keys DIR)"`)
 	code, _, errOut = command(t, []string{"CATENA_ADMIN=" + addr, "AWS_ACCESS_KEY_ID=OPERATOR", "AWS_SECRET_ACCESS_KEY=hush-hush-77"}, "status")
 	require.Equal(t, cli.ExitOK, code, "the names that `catena keys` prints: %s", errOut)
 }

@@ -57,6 +57,13 @@ func TestHelpIsShortAndTheRestIsOneStepAway(t *testing.T) {
 	}
 }
 
+func TestHelpDescribesConnectionFlagsAsTheCommandUsesThem(t *testing.T) {
+	help := outputOf(t, "bucket", "remove", "--help")
+	require.Regexp(t, `--tls-self-signed +trust the self-signed certificate in the data directory \[\$CATENA_TLS_SELF_SIGNED\]`, help)
+	require.NotContains(t, help, "create a certificate")
+	require.Contains(t, outputOf(t, "server", "--help"), "create a certificate")
+}
+
 func TestSynonymsWorkEverywhere(t *testing.T) {
 	synonyms, found := map[string]string{"list": "ls", "add": "create", "create": "add", "remove": "rm"}, 0
 	walkCommands(newRoot(cli.Env{}), nil, func(c *cobra.Command, path []string) {
@@ -107,6 +114,13 @@ func TestSuggestions(t *testing.T) {
 		"quar":                       "(did you mean `catena quarantine`?)",
 		"password ann":               "(did you mean `catena user password`?)",
 		"ls":                         "(did you mean `catena bucket list` or ",
+		"passwd ann":                 "(did you mean `catena user password`?)",
+		"mb photos":                  "(did you mean `catena bucket create` or ",
+		"cp a b":                     "(did you mean `catena mc`?)",
+		"secrets ls":                 "(did you mean `catena secrets`?)",
+		"layout show":                "(did you mean `catena layout`?)",
+		"token ls":                   `"ls"; see catena token --help`,
+		"upgrade status":             "see catena upgrade --help",
 		"user delete ann":            "(did you mean `catena user remove`?)",
 		"quarantine rm --all":        "(did you mean `catena quarantine drop`?)",
 		"frobnicate":                 `"frobnicate"; see catena help --all`,
@@ -122,6 +136,7 @@ func TestSuggestions(t *testing.T) {
 		code, stdout, stderr := command(t, nil, strings.Fields(args)...)
 		assert.Equal(t, cli.ExitUsage, code, args)
 		assert.Contains(t, stderr, want, args)
+		assert.NotContains(t, stderr, "`catena upgrade`", "a question must not lead to a change")
 		assert.Empty(t, stdout, args)
 	}
 }

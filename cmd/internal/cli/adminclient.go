@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -38,10 +39,27 @@ const AdminHelp = "\n\n" +
 	"The command needs a running server, and the admin credentials: run eval \"$(catena keys DIR)\" first, or add --dir DIR.\n" +
 	"It also reads the server's variables and --config file."
 
+var errNoKeys = errors.New("no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir.\n" +
+	"This sets the keys for all commands in a shell: eval \"$(catena keys DIR)\"")
+
+// clientUsage says what the server's settings mean to a command that calls the server. Their own texts describe what the server does.
+var clientUsage = map[string]string{
+	"admin":           "`address` of the server's admin listener",
+	"tls-cert":        "the server's certificate `file`; implies https with the system's CAs",
+	"tls-key":         "the server's key `file`, which --tls-cert needs",
+	"tls-self-signed": "trust the self-signed certificate in the data directory",
+	"kms-key-file":    "`file` with the KMS root key, if that seals the keys in --dir",
+}
+
 // AddAdminFlags adds the flags to a command, with those of any further settings.
 func AddAdminFlags(c *cobra.Command, env Env, settings ...string) *AdminFlags {
 	f := &AdminFlags{Env: env}
 	f.settings = AddKeySettings(c, env, append(settings, "admin", "tls-cert", "tls-key", "tls-self-signed", "access-key-file", "secret-key-file")...)
+	for name, usage := range clientUsage {
+		flag := c.Flag(name)
+		_, variable, _ := strings.Cut(flag.Usage, " [$")
+		flag.Usage = usage + " [$" + variable
+	}
 	c.Flags().StringVar(&f.Dir, "dir", "", "data `directory` with the keys (and, with --tls-self-signed, the certificate)")
 	c.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificates to trust; implies https")
 	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a response")
@@ -88,7 +106,7 @@ func (f *AdminFlags) newClient() (adminapi.Client, error) {
 	}
 	if c.Access == "" || f.Dir != "" {
 		if len(dirs) == 0 {
-			return adminapi.Client{}, Usage(errors.New("no keys: set CATENA_ACCESS_KEY and CATENA_SECRET_KEY, or name a data directory with --dir"))
+			return adminapi.Client{}, Usage(errNoKeys)
 		}
 		k, err := keys.ReadNewest(dirs)
 		if err != nil {

@@ -20,7 +20,12 @@ var relatedWords = map[string][]string{
 	"delete": {"remove", "drop", "discard"}, "del": {"remove"}, "rm": {"drop", "discard"}, "remove": {"drop", "discard"}, "rb": {"remove"},
 	"new": {"add"}, "mb": {"create"}, "add": {"set"}, "create": {"set"}, "get": {"show"}, "info": {"show", "status"},
 	"start": {"server"}, "run": {"server"}, "disk": {"store"}, "disks": {"store"}, "host": {"node"}, "hosts": {"node"},
+	"passwd": {"password"}, "cp": {"mc"},
 }
+
+// showWords are what people add to a command that only shows something, and changes it through subcommands, as in `catena lost list`.
+// Such a command has the flag --json, which a mere group of subcommands lacks.
+var showWords = []string{"list", "ls", "show", "status"}
 
 // unknownCommandError reports a word that is no subcommand of parent.
 type unknownCommandError struct {
@@ -69,8 +74,10 @@ func likelyCommands(parent *cobra.Command, word string) (paths []string) {
 	switch {
 	case len(related) > 0:
 		similar = related
-	case len(below) > 0 && (len(similar) == 0 || isSynonym(word)):
+	case len(below) > 0 && (len(similar) == 0 || isSynonym(word) || relatedWords[word] != nil):
 		return below
+	case slices.Contains(showWords, word) && parent.HasSubCommands() && parent.Flag("json") != nil:
+		return []string{"`" + parent.CommandPath() + "`"}
 	}
 	for _, name := range similar {
 		path := "`" + subcommand(parent, name).CommandPath() + "`"
