@@ -30,16 +30,16 @@ func TestGoAPI(t *testing.T) {
 			if !c.Released {
 				t.Errorf("%s: %s", name, c.Message)
 			} else if !isListed {
-				t.Errorf("%s: %s; restore it, or list it in docs/reference/releases.md", name, c.Message)
+				t.Errorf("%s: %s; restore it, or list it in docs/dev/go-names.md", name, c.Message)
 			}
 		}
 	})
 }
 
-// listedNames returns the names in the table of the releases page, such as "gone catena/chain/index.Size". A row has the
+// listedNames returns the names in the table of docs/dev/go-names.md, such as "gone catena/chain/index.Size". A row has the
 // package, "gone" or "changed", and the names. A changed type stands for its members and constants too.
 func listedNames(t *testing.T) map[string]bool {
-	page, err := os.ReadFile(filepath.Join(today.dir, "docs/reference/releases.md"))
+	page, err := os.ReadFile(filepath.Join(today.dir, "docs/dev/go-names.md"))
 	require.NoError(t, err)
 	listed := map[string]bool{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (gone|changed) \\|([^|]*)").FindAllStringSubmatch(string(page), -1) {

@@ -17,5 +17,5 @@
 //
 // To replace an interface, keep its old form in the file deprecated.go of its package. Constants may change their values
 // only if they are limits or the newest level: see mayChangeValue in inspect. A Go name that a later release has already
-// broken must either work again or be listed in docs/reference/releases.md.
+// broken must either work again or be listed in docs/dev/go-names.md.
 package compat
