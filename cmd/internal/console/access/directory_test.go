@@ -171,7 +171,7 @@ func TestOperatorsManagePeopleAndTheirGroups(t *testing.T) {
 	page = c.root.Get("user?name=ann@ldap")
 	require.Contains(t, page.Body, c.annDN)
 	require.NotContains(t, page.Body, "Set password")
-	require.Contains(t, c.root.Post("user-password?name=ann@ldap", "password", "a rather long one").Body, "signs in through a provider")
+	require.Contains(t, c.root.Post("user-password?name=ann@ldap", "password", "a rather long one").Body, "so the password is set there")
 	require.Contains(t, c.root.Post("user-delete?name=ann@ldap").Body, "does not keep ann out")
 	require.Contains(t, c.root.Post("user-delete?name=ann@ldap", "confirmed", "").Body, "Deleted user")
 	require.Contains(t, ann.Get("keys").Body, "was deleted")

@@ -15,7 +15,7 @@ var ownUser = []string{"arn:aws:iam::*:user/${aws:username}", "arn:aws:iam::*:us
 var (
 	// administrator is not a built-in policy, because everybody who may attach those could then hand out the cluster.
 	administrator = grant{"administrator", allow(statement{Action: []string{"*", "catena:*"}, Resource: "*"})}
-	ownPassword   = grant{"own-password", allow(statement{Action: "iam:ChangePassword", Resource: ownUser})}
+	ownPassword   = grant{iamclient.OwnPassword, iamclient.OwnPasswordDocument}
 	ownKeys       = grant{"own-keys", allow(statement{
 		Action: []string{"iam:ListAccessKeys", "iam:CreateAccessKey", "iam:UpdateAccessKey", "iam:DeleteAccessKey"}, Resource: ownUser,
 	})}

@@ -123,7 +123,10 @@ type identityPage struct {
 }
 
 // HasPassword reports whether the user signs in by name.
-func (p identityPage) HasPassword() bool { return passwordIndex(p.Name, p.Keys) >= 0 }
+func (p identityPage) HasPassword() bool {
+	_, ok := p.Password()
+	return ok
+}
 
 // MaySetPassword reports whether setPassword can succeed. IAM lets no limited key change a secret.
 func (p identityPage) MaySetPassword() bool {
@@ -167,7 +170,7 @@ func (k identities) add(r *web.Request) error {
 	}
 	c, grants, password := removingClient(r, id), checkedGrants(r), r.PostFormValue("password")
 	if password != "" {
-		if err := checkPassword(id.Name, password); err != nil {
+		if err := checkPassword(iamclient.Details{Entry: iamclient.Entry{Name: id.Name}}, password); err != nil {
 			return err
 		}
 		c = withPassword(c, password)

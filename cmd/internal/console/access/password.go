@@ -1,31 +1,17 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"net/http"
-	"slices"
-	"time"
 
-	"catena/cmd/internal/base/password"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/iamclient"
-	"catena/s3api/iam/query"
 )
 
-// checkPassword applies IAM's rules for keys in the words of the form, and refuses a weak password.
-func checkPassword(user, secret string) error {
-	if !query.AccessKey.Accepts(user) {
-		least, _ := query.AccessKey.Length()
-		return invalid("A user with a password needs a name of at least %d letters, digits or characters of _+.@-", least)
-	}
-	if !query.SecretKey.Accepts(secret) {
-		least, most := query.SecretKey.Length()
-		return invalid("A password needs %d to %d characters, without tabs or other control characters.", least, most)
-	}
-	if password.IsWeak(secret, user) {
-		return invalid("This password is easy to guess: it is little more than a common word, a pattern or the user's name. %s", password.Advice)
-	}
-	return nil
+// checkPassword returns an error unless a user may get a password.
+func checkPassword(user iamclient.Details, password string) error {
+	return cmp.Or(iamclient.CheckPasswordOwner(user), iamclient.CheckPassword(user.Name, password))
 }
 
 // withPassword returns a client whose new key is the user's name with a password, instead of a random pair.
@@ -37,63 +23,44 @@ func withPassword(c iamclient.Client, password string) iamclient.Client {
 		}
 		params["AccessKeyId"], params["SecretAccessKey"] = params["UserName"], password
 		body, err := send(ctx, action, params)
-		if web.Code(err) == "EntityAlreadyExists" {
-			err = web.Errorf(http.StatusConflict, "somebody else already signs in as %s. Names with a password are unique among all accounts.", params["UserName"])
-		}
-		return body, err
+		return body, explainTakenName(params["UserName"], err)
 	}
 	return c
 }
 
-// setPassword gives a user a first password or a new one.
+// explainTakenName rewords the error for a password whose key exists for another owner.
+func explainTakenName(user string, err error) error {
+	if web.Code(err) == "EntityAlreadyExists" {
+		return web.Errorf(http.StatusConflict, "somebody else already signs in as %s. Names with a password are unique among all accounts.", user)
+	}
+	return err
+}
+
+// setPassword gives a user a first password or a new one, which lasts no longer than the key of the sign-in.
 func (k identities) setPassword(r *web.Request) error {
 	id, password := k.named(r), r.PostFormValue("password")
-	user, err := r.IAM().Find(r.Context(), id)
+	entry, err := r.IAM().Find(r.Context(), id)
 	if err != nil {
 		return err
 	}
-	if user.Person != nil {
-		return invalid("%s signs in through a provider, so the password is set there.", user.Name)
-	}
-	id.Name = user.Name // the case of a key's id matters, and that of the request's name does not
-	if err := checkPassword(id.Name, password); err != nil {
-		return err
-	}
+	id.Name = entry.Name // the case of a key's id matters, and that of the request's name does not
 	keys, err := r.IAM().Keys(r.Context(), id.Name)
 	if err != nil {
+		return err
+	}
+	user := iamclient.Details{Entry: entry, Keys: keys} // Show would need more permissions
+	if err := checkPassword(user, password); err != nil {
 		return err
 	}
 	// The grant comes first, because resetting one's own password ends this sign-in.
 	if err := addGrants(r, id, checkedGrants(r)); err != nil {
 		return err
 	}
-	if i := passwordIndex(id.Name, keys); i >= 0 {
-		err = resetPassword(r, keys[i], password)
-	} else {
-		_, err = withPassword(issuingClient(r), password).AddKey(r.Context(), id.Name)
-	}
-	if err != nil {
-		return err
+	old, _ := user.Password()
+	if err := r.IAM().SetPasswordUntil(r.Context(), user, password, r.User.Identity.LimitExpiry(old.Expires)); err != nil {
+		return explainTakenName(id.Name, err)
 	}
 	return r.Done(urlOf(id), "Set the password of "+id.Name+".")
-}
-
-// passwordIndex returns the position of a user's password among its keys, or -1.
-func passwordIndex(user string, keys []iamclient.Key) int {
-	return slices.IndexFunc(keys, func(k iamclient.Key) bool { return k.ID == user })
-}
-
-// resetPassword also enables the key, in the same transaction, so a password that was disabled after a leak never works again.
-func resetPassword(r *web.Request, key iamclient.Key, password string) error {
-	if isPast(key.Expires) {
-		return invalid("This password has expired, and a reset would not extend it. Delete it under Access keys, and then set a new one.")
-	}
-	params := map[string]string{"UserName": key.ID, "AccessKeyId": key.ID, "SecretAccessKey": password, "Status": "Active"}
-	if expires := r.User.Identity.LimitExpiry(key.Expires); !expires.Equal(key.Expires) {
-		params["Expiration"] = expires.Format(time.RFC3339)
-	}
-	_, err := r.IAM().Send(r.Context(), "UpdateAccessKey", params)
-	return err
 }
 
 func mayChangePassword(r *web.Request) bool { return requireOwnPassword(r) == nil }
@@ -123,7 +90,7 @@ func changeOwnPassword(r *web.Request) error {
 	if password != r.PostFormValue("repeated") {
 		return invalid("The two new passwords differ, so nothing was changed.")
 	}
-	if err := checkPassword(r.User.Name, password); err != nil {
+	if err := iamclient.CheckPassword(r.User.Name, password); err != nil {
 		return err
 	}
 	if err := r.ChangePassword(r.PostFormValue("current"), password); err != nil {

@@ -57,6 +57,16 @@ func TestPasswords(t *testing.T) {
 	keys, err := s.IAM.Keys(t.Context(), "Ann")
 	require.NoError(t, err)
 	require.WithinDuration(t, time.Now().Add(24*time.Hour), keys[1].Expires, time.Hour)
+	s.AddUser(t, "bob", "")
+	for _, admin := range []*consoletest.Browser{expiring, root} { // a first password gets the limit too, and a reset keeps it
+		require.Contains(t, admin.Post("user-password?name=bob", "password", first.Secret).Body, "Set the password of bob")
+		keys, err = s.IAM.Keys(t.Context(), "bob")
+		require.NoError(t, err)
+		password, _ := iamclient.Details{Entry: iamclient.Entry{Name: "bob"}, Keys: keys}.Password()
+		require.WithinDuration(t, time.Now().Add(24*time.Hour), password.Expires, time.Hour)
+	}
+	s.AddUser(t, consoletest.Root.Access, "")
+	require.Contains(t, root.Post("user-password?name="+consoletest.Root.Access, "password", first.Secret).Body, "already signs in as")
 }
 
 func TestOnlyWritersOfPoliciesMakeAdministrators(t *testing.T) {

@@ -34,12 +34,12 @@ func CheckPasswordOwner(user Details) error {
 	old, _ := user.Password()
 	switch {
 	case user.Person != nil:
-		return fmt.Errorf("%s signs in through %s, so the password is set there", user.Name, user.Person.Provider)
+		return fmt.Errorf("the user %s signs in through %s, so the password is set there", user.Name, user.Person.Provider)
 	case !query.AccessKey.Accepts(user.Name):
 		least, _ := query.AccessKey.Length()
 		return fmt.Errorf("a user with a password needs a name of at least %d letters, digits or characters of _+.@-", least)
 	case !old.Expires.IsZero() && old.Expires.Before(time.Now()):
-		return fmt.Errorf("the password has expired, and a new one would not extend it: first run `catena key remove %s`", old.ID)
+		return fmt.Errorf("the password has expired, and a new one would not extend it: first remove the access key %s", old.ID)
 	}
 	return nil
 }
@@ -59,8 +59,18 @@ func CheckPassword(user, secret string) error {
 // SetPassword gives a user a first password or a new one. It enables a disabled password in the same transaction, so one that
 // has leaked never works again.
 func (c Client) SetPassword(ctx context.Context, user Details, secret string) error {
-	p := KeySpec{ID: user.Name, Secret: secret}.params(user.Name)
-	if _, exists := user.Password(); !exists {
+	return c.SetPasswordUntil(ctx, user, secret, time.Time{})
+}
+
+// SetPasswordUntil is like SetPassword, but also sets when the password expires, unless that time is zero.
+func (c Client) SetPasswordUntil(ctx context.Context, user Details, secret string, expires time.Time) error {
+	old, exists := user.Password()
+	spec := KeySpec{ID: user.Name, Secret: secret}
+	if !expires.Equal(old.Expires) {
+		spec.Expires = expires
+	}
+	p := spec.params(user.Name)
+	if !exists {
 		return c.change(ctx, "CreateAccessKey", p)
 	}
 	p["Status"] = "Active"
