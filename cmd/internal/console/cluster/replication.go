@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"catena/cmd/internal/base/input"
 	"catena/cmd/internal/console/web"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/manage/keyfilter"
 	"catena/cmd/internal/replicate/rule"
 )
 
@@ -104,7 +106,20 @@ func addReplication(r request) error {
 	if err != nil {
 		return fmt.Errorf("cannot add the copy: %w", err)
 	}
-	return r.render("result", fields{"Title": "Saved the copy of " + in.Bucket, "Lines": addedLines(added), "Next": "replication"})
+	lines := append(prefixWarnings(r, in), addedLines(added)...)
+	return r.render("result", fields{"Title": "Saved the copy of " + in.Bucket, "Lines": lines, "Next": "replication"})
+}
+
+// prefixWarnings reports a prefix that matches nothing, because its copy would be current and empty. The bucket may belong to another
+// account, so the admin API counts. A page that asks first would contain the secret key.
+func prefixWarnings(r request, in adminapi.AddReplication) (lines []string) {
+	count := keyfilter.AdminCounter(func(ctx context.Context, call func(context.Context, adminapi.Client) error) error {
+		return call(ctx, r.admin)
+	})
+	for _, message := range count.Warnings(r.Context(), keyfilter.OfReplication(in.Bucket, in.Rules, "`catena replicate add` takes several")...) {
+		lines = append(lines, "Warning: "+message+".")
+	}
+	return lines
 }
 
 func addedLines(added adminapi.AddedReplication) []string {

@@ -104,4 +104,5 @@ func TestOnlyTheFirstRootAddsACopy(t *testing.T) {
 	require.Contains(t, root.Post("replication-add", append(form, "bandwidth", "10MiB")...).Body, "Changed")
 	report := awaitCopy(t, s, func(r adminapi.ReplicationStatus) bool { return r.Bandwidth == 10<<20 })
 	require.Equal(t, "in/", report.Rules[0].Prefix, "an empty field keeps its setting")
+	require.Regexp(t, `Warning: .*/in/.*matches no`, root.Post("replication-add", append(form, "prefix", "/in/")...).Body)
 }
