@@ -22,6 +22,8 @@ type Option struct {
 	Secret   bool   `json:"secret,omitempty"`
 	// IsURL is set for a value that can contain a secret.
 	IsURL bool `json:"-"`
+	// GuardsSecrets is set for an option that decides who receives the target's secrets, or who can read them on their way.
+	GuardsSecrets bool `json:"-"`
 }
 
 // Kinds returns the kinds with the names, or all if there is no name.
@@ -54,7 +56,18 @@ func optionOf(o target.Option) Option {
 	case target.Choice:
 		o.Usage += " (" + strings.Join(o.Choices, ", ") + ")"
 	}
-	return Option{Name: o.Name, Usage: o.Usage, Default: o.Default, Required: o.IsRequired, Secret: o.IsSecret, IsURL: o.Type == target.URL}
+	return Option{
+		Name: o.Name, Usage: o.Usage, Default: o.Default, Required: o.IsRequired, Secret: o.IsSecret,
+		IsURL: o.Type == target.URL, GuardsSecrets: guardsSecrets(o),
+	}
+}
+
+func guardsSecrets(o target.Option) bool {
+	switch o.Type {
+	case target.URL, target.Address, target.Addresses, target.File: // a CA or a client certificate turns TLS on
+		return true
+	}
+	return strings.HasPrefix(o.Name, "tls") || o.Name == "sasl_mechanism"
 }
 
 // CheckSpec returns an error if no server would accept a target. The error quotes no value.

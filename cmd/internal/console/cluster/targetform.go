@@ -70,29 +70,16 @@ func editTarget(r request) error {
 	}
 	in := readTargetForm(r)
 	in.Merge, in.Force = true, r.Confirmed()
-	hasNewSecret, keepsSecret := false, false
-	for _, o := range kind.Options {
-		switch {
-		case !o.Secret && !o.IsURL:
-		case in.Options[o.Name] != "":
-			hasNewSecret = true
-		case slices.Contains(r.PostForm["remove"], o.Name):
-			in.Options[o.Name] = ""
-		default:
-			delete(in.Options, o.Name)
-			keepsSecret = keepsSecret || old.Options[o.Name] != ""
-		}
-	}
-	if keepsSecret && !r.User.IsFirstRoot {
-		if err := requireSameAddress(r, old, in); err != nil {
-			return err
-		}
+	edit := keepChanges(in.Options, r.PostForm["remove"], old, kind)
+	if edit.keepsSecret && edit.guard != "" && !r.User.IsFirstRoot {
+		return web.Errorf(http.StatusForbidden,
+			"Changing the option %s could reveal a stored secret, so it needs the admin credentials. Enter the secrets again, or remove them.", edit.guard)
 	}
 	back := web.URL("target", "target", old.ID)
 	_, err = adminapi.OpAddTarget.Call(r.Context(), r.admin, in)
 	reason, needsForce := adminapi.NeedsForce(err)
 	switch {
-	case needsForce && hasNewSecret: // the page that asks would contain the secret
+	case needsForce && edit.hasNewSecret: // the page that asks would contain the secret
 		return web.Errorf(http.StatusConflict, "%s Nothing was changed. Save the accounts first, and then the address and the secrets.", phrase.Sentence(reason))
 	case needsForce:
 		return r.Confirm(web.Confirmation{
@@ -104,12 +91,32 @@ func editTarget(r request) error {
 	return r.Done(back, "Saved the target.")
 }
 
-// requireSameAddress keeps a user from learning a stored secret by sending it to a server of their own.
-func requireSameAddress(r request, old adminapi.Target, in adminapi.AddTargetRequest) error {
-	in.DryRun, in.SkipTest, in.Force = true, true, true
-	changed, err := adminapi.OpAddTarget.Call(r.Context(), r.admin, in)
-	if err == nil && changed.Target.Address != old.Address {
-		return web.Errorf(http.StatusForbidden, "Only the admin credentials may send a stored secret to another address. Enter the secrets again, or remove them.")
+// targetEdit describes what an edit does to the secrets of a target.
+type targetEdit struct {
+	hasNewSecret, keepsSecret bool
+	// guard is the name of a changed option that guards the secrets, or "".
+	guard string
+}
+
+// keepChanges deletes the options that stay as they are, and empties the secrets that the user removes.
+// Any URL counts as a change, because old has only its scheme and host.
+func keepChanges(options map[string]string, removed []string, old adminapi.Target, kind eventadmin.Kind) (edit targetEdit) {
+	for _, o := range kind.Options {
+		value, isGiven := options[o.Name]
+		isHidden := o.Secret || o.IsURL
+		switch {
+		case isHidden && value != "":
+			edit.hasNewSecret = true
+		case isHidden && slices.Contains(removed, o.Name):
+			options[o.Name] = ""
+		case isHidden || !isGiven || value == old.Options[o.Name]:
+			delete(options, o.Name)
+			edit.keepsSecret = edit.keepsSecret || isHidden && old.Options[o.Name] != ""
+			continue
+		}
+		if o.GuardsSecrets {
+			edit.guard = o.Name
+		}
 	}
-	return err
+	return edit
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/console/consoletest"
@@ -68,10 +69,36 @@ func TestAnEditKeepsSecretsUnlessItReplacesThem(t *testing.T) {
 	require.NotRegexp(t, "hush|/quiet", refused.Body)
 	require.Empty(t, tokenAt(other), "the stored secret must not reach another address")
 
+	// Many receivers share a host, and the redacted addresses of two paths are equal.
+	require.Equal(t, http.StatusForbidden, manager.Post(editor, "option-endpoint", hook.URL+"/mine").Status)
+
 	manager.Post(editor, "option-endpoint", other.URL, "option-auth_token", "new")
 	require.Equal(t, "Bearer new", tokenAt(other))
 	root.Post(editor, "option-endpoint", hook.URL)
 	require.Equal(t, "Bearer new", tokenAt(hook))
 	require.NotContains(t, root.Post(editor, "remove", "auth_token").Body, "auth_token")
 	require.Empty(t, tokenAt(hook))
+}
+
+func TestOnlyTheFirstRootChangesHowAStoredSecretTravels(t *testing.T) {
+	s, broker := consoletest.Start(t), strings.Split(fixture.NewWebhook(t).URL, "/")[2] // nothing connects to it
+	root, manager := s.SignIn(t, consoletest.Root), s.SignIn(t, s.AddUser(t, "manager", allow(`"catena:*"`)))
+	stored := []string{
+		"skip-test", "on", "option-brokers", broker, "option-topic", "t", "option-tls", "on", "option-cert_authority", "/ca.pem",
+		"option-sasl", "on", "option-sasl_username", "u", "option-sasl_mechanism", "sha512",
+	}
+	root.Post("target-add?kind=kafka", append(stored, "target", "log", "option-sasl_password", "hush")...)
+	edit := func(b *consoletest.Browser, changes ...string) consoletest.Page {
+		return b.Post("target-edit?kind=kafka&target=log:kafka", append(changes, stored...)...) // the first value of a field counts
+	}
+	for name, value := range map[string]string{
+		"brokers": broker + "," + broker, "tls": "", "tls_skip_verify": "on", "cert_authority": "", "sasl_mechanism": "plain",
+	} {
+		refused := edit(manager, "option-"+name, value)
+		assert.Equal(t, http.StatusForbidden, refused.Status, name)
+		assert.NotContains(t, refused.Body, "hush")
+	}
+	require.Contains(t, edit(manager, "option-topic", "other").Body, "Saved the target")
+	require.Contains(t, edit(root, "option-tls_skip_verify", "on").Body, "Saved the target")
+	require.Contains(t, edit(manager, "option-tls", "off", "option-sasl_password", "their own").Body, "Saved the target")
 }
