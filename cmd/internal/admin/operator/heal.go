@@ -59,7 +59,7 @@ func (o *Operator) Heal(ctx context.Context, in adminapi.HealRequest) (out admin
 			}
 		})
 		if err != nil {
-			return out, &adminapi.Refusal{Reason: "this node is already healing objects from a disk: wait until that has ended"}
+			return out, &adminapi.Refusal{Reason: "this node is already healing objects from a disk: wait until that has ended, or 30 seconds if its command was interrupted"}
 		}
 		listener.CallOf(ctx).Info("healing lost objects from found disks", "dirs", in.Dirs)
 	}
@@ -116,7 +116,8 @@ func (srv *Server) openFound(ctx context.Context, dirs []string, scratch string)
 	}
 	set, err := stopped.Open(ctx, stopped.Config{Dirs: dirs, Scratch: scratch, ChunksOnly: true, Opening: func(string) {}})
 	if errors.Is(err, stopped.ErrInUse) {
-		return nil, errors.New("a server uses one of these directories, so its chunks heal objects without this command")
+		return nil, errors.New("a server uses one of these directories: if it is this server, leave that directory out, because its chunks return by themselves; " +
+			"otherwise stop that server")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the server cannot read the directories, which must be on its host and readable for its user: %w", err)

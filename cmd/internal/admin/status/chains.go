@@ -26,6 +26,9 @@ func KnowsChains(st adminapi.Status) bool { return st.Chains > 0 }
 // IsPosition reports whether a chain is a position of a coding group.
 func IsPosition(c adminapi.Chain) bool { return c.Group != 0 }
 
+// RefusesWrites reports whether a tablet or a data chain accepts no writes. Coding groups do not count, because copies take their place.
+func RefusesWrites(st adminapi.Status) bool { return withoutPositions(st).Unwritable > 0 }
+
 // withoutPositions returns a status whose chains are only tablets and data chains.
 func withoutPositions(st adminapi.Status) adminapi.Status {
 	if st.Coding == nil {

@@ -59,15 +59,17 @@ func isNew(st adminapi.Status) bool {
 
 // accessLimit describes which requests fail or wait. It is empty if none is known to.
 func accessLimit(st adminapi.Status) string {
-	chains := withoutPositions(st)
+	chains, andWrites := withoutPositions(st), "."
+	if chains.Unwritable > 0 || isFull(st) {
+		andWrites = ", and writes can fail."
+	}
 	switch {
 	case countDown(chains) > 0 && countDown(chains) == chains.Chains, lacksGateway(st):
 		return "No file can be read or written now."
-	case hasUnreadable(st), hasDamagedFiles(st), hasUnreleasedLoss(st.Forced):
-		if chains.Unwritable > 0 || isFull(st) {
-			return "Some files cannot be read, and writes can fail."
-		}
-		return "Some files cannot be read."
+	case hasUnreadable(st), hasDamagedFiles(st):
+		return "Some files cannot be read" + andWrites
+	case hasUnreleasedLoss(st.Forced): // only `catena lost` knows whether they have been healed or replaced since
+		return "Some files may be unreadable" + andWrites
 	case chains.Unwritable > countSoleCopies(chains), hasKeyProblems(st), len(brokenLinks(st)) > 0:
 		return "Reads and writes can fail."
 	case slices.ContainsFunc(st.Stores, func(s adminapi.Store) bool { return s.IsStalled() }):

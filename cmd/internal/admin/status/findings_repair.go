@@ -207,7 +207,8 @@ func lossFindings(st adminapi.Status) (out findings) {
 	})
 	out.addIf(hasUnreleasedLoss(st.Forced), Finding{
 		Kind: "data_lost", Level: Danger, Title: "Data was lost.", Step: "List the lost files, and restore them from a backup.", Command: "catena lost",
-		Lines: append(lossRepairLines(st.Replication), "If a lost disk is found, `catena recover --found DIR` heals files from it. What is left of the others is kept for `catena export`, and `catena lost release` frees that space."),
+		Lines: append(lossRepairLines(st.Replication), "If a lost disk is found, `catena recover --found DIR` heals files from it. What is left of the others is kept for `catena export`, and `catena lost release` frees that space.",
+			"This message stays until then, even if all files are back."),
 	})
 	out.addIf(st.MissingReads > 0 && len(damaged) == 0, Finding{
 		Kind: "reads_failed", Level: Warning, Title: "Some reads have not found their data since the server started.",

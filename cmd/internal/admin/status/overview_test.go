@@ -128,7 +128,7 @@ var conditions = []struct {
 		s.shorten(2, 1, adminapi.Chain{Unwritable: true})
 		s.Stores[0].OnlyCopy = 2
 	}},
-	{Danger, "Data was lost. Some files cannot be read.", "catena lost release", func(s *scene) { s.Forced = []adminapi.Forced{{GivenUp: true, Kept: true}} }},
+	{Danger, "Data was lost. Some files may be unreadable.", "catena lost release", func(s *scene) { s.Forced = []adminapi.Forced{{GivenUp: true, Kept: true}} }},
 	{Danger, "Disks h1:/d and h2:/d are full. Files can be read, but uploads can fail.", "", func(s *scene) { s.Full, s.Stores[0].Full, s.Stores[1].Full = 1, true, true }},
 	{Danger, "the copies cannot be counted", "stop no host", func(s *scene) { s.Leader, s.Chains = "", 0 }},
 	{Danger, "no leader", "catena recover", func(s *scene) { s.Leader = "" }},

@@ -147,8 +147,9 @@ func (l *lostObjects) delete(ctx context.Context, lost *adminapi.Lost, accept bo
 		return err
 	}
 	if len(report.Objects) > 0 && !accept {
-		return errors.Join(l.out.Print(report, ""), errors.New("nothing was deleted: a disk that is found later heals no deleted object, "+
-			"and replication deletes it at its targets too; confirm with --i-accept-data-loss"))
+		return errors.Join(l.out.Print(report, ""), errors.New("nothing was deleted: a large object may still have readable ranges, "+
+			"no disk heals a deleted object, and replication deletes it at its targets too\n"+
+			"if a disk has returned, first run `catena status --wait 1h`; otherwise confirm with --i-accept-data-loss"))
 	}
 	for batch := range slices.Chunk(report.Objects, adminapi.MaxDeleteLost) {
 		var done adminapi.DeletedLost

@@ -129,9 +129,17 @@ func lostAdvice(lost *adminapi.Lost) string {
 	case hasDownChains(lost):
 		return "Bring back the absent disks if you can: nothing is lost then. If they are lost for good, go on without them:\n" +
 			"  catena recover\n"
+	case isKept(lost) && !slices.ContainsFunc(lost.GivenUp, mayHaveLostNames):
+		return "`catena status` reports the loss until you release it. Do that once all objects are back, or you no longer hope for the disks:\n" +
+			"  catena lost release --i-accept-data-loss\n"
 	case isKept(lost):
 		return "If a lost disk is found, `catena export --given-up` can still read the objects of lost tablets, together with the other directories. Once you no longer hope for that:\n" +
 			"  catena lost release --i-accept-data-loss\n"
 	}
 	return ""
+}
+
+// mayHaveLostNames reports whether objects may have lost their rows with a chain, so that only an export can find them.
+func mayHaveLostNames(c adminapi.LostChain) bool {
+	return c.IsHold() || c.Kind == chain.KindIndex.String()
 }

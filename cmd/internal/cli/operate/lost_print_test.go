@@ -16,3 +16,11 @@ func TestAHoldIsNotDescribedAsAChain(t *testing.T) {
 	require.Contains(t, lostAdvice(lost), "catena lost release")
 	require.False(t, mayHaveLostObjects(lost))
 }
+
+func TestAnExportIsAdvisedOnlyIfNamesAreLost(t *testing.T) {
+	lost := &adminapi.Lost{GivenUp: []adminapi.LostChain{{Chain: 46, Kind: chain.KindCoded.String()}}}
+	require.Contains(t, lostAdvice(lost), "catena lost release")
+	require.NotContains(t, lostAdvice(lost), "catena export")
+	lost.GivenUp = append(lost.GivenUp, adminapi.LostChain{Chain: 3, Kind: chain.KindIndex.String()})
+	require.Contains(t, lostAdvice(lost), "catena export --given-up")
+}

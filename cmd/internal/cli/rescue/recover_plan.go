@@ -61,6 +61,8 @@ func (p *recoveryPlan) text() string {
 		return text + "\nNo recovery is needed, so nothing was changed: " + p.result + ".\n" + section("Next", p.Next)
 	case len(p.Steps) == 0:
 		return text
+	case p.Way == recovery.Heal: // "no loss is known" would seem to deny the objects that are lost
+		return text + "\n" + section("Plan", p.Steps)
 	}
 	losses := p.Losses
 	if len(losses) == 0 {

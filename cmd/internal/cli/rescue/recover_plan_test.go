@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/node/datadir"
 	"catena/cmd/internal/node/recovery"
 	"catena/master/state"
@@ -36,4 +37,14 @@ func TestThePlanSaysWhatItCannotKnow(t *testing.T) {
 	f.dirs.IsBehind = true
 	require.Contains(t, f.losses()[0], "2026-05-04T03:02:01Z")
 	require.Empty(t, f.unknown())
+}
+
+func TestHealingIsRefusedWhileWritesAre(t *testing.T) {
+	srv := &runningServer{status: adminapi.Status{Coding: &adminapi.Coding{}, Unwritable: 1, Trouble: []adminapi.Chain{{Unwritable: true}}}}
+	require.ErrorContains(t, (&recoverRequest{}).runningStep(srv, recovery.Heal).obstacle, "mount an empty disk")
+
+	srv.status.Trouble[0].Group = 1 // new objects get copies instead
+	s := (&recoverRequest{}).runningStep(srv, recovery.Heal)
+	require.NoError(t, s.obstacle)
+	require.NotContains(t, s.plan.text(), "no loss is known")
 }

@@ -105,6 +105,9 @@ func (r *recoverRequest) runningStep(srv *runningServer, way recovery.Way) *step
 		p.Steps = []string{"write the lost objects again, with the chunks from " + strings.Join(r.settings.Dirs, ", ") + " that match their checksums",
 			"change nothing in these directories, and take no rows from them: objects that have lost their names do not return"}
 		s.carryOut = r.heal
+		if advice := srv.writesAdvice(); advice != nil {
+			s.obstacle = errors.New("healing writes the objects again, but " + advice[0])
+		}
 	case recovery.ReturnDisk:
 		s.obstacle = errors.New("the cluster still waits for disks: put this one back at its place, and restart its server; " +
 			"if a recovery has already gone on without it, first run this command without --found")
@@ -134,9 +137,9 @@ func (s *runningServer) found() []string {
 	return lines
 }
 
-// writesAdvice returns how writes go on, if chains refuse them.
+// writesAdvice returns how writes go on, or nil if no chain refuses them.
 func (s *runningServer) writesAdvice() []string {
-	if s.status.Unwritable == 0 {
+	if !status.RefusesWrites(s.status) {
 		return nil
 	}
 	return []string{"writes need enough disks for their copies: mount an empty disk at the path of each lost one, or join new hosts; " +
@@ -258,16 +261,21 @@ func (r *recoverRequest) heal(ctx context.Context, p *recoveryPlan) error {
 			return err
 		}
 		in, p.Heal = adminapi.HealRequest{Job: h.Job}, &h
-		p.result = fmt.Sprintf("Healed: %s. Still lost: %d.", phrase.CountOf(h.Healed, "object"), h.StillLost)
-		progress.Show(p.result)
+		if !h.Done { // the number of objects that are still lost is known only at the end
+			progress.Show(phrase.CountOf(h.Healed, "object") + " healed so far")
+		}
 	}
-	if p.Heal.Error != "" {
-		return fmt.Errorf("healed %s, and then failed: %s", phrase.CountOf(p.Heal.Healed, "object"), p.Heal.Error)
+	healed := phrase.CountOf(p.Heal.Healed, "object")
+	switch {
+	case p.Heal.Error != "" && p.Heal.Healed > 0:
+		return fmt.Errorf("healed %s, and then failed: %s", healed, p.Heal.Error)
+	case p.Heal.Error != "":
+		return errors.New(p.Heal.Error)
+	case p.Heal.StillLost > 0:
+		p.Next = []string{"keep these disks: a coded object may need shards from several, so give all that you have found at once; `catena lost` lists what is left"}
 	}
-	if p.Heal.StillLost > 0 {
-		p.Next = []string{"a coded object may need shards from several disks, so give all that you have found at once; `catena lost` lists what is left"}
-	}
-	p.Done = true
-	p.Next = append(p.Next, "before you empty the disks, `catena export --given-up` can read the objects that have lost their names")
+	p.Done, p.result = true, fmt.Sprintf("Healed: %s. Still lost: %d.", healed, p.Heal.StillLost)
+	p.Next = append(p.Next, "objects that have lost their names are not counted: before you empty the disks, stop the server, "+
+		"and run `catena export --given-up` with them AND the server's directories")
 	return nil
 }

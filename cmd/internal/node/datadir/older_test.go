@@ -282,6 +282,14 @@ func TestRestoreOfAnOlderSharedNodeDoesNotAdviseAJoin(t *testing.T) {
 	_, err := Decide([]DirState{has(3, old)}, o)
 	require.ErrorContains(t, err, "restore to an empty directory")
 	require.NotContains(t, err.Error(), "--join")
+	require.NotContains(t, err.Error(), "--older-state", "`catena recover --backup` has no such flag")
+}
+
+func TestOnlyANodeThatCanRecoverIsAdvisedTo(t *testing.T) {
+	r := with(record(3), func(r *Record) { r.Shared = true })
+	require.Contains(t, copiesAdvice(r, opts())[0], "run `catena recover")
+	r.Roles = chain.RoleStore
+	require.Contains(t, copiesAdvice(r, opts())[0], "join as a new node")
 }
 
 // Otherwise masters without logs would bootstrap a new cluster over the stores of the old one.

@@ -65,21 +65,30 @@ func useCopies(found []DirState, record Record, o Options, refused error) (Plan,
 		return Plan{}, cmp.Or(refused, err) // the copies do not help
 	}
 	err = p.checkCopies(found)
-	if !o.OlderState && record.Shared {
-		next := "join as a new node with --join TOKEN@HOST and empty directories: the other nodes refill it"
-		if o.Restoring { // no master can admit a new node
-			next = "restore to an empty directory, or on another node"
-		}
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, "+next+"; "+
-			"use --older-state only if all nodes were restored from copies"))
-	}
 	if !o.OlderState {
-		return Plan{}, errors.Join(refused, refuse("if they are lost for good, run "+recoverCommand(o.StateDir)+": it shows what is left, and asks before it gives up the rest"))
+		return Plan{}, errors.Join(refused, refuse(copiesAdvice(record, o)...))
 	}
 	if err == nil && refused != nil {
 		p.goOnFromCopies(o)
 	}
 	return p, err
+}
+
+// copiesAdvice returns how to go on if the newest DIRs are missing.
+func copiesAdvice(record Record, o Options) []string {
+	const lost = "if they are lost for good, "
+	recovery := lost + "run " + recoverCommand(o.StateDir) + ": it shows what is left, and asks before it gives up the rest"
+	// A recovery gives up the nodes that do not answer, so it cannot help if none of them starts.
+	const allNodes = "only if ALL nodes of a cluster were restored from copies, start each once with --older-state instead"
+	switch {
+	case !record.Shared:
+		return []string{recovery}
+	case o.Restoring: // no master can admit a new node
+		return []string{lost + "restore to an empty directory, or on another node"}
+	case record.NodeRoles().HasAny(chain.RoleMaster):
+		return []string{recovery, allNodes}
+	}
+	return []string{lost + "join as a new node with --join TOKEN@HOST and empty directories: the other nodes refill it", allNodes}
 }
 
 func indexOf(found []DirState, path string) int {

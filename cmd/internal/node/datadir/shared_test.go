@@ -160,7 +160,7 @@ func TestSharedNodeChoosesItsVoters(t *testing.T) {
 		require.Equal(t, tc.want, p.Record.Voters())
 	}
 	_, err := Decide([]DirState{has(1, r4), has(4, r4)}, opts())
-	require.ErrorContains(t, err, "join as a new node")
+	require.ErrorContains(t, err, "run `catena recover")
 }
 
 func TestSharedNodeWithoutStateDirectoryStartsAfterAsManyLossesAsTheCodeSurvives(t *testing.T) {
