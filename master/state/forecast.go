@@ -363,10 +363,11 @@ func (r *simulation) notes(before *State) (notes []string) {
 	drains := slices.ContainsFunc(r.st.Stores, func(s *Store) bool { return s.Intent != "" && !s.Removed }) ||
 		slices.ContainsFunc(r.st.Nodes, func(n chain.Node) bool { return n.Intent != "" })
 	if n := r.st.VotingSeats(); drains && n < voterSpread {
-		notes = append(notes, fmt.Sprintf("only %d masters will vote, so the loss of one stops all repairs and can make all files unavailable; "+
-			"to get three voters, add a directory on a host that has one, or run masters on three hosts", n))
+		notes = append(notes, fmt.Sprintf("only %d of 3 copies of the cluster's own records will remain, so the loss of one stops all repairs and can make all files unavailable; "+
+			"to get three, add a directory on a host that has one, or let three hosts keep them", n))
 	} else if drains && r.st.voterDirs().hosts() < voterSpread && before.voterDirs().voterHosts() >= voterSpread {
-		notes = append(notes, "after the drain, one host will have most voters, and its loss can make all files unavailable; a master on a third host prevents that")
+		notes = append(notes, "after the drain, one host will have most copies of the cluster's own records, "+
+			"and its loss can make all files unavailable; a copy on a third host prevents that")
 	}
 	return notes
 }

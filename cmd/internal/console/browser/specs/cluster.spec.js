@@ -19,13 +19,11 @@ async function follow(page, ...names) {
 const press = (page, name) => page.getByRole("button", { name }).click();
 
 /**
- * Fails if a page has the words of the protocol. A warning may have them, because the masters write those.
+ * Fails if a page has the words of the protocol.
  * @param {Page} page
  */
 async function assertPlain(page) {
-  let text = await page.getByRole("main").innerText();
-  for (const warning of await page.locator("#plan .alert.warn").allInnerTexts()) text = text.replace(warning, "");
-  assert.doesNotMatch(text, jargon);
+  assert.doesNotMatch(await page.getByRole("main").innerText(), jargon);
 }
 
 test("a disk fails while the page is open, and is replaced", async (t) => {

@@ -124,7 +124,7 @@ func TestADrainKeepsTheThirdVoterHostUntilItEnds(t *testing.T) {
 		leaveRoom(2 << 20)
 		forecast, err := p.Operator.Propose(f.within(time.Minute), state.Proposal{Intent: &state.SetIntent{Node: id, Intent: chain.IntentDrain}}, false)
 		require.NoError(f.t, err)
-		require.Contains(f.t, fmt.Sprint(forecast), "one host will have most voters")
+		require.Contains(f.t, fmt.Sprint(forecast), "one host will have most copies")
 		time.Sleep(time.Minute)
 		require.True(f.t, hasReplicas(), "the drain is blocked")
 		require.True(f.t, p.Map().Node(id).Voter)
@@ -145,7 +145,7 @@ func TestTwoHostsAreWarnedOfLosingTheThirdVoter(t *testing.T) {
 		removal := &state.SetIntent{Stores: []chain.StoreID{first.disks[2].ID}, Intent: chain.IntentRemove}
 		forecast, err := first.Process().Operator.Propose(f.within(time.Minute), state.Proposal{Intent: removal}, true)
 		require.NoError(f.t, err)
-		require.Contains(f.t, fmt.Sprint(forecast), "only 2 masters will vote")
+		require.Contains(f.t, fmt.Sprint(forecast), "only 2 of 3 copies")
 	})
 }
 
