@@ -95,6 +95,8 @@ func (r *replacements) obstacle(i int) string {
 		noQuorum = "the cluster's own records would lack a majority without it; first bring back absent hosts and failed disks, or add hosts until there are three"
 	}
 	switch {
+	case s.OnlyCopy > 0 && r.st.Factor == 1 && countUsable(r.stores) < 2:
+		return "it has the only copy of some files; first get a second one with `catena store add NEW_DIR --apply`"
 	case s.OnlyCopy > 0 && r.st.Factor == 1:
 		return "it has the only copy of some files; first get a second one with `catena layout apply`"
 	case s.OnlyCopy > 0:

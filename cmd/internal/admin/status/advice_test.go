@@ -144,7 +144,11 @@ func TestAdviceAboutADiskInUse(t *testing.T) {
 		{"slow", slow, "verbose: If it is failing, run `catena store replace 04000000 NEW_DIR`.*mount an empty disk at /d3", ""},
 		{"slow, needs a join", all(slow, seen(func(v *StoreView) { v.NeedsJoin = true })), "verbose: store replace", "mount an empty disk"},
 		{"slow, only copy", all(slow, onlyCopy), "Do not empty.*Do not touch disk /d3", empties},
-		{"slow, one copy", all(slow, onlyCopy, func(w *world) { w.st.Factor = 1 }), "first get a second one", empties},
+		{"slow, one copy", all(slow, onlyCopy, func(w *world) { w.st.Factor = 1 }), "first get a second one with `catena layout apply`", empties},
+		{"had damage, one disk", func(w *world) {
+			*w = *newServer(1)
+			w.st.Factor, w.st.Stores[0].OnlyCopy, w.space(0).DamagedReads = 1, 1, 1
+		}, "first get a second one with `catena store add NEW_DIR --apply`", "layout apply"},
 		{"slow, shared", all(slow, func(w *world) { w.space(3).Device = "8:0" }), "clone it", empties},
 		{"slow, damaged", all(slow, func(w *world) { w.space(3).Damaged = 1 }), "intact parts.*has damaged data.*Do not empty or replace any", empties},
 		{"failing", failing, "Next: Add a disk", ""},
