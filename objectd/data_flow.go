@@ -13,9 +13,10 @@ import (
 // Frames wait at the head while a link of their chain is slow. A caller sends one frame of a chunk at a time, which keeps their
 // order and bounds their memory.
 
-// newFrameGate returns the gate of a head. Its wait is well below the timeout of a call.
+// newFrameGate returns the gate of a head. Its wait is well below the timeout of a call, and it opens only when
+// operations begin to fail by the default of data.Config.FinishWithin.
 func newFrameGate() flow.Gate[any] {
-	return flow.Gate[any]{Least: chain.MaxFrame, MaxWait: 5 * time.Second}
+	return flow.Gate[any]{Least: chain.MaxFrame, MaxWait: 5 * time.Second, HangsAfter: 10 * time.Second}
 }
 
 // needsLinks reports whether a caller's event is a frame that will travel to another node.

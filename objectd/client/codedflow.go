@@ -31,7 +31,7 @@ type codedTurn struct {
 
 func newCodedFlow() *codedFlow {
 	// Each turn ends by itself, so the gate needs no limit of its own.
-	return &codedFlow{began: time.Now(), gate: flow.Gate[*codedTurn]{Least: 2 * chain.MaxChunk, MaxWait: time.Hour}}
+	return &codedFlow{began: time.Now(), gate: flow.Gate[*codedTurn]{Least: 2 * chain.MaxChunk, MaxWait: time.Hour, HangsAfter: time.Hour}}
 }
 
 // admitCoded waits until the links have room for a coded chunk, or until ctx ends. The caller must call end at least once.

@@ -12,9 +12,11 @@ const targetDelay = 500 * time.Millisecond
 type Gate[T any] struct {
 	// Least is the size of the window while nothing arrives, in bytes.
 	Least int
-	// MaxWait is how long an item waits at most. If nothing arrives for as long, items do not wait at all. The receiver then hangs,
-	// which the timeouts behind the gate handle.
+	// MaxWait is how long an item waits at most.
 	MaxWait time.Duration
+	// HangsAfter is the time without arrivals after which items do not wait at all. The receiver then hangs, which the timeouts
+	// behind the gate handle. It must not be shorter than those, because a gate that opens behind a long queue makes it longer.
+	HangsAfter time.Duration
 
 	waiting  []waiter[T]
 	inFlight int
@@ -40,7 +42,8 @@ func (g *Gate[T]) Pop(now time.Duration) (item T, ok bool) {
 		return item, false
 	}
 	first := g.waiting[0]
-	if g.inFlight >= g.Least+int(g.recent(now)) && now-min(first.since, g.progressAt) < g.MaxWait {
+	isFull := g.inFlight >= g.Least+int(g.recent(now))
+	if isFull && now-first.since < g.MaxWait && now-g.progressAt < g.HangsAfter {
 		return item, false
 	}
 	g.waiting[0] = waiter[T]{}

@@ -12,7 +12,7 @@ const frame = 256 << 10
 func TestALinkStaysBusyAndItsQueueShort(t *testing.T) {
 	const roundTrip, duration = 20 * time.Millisecond, 20 * time.Second
 	for _, rate := range []int{10e6, 100e6, 1e9} {
-		g := Gate[int]{Least: 2 * frame, MaxWait: 5 * time.Second}
+		g := Gate[int]{Least: 2 * frame, MaxWait: 5 * time.Second, HangsAfter: 10 * time.Second}
 		var arrivals []time.Duration
 		var busyUntil time.Duration
 		arrived := 0
@@ -34,13 +34,16 @@ func TestALinkStaysBusyAndItsQueueShort(t *testing.T) {
 	}
 }
 
-func TestAReceiverThatHangsDelaysItemsOnlyOnce(t *testing.T) {
-	g := Gate[string]{Least: frame, MaxWait: time.Second}
+func TestAGateOpensOnlyForAReceiverThatHangs(t *testing.T) {
+	g := Gate[string]{Least: frame, MaxWait: time.Second, HangsAfter: 2 * time.Second}
 	pop := func(now time.Duration) string { item, _ := g.Pop(now); return item }
 	g.SetInFlight(time.Hour, frame)
 	g.Push(time.Hour, "first")
 	require.Empty(t, pop(time.Hour+time.Second-1))
 	g.Push(time.Hour+time.Second, "second")
 	require.Equal(t, "first", pop(time.Hour+time.Second))
-	require.Equal(t, "second", pop(time.Hour+time.Second))
+	require.Empty(t, pop(time.Hour+2*time.Second-1), "the receiver may be behind a long queue")
+	g.Push(time.Hour+2*time.Second, "third")
+	require.Equal(t, "second", pop(time.Hour+2*time.Second))
+	require.Equal(t, "third", pop(time.Hour+2*time.Second))
 }
