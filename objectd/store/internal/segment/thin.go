@@ -112,7 +112,12 @@ func (d *Dir) Grow(g *File, end int64) error {
 		return nil
 	}
 	// An allocation restores the length of a truncated file, and the checks of the files would then miss the loss.
-	if d.Check(g.FileNum) != nil {
+	// The open file tells its size even while the directory is inaccessible.
+	size, err := g.Size()
+	if err != nil {
+		return d.cfg.Failure.Fail("allocate segment", err)
+	}
+	if size < g.Length() {
 		return nil
 	}
 	if _, err := d.fill(g); err != nil {
