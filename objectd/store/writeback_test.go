@@ -108,7 +108,7 @@ func TestRestartWritesAgainWhatAFailedSyncLost(t *testing.T) {
 	s = open(t, running.CrashClone(0, 1))
 	found = s.Replicas()
 	require.Len(t, found, 1)
-	require.EqualValues(t, 3, found[0].Entries[len(found[0].Entries)-1].Seq)
+	require.EqualValues(t, 3, found[0].Applied.Seq+uint64(len(found[0].Entries)), "the entry is in the log, or in rows that were flushed")
 	require.NoError(t, s.Close())
 }
 
