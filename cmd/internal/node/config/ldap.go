@@ -69,6 +69,9 @@ func ParseLDAPURL(text string) (host, port string, isTLS bool, err error) {
 	if err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/")+u.RawQuery != "" {
 		return "", "", false, errors.New("want ldaps://HOST[:PORT] or ldap://HOST[:PORT], without a DN or a password")
 	}
+	if strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(u.Host, "[") { // its last group would become the port
+		return "", "", false, errors.New("an IPv6 address needs brackets, as in ldaps://[fd00::10]:636")
+	}
 	port = cmp.Or(u.Port(), map[string]string{"ldap": "389", "ldaps": "636"}[u.Scheme])
 	if _, err := net.LookupPort("tcp", port); err != nil {
 		return "", "", false, fmt.Errorf("%s is not a port", port)
