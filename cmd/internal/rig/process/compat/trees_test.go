@@ -108,7 +108,7 @@ func (t *tree) build(ctx context.Context, dir string) error {
 	if _, err := harness.RunIn(ctx, t.dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", overlay, "-o", t.binary, "./cmd/catena"); err != nil {
 		return err
 	}
-	out, err := harness.RunIn(ctx, dir, t.binary, "compat-probe")
+	out, err := harness.RunIn(ctx, dir, t.binary, "--compat-probe")
 	if err != nil {
 		return err
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Command returns root. With the argument compat-probe, it prints all commands and flags instead, and exits.
+// Command returns root. With the argument --compat-probe, it prints all commands and flags instead, and exits.
 func Command(root *cobra.Command) *cobra.Command {
-	if len(os.Args) == 2 && os.Args[1] == "compat-probe" {
+	if len(os.Args) == 2 && os.Args[1] == "--compat-probe" {
 		facts := map[string]string{}
 		addCommand(facts, root, root.Name())
 		if err := json.NewEncoder(os.Stdout).Encode(facts); err != nil {
