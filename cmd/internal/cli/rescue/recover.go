@@ -190,7 +190,7 @@ func (r *recoverRequest) look(ctx context.Context) (*findings, *runningServer, e
 	if r.areFound || len(r.settings.Dirs) == 0 {
 		running, err := r.ask(ctx, "")
 		if err != nil && !r.areFound {
-			err = fmt.Errorf("%w\nif the server is stopped, give its directories: catena recover DIR...", err)
+			err = fmt.Errorf("%w\nif the server is stopped, give its directories: `catena recover DIR...`", err)
 		}
 		return nil, running, err
 	}

@@ -2,7 +2,6 @@ package iamclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -51,7 +50,7 @@ func CheckPassword(user, secret string) error {
 		return fmt.Errorf("a password needs %d to %d characters, without tabs or other control characters", least, most)
 	}
 	if password.IsWeak(secret, user) {
-		return errors.New("the password is easy to guess: it is little more than a common word, a pattern or the user's name. " + password.Advice)
+		return fmt.Errorf("the password is easy to guess: it is little more than a common word, a pattern or the user's name. %s", password.Advice)
 	}
 	return nil
 }

@@ -183,7 +183,7 @@ func FuzzCatalog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name string, item []byte) {
 		var found problems
 		c := catalog{name: item}.decode(&found)
-		require.Equal(t, 1, len(found)+len(c.buckets)+len(c.entities)+len(c.keys), "an item is either taken or reported")
+		require.Equal(t, 1, len(found)+len(c.buckets)+len(c.entities)+len(c.keys)+len(c.targets), "an item is either taken or reported")
 		for bucket := range c.buckets {
 			require.Equal(t, name, bucketItem+bucket)
 			require.False(t, isDeletedBucket(bucket))
