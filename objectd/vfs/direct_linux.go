@@ -70,7 +70,8 @@ func (f *osFile) readEvicted(p []byte, off int64, cause error) (int, error) {
 	if IsRefused(cause) {
 		f.fs.note("the file system does not support O_DIRECT: large objects pass through the page cache")
 	}
-	f.Uncache(off-off%BlockSize, int64(len(p))+2*BlockSize)
+	page := int64(os.Getpagesize())
+	f.Uncache(off-off%page, int64(len(p))+2*page)
 	return f.ReadAt(p, off)
 }
 
