@@ -140,6 +140,8 @@ type Reply struct {
 	TakesRenewals bool `json:"takes_renewals,omitempty"`
 	// OnlyCopies is set by OpProbe, and counts those that a standby keeps.
 	OnlyCopies int64 `json:"only_copies,omitempty"`
+	// Revision is set by OpProbe and OpApply, and changes with each OpUpdate. Release 0.4 sends none.
+	Revision string `json:"revision,omitempty"`
 	// Digests has the digest of each item in the standby's catalog.
 	Digests map[string]string `json:"digests,omitempty"`
 	// Problems describes the items that OpApply could not put into effect.

@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
@@ -261,6 +262,9 @@ func (c *call) probe(ctx context.Context) error {
 	c.reply.Health = health.NewMessage(c.health.get(ctx), now())
 	c.reply.TakesTargets, c.reply.TakesRenewals = c.requireSwitchLevel() == nil, true
 	c.reply.Position.RecoveryID = c.recoveryID()
+	if err := c.addRevision(ctx); err != nil {
+		return err
+	}
 	kept, err := keptCountRecord.readIntact(ctx, c.records)
 	if err != nil {
 		return err
@@ -271,6 +275,14 @@ func (c *call) probe(ctx context.Context) error {
 	last, err := reportRecord.readIntact(ctx, c.records)
 	if last != nil && last.Pairing == c.in.Pairing {
 		c.reply.Position.Reports = last.Number
+	}
+	return err
+}
+
+func (c *call) addRevision(ctx context.Context) error {
+	revision, err := revisionRecord.readIntact(ctx, c.records)
+	if revision != nil {
+		c.reply.Revision = *revision
 	}
 	return err
 }
@@ -299,7 +311,10 @@ func (c *call) update(ctx context.Context) error {
 			return invalid("An item has an invalid name, or is too large.")
 		}
 	}
-	return c.catalogs.add(ctx, items)
+	if err := c.catalogs.add(ctx, items); err != nil {
+		return err
+	}
+	return revisionRecord.write(ctx, c.sourceRecords, new(rand.Text()))
 }
 
 // apply puts the latest catalog into effect if its digest equals the source's. Otherwise an item that has not arrived would count
@@ -307,6 +322,9 @@ func (c *call) update(ctx context.Context) error {
 func (c *call) apply(ctx context.Context) error {
 	c.receiving.Lock()
 	defer c.receiving.Unlock()
+	if err := c.addRevision(ctx); err != nil {
+		return err
+	}
 	entries, err := c.catalogs.entriesAt(ctx, present)
 	if err != nil {
 		return err

@@ -153,6 +153,8 @@ const (
 	undoneRecord record[[]adminapi.SiteChange] = "overridden"
 	// sweptRecord has the time up to which the last sweep has freed.
 	sweptRecord record[time.Time] = "swept"
+	// revisionRecord gets a new random value after each update of the catalog log.
+	revisionRecord record[string] = "revision"
 	// roomRecord is never read. Writing it shows that the disks are not full.
 	roomRecord record[time.Time] = "room"
 	// keyRecord has the secret of outbound.AccessKey.

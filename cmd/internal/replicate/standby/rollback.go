@@ -52,6 +52,7 @@ type positionCheck struct {
 	health                          *adminapi.SiteHealth
 	acceptsTargets, acceptsRenewals bool
 	onlyCopies                      int64
+	revision                        string
 }
 
 // checkPosition reads the record both before and after the call, because another gateway may advance both sites meanwhile.
@@ -66,7 +67,7 @@ func checkPosition(ctx context.Context, r *registry.Registry, client *replica.Cl
 	}
 	after, err := readConfirmed(ctx, r, pairing)
 	m := positionCheck{Position: reply.Position, health: reply.Health.Receive(now()), acceptsTargets: reply.TakesTargets, onlyCopies: reply.OnlyCopies}
-	m.acceptsRenewals = reply.TakesRenewals
+	m.acceptsRenewals, m.revision = reply.TakesRenewals, reply.Revision
 	m.isStandbyOlder = before != nil && (m.Reports < before.Reports || m.RecoveryID != before.RecoveryID)
 	m.isSourceOlder = after != nil && m.Reports > after.Reports+1
 	return m, err
@@ -86,7 +87,8 @@ func (x *sender) checkRollback(ctx context.Context, out *outbound) (replica.Posi
 	}
 	x.isUnpaired, x.standbyHealth, x.acceptsTargets, x.onlyCopies = false, m.health, m.acceptsTargets, m.onlyCopies
 	x.acceptsRenewals = m.acceptsRenewals
-	if m.Position != x.seen { // another gateway has had a turn, and may have applied another catalog
+	// Another gateway has had a turn, and may have applied another catalog. Only the revision shows a turn that ended without a report.
+	if m.Position != x.seen || m.revision != x.revision {
 		x.applied, x.seen = "", m.Position
 	}
 	if m.isSourceOlder {

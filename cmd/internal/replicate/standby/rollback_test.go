@@ -75,3 +75,29 @@ func TestASenderThatReturnsUndoesTheCatalogOfAnother(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, objects.VersioningSuspended, copied.Versioning)
 }
+
+// A gateway that has lost the system tablet may still finish sending an old catalog. Its progress report then comes too late.
+func TestASenderUndoesACatalogThatHadNoReport(t *testing.T) {
+	a, b := newPair(t)
+	ctx := t.Context()
+	require.NoError(t, a.s3.EnableVersioning(ctx, "data"))
+	late := &sender{Service: a.Service}
+	defer late.disconnect()
+	out, err := outboundRecord.read(ctx, a.records)
+	require.NoError(t, err)
+	require.NoError(t, late.connect(ctx, out))
+	old, err := late.readCopyState(ctx, out)
+	require.NoError(t, err)
+	require.NoError(t, a.s3.SuspendVersioning(ctx, "data"))
+	b.awaitCopy(a)
+
+	require.NoError(t, late.sendCatalog(ctx, out, &old, new(problems)))
+	copied, err := b.cfg.Backend.Bucket(ctx, "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningEnabled, copied.Versioning)
+
+	b.awaitCopy(a)
+	copied, err = b.cfg.Backend.Bucket(ctx, "data")
+	require.NoError(t, err)
+	require.Equal(t, objects.VersioningSuspended, copied.Versioning)
+}

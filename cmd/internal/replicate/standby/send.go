@@ -56,6 +56,8 @@ type sender struct {
 	applied   string
 	appliedAt time.Time
 	refused   []string
+	// revision is that of the standby's catalog log at appliedAt.
+	revision string
 	// seen is the position of the standby after this sender's last probe or report.
 	seen replica.Position
 	// standbyHealth is from the last probe that has succeeded. unhealthySince is when it began to block a handover, or zero.
@@ -374,7 +376,7 @@ func (x *sender) sendCatalog(ctx context.Context, out *outbound, of *copyState, 
 	for _, p := range reply.Problems {
 		refused.add("the standby refuses %s", p)
 	}
-	x.applied, x.appliedAt, x.refused = total, time.Now(), refused
+	x.applied, x.appliedAt, x.refused, x.revision = total, time.Now(), refused, reply.Revision
 	return nil
 }
 
