@@ -1,8 +1,11 @@
 package directory
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/go-ldap/ldap/v3"
@@ -43,36 +46,73 @@ type OpenLDAP struct{ *Server }
 // StartOpenLDAP returns a directory without people.
 func StartOpenLDAP(t testing.TB) OpenLDAP {
 	s := newServer(t, "127.0.0.1", "slapd")
-	freeAddr := func() string {
-		address, err := harness.FreeAddr()
-		require.NoError(t, err)
-		return address
-	}
-	s.URL, s.PlainURL = "ldaps://"+freeAddr(), "ldap://"+freeAddr()
-	s.adminDN, s.BindDN = "cn=admin,"+Base, "cn=search,"+Base
-	config := fmt.Appendf(nil, slapdConfig, s.dir, Base, s.adminDN, s.adminPassword, s.BindDN)
-	require.NoError(t, os.WriteFile(s.path("slapd.conf"), config, 0o600))
-	s.args = []string{"slapd", "-d", "0", "-f", s.path("slapd.conf"), "-h", s.URL + " " + s.PlainURL}
-	s.Start()
-	s.Add(Base, "objectClass", "domain", "dc", "example")
-	s.Add(People, "objectClass", "organizationalUnit", "ou", "people")
-	s.Add(Groups, "objectClass", "organizationalUnit", "ou", "groups")
-	s.Add(s.BindDN, "objectClass", "person", "cn", "search", "sn", "search", "userPassword", s.BindPassword)
+	require.NoError(t, s.startOpenLDAP(t.Context(), "127.0.0.1"))
 	return OpenLDAP{s}
 }
 
-// AddPerson returns the DN of a new person.
-func (s OpenLDAP) AddPerson(name, password string) string {
-	s.t.Helper()
-	return s.Add("uid="+ldap.EscapeDN(name)+","+People, "objectClass", "inetOrgPerson", "uid", name, "cn", name, "sn", name, "userPassword", password)
+// RunOpenLDAP is like StartOpenLDAP for a program. The directory listens at ip, and has its files in dir.
+func RunOpenLDAP(ctx context.Context, dir, ip string) (*Process, error) {
+	p, err := newProcess(ctx, dir, ip)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.startOpenLDAP(ctx, ip); err != nil {
+		p.Stop()
+		return nil, fmt.Errorf("directory: start slapd: %w\n%s", err, &p.log)
+	}
+	return p, nil
 }
 
-// AddGroup returns the DN of a new group, which needs at least one member's DN.
-func (s OpenLDAP) AddGroup(name string, members ...string) string {
-	s.t.Helper()
+func (p *Process) startOpenLDAP(ctx context.Context, ip string) error {
+	secure, secureErr := harness.FreeAddr()
+	plain, plainErr := harness.FreeAddr()
+	if err := errors.Join(secureErr, plainErr); err != nil {
+		return err
+	}
+	atIP := func(address string) string { return ip + address[strings.LastIndex(address, ":"):] }
+	p.URL, p.PlainURL = "ldaps://"+atIP(secure), "ldap://"+atIP(plain)
+	p.adminDN, p.BindDN = "cn=admin,"+Base, "cn=search,"+Base
+	config := fmt.Appendf(nil, slapdConfig, p.dir, Base, p.adminDN, p.adminPassword, p.BindDN)
+	if err := os.WriteFile(p.path("slapd.conf"), config, 0o600); err != nil {
+		return err
+	}
+	p.args = []string{"slapd", "-d", "0", "-f", p.path("slapd.conf"), "-h", p.URL + " " + p.PlainURL}
+	if err := p.start(ctx); err != nil {
+		return err
+	}
+	return p.Create(
+		Entry{Base, []string{"objectClass", "domain", "dc", "example"}},
+		Entry{People, []string{"objectClass", "organizationalUnit", "ou", "people"}},
+		Entry{Groups, []string{"objectClass", "organizationalUnit", "ou", "groups"}},
+		Entry{p.BindDN, []string{"objectClass", "person", "cn", "search", "sn", "search", "userPassword", p.BindPassword}},
+	)
+}
+
+// Person returns the entry of a person in an OpenLDAP.
+func Person(name, password string) Entry {
+	pairs := []string{"objectClass", "inetOrgPerson", "uid", name, "cn", name, "sn", name, "userPassword", password}
+	return Entry{"uid=" + ldap.EscapeDN(name) + "," + People, pairs}
+}
+
+// Group returns the entry of a group in an OpenLDAP, which needs at least one member's DN.
+func Group(name string, members ...string) Entry {
 	pairs := []string{"objectClass", "groupOfNames", "cn", name}
 	for _, dn := range members {
 		pairs = append(pairs, "member", dn)
 	}
-	return s.Add("cn="+ldap.EscapeDN(name)+","+Groups, pairs...)
+	return Entry{"cn=" + ldap.EscapeDN(name) + "," + Groups, pairs}
+}
+
+// AddPerson returns the DN of a new Person.
+func (s OpenLDAP) AddPerson(name, password string) string {
+	s.t.Helper()
+	e := Person(name, password)
+	return s.Add(e.DN, e.Pairs...)
+}
+
+// AddGroup returns the DN of a new Group.
+func (s OpenLDAP) AddGroup(name string, members ...string) string {
+	s.t.Helper()
+	e := Group(name, members...)
+	return s.Add(e.DN, e.Pairs...)
 }
