@@ -3,7 +3,9 @@
 package operator
 
 import (
+	"encoding/json"
 	"net/http"
+	"runtime"
 	"slices"
 	"strconv"
 
@@ -12,9 +14,15 @@ import (
 	"catena/objectd/store"
 )
 
-// WithCensus adds census.Path to the admin API, for torture tests. It needs no credentials.
+func init() { runtime.MemProfileRate = census.HeapSampling }
+
+// WithCensus adds census.Path and census.HeapPath to the admin API, for torture tests. It needs no credentials.
 func WithCensus(api http.Handler, o *Operator) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == census.HeapPath {
+			_ = json.NewEncoder(w).Encode(census.ReadHeap()) // the client notices a short body
+			return
+		}
 		if r.URL.Path != census.Path {
 			api.ServeHTTP(w, r)
 			return

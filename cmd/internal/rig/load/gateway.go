@@ -25,7 +25,9 @@ type Gateway struct {
 	// Address is host:port, and Admin that of the node's admin listener. Only Versions and Deliveries need the latter.
 	Address, Admin       string
 	AccessKey, SecretKey string
-	Transport            http.RoundTripper
+	// SessionToken is empty for a permanent key.
+	SessionToken string
+	Transport    http.RoundTripper
 }
 
 // statusError is a response with a status of 300 or above.
@@ -97,10 +99,13 @@ func (g Gateway) send(ctx context.Context, how signing, method, target string, h
 	if header != nil {
 		req.Header = header
 	}
+	if g.SessionToken != "" {
+		req.Header.Set("X-Amz-Security-Token", g.SessionToken)
+	}
 	signer := sigv4.Signer{AccessKey: g.AccessKey, SecretKey: g.SecretKey, Service: how.service, Time: time.Now()}
 	unsigned := sigv4.Unsigned{Method: method, Target: target, Host: g.Address}
-	for name := range header {
-		unsigned.Fields = append(unsigned.Fields, head.Field{Name: strings.ToLower(name), Value: header.Get(name)})
+	for name := range req.Header {
+		unsigned.Fields = append(unsigned.Fields, head.Field{Name: strings.ToLower(name), Value: req.Header.Get(name)})
 	}
 	fields, _ := signer.Header(unsigned, how.payload)
 	for _, f := range fields {

@@ -14,9 +14,10 @@ import (
 	"catena/chain"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/load"
+	"catena/cmd/internal/rig/process/loopfs"
 )
 
-// ClusterConfig configures a Cluster. All fields but Args, DiskSize and DirectIO are required.
+// ClusterConfig configures a Cluster. The first four fields are required.
 type ClusterConfig struct {
 	// Binary is the path of the catena binary.
 	Binary string
@@ -26,10 +27,14 @@ type ClusterConfig struct {
 	Logs string
 	// Nodes describes the nodes. The first one founds the cluster.
 	Nodes []Spec
-	// DiskSize is the size of a store's file system, whose file is sparse. The default is 6 GiB.
-	DiskSize int64
+	// DiskSizes has the sizes that the stores' file systems get in turn. Their files are sparse. The default is 6 GiB.
+	DiskSizes []int64
+	// DiskCommand, if set, provides the disks, as in loopfs.NewExternal. It excludes DirectIO.
+	DiskCommand string
 	// DirectIO makes the disks bypass the page cache of their files. The file system of Work must support that.
 	DirectIO bool
+	// StatusWithin is how long a node may take for a status before the next one is asked. The default is 2 s.
+	StatusWithin time.Duration
 	// Args are further arguments of every daemon.
 	Args []string
 }
@@ -54,6 +59,7 @@ type Cluster struct {
 	// created and disks also have those that were retired or have failed.
 	created []*Node
 	disks   []*Disk
+	loops   []*loopfs.FS
 	// filtering has the nodes that drop packets.
 	filtering []*Node
 }
@@ -108,6 +114,9 @@ func (c *Cluster) Close(ctx context.Context) error {
 	var errs []error
 	for _, d := range c.disks {
 		errs = append(errs, d.Unmount(ctx))
+	}
+	for _, loop := range c.loops {
+		errs = append(errs, loop.Remove(ctx))
 	}
 	for _, n := range c.created {
 		errs = append(errs, n.log.Close())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,7 +14,7 @@ import (
 	"catena/cmd/internal/rig/process/loopfs"
 )
 
-// defaultDiskSize is the default of ClusterConfig.DiskSize.
+// defaultDiskSize is the default of ClusterConfig.DiskSizes.
 const defaultDiskSize = 6 << 30
 
 // Disk is a data directory of a node.
@@ -37,7 +36,7 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 	name := n.path(fmt.Sprint("disk", len(n.c.disks)+1))
 	d = &Disk{Mount: cmp.Or(mount, name)}
 	if n.HasStore() {
-		if d.loop, err = loopfs.NewAt(ctx, name+".img", d.Mount, cmp.Or(n.c.cfg.DiskSize, defaultDiskSize)); err != nil {
+		if d.loop, err = n.c.newLoop(ctx, name+".img", d.Mount); err != nil {
 			return nil, err
 		}
 	}
@@ -50,6 +49,22 @@ func (n *Node) AddDisk(ctx context.Context, mount string) (d *Disk, err error) {
 		}
 	}
 	return d, os.MkdirAll(d.Dir(), 0o700)
+}
+
+func (c *Cluster) newLoop(ctx context.Context, file, mount string) (loop *loopfs.FS, err error) {
+	size := int64(defaultDiskSize)
+	if sizes := c.cfg.DiskSizes; len(sizes) > 0 {
+		size = sizes[len(c.loops)%len(sizes)]
+	}
+	if c.cfg.DiskCommand != "" {
+		loop, err = loopfs.NewExternal(ctx, c.cfg.DiskCommand, file, mount, size)
+	} else {
+		loop, err = loopfs.NewAt(ctx, file, mount, size)
+	}
+	if loop != nil {
+		c.loops = append(c.loops, loop)
+	}
+	return loop, err
 }
 
 // FailDisk is like BreakDisk, but for good. The daemon's next start omits the disk.
@@ -94,7 +109,7 @@ func (d *Disk) Unmount(ctx context.Context) error {
 	}
 	loop := d.loop
 	d.loop = nil
-	return errors.Join(loop.Unmount(ctx), os.Remove(loop.File))
+	return loop.Unmount(ctx)
 }
 
 // ReadIdentities learns the ids of the node's directories and of the cluster.

@@ -2,59 +2,68 @@ package harness
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
 	"catena/chain/transport/retry"
+	"catena/cmd/internal/node/census"
 )
 
 // Footprint is what an idle process holds.
 type Footprint struct {
 	Pid int
-	// HeapMiB is the heap after a collection. Unlike the resident memory, it does not depend on earlier peaks.
-	HeapMiB    int
+	// Heap is the live heap. Unlike the resident memory, it does not depend on earlier peaks.
+	Heap       census.Heap
 	Goroutines int
 	// Files omits one descriptor for each file that still exists, because segments and tables multiply with the data.
 	Files int
 }
 
-func (f Footprint) String() string {
-	return fmt.Sprintf("%d MiB of heap, %d goroutines, %d open files", f.HeapMiB, f.Goroutines, f.Files)
-}
-
-// Footprint returns the lowest figures of the daemon in a period. It extends the period to two collections, which empty the pools of buffers.
+// Footprint returns the daemon's lowest counts in a period, and its heap afterwards.
 func (n *Node) Footprint(ctx context.Context, period time.Duration) (Footprint, error) {
-	const collections = "go_gc_duration_seconds_count"
 	p, err := n.running()
 	if err != nil {
 		return Footprint{}, err
 	}
-	first, err := p.Metric(ctx, collections)
-	if err != nil {
-		return Footprint{}, err
-	}
-	low := Footprint{Pid: p.Pid(), HeapMiB: math.MaxInt, Goroutines: math.MaxInt, Files: math.MaxInt}
-	for began := time.Now(); retry.Pause(ctx, 300*time.Millisecond); {
-		count, countErr := p.Metric(ctx, collections)
-		heap, heapErr := p.Metric(ctx, "go_memstats_heap_alloc_bytes")
+	low := Footprint{Pid: p.Pid(), Goroutines: math.MaxInt, Files: math.MaxInt}
+	for began := time.Now(); time.Since(began) < period && retry.Pause(ctx, time.Second); {
 		goroutines, goroutinesErr := p.Metric(ctx, "go_goroutines")
 		files, filesErr := countFiles(p.Pid())
-		err := errors.Join(countErr, heapErr, goroutinesErr, filesErr)
-		if err != nil {
+		if err := errors.Join(goroutinesErr, filesErr); err != nil {
 			return Footprint{}, fmt.Errorf("harness: footprint of %s: %w", n.Name, err)
 		}
-		low.HeapMiB = min(low.HeapMiB, int(heap)>>20)
 		low.Goroutines = min(low.Goroutines, int(goroutines))
 		low.Files = min(low.Files, files)
-		if count >= first+2 && time.Since(began) > period {
-			return low, nil
-		}
 	}
-	return Footprint{}, ctx.Err()
+	low.Heap, err = n.Heap(ctx)
+	return low, err
+}
+
+// Heap returns the daemon's live heap, and appends it to a log. The binary needs the build tag CensusTag.
+func (n *Node) Heap(ctx context.Context) (heap census.Heap, err error) {
+	p, err := n.running()
+	if err != nil {
+		return nil, err
+	}
+	code, body, err := p.AdminGet(ctx, census.HeapPath)
+	if err != nil {
+		return nil, err
+	}
+	if code != http.StatusOK {
+		return nil, fmt.Errorf("harness: read the heap of %s, which needs the build tag %s: status %d", n.Name, CensusTag, code)
+	}
+	log, err := n.c.openLog(n.Name + "-heap")
+	if err != nil {
+		return nil, err
+	}
+	_, err = log.WriteString(body)
+	return heap, errors.Join(err, log.Close(), json.Unmarshal([]byte(body), &heap))
 }
 
 // countFiles returns Footprint.Files.

@@ -42,6 +42,8 @@ type Node struct {
 	// Binary is the program of the next start. If Alone is set, that start has no --listen.
 	Binary string
 	Alone  bool
+	// Env has more variables for the next start.
+	Env []string
 	// AccessKey and SecretKey are the admin credentials. Only a node of another site needs its own.
 	AccessKey, SecretKey string
 
@@ -107,7 +109,7 @@ func (n *Node) Start() error {
 		Binary: n.Binary, Command: n.Command, StateDir: n.path("state"), S3: n.address(s3Port), Admin: n.address(adminPort),
 		AccessKey: n.AccessKey, SecretKey: n.SecretKey, Wrap: n.Wrap(), Log: n.log, ReadyWithin: time.Minute,
 		Args: []string{"--release-grace", "20s", "--log-format", "text"},
-		Env:  []string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile(), "NO_PROXY=*"},
+		Env:  append([]string{"CATENA_CLOCK_OFFSET_FILE=" + n.clockFile(), "NO_PROXY=*"}, n.Env...),
 	}
 	o.Args = append(o.Args, n.c.cfg.Args...)
 	if !n.Alone {

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -75,7 +76,7 @@ func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, err
 }
 
 func (n *Node) status(ctx context.Context) (adminapi.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.c.cfg.StatusWithin, 2*time.Second))
 	defer cancel()
 	return adminapi.OpStatus.Call(ctx, n.Admin(), nil)
 }

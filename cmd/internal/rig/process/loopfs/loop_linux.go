@@ -17,9 +17,11 @@ import (
 // FS is a file system in a file, mounted through a loop device. It is ext4 unless NewBtrfs or NewXFS created it.
 // Only ext4 can simulate a power cut.
 type FS struct {
-	// File is the backing file, and Mount the mount point.
+	// File is the backing file, or the home of NewExternal. Mount is the mount point.
 	File, Mount  string
 	kind, device string
+	// command is that of NewExternal, or empty.
+	command string
 }
 
 // ext4Shutdown is EXT4_IOC_SHUTDOWN. With the flag NOLOGFLUSH it drops the unwritten part of the
@@ -83,6 +85,9 @@ func newLoop(ctx context.Context, l *FS, size int64, options ...string) (*FS, er
 // Remount mounts the backing file, which replays the journal. The kernel detaches the loop device
 // when the file system is unmounted, also if that happens because its mount namespace ends.
 func (l *FS) Remount(ctx context.Context) error {
+	if l.command != "" {
+		return l.remountExternal(ctx)
+	}
 	out, err := exec.CommandContext(ctx, "losetup", "--find", "--show", l.File).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("loopfs: losetup: %w: %s", err, out)

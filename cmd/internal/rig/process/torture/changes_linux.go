@@ -58,7 +58,7 @@ type change struct {
 func runChanges(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	t := newTrial(cfg)
 	// No chunk may be removed between a status and the count of the stores' contents.
-	t.args, t.diskSize = []string{"--release-grace", "1h"}, diskSizeFor(cfg.Data)
+	t.args, t.diskSizes = []string{"--release-grace", "1h"}, diskSizesFor(cfg.Data)
 	// Cached copies of the disks would take gigabytes. A virtual machine can stall its disk while it returns such memory to its host.
 	t.directIO = true
 	var names []string

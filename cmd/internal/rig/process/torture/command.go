@@ -66,6 +66,7 @@ func (o *options) flagSet(modes []Mode) *flag.FlagSet {
 	fs.Int64Var(&o.disk, "disk", 0, "`MiB` of each file system for -mode fill and churn (0: the default of the mode)")
 	fs.DurationVar(&o.cfg.Grace, "grace", 0, "the server's --release-grace (0: 2s for -mode fill, the server's default for churn)")
 	fs.StringVar(&o.cfg.OldBinary, "old-binary", "", "catena binary of an earlier release, from which -mode rolling or soak upgrades")
+	fs.StringVar(&o.cfg.DiskCommand, "disk-command", "", "`program` that provides the disks of -mode soak, such as bench/model/disk (default: plain loop devices)")
 	fs.Float64Var(&o.minutes, "minutes", 10, "duration of a siege, of churn, of a soak's rounds, of full CPU load, or of an outage of the masters")
 	fs.IntVar(&o.cfg.Descriptors, "descriptors", 4096, "the server's hard limit of open files in a siege")
 	fs.IntVar(&o.cfg.MaxRequests, "max-requests", siegeRequests, "the server's --max-requests in a siege (0: the server's default)")
@@ -88,6 +89,8 @@ func (o *options) validate(m Mode) error {
 		return fmt.Errorf("torture: -mode %s does not take -events", m.Name)
 	case o.cfg.Splits && m.Launch != nil && !m.CanNotify:
 		return fmt.Errorf("torture: -mode %s does not take -splits", m.Name)
+	case o.cfg.DiskCommand != "" && m.Name != "soak":
+		return fmt.Errorf("torture: -mode %s does not take -disk-command", m.Name)
 	case o.rounds < 0:
 		return fmt.Errorf("torture: -rounds %d is negative", o.rounds)
 	case o.data < 1:

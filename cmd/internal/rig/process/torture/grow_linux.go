@@ -28,7 +28,7 @@ const changeWithin = 15 * time.Minute
 // runGrow lets a single process with data grow to four hosts under load, and then removes one of them.
 func runGrow(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	t := newTrial(cfg)
-	t.beginsAlone, t.diskSize = true, diskSizeFor(cfg.Data)
+	t.beginsAlone, t.diskSizes = true, diskSizesFor(cfg.Data)
 	return t.runScenarios(ctx, rounds, slices.Sorted(maps.Keys(growVictims)), func(name string) (f figures, err error) {
 		err = t.withCluster(ctx, growingHosts, func() error {
 			if err := t.makeBuckets(ctx); err != nil {
@@ -51,8 +51,8 @@ func runGrow(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	})
 }
 
-// diskSizeFor returns a size with which one disk has room for all data, the load, and its spare space.
-func diskSizeFor(data int64) int64 { return 2*data + 4<<30 }
+// diskSizesFor returns a size with which one disk has room for all data, the load, and its spare space.
+func diskSizesFor(data int64) []int64 { return []int64{2*data + 4<<30} }
 
 func (t *trial) growAndShrink(ctx context.Context, name string) (f figures, err error) {
 	c := t.cluster

@@ -77,7 +77,7 @@ type hostDisk struct {
 // runShards loses disks and hosts of coded clusters under load, and checks and measures the repairs.
 func runShards(ctx context.Context, cfg Config, rounds int) (Result, error) {
 	t, all := newTrial(cfg), shardScenarios()
-	t.diskSize, t.largePercent = diskSizeFor(cfg.Data), codedPercent
+	t.diskSizes, t.largePercent = diskSizesFor(cfg.Data), codedPercent
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/node/census"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -17,8 +19,10 @@ const idlePeriod = 65 * time.Second
 
 // The growth between two quiet points that is no leak.
 const (
-	// heapSlackPerDisk covers the cache and the two memtables of a store, in MiB.
-	heapSlackPerDisk = 36
+	// indexPerStore is the limit of a store's two memtables and its cache. The survivor keeps those of its failed store.
+	indexPerStore = 36 << 20
+	// heapSlack and heapPerTablet apply to heapParts.rest.
+	heapSlack, heapPerTablet = 6 << 20, 128 << 10
 	// goroutineSlack covers pools of workers, and tasks that move between hosts. A new tablet adds replicas and watchers.
 	goroutineSlack, goroutinesPerTablet = 64, 3
 	fileSlack                           = 12
@@ -31,7 +35,31 @@ type footprint struct {
 	disks, tablets int
 }
 
-func (f footprint) String() string { return fmt.Sprintf("%s with %d tablets", f.Footprint, f.tablets) }
+func (f footprint) String() string {
+	return fmt.Sprintf("%s; %d goroutines, %d open files, %d tablets", divideHeap(f.Heap), f.Goroutines, f.Files, f.tablets)
+}
+
+// heapParts divides a heap. Pebble's parts fill slowly up to fixed limits, so their growth would hide a leak in the rest.
+type heapParts struct{ memtables, blocks, rest int64 }
+
+func divideHeap(heap census.Heap) (p heapParts) {
+	for functions, bytes := range heap {
+		switch {
+		case strings.Contains(functions, "newMemTable"):
+			p.memtables += bytes
+		case strings.HasPrefix(functions, "manual.New < cache."):
+			p.blocks += bytes
+		default:
+			p.rest += bytes
+		}
+	}
+	return p
+}
+
+func (p heapParts) String() string {
+	const mib = 1 << 20
+	return fmt.Sprintf("a heap of %d MiB in memtables, %d in cached blocks and %.1f besides", p.memtables/mib, p.blocks/mib, float64(p.rest)/mib)
+}
 
 // measure returns a footprint for each node.
 func (t *trial) measure(ctx context.Context, nodes ...*harness.Node) ([]footprint, error) {
@@ -63,12 +91,13 @@ func checkGrowth(before, after []footprint) error {
 	var errs []error
 	for i, was := range before {
 		now := after[i]
-		maxHeap := was.HeapMiB + heapSlackPerDisk*now.disks
+		maxHeap := divideHeap(was.Heap).rest + int64(heapSlack+heapPerTablet*(now.tablets-was.tablets))
+		heap, maxIndex := divideHeap(now.Heap), int64(indexPerStore*(now.disks+1))
 		maxGoroutines := was.Goroutines + goroutineSlack + goroutinesPerTablet*(now.tablets-was.tablets)
 		switch {
 		case now.Pid != was.Pid:
 			errs = append(errs, fmt.Errorf("torture: %s has restarted, which hides its leaks", now.node))
-		case now.HeapMiB > maxHeap, now.Goroutines > maxGoroutines, now.Files > was.Files+fileSlack:
+		case heap.rest > maxHeap, heap.memtables+heap.blocks > maxIndex, now.Goroutines > maxGoroutines, now.Files > was.Files+fileSlack:
 			errs = append(errs, fmt.Errorf("torture: %s has grown from %s to %s", now.node, was, now))
 		}
 	}

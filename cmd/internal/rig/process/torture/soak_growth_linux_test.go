@@ -5,11 +5,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/cmd/internal/node/census"
 	"catena/cmd/internal/rig/process/harness"
 )
 
 func TestASoakFailsForEachKindOfGrowth(t *testing.T) {
-	was := footprint{Footprint: harness.Footprint{Pid: 7, HeapMiB: 50, Goroutines: 400, Files: 30}, disks: 2, tablets: 30}
+	heap := func(memtables, blocks, rest int64) census.Heap {
+		return census.Heap{"manual.New < v2.(*DB).newMemTable": memtables << 20, "manual.New < cache.Alloc": blocks << 20, "main.leak": rest << 20}
+	}
+	was := footprint{Footprint: harness.Footprint{Pid: 7, Heap: heap(8, 1, 25), Goroutines: 400, Files: 30}, disks: 2, tablets: 30}
 	check := func(change func(*footprint)) error {
 		now := was
 		change(&now)
@@ -17,7 +21,9 @@ func TestASoakFailsForEachKindOfGrowth(t *testing.T) {
 	}
 	require.NoError(t, check(func(f *footprint) { f.Goroutines, f.tablets = 500, 60 }))
 	require.ErrorContains(t, check(func(f *footprint) { f.Goroutines = 500 }), "has grown")
-	require.ErrorContains(t, check(func(f *footprint) { f.HeapMiB = 150 }), "has grown")
+	require.NoError(t, check(func(f *footprint) { f.Heap = heap(64, 40, 26) }))
+	require.ErrorContains(t, check(func(f *footprint) { f.Heap = heap(8, 1, 35) }), "has grown")
+	require.ErrorContains(t, check(func(f *footprint) { f.Heap = heap(128, 1, 25) }), "has grown")
 	require.ErrorContains(t, check(func(f *footprint) { f.Files = 50 }), "has grown")
 	require.ErrorContains(t, check(func(f *footprint) { f.Pid = 8 }), "has restarted")
 }

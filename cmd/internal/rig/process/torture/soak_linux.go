@@ -12,6 +12,7 @@ import (
 	"catena/chain/transport/retry"
 	"catena/cmd/internal/events/message"
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/rig/process/directory"
 	"catena/cmd/internal/rig/process/harness"
 	"catena/cmd/internal/rig/versions"
 )
@@ -26,18 +27,27 @@ var soakPairs = []string{
 type soak struct {
 	*trial
 	// survivor is the host whose process lives from the upgrade to the end, so that its leaks add up.
-	survivor *harness.Node
-	standby  standby
+	survivor  *harness.Node
+	standby   standby
+	directory *directory.Process
+	// endedKeys has those of the people who have left.
+	endedKeys []accessKey
 }
 
-// runSoak upgrades a cluster from Config.OldBinary, adds a webhook and a standby, and runs rounds of faults for Config.Length.
+// runSoak upgrades a cluster from Config.OldBinary, adds a webhook, a standby and people, and runs rounds of faults for Config.Length.
 func runSoak(ctx context.Context, cfg Config, _ int) (Result, error) {
 	cfg.Code, cfg.Splits = chain.DefaultCode, true
 	s := &soak{trial: newTrial(cfg)}
-	s.firstBinary, s.diskSize = cfg.OldBinary, 32<<30
+	s.firstBinary, s.diskSizes = cfg.OldBinary, soakDisks
+	s.statusWithin = 9 * time.Second                                // under load, each of its optional counts may use up its second
 	s.args = append(s.args, "--index-cache", "4MiB")                // a cache that is still filling would look like a leak
 	s.args = append(s.args, "--tablets", "4", "--data-chains", "8") // few chains split sooner, and leave more CPU time for the load
-	err := s.withCluster(ctx, hosts(3, harness.RoleServer, 2), func() error {
+	err := s.withCluster(ctx, hosts(3, harness.RoleServer, 2), func() (err error) {
+		s.directory, err = directory.RunOpenLDAP(ctx, s.Work, harness.BridgeIP)
+		if err != nil {
+			return err
+		}
+		defer s.directory.Stop()
 		if err := s.prepare(ctx); err != nil {
 			return err
 		}
@@ -49,7 +59,7 @@ func runSoak(ctx context.Context, cfg Config, _ int) (Result, error) {
 	return s.result(nil), err
 }
 
-// prepare stores data with the old release and upgrades it. Events and standbys need the new feature level.
+// prepare stores data with the old release and upgrades it. Events, standbys and people need the new feature level.
 func (s *soak) prepare(ctx context.Context) (err error) {
 	s.survivor = anyOf(s.rng, s.cluster.Nodes)
 	if err := s.joinAll(ctx); err != nil {
@@ -64,6 +74,9 @@ func (s *soak) prepare(ctx context.Context) (err error) {
 	if err := s.store(ctx, codedStock); err != nil {
 		return err
 	}
+	for _, n := range s.cluster.Nodes {
+		n.Env = s.directoryEnv()
+	}
 	if _, err := s.restartUnderLoad(ctx, "upgrade"); err != nil {
 		return err
 	}
@@ -71,8 +84,11 @@ func (s *soak) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.standby, err = startStandby(ctx, s.cluster)
-	return err
+	s.standby, err = startStandby(ctx, s.cluster, s.directoryEnv())
+	if err != nil {
+		return err
+	}
+	return s.admitPeople(ctx)
 }
 
 func (s *soak) encryptedBuckets() []string {
@@ -97,11 +113,14 @@ func (s *soak) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	before, err := s.runPhase(ctx, s.Length/3, s.standby.withPowerCut)
+	before, err := s.runPhase(ctx, s.Length/3, s.standby.withPowerCut, s.withDeparture)
 	if err != nil {
 		return err
 	}
-	after, err := s.runPhase(ctx, s.Length*2/3, s.withLostDisk, s.standby.withCutLink)
+	if err := s.switchSites(ctx); err != nil {
+		return err
+	}
+	after, err := s.runPhase(ctx, s.Length*2/3, s.withNewLayout, s.withLostDisk, s.standby.withCutLink, s.withDeparture)
 	if err != nil {
 		return err
 	}
@@ -125,6 +144,11 @@ func (s *soak) runPhase(ctx context.Context, length time.Duration, extras ...ext
 		if err := s.runRound(ctx, extra); err != nil {
 			return nil, err
 		}
+		heap, err := s.survivor.Heap(ctx)
+		if err != nil {
+			return nil, err
+		}
+		s.logf("  %s has %s", s.survivor.Name, divideHeap(heap))
 	}
 	if err := s.awaitQuiet(ctx); err != nil {
 		return nil, err
@@ -187,7 +211,13 @@ func (s *soak) awaitQuiet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.awaitLayout(ctx); err != nil {
+		return err
+	}
 	if err := s.checkShards(ctx); err != nil {
+		return err
+	}
+	if err := s.checkPeople(ctx); err != nil {
 		return err
 	}
 	facts, err := s.standby.compare(ctx)

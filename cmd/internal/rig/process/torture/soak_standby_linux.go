@@ -22,22 +22,29 @@ const catchUpWithin = 5 * time.Minute
 type standby struct {
 	*harness.Node
 	source *harness.Cluster
+	// reader is the source's first admin credentials, which keep working at both sites.
+	reader accessKey
 }
 
-func startStandby(ctx context.Context, source *harness.Cluster) (standby, error) {
+func startStandby(ctx context.Context, source *harness.Cluster, env []string) (standby, error) {
 	n, err := source.AddNode(ctx, harness.Spec{Command: harness.RoleServer})
 	if err != nil {
 		return standby{}, err
 	}
 	source.Retire(n)
 	n.Alone, n.AccessKey, n.SecretKey = true, "standby-test", "standby-test-secret"
-	s := standby{Node: n, source: source}
+	n.Env = env
+	from := source.Nodes[0]
+	s := standby{Node: n, source: source, reader: accessKey{from.AccessKey, from.SecretKey}}
 	if err := s.startAndWait(ctx); err != nil {
 		return standby{}, err
 	}
-	from := source.Gateways()[0]
-	keys := []string{"CATENA_SOURCE_ACCESS_KEY=" + from.AccessKey, "CATENA_SOURCE_SECRET_KEY=" + from.SecretKey}
-	_, err = n.RunWith(ctx, keys, "replicate", "pair", "--from", from.Admin, "--to", "http://"+n.Gateway().Address)
+	token, err := from.Run(ctx, "replicate", "token")
+	if err != nil {
+		return standby{}, err
+	}
+	_, err = n.RunWith(ctx, []string{"CATENA_SOURCE_TOKEN=" + token},
+		"replicate", "pair", "--from", from.Gateway().Admin, "--to", "http://"+n.Gateway().Address)
 	return s, err
 }
 
@@ -111,8 +118,7 @@ func (s standby) compare(ctx context.Context) (int, error) {
 
 func (s standby) compareOnce(ctx context.Context) (int, error) {
 	source := copies.Reader{Gateway: s.source.Gateways()[0], Scope: copies.Site}
-	target := source // the source's keys may read the copy
-	target.Address = s.Gateway().Address
+	target := copies.Reader{Gateway: s.reader.at(s.Gateway()), Scope: copies.Site}
 	want, err := source.All(ctx)
 	if err != nil {
 		return 0, err

@@ -61,6 +61,8 @@ type Config struct {
 	Grace time.Duration
 	// OldBinary is a release from which a rolling restart upgrades. It may be empty.
 	OldBinary string
+	// DiskCommand provides the disks of a soak, like bench/model/disk. The default is plain loop devices.
+	DiskCommand string
 	// Descriptors and Turns are for Siege only. They are the server's hard limit of open files, and
 	// the attacks of each turn.
 	Descriptors int

@@ -33,12 +33,13 @@ type trial struct {
 	rng *rand.Rand
 	// args are further arguments of the daemons.
 	args []string
-	// diskSize and directIO are those of harness.ClusterConfig. firstBinary replaces Binary until a node is upgraded. If beginsAlone is set, the first
-	// node starts without a network.
-	diskSize    int64
-	directIO    bool
-	firstBinary string
-	beginsAlone bool
+	// diskSizes, directIO and statusWithin are those of harness.ClusterConfig. firstBinary replaces Binary until a node is upgraded. If beginsAlone
+	// is set, the first node starts without a network.
+	diskSizes    []int64
+	directIO     bool
+	statusWithin time.Duration
+	firstBinary  string
+	beginsAlone  bool
 	// largePercent is the share of the users' bodies that are large.
 	largePercent int
 	// cluster is the current one, and loads has all loads that ran on it.
@@ -48,6 +49,8 @@ type trial struct {
 	versions *versions.Load
 	// events runs beside versions, with Config.Events.
 	events *deliveries.Load
+	// personKey, if set, signs the requests of each load at one gateway.
+	personKey accessKey
 	// drained is a node of the current cluster that must have no replicas, or nil.
 	drained *harness.Node
 	// coded has the objects of the current cluster that were found coded. codedCount counts those of earlier ones.
@@ -83,7 +86,7 @@ func (t *trial) withCluster(ctx context.Context, nodes []harness.Spec, use func(
 	t.loads, t.versions, t.drained, t.coded = nil, nil, nil, codedSet{}
 	t.cluster, err = harness.NewCluster(ctx, harness.ClusterConfig{
 		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: withDisksFor(t.Code, nodes),
-		Args: t.args, DiskSize: t.diskSize, DirectIO: t.directIO,
+		Args: t.args, DiskSizes: t.diskSizes, DiskCommand: t.DiskCommand, DirectIO: t.directIO, StatusWithin: t.statusWithin,
 	})
 	if err != nil {
 		return err
@@ -181,6 +184,10 @@ func (t *trial) newLoad(pause time.Duration, patient bool) *load.Load {
 	if !t.Code.IsZero() {
 		clients = append(clients, codedWriter(4*timeout))
 	}
+	return t.addLoad(clients...)
+}
+
+func (t *trial) addLoad(clients ...load.Client) *load.Load {
 	l := load.New(load.Config{Buckets: t.cluster.Buckets, Prefix: fmt.Sprintf("load%d/", len(t.loads)), Seed: t.rng.Uint64(), Clients: clients})
 	t.loads = append(t.loads, l)
 	return l
@@ -193,7 +200,11 @@ const normalPause, lightPause = 30 * time.Millisecond, 150 * time.Millisecond
 func (t *trial) under(ctx context.Context, l *load.Load, gateways []load.Gateway, f func() error) error {
 	lctx, cancel := context.WithCancel(ctx)
 	var clients sync.WaitGroup
-	clients.Go(func() { l.Run(lctx, load.Stores(gateways)...) })
+	stores := load.Stores(gateways)
+	if turn := t.rounds % len(gateways); t.personKey.ID != "" {
+		stores[turn] = t.personKey.at(gateways[turn])
+	}
+	clients.Go(func() { l.Run(lctx, stores...) })
 	for _, g := range gateways {
 		if v := t.versions; v != nil {
 			clients.Go(func() { v.Run(lctx, g.Versions()) })
