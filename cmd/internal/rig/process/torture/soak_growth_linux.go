@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -21,6 +22,8 @@ const idlePeriod = 65 * time.Second
 const (
 	// indexPerStore is the limit of a store's two memtables and its cache. The survivor keeps those of its failed store.
 	indexPerStore = 36 << 20
+	// entriesPerTablet is the log that a replica keeps in memory for a returning neighbour. A host has one replica of most tablets.
+	entriesPerTablet = 1 << 20
 	// heapSlack and heapPerTablet apply to heapParts.rest.
 	heapSlack, heapPerTablet = 6 << 20, 128 << 10
 	// goroutineSlack covers pools of workers, and tasks that move between hosts. A new tablet adds replicas and watchers.
@@ -39,8 +42,11 @@ func (f footprint) String() string {
 	return fmt.Sprintf("%s; %d goroutines, %d open files, %d tablets", divideHeap(f.Heap), f.Goroutines, f.Files, f.tablets)
 }
 
-// heapParts divides a heap. Pebble's parts fill slowly up to fixed limits, so their growth would hide a leak in the rest.
-type heapParts struct{ memtables, blocks, rest int64 }
+// heapParts divides a heap. The first three fill slowly up to fixed limits, so their growth would hide a leak in the rest.
+type heapParts struct{ memtables, blocks, entries, rest int64 }
+
+// entryAllocators matches the functions that allocate the bytes of log entries.
+var entryAllocators = regexp.MustCompile(`frameReader|encodeRows|evaluateNew|storeAsIs|cloneEntry|appendEntries|logScan`)
 
 func divideHeap(heap census.Heap) (p heapParts) {
 	for functions, bytes := range heap {
@@ -49,6 +55,8 @@ func divideHeap(heap census.Heap) (p heapParts) {
 			p.memtables += bytes
 		case strings.HasPrefix(functions, "manual.New < cache."):
 			p.blocks += bytes
+		case entryAllocators.MatchString(functions):
+			p.entries += bytes
 		default:
 			p.rest += bytes
 		}
@@ -58,7 +66,8 @@ func divideHeap(heap census.Heap) (p heapParts) {
 
 func (p heapParts) String() string {
 	const mib = 1 << 20
-	return fmt.Sprintf("a heap of %d MiB in memtables, %d in cached blocks and %.1f besides", p.memtables/mib, p.blocks/mib, float64(p.rest)/mib)
+	return fmt.Sprintf("a heap of %d MiB in memtables, %d in cached blocks, %d in log entries and %.1f besides",
+		p.memtables/mib, p.blocks/mib, p.entries/mib, float64(p.rest)/mib)
 }
 
 // measure returns a footprint for each node.
@@ -97,7 +106,8 @@ func checkGrowth(before, after []footprint) error {
 		switch {
 		case now.Pid != was.Pid:
 			errs = append(errs, fmt.Errorf("torture: %s has restarted, which hides its leaks", now.node))
-		case heap.rest > maxHeap, heap.memtables+heap.blocks > maxIndex, now.Goroutines > maxGoroutines, now.Files > was.Files+fileSlack:
+		case heap.rest > maxHeap, heap.memtables+heap.blocks > maxIndex, heap.entries > int64(entriesPerTablet*now.tablets),
+			now.Goroutines > maxGoroutines, now.Files > was.Files+fileSlack:
 			errs = append(errs, fmt.Errorf("torture: %s has grown from %s to %s", now.node, was, now))
 		}
 	}
