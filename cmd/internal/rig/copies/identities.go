@@ -37,6 +37,9 @@ var inquiries = []inquiry{
 	{action: "ListOpenIDConnectProviders", element: "Arn", param: "OpenIDConnectProviderArn", next: []inquiry{{action: "GetOpenIDConnectProvider"}}},
 }
 
+// pairingUser matches a listed user whose key another site has. A site that was a standby keeps that user, and never copies it.
+var pairingUser = regexp.MustCompile(`<member><UserName>[^<]*</UserName><UserId>[^<]*</UserId><Path>/catena/standby/</Path>.*?</member>`)
+
 // elements returns the texts of all elements with a name.
 func elements(document, name string) (texts []string) {
 	for _, match := range regexp.MustCompile("<"+name+">([^<]*)</").FindAllStringSubmatch(document, -1) {
@@ -59,6 +62,7 @@ func (r Reader) inquire(ctx context.Context, f Facts, all []inquiry, params []st
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		f[name], _, _ = strings.Cut(string(body), "<ResponseMetadata>")
+		f[name] = pairingUser.ReplaceAllString(f[name], "")
 		if strings.Contains(f[name], "<IsTruncated>true") {
 			return fmt.Errorf("copies: %s has more than one page", name)
 		}

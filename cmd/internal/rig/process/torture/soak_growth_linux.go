@@ -24,8 +24,8 @@ const (
 	indexPerStore = 36 << 20
 	// entriesPerTablet is the log that a replica keeps in memory for a returning neighbour. A host has one replica of most tablets.
 	entriesPerTablet = 1 << 20
-	// heapSlack and heapPerTablet apply to heapParts.rest.
-	heapSlack, heapPerTablet = 6 << 20, 128 << 10
+	// heapSlack and heapPerTablet apply to heapParts.rest. The new store of the survivor alone takes 3 MiB for its log.
+	heapSlack, heapPerTablet = 9 << 20, 128 << 10
 	// goroutineSlack covers pools of workers, and tasks that move between hosts. A new tablet adds replicas and watchers.
 	goroutineSlack, goroutinesPerTablet = 64, 3
 	fileSlack                           = 12
