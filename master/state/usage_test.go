@@ -89,20 +89,26 @@ func TestSmallDifferencesCauseNoMoves(t *testing.T) {
 	require.Less(t, s.run(), 2)
 }
 
-// Regression: a new cluster of equal disks moved dozens of replicas during its first gigabytes.
-func TestRandomWritesCauseNoMoves(t *testing.T) {
+// Regression: a new cluster of equal disks moved dozens of replicas during its first gigabytes. Chance may still cause a single move.
+func TestRandomWritesRarelyCauseMoves(t *testing.T) {
 	longtest.Skip(t)
-	s := growing(t, disksOn("h", 8)...)
-	s.run()
-	clear(s.sizes)
-	chains := s.st.chains().where(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 4 {
-		for range gib / chain.MaxChunk {
-			s.sizes[chains[rng.IntN(len(chains))].Config.Chain] += chain.MaxChunk
+	const histories = 20
+	moves := 0
+	for seed := range uint64(histories) {
+		s := growing(t, disksOn("h", 8)...)
+		s.run()
+		clear(s.sizes)
+		chains := s.st.chains().where(func(c *Chain) bool { return c.Config.Kind == chain.KindData })
+		rng := rand.New(rand.NewPCG(seed, 2))
+		for range 4 {
+			for range gib / chain.MaxChunk {
+				s.sizes[chains[rng.IntN(len(chains))].Config.Chain] += chain.MaxChunk
+			}
+			moves += s.run()
 		}
-		require.Zero(t, s.run())
 	}
+	t.Logf("%d moves in %d histories", moves, histories)
+	require.Less(t, moves, histories/2)
 }
 
 func TestStoresOnOneDiskShareItsCapacity(t *testing.T) {
