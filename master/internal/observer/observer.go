@@ -305,16 +305,14 @@ func (o *Observer) Observed(st *state.State) state.Observed {
 			}
 		}
 	}
-	o.prune(st)
-	for _, r := range o.reports {
-		obs.Reports = append(obs.Reports, r)
-	}
+	obs.Reports = o.pruneReports(st)
+	o.pruneOffers(st)
 	o.addDisputes(&obs)
 	o.addStandbys(st, &obs)
 	obs.Offers, obs.InUse = slices.Clone(o.offers), maps.Clone(o.inUse)
 	o.addSizes(st, &obs)
 	obs.Weights = o.weights.update(st, obs.Estimates, obs.Now)
-	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Now)
+	obs.OldLeases, obs.Tablets, obs.OverdueSplits = o.oldLeases(st, obs.Now), o.tabletLoads(st), o.overdueSplits(obs.Reports, obs.Now)
 	obs.Held = make(map[chain.StoreID]map[chain.ChainID]int64, len(o.stores))
 	for id, s := range o.stores {
 		if s.sizes != nil {
@@ -363,21 +361,35 @@ func (o *Observer) graceIsOver(now chain.Instant) bool {
 		int64(now-max(o.ledSince, o.firstAlive)) > int64(o.cfg.StartGrace)
 }
 
-// prune drops reports that no longer matter. The caller holds mu.
-func (o *Observer) prune(st *state.State) {
+// pruneReports drops the reports that no longer matter, and returns those that matter in st. The caller holds mu.
+// A caller's state may be a moment old, so a report from a later epoch stays for the next caller.
+func (o *Observer) pruneReports(st *state.State) (current []chain.Report) {
 	for k, r := range o.reports {
 		c := st.Chain(k.chain)
-		// A replica that has reported itself as lost stays lost after it has left. `catena recover` must not recommend it.
-		if c == nil || !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
-			k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
-			st.IsOverruled(r) ||
-			k.kind == chain.ReportHandedBack && r.Epoch.Less(c.Config.Epoch) ||
-			k.kind == chain.ReportSplit && (r.Child == nil || st.Chain(r.Child.Chain) != nil) ||
-			k.kind == chain.ReportSettled && c.Config.IsSettled(k.of) ||
-			(k.kind == chain.ReportInSync || k.kind == chain.ReportTooFarBehind || k.from != k.of) && r.Epoch.Less(c.Config.Epoch) {
+		switch {
+		case c != nil && !o.isOutdated(st, c, k, r):
+			current = append(current, r)
+		case c == nil || !c.Config.Epoch.Less(r.Epoch):
 			delete(o.reports, k)
 		}
 	}
+	return current
+}
+
+// isOutdated reports whether a report does not concern the chain c as it is in st. The caller holds mu.
+func (o *Observer) isOutdated(st *state.State, c *state.Chain, k reportKey, r chain.Report) bool {
+	// A replica that has reported itself as lost stays lost after it has left. `catena recover` must not recommend it.
+	return !c.Config.Member(k.of) && !(k.kind == chain.ReportDiverged && k.from == k.of && c.Knows(k.of)) ||
+		k.kind == chain.ReportJoining && (r.Epoch.Less(c.Config.Epoch) || o.isLost(k.of.Store)) || // it may return in another start
+		st.IsOverruled(r) ||
+		k.kind == chain.ReportHandedBack && r.Epoch.Less(c.Config.Epoch) ||
+		k.kind == chain.ReportSplit && (r.Child == nil || st.Chain(r.Child.Chain) != nil) ||
+		k.kind == chain.ReportSettled && c.Config.IsSettled(k.of) ||
+		(k.kind == chain.ReportInSync || k.kind == chain.ReportTooFarBehind || k.from != k.of) && r.Epoch.Less(c.Config.Epoch)
+}
+
+// pruneOffers drops the offers that st has taken, or cannot take. The caller holds mu.
+func (o *Observer) pruneOffers(st *state.State) {
 	o.offers = slices.DeleteFunc(o.offers, func(f state.Offer) bool {
 		s := st.Store(f.Store.ID)
 		// An offer that arrived while the state lagged may name a store of another node.

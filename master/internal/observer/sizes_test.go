@@ -70,3 +70,19 @@ func TestOnlyTheGrowthOfAJoinerCountsAsProgress(t *testing.T) {
 	require.EqualValues(t, 2, report(member, 99))
 	require.EqualValues(t, 5, report(joiner, 20))
 }
+
+// Regression: a scrape of the metrics, whose state was a moment old, dropped the reports about new joiners.
+func TestAnOlderStateDropsNoReportOfALaterEpoch(t *testing.T) {
+	tail, joiner := chain.ReplicaID{Store: chain.StoreID{1}, Incarnation: 1}, chain.ReplicaID{Store: chain.StoreID{2}, Incarnation: 1}
+	at := func(epoch uint64, syncing ...chain.ReplicaID) *state.State {
+		cfg := chain.Config{Chain: 7, Epoch: chain.Epoch{N: epoch}, Serving: []chain.ReplicaID{tail}, Syncing: syncing}
+		return &state.State{Chains: []*state.Chain{{Config: cfg}}}
+	}
+	o := New(Config{Limits: &state.Limits{}, Now: func() chain.Instant { return 1 }, Wake: func() {}})
+	r := chain.Report{Kind: chain.ReportInSync, Chain: 7, Epoch: chain.Epoch{N: 2}, From: tail, Replica: joiner}
+	o.Report(r)
+	require.Empty(t, o.Observed(at(1)).Reports)
+	require.Equal(t, []chain.Report{r}, o.Observed(at(2, joiner)).Reports)
+	require.Empty(t, o.Observed(at(3)).Reports)
+	require.Empty(t, o.reports)
+}

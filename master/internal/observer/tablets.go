@@ -35,10 +35,10 @@ func (o *Observer) tabletLoads(st *state.State) map[chain.ChainID]state.TabletLo
 // splitPatience is how long the child of a split waits for its slowest member. It is below the timeout of a gateway's requests.
 const splitPatience = 10 * chain.Second
 
-// overdueSplits returns state.Observed.OverdueSplits. The caller holds mu, and has pruned the reports.
-func (o *Observer) overdueSplits(now chain.Instant) map[chain.ChainID]bool {
+// overdueSplits returns state.Observed.OverdueSplits. The caller holds mu, and passes the result of pruneReports.
+func (o *Observer) overdueSplits(reports []chain.Report, now chain.Instant) map[chain.ChainID]bool {
 	overdue, since := map[chain.ChainID]bool{}, map[chain.ChainID]chain.Instant{}
-	for _, r := range o.reports {
+	for _, r := range reports {
 		if r.Kind == chain.ReportSplit {
 			first := cmp.Or(o.childSince[r.Child.Chain], now)
 			since[r.Child.Chain], overdue[r.Chain] = first, now >= first.Add(splitPatience)
