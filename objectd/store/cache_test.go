@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,6 +32,9 @@ func TestMemtablesLeaveRoomInTheCache(t *testing.T) {
 		return s.rows.Metrics().BlockCache.Hits
 	}
 	first := hitsAfterRead()
-	require.Greater(t, hitsAfterRead(), first)
+	// A compaction after the flush may replace the file between two reads.
+	for deadline := time.Now().Add(time.Minute); hitsAfterRead() == first; {
+		require.True(t, time.Now().Before(deadline), "no read finds its blocks in the cache")
+	}
 	require.NoError(t, s.Close())
 }
