@@ -68,7 +68,11 @@ func TestAReadWithoutDirectIOReachesTheDiskAnywhereInAPage(t *testing.T) {
 		return (blocksRead() - before) * statBlock / page
 	}
 	p := make([]byte, 2)
-	if pagesRead(func() (int, error) { f.Uncache(0, 0); return f.ReadAt(p, 0) }) == 0 {
+	uncached := pagesRead(func() (int, error) {
+		f.Uncache(0, 0)
+		return f.ReadAt(p, 0)
+	})
+	if uncached == 0 {
 		t.Skip("the file system keeps its files in memory, or does not count reads")
 	}
 	for off, want := range map[int64]int64{0: 1, page / 2: 1, page - 2: 1, page - 1: 2} {

@@ -112,7 +112,8 @@ func (x *copier) copyRange(ctx context.Context, bucket chain.BucketID, off, n in
 	if plan != nil {
 		switch b, err := x.clone(ctx, bucket, plan.frags, n); {
 		case err == nil:
-			if b.describe(n, plan.ciphertext); x.mayBeConverted(b, parts) {
+			b.describe(n, plan.ciphertext)
+			if x.mayBeConverted(b, parts) {
 				b.written = n // no quota limits the conversion, so the copy pays for it
 			}
 			for i := range parts {
