@@ -175,7 +175,7 @@ func TestClusterByURLs(t *testing.T) {
 	first, last := p.connect("127.0.0.1:9000", "minioadmin", "minioadmin", nil), p.connect("127.0.0.1:9030", "minioadmin", "minioadmin", nil)
 	p.up()
 	p.awaitHealthy(hosts...)
-	p.awaitRedundancy("store1", "4", "--dir", "/disk1")
+	p.awaitRedundancy("store1", 4, "--dir", "/disk1")
 	first.makeBucket("files")
 	first.put("files", "first")
 
@@ -188,6 +188,6 @@ func TestClusterByURLs(t *testing.T) {
 		p.up(host)
 	}
 	first.check("files", "first", "without store1")
-	p.awaitRedundancy("store4", "4", "--dir", "/disk1")
+	p.awaitRedundancy("store4", 4, "--dir", "/disk1")
 	p.awaitHealthy(hosts...)
 }

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"encoding/json"
 	"net/http"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/base/buildinfo"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/rig/process/harness"
 )
 
@@ -65,13 +67,19 @@ func TestOneServer(t *testing.T) {
 	p.exec("catena", "/catena", "status", "--dir", "/data/1", "--wait", "2m")
 }
 
-// awaitRedundancy waits until a cluster has all its copies and voters. The last release has no --verbose.
-func (p *project) awaitRedundancy(service, nodes string, flags ...string) {
+// awaitRedundancy waits until a cluster has all its copies and voters.
+func (p *project) awaitRedundancy(service string, nodes int, flags ...string) {
 	p.t.Helper()
 	p.eventually(func(c *assert.CollectT) {
-		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--chains", "--wait", "30s"}, flags...)...)
+		out, err := p.try(append([]string{"exec", "-T", service, "/catena", "status", "--json", "--wait", "30s"}, flags...)...)
 		require.NoError(c, err)
-		require.Regexp(c, `(?s)factor 3.*(3 of 3|5 of 5) voters ready.*nodes: `+nodes+`,.*below factor 0`, out)
+		var st adminapi.Status
+		require.NoError(c, json.Unmarshal([]byte(out), &st))
+		require.Len(c, st.Nodes, nodes)
+		require.Equal(c, 3, st.Factor)
+		require.Zero(c, st.Below)
+		require.GreaterOrEqual(c, st.VotersWanted, 3)
+		require.Equal(c, st.VotersWanted, st.VotersReady)
 	})
 }
 
@@ -83,7 +91,7 @@ func TestCluster(t *testing.T) {
 		p.podman("tag", oldImage, library+projectName+"-"+host)
 	}
 	p.up()
-	p.awaitRedundancy("h1", "3")
+	p.awaitRedundancy("h1", 3)
 	access, secret := p.keys("h1")
 	first, last := p.connect("127.0.0.1:9000", access, secret, nil), p.connect("127.0.0.1:9020", access, secret, nil)
 	first.makeBucket("files")
@@ -93,13 +101,13 @@ func TestCluster(t *testing.T) {
 		p.podman("tag", newImage, library+projectName+"-"+host)
 		p.up(host)
 		require.Contains(t, p.exec(host, "/catena", "version"), buildinfo.Release)
-		p.awaitRedundancy(host, "3")
+		p.awaitRedundancy(host, 3)
 	}
 
 	p.compose("kill", "h1")
 	last.put("files", "without h1")
 	p.compose("start", "h1")
-	p.awaitRedundancy("h1", "3")
+	p.awaitRedundancy("h1", 3)
 
 	// In this order, the containers get other addresses.
 	p.compose("down")
@@ -111,6 +119,6 @@ func TestCluster(t *testing.T) {
 	p.compose("kill")
 	p.up()
 	first.check("files", "from the last release", "without h1", "before the kill")
-	p.awaitRedundancy("h2", "3")
+	p.awaitRedundancy("h2", 3)
 	p.awaitHealthy(hosts...)
 }
