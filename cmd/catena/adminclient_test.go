@@ -126,6 +126,22 @@ func operatorEnv(addr string) []string {
 	return []string{"CATENA_ADMIN=" + addr, "CATENA_ACCESS_KEY=OPERATOR", "CATENA_SECRET_KEY=hush-hush-77"}
 }
 
+func TestAHostWithoutKeysSaysWhatItWaitsFor(t *testing.T) {
+	const reason = "waiting for peers: h2:9002"
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, reason, http.StatusServiceUnavailable)
+	}))
+	defer s.Close()
+	args := []string{"status", "--admin", s.URL, "--dir", t.TempDir()}
+	code, _, stderr := command(t, nil, args...)
+	require.Equal(t, cli.ExitFailed, code)
+	require.Regexp(t, "^catena: .*"+reason+"\nno keys in ", stderr, "--wait shows only the first line")
+
+	s.Close()
+	_, _, stderr = command(t, nil, args...)
+	require.Regexp(t, "^catena: no keys in ", stderr)
+}
+
 func TestStatusCommand(t *testing.T) {
 	c := newFakeCluster()
 	addr := listen(t, c, fixture.OperatorKeys(), "")

@@ -41,7 +41,11 @@ func TestUserPassword(t *testing.T) {
 
 	require.NotContains(t, run(cli.ExitOK, first+"\r\nmore", "user password kowalczyk"), "kettle")
 	require.True(t, works(first))
-	require.Contains(t, run(cli.ExitOK, "", "user show Kowalczyk"), "own-password")
+	shown := run(cli.ExitOK, "", "user show Kowalczyk")
+	require.Contains(t, shown, "own-password")
+	require.Regexp(t, `\npassword +set \(Active`, shown)
+	require.NotRegexp(t, `\nkey +Kowalczyk`, shown)
+	require.Regexp(t, `\nKowalczyk +Active .*password\n`, run(cli.ExitOK, "", "key list kowalczyk"))
 
 	run(cli.ExitOK, "", "key disable Kowalczyk")
 	run(cli.ExitOK, "", "policy detach own-password --user Kowalczyk")

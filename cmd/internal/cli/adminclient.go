@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -109,6 +110,9 @@ func (f *AdminFlags) newClient() (adminapi.Client, error) {
 			return adminapi.Client{}, Usage(errNoKeys)
 		}
 		k, err := keys.ReadNewest(dirs)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = errors.Join(f.whyNotReady(l), err)
+		}
 		if err != nil {
 			return adminapi.Client{}, err
 		}
@@ -122,6 +126,19 @@ func (f *AdminFlags) newClient() (adminapi.Client, error) {
 	c.Addr = AdminAddress(ctx, l)
 	c.TLS, err = f.tls(l.Config, dirs)
 	return c, err
+}
+
+// whyNotReady returns the reason why a running server is not ready, or nil. A new host has no keys until it has joined its cluster,
+// so this reason says more than the missing file.
+func (f *AdminFlags) whyNotReady(l config.Loaded) error {
+	ctx, cancel := context.WithTimeout(context.Background(), f.timeout)
+	defer cancel()
+	addr := AdminAddress(ctx, l)
+	err := adminapi.Check(ctx, addr)
+	if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+		return nil
+	}
+	return fmt.Errorf("admin listener %s: %w", addr, err)
 }
 
 // AdminAddress returns the address of the admin listener. A command does not see the flags of the server, so it finds out by asking

@@ -102,7 +102,11 @@ func listKeys(ctx context.Context, x *iamCall, owner string) error {
 		if k.ID == client.Access {
 			all[i].Created, created = time.Time{}, "(configured)"
 		}
-		rows = append(rows, []string{k.ID, k.Status, created, strings.Join(keyNotes(k), ", ")})
+		notes := keyNotes(k)
+		if strings.EqualFold(k.ID, owner) {
+			notes = append(notes, "its secret is the user's password")
+		}
+		rows = append(rows, []string{k.ID, k.Status, created, strings.Join(notes, ", ")})
 	}
 	return x.printList("keys", all, rows)
 }

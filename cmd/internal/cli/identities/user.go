@@ -143,8 +143,14 @@ func formatDetails(kind iamclient.Kind, d iamclient.Details) string {
 	if d.Person != nil {
 		describePerson(d.Person, add)
 	}
+	password, _ := d.Password()
 	for _, k := range d.Keys {
-		add("key", k.ID+" ("+strings.Join(append([]string{k.Status}, keyNotes(k)...), ", ")+")")
+		state := strings.Join(append([]string{k.Status}, keyNotes(k)...), ", ")
+		if k.ID == password.ID {
+			add("password", "set ("+state+")")
+		} else {
+			add("key", k.ID+" ("+state+")")
+		}
 	}
 	add("group", d.Groups...)
 	add("member", d.Members...)

@@ -19,8 +19,9 @@ import (
 const recoverHelp = "Use this when disks or hosts are lost for good or damaged, and the server does not start, or does not serve everything.\n" +
 	"The command chooses the gentlest way, and shows what it has found, what it will do and what would be lost. It asks before it changes\n" +
 	"anything, gives up data only with --i-accept-data-loss, and can be repeated after a crash.\n\n" +
-	"If the server runs, leave it running, and give no directory. The command says so if the server has to stop.\n" +
-	"If it is stopped, give all of its directories that still have data, even old or replaced ones. No key or state directory is needed.\n" +
+	"If the server runs, leave it running, and give no directory, but the admin credentials: run eval \"$(catena keys DIR)\" first, or add --dir DIR.\n" +
+	"The command says so if the server has to stop.\n" +
+	"If the server is stopped, give all of its directories that still have data, even old or replaced ones. No key or state directory is needed.\n" +
 	"In a cluster, do that on ONE host with the role of a master, and leave the other hosts running.\n\n" +
 	"With --found, the directories are on disks that turned up after a recovery. The running server heals lost objects from them, and changes nothing there.\n" +
 	"With --backup, the command restores the masters or the keys. That is needed only if no master's directory or no file keys is left.\n\n" +
@@ -51,7 +52,7 @@ type recoverRequest struct {
 func RecoverCommand(env cli.Env) *cobra.Command {
 	r := recoverRequest{env: env, taken: map[recovery.Way]bool{}}
 	c := &cobra.Command{
-		Use: "recover [DIR...]", Short: "Go on with the disks and hosts that are left", Long: recoverHelp + cli.AdminHelp,
+		Use: "recover [DIR...]", Short: "Go on with the disks and hosts that are left", Long: recoverHelp,
 		Example: "  catena recover --dry-run\n  catena recover /data/disk3 /data/disk4\n  catena recover --gone h1,h2 /data/disk1\n  catena recover --found /mnt/old",
 	}
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "show the plan, and change nothing")
