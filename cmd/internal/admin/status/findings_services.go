@@ -80,7 +80,8 @@ func directoryFindings(st adminapi.Status) (out findings) {
 			out = append(out, Finding{
 				Kind: "directory_unused", Level: Warning, IsStanding: true, Hosts: hosts, Lines: sentences(d.Reason),
 				Title: fmt.Sprintf("The directory %s%s on host %s is not used.", when(d.Covered, "below the mount point of "), d.Path, n.Host),
-				Step:  when(!d.Covered, "If its disk was replaced or removed, take it out of the directories that the server starts with."),
+				Step: when(!d.Covered, "If its disk was replaced or removed, take it out of the directories that the server starts with. "+
+					"If it is a new disk, add it with `catena store add`."),
 			})
 		}
 	}

@@ -50,11 +50,12 @@ func (c Client) exchange(ctx context.Context, r *Route, body []byte) ([]byte, er
 	}
 	defer res.Body.Close()
 	response, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
-	if err != nil {
-		return nil, err
-	}
+	// A server with TLS resets the connection after its answer to a plain request, so the start of an error has to do.
 	if res.StatusCode != http.StatusOK {
 		return nil, responseError(r, res.StatusCode, response)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return response, nil
 }
@@ -65,6 +66,8 @@ func responseError(r *Route, status int, response []byte) error {
 		return errors.New("this is the S3 listener: give the address of the admin listener (--admin)")
 	case bytes.Contains(response, []byte("HTTP request to an HTTPS server")): // the text of net/http
 		return errors.New("the server uses TLS: " + tlsAdvice)
+	case status == http.StatusNotFound && !json.Valid(response):
+		return errors.New("404 Not Found: this is the console or another server: give the address of the admin listener (--admin), or run the command in the server's container")
 	}
 	var p Problem
 	if json.Unmarshal(response, &p) != nil || p.Code == "" {

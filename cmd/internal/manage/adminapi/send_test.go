@@ -68,3 +68,20 @@ func TestAClientWithTheWrongTLSLearnsOfTheFlag(t *testing.T) {
 		require.ErrorContains(t, err, "--tls-ca", name)
 	}
 }
+
+func TestAnAnswerThatIsNotFromTheAPIIsExplained(t *testing.T) {
+	for want, handler := range map[string]http.HandlerFunc{
+		"--admin": http.NotFound,
+		"--tls-ca": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Length", "1000") // the body breaks off, as after a reset
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.WriteString(w, "Client sent an HTTP request to an HTTPS server.\n")
+		},
+	} {
+		srv := httptest.NewServer(handler)
+		defer srv.Close()
+		c := Client{Addr: srv.Listener.Addr().String(), Access: "a", Secret: "hush-hush-77", Now: time.Now}
+		_, err := OpStatus.Call(t.Context(), c, nil)
+		require.ErrorContains(t, err, want)
+	}
+}
