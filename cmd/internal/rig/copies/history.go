@@ -173,6 +173,11 @@ func (w *writer) start(pause time.Duration, step func(*writer) error) {
 			err = step(w)
 			time.Sleep(time.Duration(w.rng.Int64N(int64(2 * pause))))
 		}
+		for _, s := range w.owned {
+			if err == nil {
+				err = w.recordLateEffect(s)
+			}
+		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.failures = append(w.failures, err)
@@ -203,21 +208,44 @@ func (w *writer) retry(read func() error) error {
 	}
 }
 
+func (w *writer) readSource(s *subject) (facts Facts, err error) {
+	err = w.retry(func() error {
+		facts = Facts{}
+		return s.read(w.source(), w.ctx, facts)
+	})
+	return facts, err
+}
+
+// recordLateEffect reads a subject again if its last write has failed. Such a write may still be on its way through a chain
+// when the writer reads the state after it. The target may then show it, but only if the source does too.
+func (w *writer) recordLateEffect(s *subject) error {
+	if !s.hasFailed {
+		return nil
+	}
+	facts, err := w.readSource(s)
+	if err == nil && !maps.Equal(facts, s.latest()) {
+		s.record(state{since: time.Now(), cause: "the late effect of a failed write", facts: facts})
+	}
+	return err
+}
+
 // perform sends a write, and records the state after it. Random writes are often refused, but none may be malformed.
 func (w *writer) perform(s *subject, x write) error {
+	if err := w.recordLateEffect(s); err != nil {
+		return err
+	}
 	sendErr := x.send()
 	st := state{since: time.Now(), cause: x.kind}
 	if load.StatusOf(sendErr) == http.StatusBadRequest {
 		return fmt.Errorf("copies: %s: %w", x.kind, sendErr)
 	}
-	err := w.retry(func() error {
-		st.facts = Facts{}
-		return s.read(w.source(), w.ctx, st.facts)
-	})
+	var err error
+	st.facts, err = w.readSource(s)
 	if err != nil {
 		return err
 	}
-	if sendErr != nil {
+	s.hasFailed = sendErr != nil
+	if s.hasFailed {
 		s.record(state{since: time.Now(), cause: "failed " + x.kind, facts: st.facts})
 		return nil
 	}

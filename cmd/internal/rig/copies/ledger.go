@@ -14,6 +14,8 @@ type subject struct {
 	// bucket is set if the claim of that bucket's replication covers the subject.
 	bucket string
 	read   func(Reader, context.Context, Facts) error
+	// hasFailed is set if the last write has failed. Only the writer uses it.
+	hasFailed bool
 
 	mu sync.Mutex
 	// states has the facts at the source after each request.
