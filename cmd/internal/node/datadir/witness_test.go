@@ -324,7 +324,23 @@ func TestATestOfCopiesLeavesTheWitnessAlone(t *testing.T) {
 	require.NoError(t, w.start(1))
 }
 
-// The process dies before each DIR that a change writes. Whichever DIRs start first, the others then cannot start without them.
+// goesOn is like start, and reports whether the node could then accept writes. A shared node may start on a minority of its DIRs,
+// but it never regroups, so its masters wait for the other voters.
+func (w *witnessed) goesOn(indexes ...int) bool {
+	s, err := w.open(indexes...)
+	if err != nil {
+		return false
+	}
+	defer s.Close()
+	if !s.Record().Shared || 2*len(indexes) > len(w.dirs) {
+		return true
+	}
+	hasRegrouped, err := s.Regroup(w.ids[indexes[0]], 1<<20)
+	require.NoError(w.t, err)
+	return hasRegrouped
+}
+
+// The process dies before each DIR that a change writes. Whichever DIRs start first, the others then cannot go on without them.
 func TestNoCrashLetsTwoHistoriesStart(t *testing.T) {
 	longtest.Skip(t)
 	changes := map[string]func(*witnessed, *Set) error{
@@ -348,8 +364,8 @@ func TestNoCrashLetsTwoHistoriesStart(t *testing.T) {
 				isDone = fs.calls < fs.failFrom
 				s.Close()
 				what := fmt.Sprint(name, " at call ", call, ", ", split)
-				if w.start(split[0]...) == nil {
-					require.Error(t, w.start(split[1]...), what)
+				if w.goesOn(split[0]...) {
+					require.False(t, w.goesOn(split[1]...), what)
 				}
 				require.NoError(t, w.start(0, 1, 2), what)
 			}
