@@ -398,6 +398,9 @@ func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 		w.restart(nil)
 		require.GreaterOrEqual(t, w.status().Comparing.Keys, int64(2000))
 		w.heal()
+		for copied := int64(500); copied < keys-500; copied += 500 { // one deadline for all keys would test the machine's speed
+			w.await(func(s status) bool { return s.Copied.Objects >= copied })
+		}
 		w.requireEqual()
 	})
 }
