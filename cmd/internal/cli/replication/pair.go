@@ -126,7 +126,7 @@ func (f *pairFlags) pair(ctx context.Context) (none adminapi.Site, _ error) {
 	if err := f.checkSource(&reply, &own); err != nil {
 		return none, err
 	}
-	if err := f.acceptSource(ctx, &reply.Site); err != nil {
+	if err := f.acceptSource(ctx, &own, &reply.Site); err != nil {
 		return none, err
 	}
 	if err := f.remember(ctx, &own, reply.Site.Identity.ID); err != nil {
@@ -140,8 +140,11 @@ func (f *pairFlags) pair(ctx context.Context) (none adminapi.Site, _ error) {
 }
 
 // acceptSource makes this site a standby, and adds the source's key to the pairing.
-func (f *pairFlags) acceptSource(ctx context.Context, source *adminapi.Site) (err error) {
+func (f *pairFlags) acceptSource(ctx context.Context, own, source *adminapi.Site) (err error) {
 	f.accept.Source = source.Identity
+	if source.Source != nil && own.CanSwitch { // release 0.4 refuses the field
+		f.accept.Pairing = source.Source.Pairing
+	}
 	f.pairing.Keys, err = call(ctx, f.admin, adminapi.OpAcceptSource, f.accept)
 	return err
 }

@@ -205,7 +205,7 @@ func (f *switcher) follow(ctx context.Context) error {
 	if err := withholdAdmin(ctx, f.admin); err != nil {
 		return err
 	}
-	if err := f.acceptSource(ctx, &f.theirs); err != nil {
+	if err := f.acceptSource(ctx, &f.own, &f.theirs); err != nil {
 		return err
 	}
 	if _, err := f.source.call(ctx, adminapi.PairSite, f.pairing); err != nil {

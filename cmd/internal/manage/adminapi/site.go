@@ -120,6 +120,7 @@ type SourceStatus struct {
 	State        string      `json:"state"`
 	Standby      string      `json:"standby"`                 // the id of the standby
 	Endpoint     string      `json:"endpoint"`                // its address
+	Pairing      string      `json:"pairing,omitempty"`       // the id of the pairing with it
 	CompleteUpTo time.Time   `json:"complete_up_to,omitzero"` // before it, the standby has confirmed every change. It is absent during the first copy
 	Buckets      int         `json:"buckets"`                 // the buckets that are copied
 	Pending      int64       `json:"pending"`                 // the changes that wait
@@ -177,6 +178,7 @@ type KeptTally struct {
 // AcceptSource makes a cluster a read-only standby. Repeating it for the same source replaces the credential.
 type AcceptSource struct {
 	Source      SiteIdentity `json:"source"`                 // the SiteIdentity of the source
+	Pairing     string       `json:"pairing,omitempty"`      // the pairing in the source's SourceStatus, if it has one
 	KeepSeconds int64        `json:"keep_seconds"`           // how long to keep what the source replaces or removes
 	TakeOver    bool         `json:"take_over,omitempty"`    // accept although this cluster has objects or identities, as after a migration
 	ShortenKeep bool         `json:"shorten_keep,omitempty"` // accept a shorter time to keep than before, which gives up the earlier states

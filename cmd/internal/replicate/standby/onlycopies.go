@@ -102,17 +102,24 @@ func (c *call) openWindowIfDue(ctx context.Context) error {
 
 // checkForgottenStandby handles the pairing with a source that no longer knows this standby. The source may have lost that record
 // together with objects, and has no replication left that could be held. So the operator must consent, and a window opens.
+//
+// A source that knows this standby from another pairing has forgotten it too. It cannot compare its position with the standby's, so it
+// would not notice that it was rolled back.
 func (s *Service) checkForgottenStandby(ctx context.Context, q *adminapi.AcceptSource) (isForgotten bool, _ error) {
 	in, err := inboundRecord.read(ctx, s.records)
 	if err != nil {
 		return false, err
 	}
 	hasCopies := in != nil && in.State == adminapi.SiteStandby && in.Source == q.Source.ID && in.hasCatalog()
-	if !hasCopies || q.Source.Standby == s.cfg.Site {
+	if !hasCopies {
+		return false, nil
+	}
+	isSamePairing := q.Pairing == "" || q.Pairing == in.Pairing // release 0.4 names none
+	if q.Source.Standby == s.cfg.Site && isSamePairing {
 		return false, nil
 	}
 	if !q.TakeOver {
-		return true, refuse("the source no longer knows this standby, as after `catena replicate unpair` or a loss of data there. " +
+		return true, refuse("the source does not know this standby's pairing, as after `catena replicate unpair`, a loss of data or a restored backup. " +
 			"Pairing hides the objects and buckets that the source lacks, and removes the users and settings that it lacks. " +
 			"If the source has lost data, run `catena replicate promote` here instead. Otherwise pass --take-over")
 	}

@@ -124,6 +124,7 @@ func (s *Service) sourceStatus(ctx context.Context) (*adminapi.SourceStatus, err
 		st = &adminapi.SourceStatus{}
 	}
 	st.State, st.Standby, st.Endpoint, st.LeavesFailed = out.State, out.Standby, out.Endpoint, out.SkipsFailed
+	st.Pairing = out.Pairing
 	assessSource(st)
 	if out.WithholdsFirstAccount {
 		st.UncopiedUsers, err = s.ownUsers(ctx)

@@ -124,6 +124,35 @@ func TestASourceWithAnOlderStateHoldsItsCopies(t *testing.T) {
 	}
 }
 
+// Each switch makes a new pairing, so the restored source has no position that it could compare with its standby's.
+func TestASourceFromBeforeASwitchNeedsConsentAndLeavesOnlyCopies(t *testing.T) {
+	longtest.Skip(t)
+	for name, c := range rollbacks {
+		t.Run(name, func(t *testing.T) {
+			a, b := newTokenPair(t, 1)
+			clients := a.admin()
+			b.awaitCopy()
+			restore := a.backUp(c.folder(a))
+			b.awaitCopy()
+			b.run("replicate switch --from-s3 "+a.Endpoint(), a.token("--switch"))
+			a.run("replicate switch --from "+b.Admin, b.token("--switch"))
+			a.client(clients).makeBucket("late", false)
+			a.client(clients).put("late", "key", "x")
+			b.awaitCopy()
+			restore()
+			a.AccessKey, a.SecretKey = clients.access, clients.secret
+			c.start(a)
+
+			pair := "replicate pair --from " + a.Admin + " --to " + b.Endpoint()
+			b.refuses("run `catena replicate promote` here instead", pair, a.token(""))
+			require.Equal(t, "x", b.client(clients).get("late", "key"))
+			b.run(pair+" --take-over", a.token(""))
+			a.run("replicate resume data --overwrite") // a recovery holds the copies
+			b.awaitOutput("late", "replicate kept list --only-copies")
+		})
+	}
+}
+
 func TestAForcedSourceHoldsItsCopies(t *testing.T) {
 	longtest.Skip(t)
 	a, b := launchSite(t, "a", harness.Options{Dirs: harness.Dirs(t.TempDir(), 3)}), newSite(t, "b")
