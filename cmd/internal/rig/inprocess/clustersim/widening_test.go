@@ -84,7 +84,9 @@ func (x *codedTest) chunkBytes(machines ...*Cluster) (sum int64) {
 func TestAConversionLeavesRoomForClients(t *testing.T) {
 	longtest.Skip(t)
 	longtest.SkipRace(t)
-	inFleet(t, Config{ChunkSize: 600 << 10, ReleaseGrace: releaseGrace, Tablets: 1, DataChains: 6}, func(f *fleetTest) {
+	// A hole frees no space on a simulated disk. So each copy fills a segment, which no shard can then keep in use.
+	cfg := Config{ChunkSize: 1100 << 10, SegmentSize: 1152 << 10, ReleaseGrace: releaseGrace, Tablets: 1, DataChains: 6}
+	inFleet(t, cfg, func(f *fleetTest) {
 		for range 3 {
 			f.add(chain.AllRoles, 2)
 		}
@@ -92,6 +94,8 @@ func TestAConversionLeavesRoomForClients(t *testing.T) {
 		require.NoError(x, x.p().Operator.SetFactor(x.ctx, 3))
 		f.settle()
 		x.fillWithCopies(32)
+		time.Sleep(time.Minute) // the masters even out the disks, which must not shrink under these moves
+		f.settle()
 		before, disks := x.chunkBytes(f.Machines...), x.p().Node.AllDisks
 		for _, c := range f.Machines {
 			leaveFree(c, -256<<10)
