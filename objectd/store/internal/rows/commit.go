@@ -143,8 +143,17 @@ func (d *DB) apply(op string, b *pebble.Batch) error {
 // and the store closes or MakeRoom gives up.
 //
 // Without changes, Flush does nothing. An empty flush would write to the manifest without allocating space in it.
+//
+// Each flush that Pebble has not finished takes a memtable. So the calls that arrive during a flush wait, and share the next one.
 func (d *DB) Flush() error {
-	if d.begun.Load() == d.durable.Load() {
+	wanted := d.begun.Load()
+	select {
+	case d.flushing <- struct{}{}:
+		defer func() { <-d.flushing }()
+	case <-d.cfg.Failure.Done():
+		return d.cfg.Failure.Err()
+	}
+	if d.durable.Load() >= wanted {
 		return d.cfg.Failure.Err()
 	}
 	applied := d.applied.Load()

@@ -61,8 +61,10 @@ type DB struct {
 	isMarked  bool
 	hasCounts atomic.Bool
 	// begun and applied count the batches whose write to the memtable has begun and ended. durable is the number of
-	// batches known to be flushed. Concurrent flushes may lower it, which only costs another flush.
+	// batches known to be flushed.
 	begun, applied, durable atomic.Uint64
+	// flushing holds a token during Flush.
+	flushing chan struct{}
 
 	// noSpace is closed if the rows cannot be flushed while the store closes, because the disk
 	// is full. Nothing is lost: the next Open replays the log.
@@ -84,6 +86,7 @@ func Open(dir string, cfg Config) (*DB, error) {
 	d := &DB{
 		cfg: cfg, files: newDeferringFS(cfg.FS, cfg.Failure), gate: newGate(16 * cfg.MemTableBytes),
 		noSpace: make(chan struct{}), refused: make(chan struct{}, 1), roomMade: make(chan struct{}, 1),
+		flushing: make(chan struct{}, 1),
 	}
 	var err error
 	if d.DB, err = d.open(dir); err != nil {
