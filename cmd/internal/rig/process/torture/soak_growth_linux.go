@@ -23,7 +23,8 @@ const (
 	// indexPerStore is the limit of a store's two memtables and its cache. The survivor keeps those of its failed store.
 	indexPerStore = 36 << 20
 	// entriesPerTablet is the log that a replica keeps in memory for a returning neighbour. A host has one replica of most tablets.
-	entriesPerTablet = 1 << 20
+	// The limit of 1 MiB counts the lengths of the entries, and the allocator rounds those up.
+	entriesPerTablet = 1<<20 + 1<<18
 	// heapSlack and heapPerTablet apply to heapParts.rest. The new store of the survivor alone takes 3 MiB for its log.
 	heapSlack, heapPerTablet = 9 << 20, 128 << 10
 	// goroutineSlack covers pools of workers, and tasks that move between hosts. A new tablet adds replicas and watchers.
