@@ -364,9 +364,8 @@ func TestNoCrashLetsTwoHistoriesStart(t *testing.T) {
 				isDone = fs.calls < fs.failFrom
 				s.Close()
 				what := fmt.Sprint(name, " at call ", call, ", ", split)
-				if w.goesOn(split[0]...) {
-					require.False(t, w.goesOn(split[1]...), what)
-				}
+				first, second := w.goesOn(split[0]...), w.goesOn(split[1]...)
+				require.False(t, first && second, what)
 				require.NoError(t, w.start(0, 1, 2), what)
 			}
 		}

@@ -244,8 +244,9 @@ func (w *writer) perform(s *subject, x write) error {
 	if err != nil {
 		return err
 	}
-	s.hasFailed = sendErr != nil
-	if s.hasFailed {
+	isRefused := load.StatusOf(sendErr)/100 == 4
+	s.hasFailed = sendErr != nil && !isRefused
+	if sendErr != nil {
 		s.record(state{since: time.Now(), cause: "failed " + x.kind, facts: st.facts})
 		return nil
 	}

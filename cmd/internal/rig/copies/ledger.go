@@ -14,7 +14,7 @@ type subject struct {
 	// bucket is set if the claim of that bucket's replication covers the subject.
 	bucket string
 	read   func(Reader, context.Context, Facts) error
-	// hasFailed is set if the last write has failed. Only the writer uses it.
+	// hasFailed is set if the last write has failed, and was not simply refused. Only the writer uses it.
 	hasFailed bool
 
 	mu sync.Mutex
