@@ -24,6 +24,8 @@ type copyState struct {
 	// reports has the status of each replication to the standby. A new bucket has none yet. except has their failed keys, or is nil.
 	reports []adminapi.ReplicationStatus
 	except  *adminapi.Exceptions
+	// held has the ids of the held replications to the standby, also of those to an earlier address of it.
+	held map[string]bool
 }
 
 func (s *Service) readCopyState(ctx context.Context, out *outbound) (c copyState, err error) {
@@ -40,9 +42,16 @@ func (s *Service) readCopyState(ctx context.Context, out *outbound) (c copyState
 	if err != nil {
 		return c, err
 	}
-	counts := map[string]bool{}
+	counts, isPaired := map[string]bool{}, map[string]bool{}
 	for i := range c.replications {
-		counts[c.replications[i].ID] = isCurrent(&c.replications[i], out, c.buckets)
+		r := &c.replications[i]
+		counts[r.ID], isPaired[r.ID] = isCurrent(r, out, c.buckets), belongsToPairing(r, out, c.buckets)
+	}
+	c.held = map[string]bool{}
+	for _, r := range reports {
+		if isPaired[r.ID] && r.State == adminapi.ReplicationHeld {
+			c.held[r.ID] = true
+		}
 	}
 	c.reports = slices.DeleteFunc(reports, func(r adminapi.ReplicationStatus) bool { return !counts[r.ID] })
 	c.except, err = s.exceptionsOf(ctx, c.reports)
@@ -51,9 +60,7 @@ func (s *Service) readCopyState(ctx context.Context, out *outbound) (c copyState
 
 // isHeld reports whether a replication to the standby is held. This site has then been recovered, and the standby may have what was
 // lost here.
-func (c *copyState) isHeld() bool {
-	return slices.ContainsFunc(c.reports, func(r adminapi.ReplicationStatus) bool { return r.State == adminapi.ReplicationHeld })
-}
+func (c *copyState) isHeld() bool { return len(c.held) > 0 }
 
 // lastResumed returns when the operator last resumed a held replication to the standby, or zero.
 func (c *copyState) lastResumed() (last time.Time) {

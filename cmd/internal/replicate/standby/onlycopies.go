@@ -102,29 +102,34 @@ func (c *call) openWindowIfDue(ctx context.Context) error {
 
 // checkForgottenStandby handles the pairing with a source that no longer knows this standby. The source may have lost that record
 // together with objects, and has no replication left that could be held. So the operator must consent, and a window opens.
-//
-// A source that knows this standby from another pairing has forgotten it too. It cannot compare its position with the standby's, so it
-// would not notice that it was rolled back.
 func (s *Service) checkForgottenStandby(ctx context.Context, q *adminapi.AcceptSource) (isForgotten bool, _ error) {
 	in, err := inboundRecord.read(ctx, s.records)
-	if err != nil {
+	if err != nil || !s.isForgottenBy(in, q) {
 		return false, err
 	}
-	hasCopies := in != nil && in.State == adminapi.SiteStandby && in.Source == q.Source.ID && in.hasCatalog()
-	if !hasCopies {
-		return false, nil
-	}
-	isSamePairing := q.Pairing == "" || q.Pairing == in.Pairing // release 0.4 names none
-	if q.Source.Standby == s.cfg.Site && isSamePairing {
-		return false, nil
-	}
 	if !q.TakeOver {
-		return true, refuse("the source does not know this standby's pairing, as after `catena replicate unpair`, a loss of data or a restored backup. " +
+		return true, refuse("the source does not know this standby's pairing. " +
 			"Pairing hides the objects and buckets that the source lacks, and removes the users and settings that it lacks. " +
-			"If the source has lost data, run `catena replicate promote` here instead. Otherwise pass --take-over")
+			"If the source has lost data, or was restored from a backup, run `catena replicate promote` here instead, " +
+			"and keep clients away from the source, which stays writable until it is paired as the standby. " +
+			"If this standby was restored, or the source has run `catena replicate unpair`, pass --take-over")
 	}
 	always := func(riskWindow) bool { return true }
 	return true, s.changeWindows(ctx, always, func(all []riskWindow) []riskWindow { return openWindow(all, time.Time{}) })
+}
+
+// isForgottenBy reports whether the source in a request lacks what it knew of this standby. in may be nil.
+func (s *Service) isForgottenBy(in *inbound, q *adminapi.AcceptSource) bool {
+	if in == nil || in.State != adminapi.SiteStandby || in.Source != q.Source.ID {
+		return false
+	}
+	// Before its first catalog, the source need not have recorded the pairing. But it must still have the writes that it took over.
+	if !in.hasCatalog() {
+		return q.Source.Shared.Before(in.SourceHasUpTo)
+	}
+	// A source with another pairing has no position to compare with the standby's, so it would not notice that it was rolled back.
+	hasOtherPairing := q.Pairing != "" && q.Pairing != in.Pairing // release 0.4 names none
+	return q.Source.Standby != s.cfg.Site || hasOtherPairing
 }
 
 // openWindow appends a window that begins now. It extends the last one instead if that is still open, or there are too many.

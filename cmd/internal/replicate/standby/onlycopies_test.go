@@ -9,6 +9,7 @@ import (
 
 	"catena/chain"
 	"catena/chain/tablet"
+	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/replica"
 	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/objects"
@@ -79,6 +80,31 @@ func TestASourceThatHasForgottenItsStandbyLeavesWhatItLostAsOnlyCopies(t *testin
 	require.NoError(t, err)
 	require.NotZero(t, lastWindow(windows).Until, "later deletions must expire")
 	b.follow(a) // a source that knows its standby needs no consent
+}
+
+func TestASourceThatIsRestoredBeforeItsFirstCatalogLeavesOnlyCopies(t *testing.T) {
+	a, b := failedOver(t, func(a *site) { a.fill("gone", "key") })
+	a.replaceAdmin()
+	promoted := b.status().Identity
+	for range 2 { // an interrupted pairing can be repeated
+		_, err := a.accept(promoted, false)
+		require.NoError(t, err)
+	}
+
+	// The source returns to a state from before it had the bucket.
+	b.remove("gone", "key")
+	b.forget()
+	require.NoError(t, b.s3.RemoveBucket(t.Context(), "gone"))
+	restored := promoted
+	restored.PromotedFrom, restored.Shared = "", time.Time{}
+	_, err := a.accept(restored, false)
+	require.ErrorContains(t, err, "run `catena replicate promote` here instead")
+
+	keys, err := a.accept(restored, true)
+	require.NoError(t, err)
+	require.NoError(t, b.Pair(t.Context(), adminapi.Pairing{Endpoint: a.endpoint, Keys: keys}))
+	a.awaitCopy(b)
+	require.Equal(t, []string{"gone"}, a.onlyCopies())
 }
 
 func TestAWindowCoversOnlyWhatTheSourceMayHaveLost(t *testing.T) {

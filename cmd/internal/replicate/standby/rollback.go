@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"catena/cmd/internal/copying/imports"
 	"catena/cmd/internal/events/registry"
@@ -34,6 +35,9 @@ func (s *Service) recoveryID() string {
 type confirmedPosition struct {
 	Pairing string `json:"pairing"`
 	replica.Position
+	// RolledBackAt is when the source was last found to be older than its standby. The standby must learn that with the next catalog,
+	// even after a restart, and even if no replication is left to be held and resumed.
+	RolledBackAt time.Time `json:"rolled_back,omitzero"`
 }
 
 // readConfirmed returns nil if nothing is known about the standby of a pairing.
@@ -53,6 +57,7 @@ type positionCheck struct {
 	acceptsTargets, acceptsRenewals bool
 	onlyCopies                      int64
 	revision                        string
+	rolledBackAt                    time.Time
 }
 
 // checkPosition reads the record both before and after the call, because another gateway may advance both sites meanwhile.
@@ -69,11 +74,13 @@ func checkPosition(ctx context.Context, r *registry.Registry, client *replica.Cl
 	m := positionCheck{Position: reply.Position, health: reply.Health.Receive(now()), acceptsTargets: reply.TakesTargets, onlyCopies: reply.OnlyCopies}
 	m.acceptsRenewals, m.revision = reply.TakesRenewals, reply.Revision
 	m.isStandbyOlder = before != nil && (m.Reports < before.Reports || m.RecoveryID != before.RecoveryID)
-	m.isSourceOlder = after != nil && m.Reports > after.Reports+1
+	if after != nil {
+		m.isSourceOlder, m.rolledBackAt = m.Reports > after.Reports+1, after.RolledBackAt
+	}
 	return m, err
 }
 
-var errUnpaired = errors.New("the standby does not know this site's key, so it has probably lost its data, and there is no copy")
+var errUnpaired = errors.New("the standby does not know this site's key, so it gets nothing: it has lost its data, or one site was restored from a backup")
 
 // checkRollback probes the standby, acts if either site has been rolled back, and returns the standby's position. It records that
 // position last, so after a crash the next round acts again.
@@ -86,7 +93,7 @@ func (x *sender) checkRollback(ctx context.Context, out *outbound) (replica.Posi
 		return m.Position, err
 	}
 	x.isUnpaired, x.standbyHealth, x.acceptsTargets, x.onlyCopies = false, m.health, m.acceptsTargets, m.onlyCopies
-	x.acceptsRenewals = m.acceptsRenewals
+	x.acceptsRenewals, x.rolledBackAt = m.acceptsRenewals, m.rolledBackAt
 	// Another gateway has had a turn, and may have applied another catalog. Only the revision shows a turn that ended without a report.
 	if m.Position != x.seen || m.revision != x.revision {
 		x.applied, x.seen = "", m.Position
@@ -103,7 +110,7 @@ func (x *sender) checkRollback(ctx context.Context, out *outbound) (replica.Posi
 		if err := x.resyncStandby(ctx, out); err != nil {
 			return m.Position, err
 		}
-		return m.Position, confirmedRecord.write(ctx, x.records, &confirmedPosition{Pairing: out.Pairing, Position: m.Position})
+		return m.Position, confirmedRecord.write(ctx, x.records, &confirmedPosition{Pairing: out.Pairing, Position: m.Position, RolledBackAt: x.rolledBackAt})
 	}
 	return m.Position, x.confirm(ctx, out, m.Position)
 }
@@ -135,7 +142,7 @@ func (x *sender) resyncStandby(ctx context.Context, out *outbound) error {
 // confirm records a position, unless another gateway has recorded a later one.
 func (x *sender) confirm(ctx context.Context, out *outbound, p replica.Position) error {
 	ctx = idle.Bookkeeping(ctx)
-	next := &confirmedPosition{Pairing: out.Pairing, Position: p}
+	next := &confirmedPosition{Pairing: out.Pairing, Position: p, RolledBackAt: x.rolledBackAt}
 	old, err := readConfirmed(ctx, x.records, out.Pairing)
 	switch {
 	case err != nil:
@@ -145,6 +152,7 @@ func (x *sender) confirm(ctx context.Context, out *outbound, p replica.Position)
 	case old.Reports >= p.Reports:
 		return nil
 	}
+	next.RolledBackAt = maxTime(next.RolledBackAt, old.RolledBackAt)
 	_, err = confirmedRecord.update(ctx, x.records, func(stored *confirmedPosition) (*confirmedPosition, error) {
 		if stored == nil || *stored != *old {
 			return nil, errFenced

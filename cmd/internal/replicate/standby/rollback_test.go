@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/cmd/internal/manage/adminapi"
+	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/objects"
 )
 
@@ -46,6 +47,51 @@ func TestAnOlderSourceSendsNothingBeforeItsFirstRound(t *testing.T) {
 	a.sender.step(t.Context())
 	require.Equal(t, adminapi.ReplicationHeld, a.report().State)
 	require.Equal(t, []string{"key"}, b.keys("data"))
+}
+
+// rolledBack returns a source that has lost the bucket "late", has noticed that, and has then restarted.
+func rolledBack(t *testing.T) (a, b *site) {
+	a, b = newPair(t)
+	ctx := t.Context()
+	older, err := confirmedRecord.read(ctx, a.records)
+	require.NoError(t, err)
+	a.fill("late", "key")
+	b.awaitCopy(a)
+	b.awaitCopy(a)
+
+	require.NoError(t, a.removeReplications(ctx, func(r *rule.Replication) bool { return r.Bucket == "late" }))
+	a.remove("late", "key")
+	require.NoError(t, a.s3.RemoveBucket(ctx, "late"))
+	require.NoError(t, confirmedRecord.write(ctx, a.records, older))
+	a.sender.step(ctx)
+	require.Equal(t, []string{"late"}, a.status().Source.LostBuckets)
+	a.sender.disconnect()
+	*a.sender = sender{Service: a.Service}
+	return a, b
+}
+
+func TestAHoldOutlastsANewAddressOfTheStandby(t *testing.T) {
+	a, b := rolledBack(t)
+	ctx := t.Context()
+	keys, err := b.accept(a.status().Identity, false)
+	require.NoError(t, err)
+	address := strings.Replace(b.endpoint, "127.0.0.1", "localhost", 1)
+	require.NoError(t, a.Pair(ctx, adminapi.Pairing{Endpoint: address, Keys: keys}))
+	for range 3 {
+		a.sender.step(ctx)
+		require.Equal(t, []string{"key"}, b.keys("late"))
+	}
+
+	require.NoError(t, a.cfg.Replications.ResumeAndOverwrite(ctx, "data", ""))
+	b.awaitCopy(a)
+	require.Equal(t, []string{"late"}, b.onlyCopies())
+}
+
+func TestAHoldThatEndsWithItsBucketLeavesOnlyCopies(t *testing.T) {
+	a, b := rolledBack(t)
+	require.NoError(t, a.s3.RemoveBucket(t.Context(), "data"))
+	b.awaitCopy(a)
+	require.Equal(t, []string{"late"}, b.onlyCopies())
 }
 
 // report returns the state of the site's only replication.

@@ -13,7 +13,6 @@ import (
 	"catena/chain/tablet"
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/minio/sealed"
-	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/replicate/replica"
 	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/iam"
@@ -63,8 +62,7 @@ type sender struct {
 	// standbyHealth is from the last probe that has succeeded. unhealthySince is when it began to block a handover, or zero.
 	standbyHealth  *adminapi.SiteHealth
 	unhealthySince time.Time
-	// rolledBackAt is when this site was found to be older than its standby. The standby must learn that even if no replication is
-	// left to be held and resumed.
+	// rolledBackAt is confirmedPosition.RolledBackAt.
 	rolledBackAt time.Time
 	// changes is the site's count of changes at the start of the last round, or nil. reportsDue counts the numbered reports that must
 	// still follow. See renewal.go.
@@ -241,7 +239,7 @@ func (x *sender) round(ctx context.Context, out *outbound, status *adminapi.Sour
 		err = x.sendCatalog(ctx, out, &c, &found) // first, so that the standby has a bucket before its versions come
 		found = append(found, x.refused...)
 	}
-	err = errors.Join(err, x.syncReplications(ctx, out, c.replications, c.buckets, &found))
+	err = errors.Join(err, x.syncReplications(ctx, out, &c, &found))
 	status.Problems = found
 	if len(found) > 0 {
 		limitTimes(status, time.Time{})
@@ -267,52 +265,6 @@ func (x *sender) applyHandoverState(ctx context.Context, out *outbound) (_ *outb
 	}
 	at, err = x.checkRollback(ctx, next)
 	return next, at, err
-}
-
-// isCurrent reports whether a replication copies an existing bucket to the standby.
-func isCurrent(r *rule.Replication, out *outbound, records map[string]tablet.Record) bool {
-	return r.Pairing == out.Pairing && r.BucketID == records[r.Bucket].ID && r.Target.Endpoint == out.Endpoint
-}
-
-// syncReplications gives each bucket a replication to the standby, and removes the others. A held one stays, because its bucket may
-// have been lost here rather than deleted.
-func (x *sender) syncReplications(ctx context.Context, out *outbound, all []rule.Replication, records map[string]tablet.Record, found *problems) error {
-	isDone := map[string]bool{}
-	for i := range all {
-		if r := &all[i]; isCurrent(r, out, records) && r.Target.AccessKey == out.AccessKey && r.Target.CA == out.CA && r.Bandwidth == out.Bandwidth {
-			isDone[r.Bucket] = true
-		}
-	}
-	for name := range records {
-		if isDone[name] {
-			continue
-		}
-		r := rule.Replication{
-			Bucket: name, Pairing: out.Pairing, Prune: true, Bandwidth: out.Bandwidth, Rules: rule.Rules{{Deletes: true}},
-			Target: rule.Target{Endpoint: out.Endpoint, Bucket: name, AccessKey: out.AccessKey, CA: out.CA},
-		}
-		if err := x.putReplication(ctx, r, all); err != nil {
-			found.add("bucket %s: %v", name, err)
-		}
-	}
-	isStale := func(r *rule.Replication) bool { return r.IsToStandby() && !isCurrent(r, out, records) && !r.IsPaused }
-	if !slices.ContainsFunc(all, func(r rule.Replication) bool { return isStale(&r) }) {
-		return nil
-	}
-	return x.removeReplications(ctx, isStale)
-}
-
-// putReplication first removes the replication of an earlier pairing, which may have the same target.
-func (x *sender) putReplication(ctx context.Context, r rule.Replication, all []rule.Replication) error {
-	for _, old := range all {
-		if old.Bucket == r.Bucket && old.IsToStandby() && old.Pairing != r.Pairing {
-			if err := x.cfg.Replications.Remove(ctx, old.Bucket, old.ID); err != nil {
-				return err
-			}
-		}
-	}
-	_, err := x.cfg.Replications.Put(ctx, r, x.secret, replicate.PutOptions{})
-	return err
 }
 
 // sendCatalog sends the items that the standby lacks, and has it apply the catalog. It does nothing if the standby has applied the
