@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -55,11 +56,35 @@ func (o *Operator) changeTrust(ctx context.Context, c state.ChangeTrust) error {
 	srv.awaitMap(ctx, trustWait, func(m *chain.Map) bool {
 		return !slices.ContainsFunc(m.Nodes, func(n chain.Node) bool { return n.Trust.Key.IsZero() && !n.Trust.Locked })
 	})
+	before := srv.Map()
 	err := srv.Operator.ChangeTrust(ctx, c)
-	if err != nil && c.Kind == state.LockNode && srv.Map() != nil && srv.Map().ShutsOut(c.Node) {
-		return nil // the locked node led the masters, so its reply was cut off
+	if err == nil || errors.As(err, new(*state.RefusedError)) {
+		return operatorError(err)
+	}
+	// Some orders close connections between nodes, which can cut off the leader's reply. The map then shows the outcome.
+	isCarriedOut := func(m *chain.Map) bool { return showsOrder(before, m, c) }
+	srv.awaitMap(ctx, trustWait, isCarriedOut)
+	if isCarriedOut(srv.Map()) {
+		return nil
 	}
 	return operatorError(err)
+}
+
+// showsOrder reports whether an order that closes connections has taken effect between two maps. Either may be nil.
+func showsOrder(before, after *chain.Map, c state.ChangeTrust) bool {
+	if before == nil || after == nil {
+		return false
+	}
+	switch c.Kind {
+	case state.LockNode:
+		return after.ShutsOut(c.Node)
+	case state.RevokeCA:
+		return after.Trust.CANumber > before.Trust.CANumber
+	case state.ReplaceNodeKey:
+		was, is := before.Node(c.Node), after.Node(c.Node)
+		return was != nil && is != nil && (is.Trust.ReplaceKey || is.Trust.Generation > was.Trust.Generation)
+	}
+	return false
 }
 
 // awaitMap waits up to limit for a map that meets a condition.
