@@ -60,13 +60,19 @@ func (c Client) exchange(ctx context.Context, r *Route, body []byte) ([]byte, er
 	return response, nil
 }
 
+// hasReason reports whether the body of a 404 explains it. A web page and the default text of net/http do not.
+func hasReason(response []byte) bool {
+	text := strings.TrimSpace(string(response))
+	return text != "" && text != "404 page not found" && !strings.HasPrefix(text, "<")
+}
+
 func responseError(r *Route, status int, response []byte) error {
 	switch {
 	case bytes.Contains(response, []byte("<Error>")): // S3 errors are XML
 		return errors.New("this is the S3 listener: give the address of the admin listener (--admin)")
 	case bytes.Contains(response, []byte("HTTP request to an HTTPS server")): // the text of net/http
 		return errors.New("the server uses TLS: " + tlsAdvice)
-	case status == http.StatusNotFound && !json.Valid(response):
+	case status == http.StatusNotFound && !hasReason(response):
 		return errors.New("404 Not Found: this is the console or another server: give the address of the admin listener (--admin), or run the command in the server's container")
 	}
 	var p Problem

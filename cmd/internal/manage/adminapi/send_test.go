@@ -71,7 +71,11 @@ func TestAClientWithTheWrongTLSLearnsOfTheFlag(t *testing.T) {
 
 func TestAnAnswerThatIsNotFromTheAPIIsExplained(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
-		"--admin": http.NotFound,
+		"--admin":     http.NotFound,
+		"the console": func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<!doctype html>", http.StatusNotFound) },
+		"ask a master": func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "this node lacks the keys: ask a master", http.StatusNotFound)
+		},
 		"--tls-ca": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "1000") // the body breaks off, as after a reset
 			w.WriteHeader(http.StatusBadRequest)
