@@ -136,7 +136,7 @@ func TestAWriterThatRacesWithTheStartKeepsItsBucket(t *testing.T) {
 		w, ctx := newWorld(t, options{}), t.Context()
 		var isDown atomic.Bool
 		w.memory.OnQuery = func(q tablet.Query) error {
-			if isDown.Swap(false) {
+			if isDown.Load() {
 				return errors.New("down")
 			}
 			return nil
@@ -149,7 +149,9 @@ func TestAWriterThatRacesWithTheStartKeepsItsBucket(t *testing.T) {
 			return clustertest.Arrives
 		}
 		_, err := w.backend.BeginMigration(ctx, cluster.NewMigration{Bucket: bucket, Owner: s3test.OwnerID, Source: source})
-		if require.Error(t, err); isInterrupted {
+		require.Error(t, err)
+		isDown.Store(false)
+		if isInterrupted {
 			w.s3(409, "PUT /moved/more", "")
 			require.NoError(t, w.Abandon(ctx, bucket))
 		}

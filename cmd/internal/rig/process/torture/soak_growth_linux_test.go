@@ -24,8 +24,8 @@ func TestASoakFailsForEachKindOfGrowth(t *testing.T) {
 	require.NoError(t, check(func(f *footprint) { f.Heap = heap(64, 40, 26) }))
 	require.ErrorContains(t, check(func(f *footprint) { f.Heap = heap(8, 1, 35) }), "has grown")
 	require.ErrorContains(t, check(func(f *footprint) { f.Heap = heap(128, 1, 25) }), "has grown")
-	require.NoError(t, check(func(f *footprint) { f.Heap = census.Heap{"tablet.encodeRows": 29 << 20} }))
-	require.ErrorContains(t, check(func(f *footprint) { f.Heap = census.Heap{"tablet.encodeRows": 31 << 20} }), "has grown")
+	require.NoError(t, check(func(f *footprint) { f.Heap = census.Heap{"tablet.encodeRows": 37 << 20} }))
+	require.ErrorContains(t, check(func(f *footprint) { f.Heap = census.Heap{"tablet.encodeRows": 38 << 20} }), "has grown")
 	require.ErrorContains(t, check(func(f *footprint) { f.Files = 50 }), "has grown")
 	require.ErrorContains(t, check(func(f *footprint) { f.Pid = 8 }), "has restarted")
 }
