@@ -47,7 +47,9 @@ func (ch *chooser) candidate(c *Chain, gone []chain.ReplicaID) *storeView {
 	}
 	cands = slices.DeleteFunc(cands, func(s *storeView) bool { return slices.Contains(v.stores, s) || !s.isUp })
 	cands = slices.DeleteFunc(append(cands, diverged...), func(s *storeView) bool {
-		if c.hasRows(s.ID) { // even a full store must rejoin: removals free its space only in chains that it belongs to
+		// Even a full store must rejoin a chain that lacks a member: removals free its space only in chains that it belongs to.
+		// As a surplus joiner, it would be dropped at once.
+		if c.hasRows(s.ID) && (!s.health.Full || len(members) < int(cfg.Factor)) {
 			return isWaiting && ch.waits.takesPlaceOfHost(c, s, members) || !v.fitsGroup(s)
 		}
 		return isWaiting || s.health.Full || keepsSpare && !ch.space.mayHold(v, s) || !v.fitsGroup(s)

@@ -158,8 +158,10 @@ func (rp *repairer) whyEndMove(c *Chain) string {
 // whyNotWaitForRoom returns why a joiner should leave a full store; empty if it should wait there. Until it is in
 // sync, the chain refuses new objects.
 func (rp *repairer) whyNotWaitForRoom(c *Chain, r chain.ReplicaID) string {
+	// A chain that cannot commit would choose such a former member again at once.
+	standsIn := c.wasFilled(r) && rp.waits.absenceOf(c) != nil
 	switch {
-	case len(c.Config.Serving) >= int(c.Config.Factor): // it was to take over a member's place
+	case len(c.Config.Serving) >= int(c.Config.Factor) && !standsIn: // it was to take over a member's place
 		return "its store is full, and the chain has all members"
 	case rp.shouldMoveJoiner(c, r):
 		return "its store is full, and another one has room"
