@@ -28,6 +28,14 @@ func TestAFullFormerMemberDoesNotJoinAndLeaveInTurns(t *testing.T) {
 	}
 }
 
+// The chain waits for the member that has left last. The joiner was dropped for a store with room, and then chosen again.
+func TestAFullJoinerStaysWhileItsChainAwaitsAnotherMember(t *testing.T) {
+	s := sceneOnHosts(t, "abcde", 3)
+	returnFull(s, gib)
+	s.obs[s.cfg(1).Tail().Store] = Health{Reason: "silent", Since: s.now, Incarnation: 1}
+	require.NotContains(t, Predict(s.st, s.observed(nil)).Notes, "the plan is too long to show completely")
+}
+
 // returnFull lets the head of chain 1 be replaced, and then brings its store back full, with a part of each chain.
 func returnFull(s *sim, held int64) {
 	id, sizes := s.cfg(1).Head().Store, map[chain.ChainID]int64{}

@@ -57,13 +57,16 @@ func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n 
 	if !wt.st.Paused && slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return wt.st.stores().isDraining(r.Store) }) {
 		return 0
 	}
+	// The replicas in gone count as they will once they have left.
+	// Otherwise the planner could drop a joiner for a store that it then does not choose.
+	former := slices.Clone(c.Former)
+	for _, r := range gone {
+		former = append(former, Former{Replica: r})
+	}
 	var left []chain.ReplicaID // in the order in which they left
 	var newest chain.Epoch
-	for _, f := range c.Former {
-		var served chain.Epoch
-		if i := slices.IndexFunc(c.Served, func(s Served) bool { return s.Replica == f.Replica }); i >= 0 {
-			served = c.Served[i].Epoch
-		}
+	for _, f := range former {
+		served := c.servedUntil(f.Replica)
 		if wasJoiner := served.Less(newest); !wasJoiner {
 			newest = served
 		} else if !f.Discarded && !wt.isAwaited(c, f.Replica) { // Served forgets discarded replicas
@@ -71,7 +74,6 @@ func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n 
 		}
 		left = append(left, f.Replica)
 	}
-	left = append(left, gone...)
 	for i := range min(missing, len(left)) { // missing is negative if there are surplus members
 		if wt.isAwaited(c, left[len(left)-1-i]) {
 			n++
