@@ -134,7 +134,7 @@ func (f *pairFlags) pair(ctx context.Context) (none adminapi.Site, _ error) {
 	}
 	paired, err := f.source.call(ctx, adminapi.PairSite, f.pairing)
 	if err != nil {
-		return none, fmt.Errorf("%w\n%s", err, adviseAfterFailure(&reply.Site, &own))
+		return none, fmt.Errorf("%w\n%s", err, adviseAfterFailure(&reply.Site, &own, f.pairing.Keys.Pairing))
 	}
 	return paired.Site, nil
 }
@@ -162,14 +162,15 @@ func (f *pairFlags) remember(ctx context.Context, own *adminapi.Site, source str
 	return err
 }
 
-// adviseAfterFailure returns the next step if only the standby has accepted a pairing. The arguments are from before the command.
+// adviseAfterFailure returns the next step if only the standby has accepted a pairing. The sites are as before the command.
 // A promotion undoes the command only if this site was writable, and had nothing to do with the source.
-func adviseAfterFailure(source, own *adminapi.Site) string {
+func adviseAfterFailure(source, own *adminapi.Site, pairing string) string {
 	const repeat = "Remove the cause, and repeat the command. Do not promote this site while the source is in use: both would accept writes"
 	wasStandby := own.IsStandby()
 	wasPaired := source.Source != nil && source.Source.Standby == own.Identity.ID
+	isSamePairing := wasPaired && cmp.Or(source.Source.Pairing, pairing) == pairing // release 0.4 names none
 	switch {
-	case wasStandby && wasPaired:
+	case wasStandby && isSamePairing:
 		return "This site is still a read-only standby, and the earlier pairing stays in effect. " + repeat
 	case wasStandby, wasPaired, own.Source != nil, source.Identity.PromotedFrom == own.Identity.ID:
 		return "This site is a read-only standby, but gets nothing. " + repeat

@@ -21,8 +21,8 @@ func isCurrent(r *rule.Replication, out *outbound, records map[string]tablet.Rec
 	return belongsToPairing(r, out, records) && r.Target.Endpoint == out.Endpoint
 }
 
-// syncReplications gives each bucket a replication to the standby, and removes the others. A held one stays, because its bucket may
-// have been lost here rather than deleted.
+// syncReplications creates a replication to the standby for each bucket, and removes the others. A held one stays, because its bucket
+// may have been lost here rather than deleted.
 func (x *sender) syncReplications(ctx context.Context, out *outbound, c *copyState, found *problems) error {
 	all, records := c.replications, c.buckets
 	isDone := map[string]bool{}
@@ -58,7 +58,7 @@ func (x *sender) putReplication(ctx context.Context, r rule.Replication, c *copy
 		switch {
 		case old.Bucket != r.Bucket || !old.IsToStandby():
 		case old.Pairing != r.Pairing:
-			if err := x.cfg.Replications.Remove(ctx, old.Bucket, old.ID); err != nil {
+			if err := x.removeReplication(ctx, &old); err != nil {
 				return err
 			}
 		case c.held[old.ID] && old.Target.Endpoint != r.Target.Endpoint:
