@@ -36,6 +36,19 @@ func TestAFullJoinerStaysWhileItsChainAwaitsAnotherMember(t *testing.T) {
 	require.NotContains(t, Predict(s.st, s.observed(nil)).Notes, "the plan is too long to show completely")
 }
 
+// Below chain.FeatureGrowth, a move does not name the member that it replaces. Another one left, and the move began again.
+func TestTabletsLeaveAFullStoreAtEachLevel(t *testing.T) {
+	for _, level := range []uint32{chain.FeatureServed, chain.FeatureGrowth} {
+		s := sceneOnHosts(t, "abcd", 2)
+		s.st.Feature = level
+		full := s.cfg(1).Head().Store
+		s.st.Store(full).Class = chain.ClassSSD
+		s.obs[full] = Health{Alive: true, Full: true, Leaving: 1 << 40, Incarnation: 1}
+		s.settleDown()
+		require.False(t, s.st.Chain(1).HasMember(full), "level %d", level)
+	}
+}
+
 // returnFull lets the head of chain 1 be replaced, and then brings its store back full, with a part of each chain.
 func returnFull(s *sim, held int64) {
 	id, sizes := s.cfg(1).Head().Store, map[chain.ChainID]int64{}
