@@ -21,6 +21,10 @@ import (
 // spare segments of 64 MiB as used, although files still fit there, so the status may promise too little by more than it may promise too much.
 const slackAbove, slackBelow = 64 << 20, 192 << 20
 
+// slackOnSSD is the space that a small SSD keeps for the index. The status never promises it, but chunks take a part before their
+// chains learn of the limit.
+const slackOnSSD = 256 << 20
+
 // checkFits fills a copy of the server, and compares that with the room that the status names.
 func (l *life) checkFits() {
 	if room, isClaimed := l.claimedRoom(); isClaimed {
@@ -34,18 +38,26 @@ func (l *life) checkFits() {
 
 func (l *life) fillAndCompare(room int64) {
 	usable, fits := l.status().Usable, l.fillUp()
-	perDisk, slack := int64(slackBelow), int64(0)
-	if room > fits {
-		perDisk = slackAbove
-	}
+	var slack int64
 	for _, d := range l.working() {
-		if d.mib < 8<<10 {
-			slack += perDisk * largeSize / usable.DiskBytes(largeSize)
-		}
+		slack += slackOf(d, room > fits) * largeSize / usable.DiskBytes(largeSize)
 	}
 	allowed := max(fits/10, slack)
 	l.note("  check: room for about %d MiB, and %d MiB fit; they may differ by %d MiB", room>>20, fits>>20, allowed>>20)
 	l.expect(max(fits-room, room-fits) <= allowed, l.plainStatus(), "the room is off by %d MiB", (room-fits)>>20)
+}
+
+// slackOf returns the space of a disk by which the room may be off.
+func slackOf(d *disk, promisesTooMuch bool) int64 {
+	switch {
+	case d.mib >= 8<<10:
+		return 0
+	case promisesTooMuch:
+		return slackAbove
+	case d.class == "ssd":
+		return slackBelow + slackOnSSD
+	}
+	return slackBelow
 }
 
 // fillUp writes large files until the disks are full, and returns their size. It records none of them.
