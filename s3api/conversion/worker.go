@@ -97,11 +97,12 @@ func (w *Worker) Run(ctx context.Context) {
 }
 
 // Failures returns the first versions that have failed more than once, and that the last pass has still found.
+// It omits those that a full disk has refused: nothing is wrong with them, and operators are advised to delete the others.
 func (w *Worker) Failures() (all []Failure) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for v, b := range w.backoffs {
-		if b.pause > w.cfg.Every {
+		if b.pause > w.cfg.Every && objects.KindOf(b.err) != objects.KindFull {
 			all = append(all, Failure{Bucket: v.bucket, Key: v.Key, Version: v.VersionID, IsKept: v.Kept != tablet.KeptID{}, Error: b.err.Error()})
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"catena/chain"
 	"catena/chain/tablet"
 	"catena/s3api/cluster"
+	"catena/s3api/objects"
 )
 
 // fakeBackend has one bucket with versions of 1 MiB, and returns one of them in each page.
@@ -72,6 +73,16 @@ func TestFailingVersionBacksOffAndBlocksNoOther(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		require.EqualValues(t, 1, w.Counts().Versions)
 		require.InDelta(t, 8, w.Counts().Failures, 1)
+	})
+}
+
+// The status advised to delete intact files, because a full disk had refused their conversion.
+func TestAFullDiskIsNoFailureOfAVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := start(t, map[string]error{"a": &objects.Error{Kind: objects.KindFull}, "b": &objects.Error{Kind: objects.KindDamaged}}, "a", "b")
+		time.Sleep(10 * time.Minute)
+		require.Len(t, w.Failures(), 1)
+		require.Equal(t, "b", w.Failures()[0].Key)
 	})
 }
 

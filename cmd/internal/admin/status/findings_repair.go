@@ -231,6 +231,9 @@ func conversionFindings(st adminapi.Status) (out findings) {
 	}
 	if l := c.Leaving; l != nil {
 		f.Lines, f.Details = leavingHolds(st, l), sentences(l.Error, when(!l.OldChunksUntil.IsZero(), "the old data of converted files is removed by "+timeText(l.OldChunksUntil)))
+		for _, v := range l.Unreadable {
+			f.Details = append(f.Details, fmt.Sprintf("The conversion of %s %q has failed: %s", v.Bucket, v.Key, v.Error))
+		}
 	}
 	f.EndsByItself = len(f.Lines) == 0 && repairWillEnd(st)
 	out.addIf(left != "" || len(f.Lines) > 0, f)
@@ -244,7 +247,8 @@ func leavingHolds(st adminapi.Status, l *adminapi.Leaving) (lines []string) {
 			phrase.CountText(int64(u.Count), "unfinished upload", "unfinished uploads"), u.Bucket))
 	}
 	for _, v := range l.Unreadable {
-		lines = append(lines, fmt.Sprintf("It cannot end until %s %q, %sversion %s, can be read or is deleted.", v.Bucket, v.Key, when(v.IsKept, "kept "), v.Version))
+		lines = append(lines, fmt.Sprintf("It cannot end while %s %q, %sversion %s, fails to convert. Delete it only if it cannot be read any more.",
+			v.Bucket, v.Key, when(v.IsKept, "kept "), v.Version))
 	}
 	if l.AwaitsLoss {
 		lines = append(lines, "It cannot end before `catena lost release`, because a lost disk may have files in that code.")

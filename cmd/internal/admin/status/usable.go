@@ -16,9 +16,6 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 		return
 	}
 	l := LayoutAdviceOf(*st, *advice)
-	if isRoomObstacle(l.Present.Obstacle) && conversionHasRoom(*st) {
-		l.Present.Obstacle = nil
-	}
 	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
 	u.Copies = max(min(u.Copies, countUsable(st.Stores)), 1)
 	st.Layout, st.Usable = &l, u
@@ -36,13 +33,6 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 	if l.IsBetter && !l.Best.Code.IsZero() && gain >= l.Present.Total/10 && !prefersCopies && !hasDiskAway(*st) && l.Present.Obstacle == nil {
 		u.Better = &adminapi.BetterCode{Code: l.Best.Code, Gain: gain, Commands: nonEmpty(when(st.Feature < chain.FeatureLayouts, "catena upgrade"), "catena layout apply")}
 	}
-}
-
-// conversionHasRoom reports whether the cluster is leaving a code, lacks no copy, and does not wait for space. The masters then see too
-// little room: they know only the sizes of chains, so they count a converted object twice until its old chunks are freed.
-func conversionHasRoom(st adminapi.Status) bool {
-	c := st.Coding
-	return c != nil && c.Leaving != nil && c.Leaving.Room == nil && c.Degraded == 0 && st.Below == 0
 }
 
 // UsableText describes how much fits.

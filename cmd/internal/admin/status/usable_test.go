@@ -2,6 +2,7 @@ package status
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,19 +25,28 @@ func TestUsableFollowsTheClassOfNewObjects(t *testing.T) {
 }
 
 // Near the end of a conversion that had room, the status asked for a larger disk.
-func TestAConversionLacksRoomOnlyOnceItWaitsForIt(t *testing.T) {
-	for _, kind := range []state.ObstacleKind{state.DiskTooSmall, state.NoRoom, state.TooFewDisks} {
-		for name, change := range map[string]func(*adminapi.Status){
-			"advances":       func(*adminapi.Status) {},
-			"waits for room": func(st *adminapi.Status) { st.Coding.Leaving.Room = &adminapi.LackOfRoom{Needed: gib} },
-			"lacks copies":   func(st *adminapi.Status) { st.Below = 1 },
-			"lacks shards":   func(st *adminapi.Status) { st.Coding.Degraded = 1 },
-			"has ended":      func(st *adminapi.Status) { st.Coding.Leaving = nil },
-		} {
-			st := adminapi.Status{Coding: &adminapi.Coding{Leaving: &adminapi.Leaving{}}}
-			change(&st)
-			AddCapacity(&st, &state.LayoutAdvice{Present: state.LayoutForecast{Obstacle: &state.Obstacle{Kind: kind}}}, &ClusterView{})
-			require.Equal(t, name == "advances" && kind != state.TooFewDisks, presentObstacle(st) == nil, "%s: %s", kind, name)
+func TestAConversionLacksRoomOnlyIfItDoesNotAdvance(t *testing.T) {
+	uploads := []adminapi.OpenUploads{{Bucket: "b", Count: 1}}
+	leaving := func(l adminapi.Leaving) *adminapi.Coding { return &adminapi.Coding{Leaving: &l} }
+	for name, test := range map[string]struct {
+		st       adminapi.Status
+		advances bool
+	}{
+		"about to end":           {adminapi.Status{Coding: leaving(adminapi.Leaving{})}, true},
+		"converts":               {adminapi.Status{Coding: leaving(adminapi.Leaving{Versions: adminapi.Tally{Objects: 1}, Uploads: uploads})}, true},
+		"frees old chunks":       {adminapi.Status{Coding: leaving(adminapi.Leaving{OldChunksUntil: time.Unix(1, 0), Uploads: uploads})}, true},
+		"waits only for uploads": {adminapi.Status{Coding: leaving(adminapi.Leaving{Uploads: uploads})}, false},
+		"waits only for a loss":  {adminapi.Status{Coding: leaving(adminapi.Leaving{AwaitsLoss: true})}, false},
+		"waits for room":         {adminapi.Status{Coding: leaving(adminapi.Leaving{Room: &adminapi.LackOfRoom{}})}, false},
+		"fails":                  {adminapi.Status{Coding: leaving(adminapi.Leaving{Unreadable: []adminapi.UnconvertedVersion{{}}})}, false},
+		"has a full disk":        {adminapi.Status{Coding: leaving(adminapi.Leaving{}), Full: 1}, false},
+		"lacks copies":           {adminapi.Status{Coding: leaving(adminapi.Leaving{}), Below: 1}, false},
+		"lacks shards":           {adminapi.Status{Coding: &adminapi.Coding{Leaving: &adminapi.Leaving{}, Degraded: 1}}, false},
+		"has ended":              {adminapi.Status{Coding: &adminapi.Coding{}}, false},
+	} {
+		for _, kind := range []state.ObstacleKind{state.DiskTooSmall, state.NoRoom, state.TooFewDisks} {
+			advice := LayoutAdviceOf(test.st, state.LayoutAdvice{Present: state.LayoutForecast{Obstacle: &state.Obstacle{Kind: kind}}})
+			require.Equal(t, test.advances && kind != state.TooFewDisks, advice.Present.Obstacle == nil, "%s: %s", kind, name)
 		}
 	}
 }
