@@ -50,7 +50,7 @@ func (ch *chooser) candidate(c *Chain, gone []chain.ReplicaID) *storeView {
 		// Even a full store must rejoin a chain that lacks a member: removals free its space only in chains that it belongs to.
 		// As a surplus joiner, it would be dropped at once.
 		if c.hasRows(s.ID) && (!s.health.Full || len(members) < int(cfg.Factor)) {
-			return isWaiting && ch.waits.takesPlaceOfHost(c, s, members) || !v.fitsGroup(s)
+			return isWaiting && ch.waits.takesPlaceOfHost(c, s, members, gone) || !v.fitsGroup(s)
 		}
 		return isWaiting || s.health.Full || keepsSpare && !ch.space.mayHold(v, s) || !v.fitsGroup(s)
 	})
@@ -66,6 +66,16 @@ func (ch *chooser) candidate(c *Chain, gone []chain.ReplicaID) *storeView {
 		members = v.appendOthers(members, nil)
 	}
 	return ch.choose(v, cands, members)
+}
+
+// candidateInsteadOf returns the store that a chain would choose if it dropped a joiner. Like that choice, it does not count the absent
+// members of a chain that cannot commit.
+func (ch *chooser) candidateInsteadOf(c *Chain, joiner chain.ReplicaID) *storeView {
+	gone := []chain.ReplicaID{joiner}
+	if a := ch.waits.absenceOf(c); a != nil {
+		gone = append(gone, a.members...)
+	}
+	return ch.candidate(c, gone)
 }
 
 // filledStores returns the stores that have had a complete replica of a chain, and may still have it.

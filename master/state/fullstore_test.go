@@ -2,11 +2,13 @@ package state
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
+	"catena/chain/longtest"
 )
 
 // A former member returns on a full store, while its chain has all members but needs another. It was added and dropped in turns,
@@ -34,6 +36,82 @@ func TestAFullJoinerStaysWhileItsChainAwaitsAnotherMember(t *testing.T) {
 	returnFull(s, gib)
 	s.obs[s.cfg(1).Tail().Store] = Health{Reason: "silent", Since: s.now, Incarnation: 1}
 	require.NotContains(t, Predict(s.st, s.observed(nil)).Notes, "the plan is too long to show completely")
+}
+
+// A joiner on a full store gives a chain that cannot commit no writes, so a store with room takes its place at once.
+func TestAStalledChainLeavesAFullJoinerForASpare(t *testing.T) {
+	s := sceneOnHosts(t, "abcde", 3)
+	full := s.cfg(1).Head().Store
+	returnFull(s, gib/2)
+	for _, absent := range []chain.ReplicaID{s.cfg(1).Tail(), s.cfg(1).Head()} {
+		require.True(t, s.comesToRest())
+		s.obs[absent.Store] = Health{Reason: "silent", Since: s.now, Incarnation: 1}
+		require.True(t, s.comesToRest())
+		s.now = s.now.Add(startGrace)
+	}
+	require.True(t, s.comesToRest())
+	require.Len(t, s.cfg(1).Syncing, 1)
+	require.NotEqual(t, full, s.cfg(1).Syncing[0].Store)
+}
+
+// While no time passes and no copy ends, the planner learns nothing new. So it must not go on changing chains.
+func TestJoinersDoNotTakeTurnsInRandomHistories(t *testing.T) {
+	seeds := uint64(5000)
+	if longtest.Short() {
+		seeds = 200
+	}
+	for seed := range seeds {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		s := sceneOnHosts(t, []string{"abcd", "abcde", "aabbc", "aabbcc"}[rng.IntN(4)], uint8(2+rng.IntN(2)))
+		s.st.Feature = chain.FeatureLayouts
+		for _, c := range s.st.Chains {
+			put(&s.sizes, c.Config.Chain, gib)
+		}
+		for range 25 {
+			s.disturb(rng)
+			if !s.comesToRest() {
+				t.Errorf("seed %d: %s%s%+v", seed, s.plan(), dump(s.st), s.obs)
+				break
+			}
+		}
+	}
+}
+
+// disturb lets a random store go, return, fill up or measure its replicas, or lets time pass or copies end.
+func (s *sim) disturb(rng *rand.Rand) {
+	id := s.st.Stores[rng.IntN(len(s.st.Stores))].ID
+	h := s.obs[id]
+	switch rng.IntN(7) {
+	case 0, 1:
+		h.Alive, h.Since, h.Flaps = !h.Alive, s.now, rng.IntN(3)
+	case 2:
+		h.Full = !h.Full
+	case 3:
+		s.now = s.now.Add([]int64{3, 20, 700}[rng.IntN(3)] * chain.Second)
+	case 4:
+		held, size := map[chain.ChainID]int64{}, rng.Int64N(3)*gib/2
+		for _, c := range s.st.Chains {
+			held[c.Config.Chain] = size
+		}
+		put(&s.measured, id, held)
+	default:
+		for range 3 {
+			s.applyAll(Next(s.st, s.observed(s.reports())))
+		}
+	}
+	s.obs[id] = h
+}
+
+// comesToRest plans without reports, and reports whether that ends.
+func (s *sim) comesToRest() bool {
+	for range 20 {
+		cmds := Next(s.st, s.observed(nil))
+		if len(cmds) == 0 {
+			return true
+		}
+		s.applyAll(cmds)
+	}
+	return false
 }
 
 // Below chain.FeatureGrowth, a move does not name the member that it replaces. Another one left, and the move began again.

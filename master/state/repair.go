@@ -177,8 +177,12 @@ func (rp *repairer) shouldMoveJoiner(c *Chain, r chain.ReplicaID) bool {
 	if !rp.members.health(r.Store).Full {
 		return false
 	}
-	s := rp.chooser.candidate(c, []chain.ReplicaID{r})
-	return s != nil && !s.health.Full && !rp.copyLimiter.isBusyTarget(s, rp.cluster.view(c).repairRank())
+	s, v := rp.chooser.candidateInsteadOf(c, r), rp.cluster.view(c)
+	if s == nil || s.health.Full || rp.copyLimiter.isBusyTarget(s, v.repairRank()) {
+		return false
+	}
+	// A store in backoff or under a ban is only a last resort, so the chain would choose the full one again.
+	return s.isReadyFor(v) && !rp.bans.isBanned(c, s.ID)
 }
 
 // evictUnreachable ends a stall between neighbours that cannot reach each other.

@@ -38,6 +38,9 @@ func (ch *chooser) returningStore(c *chainView, filling chain.ReplicaID) *storeV
 		toBeat -= c.estimate / 2
 	}
 	others := c.appendOthers(nil, nil)
+	if ch.waits.absenceOf(c.Chain) != nil { // the next joiner is placed as if the absent members had left
+		others = slices.DeleteFunc(others, func(s *storeView) bool { return s.isDown })
+	}
 	var best cheapest[*storeView]
 	for _, f := range c.Former {
 		s, left := ch.cluster.store(f.Replica.Store), ch.space.leftToCopy(c, f.Replica)
@@ -63,7 +66,7 @@ func (rp *repairer) yieldToReturningMember(c *Chain) *ChangeChain {
 		return nil
 	}
 	s := rp.chooser.returningStore(rp.cluster.view(c), cfg.Syncing[0])
-	if s == nil || !rp.bans.hasJustReturned(c, s) || rp.chooser.candidate(c, cfg.Syncing) != s {
+	if s == nil || !rp.bans.hasJustReturned(c, s) || rp.chooser.candidateInsteadOf(c, cfg.Syncing[0]) != s {
 		return nil
 	}
 	return &ChangeChain{Kind: ChangeDrop, Replicas: slices.Clone(cfg.Syncing), Reason: "store " + shortID(s.ID) + " is back, and has less left to copy"}

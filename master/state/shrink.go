@@ -49,7 +49,8 @@ func (c *chainView) surplus() chain.ReplicaID {
 	var best cheapest[chain.ReplicaID]
 	for i, s := range c.serving() {
 		best.offer(c.Config.Serving[i],
-			oneIf(s.Stays()), -c.placementCost(s, c.appendOthers(nil, s)), oneIf(s.ID != c.Leaver.Store), oneIf(!s.shouldShed(c)),
+			oneIf(s.Stays()), -c.placementCost(s, c.appendOthers(nil, s)), oneIf(s.ID != c.Leaver.Store),
+			oneIf(!s.isAboutToStop(c)), -s.roomFor(c).shortage(),
 			oneIf(!s.health.HadDamage), -wrongClass(c, s), -s.usage.Level(&c.weight, 0), oneIf(s == c.tail()), -i,
 		)
 	}

@@ -50,6 +50,16 @@ func (wt *waits) isAwaited(c *Chain, r chain.ReplicaID) bool {
 	return wt.obs.WaitLeft(r.Store) > 0
 }
 
+// formerAfter returns the former members that a chain has once some replicas have left it. The waits use it, because otherwise the
+// planner could drop a joiner for a store that it then does not choose.
+func (c *Chain) formerAfter(gone []chain.ReplicaID) []Former {
+	former := slices.Clone(c.Former)
+	for _, r := range gone {
+		former = append(former, Former{Replica: r})
+	}
+	return former
+}
+
 // countAwaited returns for how many of its missing members the chain should wait. These are the last
 // ones that left: others have taken the places of earlier ones. A chain with a member on a drained store waits for none, because
 // only a complete chain can move.
@@ -57,15 +67,9 @@ func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n 
 	if !wt.st.Paused && slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return wt.st.stores().isDraining(r.Store) }) {
 		return 0
 	}
-	// The replicas in gone count as they will once they have left.
-	// Otherwise the planner could drop a joiner for a store that it then does not choose.
-	former := slices.Clone(c.Former)
-	for _, r := range gone {
-		former = append(former, Former{Replica: r})
-	}
 	var left []chain.ReplicaID // in the order in which they left
 	var newest chain.Epoch
-	for _, f := range former {
+	for _, f := range c.formerAfter(gone) {
 		served := c.servedUntil(f.Replica)
 		if wasJoiner := served.Less(newest); !wasJoiner {
 			newest = served
@@ -84,11 +88,12 @@ func (wt *waits) countAwaited(c *Chain, gone []chain.ReplicaID, missing int) (n 
 
 // takesPlaceOfHost reports whether a store would be the second member on its host while the chain awaits a host without
 // one. The chain would then look complete, and would not survive the loss of that host even after the other one is back.
-func (wt *waits) takesPlaceOfHost(c *Chain, s *storeView, members []*storeView) bool {
+func (wt *waits) takesPlaceOfHost(c *Chain, s *storeView, members []*storeView, gone []chain.ReplicaID) bool {
 	hasMember := func(id chain.StoreID) bool {
 		return slices.ContainsFunc(members, func(m *storeView) bool { return wt.st.stores().hostOf(m.ID) == wt.st.stores().hostOf(id) })
 	}
-	return hasMember(s.ID) && slices.ContainsFunc(c.Former, func(f Former) bool { return !hasMember(f.Replica.Store) && wt.isAwaited(c, f.Replica) })
+	isAwaitedHost := func(f Former) bool { return !hasMember(f.Replica.Store) && wt.isAwaited(c, f.Replica) }
+	return hasMember(s.ID) && slices.ContainsFunc(c.formerAfter(gone), isAwaitedHost)
 }
 
 // waitsForMaintenance explains a chain whose missing member is in maintenance.
