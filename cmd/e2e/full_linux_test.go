@@ -24,15 +24,16 @@ func TestFullDiskIsReported(t *testing.T) {
 		_, err := c.PutObject(t.Context(), "bucket", fmt.Sprint(i), bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{DisableMultipart: true})
 		return err
 	}
+	// A store can find room for one more upload after its first refusal. The log must not have a warning for each of these.
 	n := 0
-	err := put(n)
-	for ; err == nil; err = put(n) {
-		n++
+	for refusals := 0; refusals < 60; {
+		if err := put(n); err != nil {
+			require.Equal(t, 507, minio.ToErrorResponse(err).StatusCode, "%v", err)
+			refusals++
+			continue
+		}
+		n, refusals = n+1, 0
 		require.Less(t, n, 200, "the disk is never full")
-	}
-	require.Equal(t, 507, minio.ToErrorResponse(err).StatusCode, "%v", err)
-	for range 60 { // the log must not have a warning for each
-		require.Error(t, put(n))
 	}
 
 	until := time.Now().Add(time.Minute)

@@ -64,6 +64,10 @@ func preparePageHost(t *testing.T, disks int, args ...string) *pageHost {
 	}
 	require.NoError(t, h.opts.SetDefaults())
 	t.Cleanup(func() {
+		if h.srv != nil && t.Failed() {
+			out, _ := h.command(context.Background(), "catena status --verbose").CombinedOutput() // it only explains the failure
+			t.Logf("status:\n%s", out)
+		}
 		if h.srv != nil {
 			h.srv.Kill()
 		}
