@@ -57,6 +57,8 @@ func obstacleOf(st adminapi.Status) *adminapi.Obstacle {
 	return st.Layout.Present.Obstacle
 }
 
+const converting = "files are being converted"
+
 // unfinished names work that has not ended. It relies on the facts of a status, and not on its forecast.
 func unfinished(st adminapi.Status) string {
 	isLeaving := func(s adminapi.Store) bool { return s.Intent != "" && !s.Removed || s.Deleting }
@@ -79,7 +81,7 @@ func unfinished(st adminapi.Status) string {
 	case c.Objects == nil, c.MarkingBuckets > 0:
 		return "files are being counted"
 	case c.Objects.ToCode != adminapi.Tally{} && st.Usable.Free > 0, c.Objects.ToReplicate != adminapi.Tally{}:
-		return "files are being converted"
+		return converting
 	}
 	return ""
 }
@@ -87,6 +89,12 @@ func unfinished(st adminapi.Status) string {
 func waitsForUploads(st adminapi.Status) bool {
 	c := st.Coding
 	return c != nil && (c.Leaving != nil && len(c.Leaving.Uploads) > 0 || strings.Contains(fmt.Sprint(c.Waits), "upload"))
+}
+
+// waitsToCodeNewFiles reports whether the only work left is to code files that got copies because no group had room for them.
+func waitsToCodeNewFiles(st adminapi.Status) bool {
+	c := st.Coding
+	return unfinished(st) == converting && c.Objects.ToReplicate == adminapi.Tally{} && strings.Contains(fmt.Sprint(c.Waits), "room")
 }
 
 // progressOf returns a text that changes whenever work advances.
@@ -135,6 +143,10 @@ func (l *life) settle() *adminapi.Obstacle {
 			return obstacle
 		case obstacle != nil:
 			named = obstacle
+		case waitsToCodeNewFiles(st) && quiet > quietTime:
+			text := l.plainStatus()
+			l.expect(strings.Contains(text, "held up by the room on disk"), text, "the status does not say that files wait for room")
+			return nil
 		case waitsForUploads(st) && len(l.uploads) > 0:
 			text := l.plainStatus()
 			l.expect(strings.Contains(text, "upload"), text, "the status does not say that the move waits for uploads")
