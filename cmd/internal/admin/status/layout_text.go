@@ -16,25 +16,7 @@ import (
 
 // LayoutAdviceOf converts the masters' advice. st supplies the names and sizes of the disks.
 func LayoutAdviceOf(st adminapi.Status, a state.LayoutAdvice) adminapi.LayoutAdvice {
-	l := adminapi.LayoutAdvice{Present: ForecastOf(st, a.Present), Best: ForecastOf(st, a.Best), IsBetter: a.IsBetter}
-	// The masters know only the sizes of chains, so they count a converted object twice until its old chunks are freed.
-	if isRoomObstacle(l.Present.Obstacle) && conversionAdvances(st) {
-		l.Present.Obstacle = nil
-	}
-	return l
-}
-
-// conversionAdvances reports whether the cluster is leaving a code, and nothing else shows a lack of room or of copies.
-func conversionAdvances(st adminapi.Status) bool {
-	if st.Coding == nil || st.Coding.Leaving == nil {
-		return false
-	}
-	l := st.Coding.Leaving
-	isHeldUp := l.Room != nil || st.Full > 0 || len(l.Unreadable) > 0
-	lacksCopies := st.Below > 0 || st.Coding.Degraded > 0
-	hasWork := l.Versions.Objects > 0 || !l.OldChunksUntil.IsZero()
-	awaitsOperator := len(l.Uploads) > 0 || l.AwaitsLoss
-	return !isHeldUp && !lacksCopies && (hasWork || !awaitsOperator)
+	return adminapi.LayoutAdvice{Present: ForecastOf(st, a.Present), Best: ForecastOf(st, a.Best), IsBetter: a.IsBetter}
 }
 
 // ForecastOf converts a forecast of the masters.
