@@ -111,10 +111,10 @@ func (cl chainList) hasSiblingOn(c *Chain, id chain.StoreID) bool {
 	return slices.ContainsFunc(cl.siblings(c), func(s *Chain) bool { return s.HasMember(id) })
 }
 
-// isUnused reports whether a position's group has never taken a write, because one of its first members has not started. Its
-// positions wait for each other's lists, so one absent member would keep them pending indefinitely.
+// isUnused reports whether a chain is a position whose group has never taken a write, because one of its first members has not started.
+// Its positions wait for each other's lists, so one absent member would keep them pending indefinitely.
 func (cl chainList) isUnused(c *Chain) bool {
-	return slices.ContainsFunc(append(cl.siblings(c), c), func(s *Chain) bool { return s.Pending && !s.IsRebuilding() })
+	return slices.ContainsFunc(append(cl.siblings(c), c), (*Chain).IsNewPosition)
 }
 
 // canDecode reports whether a chain is a position whose group has K complete positions that serve.

@@ -50,6 +50,9 @@ func (c *Chain) IsRebuilding() bool {
 	return c.isCoded() && c.Pending && c.Next > afterFirstMember
 }
 
+// IsNewPosition reports whether a position still waits with its first member. Its group has then never taken a write.
+func (c *Chain) IsNewPosition() bool { return c.isCoded() && c.Pending && !c.IsRebuilding() }
+
 // planRebuilds plans at most one rebuild for each group, because it changes the epochs of all positions. The groups with the
 // fewest complete positions to spare choose their stores first.
 func (cp *copyPlanner) planRebuilds() {

@@ -1,11 +1,13 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"catena/chain"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 )
 
 func TestAChainHasStartedOnceAllMembersHaveRun(t *testing.T) {
@@ -30,4 +32,40 @@ func TestAChainHasStartedOnceAllMembersHaveRun(t *testing.T) {
 	require.Equal(t, map[chain.ChainID]bool{1: true, 3: true, 4: true}, s.st.Map().Started)
 	require.EqualValues(t, 1, s.cfg(1).Epoch.N)
 	require.Empty(t, Started(s.st, by))
+}
+
+// Disks that were lost while a new group started could not be replaced, although no shard had ever been written to them.
+func TestAGroupThatNeverTookAWriteNeedsNoStore(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := newSim(t, 4, 3)
+		s.useOneHost()
+		s.settleDown()
+		s.st.Feature = chain.FeatureRepair
+		require.NoError(t, s.try(Command{Coding: &SetCoding{Code: chain.Code{K: 2, M: 2}}}))
+		for s.st.CountChains(chain.KindCoded) == 0 {
+			require.NotZero(t, s.round(s.reports(), 100), dump(s.st))
+		}
+		stores := rapid.Permutation([]int{1, 2, 3, 4})
+		reported := stores.Draw(t, "order of reports")[:rapid.IntRange(0, 3).Draw(t, "reports")]
+		s.compared = map[holding]bool{}
+		for _, c := range s.st.chains().where((*Chain).isCoded) {
+			head := c.Config.Head()
+			s.compared[holding{c.Config.Chain, head}] = slices.Contains(reported, int(head.Store[0]))
+		}
+		s.applyAll(Started(s.st, s.confirm()))
+
+		lost := stores.Draw(t, "order of losses")[:rapid.IntRange(1, 3).Draw(t, "losses")]
+		for _, n := range lost {
+			s.set(n, Health{})
+		}
+		for _, n := range lost {
+			require.False(t, slices.ContainsFunc(s.st.OnlyOn(sid(n), s.confirm()), (*Chain).isCoded), "store %d is needed", n)
+			s.replace(n)
+			for range 3 { // no position can report before all disks are there
+				s.round(nil, 100)
+			}
+		}
+		s.settleDown()
+		require.Empty(t, s.pending())
+	})
 }

@@ -151,10 +151,17 @@ func WithoutGivenUpShards(st *master.Status) *master.Status {
 }
 
 // countIncompletePositions counts the incomplete positions that have had shards on a store. Those that were given up count apart.
+// A group with a new position has never had shards.
 func countIncompletePositions(st *master.Status, s *master.StoreStatus) (givenUp, awaited int) {
+	isEmpty := map[chain.ChainID]bool{}
+	for _, c := range st.Below {
+		if c.IsNewPosition() {
+			isEmpty[c.Config.Group()] = true
+		}
+	}
 	for _, c := range st.Below {
 		switch loss := st.Losses.Of(c.Config.Group()); {
-		case c.Config.Kind != chain.KindCoded || !c.KnowsStore(s.ID):
+		case c.Config.Kind != chain.KindCoded || !c.KnowsStore(s.ID) || isEmpty[c.Config.Group()]:
 		case loss != nil && slices.Contains(loss.Positions, c.Config.Chain):
 			givenUp++
 		default:
