@@ -186,6 +186,7 @@ func (l *layoutLife) apply(q LayoutQuery) {
 	if a.Present.Layout.Code.IsZero() && !a.Best.Layout.Code.IsZero() {
 		from = append(from, chain.Code{})
 	}
+	l.checkBeforeOldChunksAreFreed()
 	require.True(l.t, l.convert(from), "%v: the conversion does not end %s", l.history, l.describe())
 	l.check(l.world, a.Best)
 	for _, id := range q.Without {
@@ -194,6 +195,21 @@ func (l *layoutLife) apply(q LayoutQuery) {
 	}
 	again := l.advise(LayoutQuery{})
 	require.False(l.t, again.IsBetter && q.Survive == nil && len(q.Without) == 0, "%v: then %s is better", l.history, again.Best.Layout)
+}
+
+// checkBeforeOldChunksAreFreed rewrites the objects of the leaving codes in a copy of the world, and frees nothing.
+// The conversion is known to end, so the forecast must allow for that.
+func (l *layoutLife) checkBeforeOldChunksAreFreed() {
+	w := l.clone()
+	var size int64
+	for _, code := range w.st.Coding.Leaving {
+		for _, g := range w.groups(code) {
+			size += w.obs.Estimates[g[0].Config.Chain] * int64(code.K)
+		}
+	}
+	w.write(size, false)
+	o := newTrial(w.st, w.st, w.obs, false).forecast().Obstacle
+	require.True(l.t, o == nil || o.MayEndByConversion, "%v: %+v %s", l.history, o, w.describe())
 }
 
 // mostThatFits returns the most that any placement of a code, or of three copies, can hold on the disks of one host.

@@ -48,6 +48,7 @@ func (t trial) forecast() *LayoutForecast {
 	f := &LayoutForecast{Layout: t.st.LayoutSpec(), Survives: m.survival()}
 	if len(stuck) > 0 {
 		f.Obstacle = t.obstacle(m, stuck)
+		f.Obstacle.MayEndByConversion = f.Obstacle.isLackOfRoom() && t.mayEndByConversion()
 	}
 	if t.drains || t.converts {
 		t.drains, t.converts = false, false
@@ -57,6 +58,19 @@ func (t trial) forecast() *LayoutForecast {
 	f.Free = m.room()
 	f.Total, f.Unusable = stored+f.Free, m.unusable()
 	return f
+}
+
+func (o *Obstacle) isLackOfRoom() bool { return o.Kind == DiskTooSmall || o.Kind == NoRoom }
+
+// mayEndByConversion reports whether the trial begins nothing, and would end if the chains of other layouts were empty.
+func (t trial) mayEndByConversion() bool {
+	if t.drains || t.converts {
+		return false
+	}
+	hasCode := !t.st.LayoutSpec().Code.IsZero()
+	mayEmpty := func(c *Chain) bool { return t.isSource(c) || hasCode && c.Config.Kind == chain.KindData }
+	_, stuck := t.run(func(m *model) { m.scaleChains(mayEmpty, 0) })
+	return len(stuck) == 0
 }
 
 // unusable returns LayoutForecast.Unusable after a fill.

@@ -86,6 +86,7 @@ func (o *Operator) planMove(ctx context.Context, srv *Server, in adminapi.Layout
 	if err != nil {
 		return nil, advice, operatorError(err)
 	}
+	advice = status.AllowForConversion(m.st, advice)
 	m.from, m.to = advice.Present, advice.Best
 	m.isNeeded = advice.IsBetter || len(m.command.Remove) > 0 || in.Survive != nil && *in.Survive != m.from.Layout.DisksSurvived()
 	if !m.isNeeded {

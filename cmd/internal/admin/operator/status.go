@@ -55,9 +55,9 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	if st.Coding != nil {
 		out.Coding.Leaving = leavingOf(st.Coding.Settings, views)
 	}
-	status.AddCapacity(&out, st.Layout, views)
 	o.addCodedObjects(ctx, &out)
 	srv.askMarking(ctx, out.Coding, views)
+	status.AddCapacity(&out, st.Layout, views)
 	o.addMigrations(ctx, &out)
 	o.addUploads(ctx, &out)
 	o.addEvents(&out)

@@ -19,6 +19,31 @@ func LayoutAdviceOf(st adminapi.Status, a state.LayoutAdvice) adminapi.LayoutAdv
 	return adminapi.LayoutAdvice{Present: ForecastOf(st, a.Present), Best: ForecastOf(st, a.Best), IsBetter: a.IsBetter}
 }
 
+// AllowForConversion returns the advice without an obstacle that a conversion may end, while one advances. Nor is another
+// layout better then, because that obstacle may be the only reason.
+func AllowForConversion(st adminapi.Status, a state.LayoutAdvice) state.LayoutAdvice {
+	if o := a.Present.Obstacle; o == nil || !o.MayEndByConversion || !conversionAdvances(st) {
+		return a
+	}
+	a.Present.Obstacle, a.IsBetter = nil, false
+	if o := a.Best.Obstacle; o != nil && o.MayEndByConversion {
+		a.Best.Obstacle = nil
+	}
+	return a
+}
+
+// conversionAdvances reports whether a change of the layout is under way, and has not run out of room.
+func conversionAdvances(st adminapi.Status) bool {
+	c := st.Coding
+	switch {
+	case c == nil || st.Full > 0:
+		return false
+	case c.Leaving != nil:
+		return c.Leaving.Room == nil
+	}
+	return c.MarkingBuckets > 0 && len(c.Waits) == 0
+}
+
 // ForecastOf converts a forecast of the masters.
 func ForecastOf(st adminapi.Status, o state.LayoutForecast) adminapi.LayoutForecast {
 	out := adminapi.LayoutForecast{

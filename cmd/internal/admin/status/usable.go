@@ -15,7 +15,7 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 	if advice == nil {
 		return
 	}
-	l := LayoutAdviceOf(*st, *advice)
+	l := LayoutAdviceOf(*st, AllowForConversion(*st, *advice))
 	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
 	u.Copies = max(min(u.Copies, countUsable(st.Stores)), 1)
 	st.Layout, st.Usable = &l, u
