@@ -140,7 +140,7 @@ func (ex *explainer) waitReasonCoded(c *Chain) string {
 		return ""
 	case complete < k && works && !c.IsRebuilding():
 		return fmt.Sprintf("its store has had an I/O error, but serves; it is rebuilt once %d other positions of its group are complete", k)
-	case complete < k && !ex.st.losses().isGivenUp(c):
+	case complete < k && !ex.st.losses().isGivenUp(c) && !ex.st.chains().isUnused(c):
 		return fmt.Sprintf("only %d other positions of its group are complete, and %d are needed to read its objects. Bring back a lost store. "+
 			"If they are lost for good, so are these objects. %s", complete, k, acceptAdvice)
 	case works && unsound != "" && ex.chooser.rebuildTarget(v) == nil:

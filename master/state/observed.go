@@ -279,7 +279,7 @@ func (st *State) Refusing(full func(chain.StoreID) bool) (out []*Chain) {
 // not even on a store that is down, may be better.
 func (st *State) OnlyOn(id chain.StoreID, by Confirm) (out []*Chain) {
 	for _, c := range st.Chains {
-		if st.chains().isUnused(c) || st.chains().canDecodeWithout(c, id, by) {
+		if st.chains().canDecodeWithout(c, id, by) || st.chains().isUnused(c) {
 			continue
 		}
 		filled := c.filledReplicas()

@@ -20,21 +20,11 @@ type MarkStarted struct {
 
 // Started returns the command that marks the chains whose members have all persisted an epoch; nil if there is none. A position
 // must report its newest epoch: only the head compares its shards, and it may not have been the head in an earlier one.
-//
-// The first members of a group are marked only when the whole group is ready. So the state shows that a group has never taken
-// a write for as long as one of them is left, even if others are lost and rebuilt.
 func Started(st *State, by Confirm) []Command {
-	isReady := func(c *Chain) bool {
-		hasNotRun := func(r chain.ReplicaID) bool { return by.Installed(c.Config.Chain, r).IsZero() }
-		return !slices.ContainsFunc(c.Config.Serving, hasNotRun) && (!c.isCoded() || by.confirms(c))
-	}
-	isAwaited := func(c *Chain) bool { return c.Pending && !isReady(c) }
 	var mark MarkStarted
 	for _, c := range st.Chains {
-		if c.Started || !isReady(c) {
-			continue
-		}
-		if c.IsNewPosition() && slices.ContainsFunc(st.Siblings(c), isAwaited) {
+		hasNotRun := func(r chain.ReplicaID) bool { return by.Installed(c.Config.Chain, r).IsZero() }
+		if c.Started || slices.ContainsFunc(c.Config.Serving, hasNotRun) || c.isCoded() && !by.confirms(c) {
 			continue
 		}
 		mark.Chains = append(mark.Chains, c.Config.Chain)
