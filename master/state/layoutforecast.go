@@ -52,8 +52,8 @@ type Obstacle struct {
 	Needs int64         `json:"needs,omitempty"`
 	// Reason is the planner's account of the first chain that waits.
 	Reason string `json:"reason,omitempty"`
-	// MayEndByConversion is set if a conversion that is under way may end the obstacle. The masters know only the sizes of
-	// chains. So they do not see a conversion of copies, and they count a converted object twice until its old chunks are freed.
+	// MayEndByConversion is set if a conversion might end the obstacle, whether or not one runs. The masters know only the sizes
+	// of chains. So they do not see a conversion of copies, and they count a converted object twice until its old chunks are freed.
 	MayEndByConversion bool `json:"may_end_by_conversion,omitempty"`
 }
 

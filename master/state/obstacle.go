@@ -62,7 +62,8 @@ func (t trial) forecast() *LayoutForecast {
 
 func (o *Obstacle) isLackOfRoom() bool { return o.Kind == DiskTooSmall || o.Kind == NoRoom }
 
-// mayEndByConversion reports whether the trial begins nothing, and would end if the chains of other layouts were empty.
+// mayEndByConversion reports whether the trial starts no drain or conversion, and would end if all that a conversion can empty were
+// empty. That is the most that one can achieve, because it ignores the room for the converted objects.
 func (t trial) mayEndByConversion() bool {
 	if t.drains || t.converts {
 		return false

@@ -86,7 +86,9 @@ func (o *Operator) planMove(ctx context.Context, srv *Server, in adminapi.Layout
 	if err != nil {
 		return nil, advice, operatorError(err)
 	}
-	advice = status.AllowForConversion(m.st, advice)
+	if len(in.Without) == 0 && in.Survive == nil { // the operator has asked for nothing but the best layout
+		advice = status.AllowForConversion(m.st, advice)
+	}
 	m.from, m.to = advice.Present, advice.Best
 	m.isNeeded = advice.IsBetter || len(m.command.Remove) > 0 || in.Survive != nil && *in.Survive != m.from.Layout.DisksSurvived()
 	if !m.isNeeded {

@@ -19,10 +19,10 @@ func LayoutAdviceOf(st adminapi.Status, a state.LayoutAdvice) adminapi.LayoutAdv
 	return adminapi.LayoutAdvice{Present: ForecastOf(st, a.Present), Best: ForecastOf(st, a.Best), IsBetter: a.IsBetter}
 }
 
-// AllowForConversion returns the advice without an obstacle that a conversion may end, while one advances. Nor is another
-// layout better then, because that obstacle may be the only reason.
+// AllowForConversion returns the advice without an obstacle that a conversion may end, while that is the only work.
+// Nor is another layout better then, because that obstacle may be the only reason.
 func AllowForConversion(st adminapi.Status, a state.LayoutAdvice) state.LayoutAdvice {
-	if o := a.Present.Obstacle; o == nil || !o.MayEndByConversion || !conversionAdvances(st) {
+	if o := a.Present.Obstacle; o == nil || !o.MayEndByConversion || !isOnlyConverting(st) {
 		return a
 	}
 	a.Present.Obstacle, a.IsBetter = nil, false
@@ -32,11 +32,11 @@ func AllowForConversion(st adminapi.Status, a state.LayoutAdvice) state.LayoutAd
 	return a
 }
 
-// conversionAdvances reports whether a change of the layout is under way, and has not run out of room.
-func conversionAdvances(st adminapi.Status) bool {
+// isOnlyConverting reports whether a change of the layout is under way and has not run out of room, and no repair needs any.
+func isOnlyConverting(st adminapi.Status) bool {
 	c := st.Coding
 	switch {
-	case c == nil || st.Full > 0:
+	case c == nil || st.Full > 0 || lacksRedundancy(st) || hasDiskAway(st):
 		return false
 	case c.Leaving != nil:
 		return c.Leaving.Room == nil

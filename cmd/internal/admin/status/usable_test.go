@@ -25,23 +25,37 @@ func TestUsableFollowsTheClassOfNewObjects(t *testing.T) {
 
 // During a conversion that had room, the status asked for a larger disk.
 func TestAnObstacleIsNamedUnlessAConversionMayEndIt(t *testing.T) {
-	for name, test := range map[string]struct {
-		coding             adminapi.Coding
-		full               int
-		isCertain, isNamed bool
-	}{
-		"a code is being left":     {coding: adminapi.Coding{Leaving: &adminapi.Leaving{}}},
-		"copies are being coded":   {coding: adminapi.Coding{MarkingBuckets: 1}},
-		"nothing is converted":     {isNamed: true},
-		"the code waits for room":  {coding: adminapi.Coding{Leaving: &adminapi.Leaving{Room: &adminapi.LackOfRoom{}}}, isNamed: true},
-		"the copies wait for room": {coding: adminapi.Coding{MarkingBuckets: 1, Waits: []string{"the room"}}, isNamed: true},
-		"a disk is full":           {coding: adminapi.Coding{MarkingBuckets: 1}, full: 1, isNamed: true},
-		"other work lacks room":    {coding: adminapi.Coding{MarkingBuckets: 1}, isCertain: true, isNamed: true},
+	isNamed := func(st adminapi.Status, mayEnd bool) bool {
+		f := state.LayoutForecast{Obstacle: &state.Obstacle{Kind: state.NoRoom, MayEndByConversion: mayEnd}}
+		got := AllowForConversion(st, state.LayoutAdvice{Present: f, Best: f, IsBetter: true})
+		require.Equal(t, got.Present.Obstacle, got.Best.Obstacle)
+		require.Equal(t, got.Present.Obstacle != nil, got.IsBetter)
+		return got.IsBetter
+	}
+	converting := func() adminapi.Status {
+		w := newServer(4)
+		w.code(2, 2)
+		st := w.status()
+		st.Coding.Leaving = &adminapi.Leaving{}
+		return st
+	}
+	require.False(t, isNamed(converting(), true))
+	require.True(t, isNamed(converting(), false))
+	marking := converting()
+	marking.Coding.Leaving, marking.Coding.MarkingBuckets = nil, 1
+	require.False(t, isNamed(marking, true))
+	marking.Coding.Waits = []string{"the room on a disk"}
+	require.True(t, isNamed(marking, true))
+
+	for name, disturb := range map[string]func(*adminapi.Status){
+		"nothing is converted": func(st *adminapi.Status) { st.Coding.Leaving = nil },
+		"it waits for room":    func(st *adminapi.Status) { st.Coding.Leaving.Room = &adminapi.LackOfRoom{Store: st.Stores[0].ID} },
+		"a disk is full":       func(st *adminapi.Status) { st.Full = 1 },
+		"a disk is away":       func(st *adminapi.Status) { st.Stores[0].State = "absent" },
+		"a repair needs room":  func(st *adminapi.Status) { st.Coding.Degraded, st.Coding.ChunksBelow = 1, 1 },
 	} {
-		f := state.LayoutForecast{Obstacle: &state.Obstacle{Kind: state.NoRoom, MayEndByConversion: !test.isCertain}}
-		got := AllowForConversion(adminapi.Status{Coding: &test.coding, Full: test.full}, state.LayoutAdvice{Present: f, Best: f, IsBetter: true})
-		require.Equal(t, test.isNamed, got.Present.Obstacle != nil, name)
-		require.Equal(t, test.isNamed, got.Best.Obstacle != nil, name)
-		require.Equal(t, test.isNamed, got.IsBetter, name)
+		st := converting()
+		disturb(&st)
+		require.True(t, isNamed(st, true), name)
 	}
 }
