@@ -28,6 +28,8 @@ type fileSystem struct {
 	slack int64
 	// keptForIndex is the free space that chunks leave on an SSD.
 	keptForIndex int64
+	// isConverting is set while the writer is a conversion.
+	isConverting bool
 	// device is Health.Device.
 	device string
 }
@@ -37,10 +39,20 @@ func (f *fileSystem) writable() int64 { return f.free - f.slack }
 
 // roomFor returns the space that the shards of a code can take, or copies if it is zero.
 func (f *fileSystem) roomFor(code chain.Code) int64 {
-	if code.IsZero() {
-		return f.writable() - f.keptForIndex
+	kept := f.keptForIndex
+	if f.isConverting {
+		kept += f.keptForClients()
 	}
-	return f.writable() - max(f.keptForIndex, chain.KeptFromShards(f.capacity))
+	if !code.IsZero() {
+		kept = max(kept, chain.KeptFromShards(f.capacity))
+	}
+	return f.writable() - kept
+}
+
+// keptForClients returns the free space below which a conversion pauses. It is twice store.HeadroomFor.
+func (f *fileSystem) keptForClients() int64 {
+	const least, most = 128 << 20, 128 << 30
+	return min(max(f.capacity/32, least), most)
 }
 
 // model is a simulation in which time has passed: no store is awaited any more, and replicas that have left their chains are gone.
@@ -217,15 +229,6 @@ func (t chunkTarget) isFull() bool {
 	return slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.roomFor(code) <= 0 })
 }
 
-// maxHeadroom is the most that a conversion leaves to clients on one store.
-const maxHeadroom = 128 << 30
-
-// hasHeadroom reports whether a conversion can begin to write to the target. It takes space before it frees any, and leaves
-// a thirty-second of each store to clients.
-func (t chunkTarget) hasHeadroom() bool {
-	return !slices.ContainsFunc(t.spaces, func(f *fileSystem) bool { return f.free < min(f.capacity/32, maxHeadroom) })
-}
-
 // chunkTargets returns the groups of a code that take chunks, or the data chains if it is zero.
 func (m *model) chunkTargets(code chain.Code) (out []chunkTarget) {
 	for _, c := range m.st.Chains {
@@ -357,8 +360,16 @@ func (m *model) scaleChains(match func(*Chain) bool, factor float64) {
 }
 
 // canBeginConversion reports whether the chains that match are empty, or their first objects have a place.
+// A conversion takes space before it frees any.
 func (m *model) canBeginConversion(isSource func(*Chain) bool) bool {
-	return m.storedBytes(isSource) == 0 || slices.ContainsFunc(m.chunkTargets(m.st.LayoutSpec().Code), chunkTarget.hasHeadroom)
+	return m.storedBytes(isSource) == 0 || len(m.chunkTargets(m.st.LayoutSpec().Code)) > 0
+}
+
+// setConverting chooses whether a conversion or a client writes from now on.
+func (m *model) setConverting(isConverting bool) {
+	for _, f := range m.spaces {
+		f.isConverting = isConverting
+	}
 }
 
 // convert rewrites the objects of the chains that match in the default layout, and retires the codes that are being left.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"catena/chain"
+	"catena/objectd/store"
 
 	"github.com/stretchr/testify/require"
 )
@@ -318,4 +319,22 @@ func TestAConversionThatHasNoRoomToBeginCannotEnd(t *testing.T) {
 	o := l.advise(LayoutQuery{Survive: new(1)}).Best.Obstacle
 	require.Equal(t, NoRoom, o.Kind)
 	require.InEpsilon(t, 2<<40/100*96, o.Has, 0.03)
+}
+
+// A conversion was accepted that had to pause shortly before its end, because it leaves some space to clients.
+func TestAnAcceptedConversionLeavesTheHeadroomFree(t *testing.T) {
+	const segment = 64 << 20
+	for _, size := range []int64{1 << 30, 2 << 30, 8 << 30, 1 << 40} {
+		l := &layoutLife{world: newWorld(t, rand.New(rand.NewPCG(1, 1)), slices.Repeat([]worldDisk{{size: size}}, 3))}
+		l.apply(LayoutQuery{Survive: new(1)})
+		require.Equal(t, code21, l.st.LayoutSpec().Code)
+		var stored, accepted int64
+		for l.advise(LayoutQuery{Without: []chain.StoreID{diskID(1)}}).Best.Obstacle == nil {
+			accepted = stored
+			stored += l.write(size/50, false)
+		}
+		free := size - storeSlack - accepted // each of the two other disks gets a copy
+		require.GreaterOrEqual(t, free, 2*store.HeadroomFor(size, segment), size)
+		require.Less(t, free, 2*store.HeadroomFor(size, segment)+size/6, size)
+	}
 }

@@ -113,6 +113,8 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 		}
 	}
 	m.rest()
+	m.setConverting(true)
+	defer m.setConverting(false)
 	if t.converts && !m.canBeginConversion(t.isSource) {
 		return m, m.st.chains().where(t.isSource)
 	}
