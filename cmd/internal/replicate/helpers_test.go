@@ -26,7 +26,6 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"catena/chain"
@@ -485,7 +484,13 @@ func (w *world) requireEqual() {
 func (w *world) awaitEqual() {
 	w.t.Helper()
 	want := w.from.describe(w.kind)
-	require.EventuallyWithT(w.t, func(t *assert.CollectT) { assert.Equal(t, want, w.to().describe(w.kind)) }, patience, 50*time.Millisecond)
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		got := w.to().describe(w.kind)
+		if slices.Equal(want, got) {
+			break
+		}
+		require.True(w.t, time.Now().Before(end), "source %q\ntarget %q\n%+v", want, got, w.status())
+	}
 	w.awaitComplete()
 }
 

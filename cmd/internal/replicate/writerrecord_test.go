@@ -217,6 +217,25 @@ func TestSeveralGatewaysAreOneWriter(t *testing.T) {
 	})
 }
 
+// One gateway took a new target over again while the record of another was on its way. That record then seemed to be another site's.
+func TestGatewaysThatTakeOverTogetherHoldNothing(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		w.startGateway(nil)
+		w.startGateway(nil)
+		w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+			if isRecordWrite(r) {
+				time.Sleep(1500 * time.Millisecond) // the other gateways learn of a replication within a second
+			}
+			next.ServeHTTP(out, r)
+		})
+		w.from.do("PUT k", "v")
+		require.Empty(t, w.add(rule.Rule{}).HeldReason)
+		w.heal()
+		w.requireEqual()
+		w.awaitRest()
+	})
+}
+
 func TestATargetThatLosesItsRecordIsCompared(t *testing.T) {
 	t.Parallel()
 	losses := map[string]func(w *world, earlier http.Header){

@@ -103,8 +103,9 @@ func (s *State) check(r Record) Verdict {
 }
 
 // TakeOver makes the site a new writer, so that its own snapshots and all earlier writers find another one.
+// It keeps Sent, because the record of another gateway's take-over may still be on its way.
 func (s *State) TakeOver(writer string) {
-	*s = State{Writer: writer, AdvancedAt: s.AdvancedAt, BudgetUsedUntil: s.BudgetUsedUntil}
+	*s = State{Writer: writer, Sent: s.Sent, AdvancedAt: s.AdvancedAt, BudgetUsedUntil: s.BudgetUsedUntil}
 }
 
 // Pace bounds how often a position advances. S3 services bill each write, keep each version, or allow one write a second to a name.
