@@ -2,6 +2,7 @@ package replicate_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -142,6 +143,34 @@ func TestALateWriteBringsNothingBack(t *testing.T) {
 		w.requireEqual()
 		deliver()
 		w.awaitEqual() // no comparison removes a key
+	})
+}
+
+// A recheck was dropped if it could not read the key here.
+func TestALateWriteIsUndoneAfterTheSourceWasUnreadable(t *testing.T) {
+	longtest.Skip(t)
+	eachKind(t, func(t *testing.T, w *world) {
+		var isUnreadable atomic.Bool
+		w.stop()
+		w.from.memory.OnQuery = func(q tablet.Query) error {
+			if _, isListing := q.Ask.(tablet.AskVersions); isListing && isUnreadable.Load() {
+				return errors.New("injected")
+			}
+			return nil
+		}
+		w.restart(rarely)
+		w.add(rule.Rule{Deletes: true})
+		w.awaitComplete()
+		await := w.delayOnce(func(r *http.Request, _ []byte) bool { return isPut(r) })
+		w.from.do("PUT k", "purged")
+		deliver := await()
+		w.from.do("DELETE k", "")
+		w.requireEqual()
+		isUnreadable.Store(true)
+		deliver()
+		time.Sleep(32 * time.Second) // the last recheck becomes due
+		isUnreadable.Store(false)
+		w.awaitEqual()
 	})
 }
 

@@ -124,8 +124,7 @@ func (w *watcher) recheckKeys(ctx context.Context) {
 	now := time.Now()
 	for _, t := range w.dueRechecks(now) {
 		g.Go(func() error {
-			isReady := w.isKeyIdle(ctx, t.Key) && w.ensureTarget(ctx, 2*w.service.cfg.CheckEvery) == nil // in this order, a failed key costs no request
-			if !isReady || errors.Is(w.sync(ctx, t, trigger{}), errMayNotSend) {                         // other failures schedule a check themselves
+			if !w.recheckKey(ctx, t) {
 				w.addRecheck(t, 3*w.service.cfg.CheckEvery)
 			}
 			w.finishRecheck(t.Key, now)
@@ -133,6 +132,15 @@ func (w *watcher) recheckKeys(ctx context.Context) {
 		})
 	}
 	_ = g.Wait() // no task fails
+}
+
+// recheckKey syncs a key, and reports whether another attempt would be of no use.
+func (w *watcher) recheckKey(ctx context.Context, t remote.Task) bool {
+	if !w.isKeyIdle(ctx, t.Key) || w.ensureTarget(ctx, 2*w.service.cfg.CheckEvery) != nil { // in this order, a failed key costs no request
+		return false
+	}
+	err := w.sync(ctx, t, trigger{})
+	return err == nil || isPermanent(err) || errors.Is(err, local.ErrGone)
 }
 
 // isKeyIdle reports whether a key is known to have no change row, so that the pump is not working on it.
