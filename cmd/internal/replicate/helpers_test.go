@@ -53,9 +53,15 @@ const (
 	patience   = 2 * time.Minute
 )
 
-// TestMain runs many tests at once, because they spend their time waiting for timers.
+// TestMain runs many tests at once, because they spend their time waiting for timers. The race detector runs with -short on
+// one processor, which the timers of that many would keep busy.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "32"); err != nil {
+	flag.Parse()
+	atOnce := "32"
+	if testing.Short() {
+		atOnce = "8"
+	}
+	if err := flag.Set("test.parallel", atOnce); err != nil {
 		panic(err)
 	}
 	m.Run()
