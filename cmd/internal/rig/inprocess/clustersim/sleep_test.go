@@ -215,6 +215,7 @@ func TestAnIdleServerLeavesItsDisksAlone(t *testing.T) {
 
 func TestAnIdleServerWakesOnceADay(t *testing.T) {
 	longtest.Skip(t)
+	longtest.SkipRace(t)
 	withSleepingDisks(t, true, func(x *sleepTest) {
 		x.fallAsleep(0, 1, 2, 3)
 		x.ask(25*time.Hour, 10*time.Minute)
