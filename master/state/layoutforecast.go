@@ -40,7 +40,7 @@ const (
 	NoRoom ObstacleKind = "no_room"
 	// DiskAway means that the work needs Store, which does not serve, or another disk in its place.
 	DiskAway ObstacleKind = "disk_away"
-	// NoPlace means that the stores with room are in the wrong failure domains. Reason says more.
+	// NoPlace means that the stores with room are in the wrong failure domains, or too few. Reason says more.
 	NoPlace ObstacleKind = "no_place"
 )
 

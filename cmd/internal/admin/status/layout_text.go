@@ -83,6 +83,10 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 	default:
 		out.Cause = "The disks with room cannot take the missing copies without putting too many on one host."
 		out.Remedy = "Add a disk to the host that lacks one, or add a host."
+		if len(st.Nodes) <= 1 { // only room can be lacking, even without any files
+			out.Cause = fmt.Sprintf("With %s, the files need more disks that are large enough.", l)
+			out.Remedy = "Add a larger disk with `catena store add NEW_DIR`, or see what `catena layout --survive` offers."
+		}
 	}
 	return out
 }

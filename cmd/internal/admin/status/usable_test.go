@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,5 +58,14 @@ func TestAnObstacleIsNamedUnlessAConversionMayEndIt(t *testing.T) {
 		st := converting()
 		disturb(&st)
 		require.True(t, isNamed(st, true), name)
+	}
+}
+
+// A single server with two small disks was told to add a host.
+func TestOnlyAClusterLacksAHost(t *testing.T) {
+	f := state.LayoutForecast{Layout: state.LayoutSpec{Factor: 3}, Obstacle: &state.Obstacle{Kind: state.NoPlace}}
+	for nodes := range 3 {
+		o := ForecastOf(adminapi.Status{Nodes: make([]adminapi.Node, nodes)}, f).Obstacle
+		require.Equal(t, nodes > 1, strings.Contains(o.Cause+o.Remedy, "host"), o)
 	}
 }

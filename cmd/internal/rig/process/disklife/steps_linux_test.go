@@ -205,8 +205,10 @@ func (l *life) protect(losses int) {
 }
 
 // surelyFits reports whether all of this many disks work, and the smallest possible one holds all files twice.
+// An SSD below 1 GiB may hold none, because it keeps 256 MiB for the index.
 func (l *life) surelyFits(disks int) bool {
-	return disks > 0 && slices.Equal(l.disks, l.working()) && l.size() < 64<<20 && len(l.uploads) < 4
+	hasSmallSSD := slices.ContainsFunc(l.disks, func(d *disk) bool { return d.class == "ssd" && d.mib < 1024 })
+	return disks > 0 && !hasSmallSSD && slices.Equal(l.disks, l.working()) && l.size() < 64<<20 && len(l.uploads) < 4
 }
 
 func (l *life) applyAdvice() {
