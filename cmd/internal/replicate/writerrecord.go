@@ -208,7 +208,10 @@ func (c *copier) readWriterRecords(ctx context.Context, prefixes []string) (seen
 // needsSearchInPlaceOfRecord reports whether the target is a Catena without this site's writer record, as in release 0.4. Its copies
 // have their dates from here, so one search for newer copies after each start protects them as the record would.
 func (c *copier) needsSearchInPlaceOfRecord(seen writerReading) bool {
-	hasOwn := slices.ContainsFunc(seen.records, func(r writer.Record) bool { return r.Writer == seen.state.Writer })
+	isOwn := func(r writer.Record) bool {
+		return r.Writer == seen.state.Writer || slices.Contains(seen.state.Sent, r.Token) // gateways may take over at the same time
+	}
+	hasOwn := slices.ContainsFunc(seen.records, isOwn)
 	return c.Target.IsCatena && (seen.verdict == writer.NoRecordYet || !hasOwn && !c.hasTakenOver.Load())
 }
 
