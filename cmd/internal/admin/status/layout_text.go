@@ -32,16 +32,23 @@ func AllowForConversion(st adminapi.Status, a state.LayoutAdvice) state.LayoutAd
 	return a
 }
 
-// isOnlyConverting reports whether a change of the layout is under way and has not run out of room, and no repair needs any.
+// isOnlyConverting reports whether a change of the layout advances by itself, and no repair needs room.
 func isOnlyConverting(st adminapi.Status) bool {
 	c := st.Coding
 	switch {
 	case c == nil || st.Full > 0 || lacksRedundancy(st) || hasDiskAway(st):
 		return false
 	case c.Leaving != nil:
-		return c.Leaving.Room == nil
+		return c.Leaving.Room == nil && !awaitsOnlyOperator(c.Leaving)
 	}
 	return c.MarkingBuckets > 0 && len(c.Waits) == 0
+}
+
+// awaitsOnlyOperator reports whether a conversion has done all that it can do alone, and still cannot end. It frees no more room then.
+func awaitsOnlyOperator(l *adminapi.Leaving) bool {
+	hasWork := l.Versions.Objects > int64(len(l.Unreadable)) || !l.OldChunksUntil.IsZero()
+	isHeld := len(l.Uploads) > 0 || l.AwaitsLoss || len(l.Unreadable) > 0
+	return isHeld && !hasWork
 }
 
 // ForecastOf converts a forecast of the masters.

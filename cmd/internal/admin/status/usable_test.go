@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -58,6 +59,21 @@ func TestAnObstacleIsNamedUnlessAConversionMayEndIt(t *testing.T) {
 		st := converting()
 		disturb(&st)
 		require.True(t, isNamed(st, true), name)
+	}
+
+	for name, held := range map[string]adminapi.Leaving{
+		"uploads":           {Uploads: []adminapi.OpenUploads{{Bucket: "b", Count: 1}}},
+		"a loss":            {AwaitsLoss: true},
+		"a failing version": {Unreadable: []adminapi.UnconvertedVersion{{}}, Versions: adminapi.Tally{Objects: 1}},
+	} {
+		st := converting()
+		st.Coding.Leaving = &held
+		require.True(t, isNamed(st, true), "it waits only for %s", name)
+		held.OldChunksUntil = time.Unix(1, 0)
+		require.False(t, isNamed(st, true), "it frees old chunks beside %s", name)
+		held.OldChunksUntil = time.Time{}
+		held.Versions.Objects++
+		require.False(t, isNamed(st, true), "it converts beside %s", name)
 	}
 }
 
