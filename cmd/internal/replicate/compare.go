@@ -339,7 +339,7 @@ func (w *comparisonStep) inspectAndPrune(ctx context.Context) error {
 			}
 			// A key with a pending row is not queued. But that row may have been copied before the target lost the key, so check again.
 			if f.difference != "" && f.state == keyPending && w.from.ResyncReason != "" && w.hasRoomForPrecaution() {
-				w.addRecheck(remote.Task{Key: key}, w.service.cfg.CheckEvery/5)
+				w.addRecheck(remote.Task{Key: key}, w.rulesVersion, w.service.cfg.CheckEvery/5)
 			}
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -174,6 +174,40 @@ func TestALateWriteIsUndoneAfterTheSourceWasUnreadable(t *testing.T) {
 	})
 }
 
+// A recheck that failed just after a change of the rules kept its version ids, and then deleted the last copy of its key.
+func TestNewRulesCopyNoEarlierDeletionThroughARecheck(t *testing.T) {
+	longtest.Skip(t)
+	eachKind(t, func(t *testing.T, w *world) {
+		var mustStall, hasStalled atomic.Bool
+		release := make(chan struct{})
+		w.stop()
+		w.from.memory.OnQuery = func(q tablet.Query) error {
+			if ask, isListing := q.Ask.(tablet.AskVersions); isListing && ask.Prefix == "k" && mustStall.Load() && !hasStalled.Swap(true) {
+				<-release
+				return errors.New("injected")
+			}
+			return nil
+		}
+		w.restart(rarely)
+		w.add(rule.Rule{})
+		w.awaitComplete()
+		await := w.delayOnce(func(r *http.Request, _ []byte) bool { return isPut(r) })
+		w.from.do("PUT k", "kept")
+		await()
+		w.requireEqual()
+		w.from.do("DELETE k", "")
+		w.awaitComplete()
+		time.Sleep(12 * time.Second) // only the last recheck is left to read the key
+		mustStall.Store(true)
+		require.Eventually(t, hasStalled.Load, time.Minute, 10*time.Millisecond)
+		w.add(rule.Rule{Deletes: true})
+		time.Sleep(2 * time.Second) // the copier is replaced
+		close(release)
+		time.Sleep(8 * time.Second) // the recheck is repeated
+		require.Equal(t, []string{"k"}, w.to().keys())
+	})
+}
+
 func TestALateWriteOfACrashedGatewayBringsNothingBack(t *testing.T) {
 	eachKind(t, func(t *testing.T, w *world) {
 		w.add(rule.Rule{Deletes: true})

@@ -48,6 +48,8 @@ type copier struct {
 	storedReplication
 	*keyTracker
 	service *Service
+	// rulesVersion is keyTracker.ruleChanges at the copier's start.
+	rulesVersion int
 	// recoveryID is the result of Config.RecoveryID at the copier's start.
 	recoveryID string
 	// mayWriteWriterRecords is set if the feature level allowed writer records at the copier's start. Release 0.4 would mistake one
@@ -99,9 +101,9 @@ func (s *Service) startCopier(r storedReplication, recoveryID string, previous *
 		source: s.bucketOf(&r.Replication), checking: make(chan struct{}, 1), gate: writeGate{checking: make(chan struct{}, 1)}, ineffectiveSends: sendCounts{},
 	}
 	if previous != nil && previous.Created.Equal(r.Created) && previous.recoveryID == recoveryID {
-		c.keyTracker = previous.keyTracker
+		c.keyTracker, c.rulesVersion = previous.keyTracker, previous.rulesVersion
 		if !isSameJSON(previous.Rules, r.Rules) {
-			c.forgetRecheckIDs()
+			c.rulesVersion = c.forgetRecheckIDs()
 		}
 	}
 	c.ctx, c.stop = context.WithCancel(s.ctx)
@@ -354,16 +356,16 @@ func (c *copier) sync(ctx context.Context, t remote.Task, why trigger) error {
 	c.countCopied(work)
 	every := c.service.cfg.CheckEvery
 	if t.IsInherited && c.hasRoomForPrecaution() { // the gateway that had the key before may still have a request in flight
-		c.addRecheck(t, 3*every, 30*every)
+		c.addRecheck(t, c.rulesVersion, 3*every, 30*every)
 	}
 	switch {
 	case isPermanent(err):
 	case err != nil && !errors.Is(err, local.ErrGone): // a request that has timed out may still land
-		c.addRecheck(t, 3*every, 30*every)
+		c.addRecheck(t, c.rulesVersion, 3*every, 30*every)
 	case work.HasWritten:
 		// Another gateway may have sent a newer state, which this write has then replaced.
 		if now, err := c.versions(ctx, t.Key); err != nil || !slices.EqualFunc(now, t.Versions, isSameVersion) {
-			c.addRecheck(t, every/5)
+			c.addRecheck(t, c.rulesVersion, every/5)
 		}
 	}
 	return err

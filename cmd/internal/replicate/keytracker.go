@@ -43,6 +43,8 @@ type keyTracker struct {
 	// lockedKeys has a channel for each key that is being written. It is closed afterwards.
 	lockedKeys map[string]chan struct{}
 	rechecks   map[string]*recheck
+	// ruleChanges counts the calls of forgetRecheckIDs.
+	ruleChanges int
 	// successes counts the keys that were copied.
 	successes uint64
 	// failedKeys has the keys whose rows this gateway has set aside.
@@ -92,14 +94,18 @@ func (l *keyTracker) lockKey(ctx context.Context, key string) (unlock func(), er
 	}
 }
 
-// addRecheck schedules the key of a task to be synced again after each of the delays.
-func (l *keyTracker) addRecheck(t remote.Task, delays ...time.Duration) {
+// addRecheck schedules the key of a task to be synced again after each of the delays. rulesVersion is that of the caller's
+// copier, whose requests may end after the rules have changed.
+func (l *keyTracker) addRecheck(t remote.Task, rulesVersion int, delays ...time.Duration) {
 	ids := slices.Clone(t.Removed)
 	for _, v := range t.Versions {
 		ids = append(ids, v.ID)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if rulesVersion != l.ruleChanges {
+		ids = nil // see forgetRecheckIDs
+	}
 	d := l.rechecks[t.Key]
 	if d == nil && len(l.rechecks) >= maxRechecks {
 		l.wantsComparison = true
@@ -125,13 +131,15 @@ func (l *keyTracker) addRecheck(t remote.Task, delays ...time.Duration) {
 }
 
 // forgetRecheckIDs is called when the rules change. Otherwise rules that copy deletions would apply to those from before the
-// change.
-func (l *keyTracker) forgetRecheckIDs() {
+// change. It returns the version of the new rules.
+func (l *keyTracker) forgetRecheckIDs() (rulesVersion int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, d := range l.rechecks {
 		d.ids = nil
 	}
+	l.ruleChanges++
+	return l.ruleChanges
 }
 
 // hasRoomForPrecaution reports whether there is room to recheck a key whose request has not failed. Such keys may fill only half of

@@ -125,7 +125,7 @@ func (w *watcher) recheckKeys(ctx context.Context) {
 	for _, t := range w.dueRechecks(now) {
 		g.Go(func() error {
 			if !w.recheckKey(ctx, t) {
-				w.addRecheck(t, 3*w.service.cfg.CheckEvery)
+				w.addRecheck(t, w.rulesVersion, 3*w.service.cfg.CheckEvery)
 			}
 			w.finishRecheck(t.Key, now)
 			return nil
