@@ -154,6 +154,8 @@ func (ex *explainer) waitReasonCoded(c *Chain) string {
 	case ex.chooser.rebuildTarget(v) == nil:
 		return cmp.Or(v.whyCrowded(ex.chooser.rebuildCandidates(v)),
 			"its shards need a store with room and without another position of its group: bring back or replace the lost store, or add one")
+	case ex.members.awaitsLostSiblings(c):
+		return "its group has no objects yet; it is rebuilt after the other lost positions"
 	}
 	return fmt.Sprintf("its store is absent without an I/O error; after %d s its shards are decoded elsewhere", ex.obs.Limits.ReplaceAfter/chain.Second)
 }

@@ -153,6 +153,13 @@ func (ms *memberStatus) completeSiblings(c *Chain) (n int) {
 	return n
 }
 
+// awaitsLostSiblings reports whether a chain is a new position with a sibling that has started and is down. The new one is
+// rebuilt last, because nothing else shows that those siblings have no shards.
+func (ms *memberStatus) awaitsLostSiblings(c *Chain) bool {
+	isStartedAndDown := func(s *Chain) bool { return !s.Pending && !ms.hasWorkingMember(s) }
+	return c.IsNewPosition() && slices.ContainsFunc(ms.st.Siblings(c), isStartedAndDown)
+}
+
 // whyUnsound returns why an empty member should replace one that works, or "" if it should not. A damaged member stays until
 // K siblings are intact, because damaged siblings may be unable to restore its shards.
 func (ms *memberStatus) whyUnsound(c *Chain, r chain.ReplicaID) string {

@@ -105,12 +105,11 @@ func (cp *copyPlanner) planRebuild(c *chainView, s *storeView, why string) {
 // shards, the position keeps it unless the siblings can replace them.
 func (cp *copyPlanner) whyRebuild(c *Chain) string {
 	r := c.Config.Head()
-	isStartedAndDown := func(s *Chain) bool { return !s.Pending && !cp.members.hasWorkingMember(s) }
 	switch {
 	case slices.ContainsFunc(c.Config.Serving, func(r chain.ReplicaID) bool { return cp.members.works(c, r) && cp.members.whyUnsound(c, r) == "" }):
 		return ""
-	case c.IsNewPosition() && slices.ContainsFunc(cp.st.Siblings(c), isStartedAndDown):
-		return "" // it goes last, because nothing else shows that those positions have no shards
+	case cp.members.awaitsLostSiblings(c):
+		return ""
 	case cp.reports.IsDiverged(&c.Config, r):
 		return "its shards are lost: " + cp.reports.WhyDiverged(&c.Config, r)
 	case cp.obs.IsReplaced(cp.st.Store(r.Store)), cp.st.losses().isGivenUp(c) && !cp.members.works(c, r):

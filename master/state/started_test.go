@@ -1,7 +1,9 @@
 package state
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"catena/chain"
@@ -68,4 +70,34 @@ func TestAGroupThatNeverTookAWriteNeedsNoStore(t *testing.T) {
 		s.settleDown()
 		require.Empty(t, s.pending())
 	})
+}
+
+// The status promised a rebuild after the time of an absence, although the position waited for another one.
+func TestANewPositionSaysThatItIsRebuiltLast(t *testing.T) {
+	s := scene(t, 6, 3)
+	for i, store := range s.st.Stores {
+		store.Domain[2] = fmt.Sprint("h", i/2)
+	}
+	s.st.Feature = chain.FeatureRepair
+	require.NoError(t, s.try(Command{Coding: &SetCoding{Code: chain.DefaultCode}}))
+	for s.st.CountChains(chain.KindCoded) == 0 {
+		require.NotZero(t, s.round(s.reports(), 100), dump(s.st))
+	}
+	s.compared = map[holding]bool{}
+	for _, c := range s.st.chains().where((*Chain).isCoded) {
+		head := c.Config.Head()
+		s.compared[holding{c.Config.Chain, head}] = head.Store != sid(1)
+	}
+	s.applyAll(Started(s.st, s.confirm()))
+	s.set(1, Health{Broken: true})
+	s.set(6, Health{})
+	s.addDisk("h0") // it can replace only the first store
+	for range 3 {
+		s.awaitReplacement()
+		s.round(nil, 100)
+	}
+	require.Contains(t, strings.Join(s.waitReason(), "\n"), "rebuilt after the other lost positions")
+	s.addDisk("h2")
+	s.settleDown()
+	require.Empty(t, s.pending())
 }
