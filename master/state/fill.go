@@ -28,8 +28,8 @@ type fileSystem struct {
 	slack int64
 	// keptForIndex is the free space that chunks leave on an SSD.
 	keptForIndex int64
-	// isConverting is set while the writer is a conversion.
-	isConverting bool
+	// keepsHeadroom is set while the writer is a conversion, which leaves some space to clients.
+	keepsHeadroom bool
 	// device is Health.Device.
 	device string
 }
@@ -40,7 +40,7 @@ func (f *fileSystem) writable() int64 { return f.free - f.slack }
 // roomFor returns the space that the shards of a code can take, or copies if it is zero.
 func (f *fileSystem) roomFor(code chain.Code) int64 {
 	kept := f.keptForIndex
-	if f.isConverting {
+	if f.keepsHeadroom {
 		kept += f.keptForClients()
 	}
 	if !code.IsZero() {
@@ -365,10 +365,10 @@ func (m *model) canBeginConversion(isSource func(*Chain) bool) bool {
 	return m.storedBytes(isSource) == 0 || len(m.chunkTargets(m.st.LayoutSpec().Code)) > 0
 }
 
-// setConverting chooses whether a conversion or a client writes from now on.
-func (m *model) setConverting(isConverting bool) {
+// keepHeadroom chooses whether the writes from now on leave the clients their headroom.
+func (m *model) keepHeadroom(keeps bool) {
 	for _, f := range m.spaces {
-		f.isConverting = isConverting
+		f.keepsHeadroom = keeps
 	}
 }
 

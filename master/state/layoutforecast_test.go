@@ -321,6 +321,17 @@ func TestAConversionThatHasNoRoomToBeginCannotEnd(t *testing.T) {
 	require.InEpsilon(t, 2<<40/100*96, o.Has, 0.03)
 }
 
+// After a disk had died, the margin and the headroom together refused a move that ends.
+func TestAConversionWithoutADeadDiskIsAcceptedIfItEnds(t *testing.T) {
+	disks := []worldDisk{{size: 4 << 40}, {size: 4 << 40}, {size: 8 << 40}, {size: 8 << 40}}
+	l := &layoutLife{world: newWorld(t, rand.New(rand.NewPCG(1, 1)), disks)}
+	l.write(8<<40/100*93, true)
+	l.lose(diskID(4))
+	l.apply(LayoutQuery{Survive: new(1), Without: []chain.StoreID{diskID(4)}})
+	require.Equal(t, code21, l.st.LayoutSpec().Code)
+	require.True(t, l.isComplete(), l.describe())
+}
+
 // A conversion was accepted that had to pause shortly before its end, because it leaves some space to clients.
 func TestAnAcceptedConversionLeavesTheHeadroomFree(t *testing.T) {
 	const segment = 64 << 20

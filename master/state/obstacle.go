@@ -98,7 +98,19 @@ func (o *Observed) knowsSpace(st *State) bool {
 }
 
 // run lets the planner and the conversions work, and returns the chains that cannot get to their places. alter may be nil.
+//
+// A new conversion must end with the margin, and also with the headroom of the clients. Both together would refuse moves that end.
 func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
+	m, stuck = t.runOnce(alter)
+	if !t.converts || len(stuck) > 0 {
+		return m, stuck
+	}
+	t.drains, t.converts = false, false
+	return t.runOnce(alter)
+}
+
+// runOnce gives a new conversion the margin, and one that has begun the headroom.
+func (t trial) runOnce(alter func(*model)) (m *model, stuck []*Chain) {
 	m = newModel(t.st, t.obs)
 	if alter != nil {
 		alter(m)
@@ -113,11 +125,12 @@ func (t trial) run(alter func(*model)) (m *model, stuck []*Chain) {
 		}
 	}
 	m.rest()
-	m.setConverting(true)
-	defer m.setConverting(false)
+	m.keepHeadroom(true)
+	defer m.keepHeadroom(false)
 	if t.converts && !m.canBeginConversion(t.isSource) {
 		return m, m.st.chains().where(t.isSource)
 	}
+	m.keepHeadroom(!t.converts)
 	if t.converts && !t.drains {
 		m.scaleChains(t.isSource, 1+margin)
 	}
