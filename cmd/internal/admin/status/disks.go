@@ -127,10 +127,10 @@ func isFilling(st adminapi.Status, s adminapi.Store) bool {
 	})
 }
 
-// hasDiskAway reports whether a store that is in use does not serve, or hangs.
-func hasDiskAway(st adminapi.Status) bool {
-	return slices.ContainsFunc(StoresInUse(st.Stores), func(s adminapi.Store) bool { return !s.Drained && (!s.Serves() || s.IsStalled()) })
-}
+func hasDiskAway(st adminapi.Status) bool { return slices.ContainsFunc(StoresInUse(st.Stores), isAway) }
+
+// isAway reports whether a store that still has data does not serve, or hangs.
+func isAway(s adminapi.Store) bool { return !s.Drained && (!s.Serves() || s.IsStalled()) }
 
 func isNearlyFull(s adminapi.Store) bool {
 	return s.Space != nil && s.Space.NearlyFull && !s.Full && s.Serves()

@@ -32,16 +32,24 @@ func AllowForConversion(st adminapi.Status, a state.LayoutAdvice) state.LayoutAd
 	return a
 }
 
-// isOnlyConverting reports whether a change of the layout advances by itself, and no repair needs room.
+// isOnlyConverting reports whether a change of the layout advances by itself, and no other repair needs room.
 func isOnlyConverting(st adminapi.Status) bool {
 	c := st.Coding
 	switch {
-	case c == nil || st.Full > 0 || lacksRedundancy(st) || hasDiskAway(st):
+	case c == nil || st.Full > 0:
+		return false
+	case (lacksRedundancy(st) || hasDiskAway(st)) && !isLeavingLostDisk(st):
 		return false
 	case c.Leaving != nil:
 		return c.Leaving.Room == nil && !awaitsOnlyOperator(c.Leaving)
 	}
 	return c.MarkingBuckets > 0 && len(c.Waits) == 0
+}
+
+// isLeavingLostDisk reports whether disks are away, and a conversion does without all of them. That conversion is the repair.
+func isLeavingLostDisk(st adminapi.Status) bool {
+	isAwaited := func(s adminapi.Store) bool { return isAway(s) && s.Intent != adminapi.ActionRemove }
+	return st.Coding.Leaving != nil && hasDiskAway(st) && !slices.ContainsFunc(StoresInUse(st.Stores), isAwaited)
 }
 
 // awaitsOnlyOperator reports whether a conversion has done all that it can do alone, and still cannot end. It frees no more room then.
@@ -86,13 +94,13 @@ func obstacleOf(st adminapi.Status, o state.Obstacle, l state.LayoutSpec) *admin
 		out.Remedy = "Add a disk with `catena store add NEW_DIR`, or delete files."
 	case state.DiskAway:
 		out.Cause = phrase.Sentence(disk + " does not work, and the layout needs it")
-		out.Remedy = "Bring it back, replace it, or see what `catena layout --without` offers."
+		out.Remedy = "Bring it back, replace it, or see what `catena layout --without DISK` offers."
 	default:
 		out.Cause = "The disks with room cannot take the missing copies without putting too many on one host."
 		out.Remedy = "Add a disk to the host that lacks one, or add a host."
 		if len(st.Nodes) <= 1 { // only room can be lacking, even without any files
 			out.Cause = fmt.Sprintf("With %s, the files need more disks that are large enough.", l)
-			out.Remedy = "Add a larger disk with `catena store add NEW_DIR`, or see what `catena layout --survive` offers."
+			out.Remedy = "Add a larger disk with `catena store add NEW_DIR`, or see what `catena layout` offers with a lower `--survive N`."
 		}
 	}
 	return out

@@ -43,6 +43,11 @@ func TestAnObstacleIsNamedUnlessAConversionMayEndIt(t *testing.T) {
 	}
 	require.False(t, isNamed(converting(), true))
 	require.True(t, isNamed(converting(), false))
+	leavingDisk := converting()
+	leavingDisk.Stores[0].State, leavingDisk.Stores[0].Intent, leavingDisk.Coding.Degraded = "absent", adminapi.ActionRemove, 1
+	require.False(t, isNamed(leavingDisk, true), "the conversion is the repair")
+	leavingDisk.Stores[1].State = "absent"
+	require.True(t, isNamed(leavingDisk, true), "another disk is away")
 	marking := converting()
 	marking.Coding.Leaving, marking.Coding.MarkingBuckets = nil, 1
 	require.False(t, isNamed(marking, true))
