@@ -156,6 +156,8 @@ type write struct {
 	send func() error
 	// body is what the source must have after an acknowledgement, or nil.
 	body []byte
+	// readOlder reads the version that the write changes, if the scope hides that version. It may be nil.
+	readOlder func(Reader, context.Context, Facts) error
 }
 
 func pick[T any](w *writer, choices ...T) T { return choices[w.rng.IntN(len(choices))] }
@@ -208,10 +210,10 @@ func (w *writer) retry(read func() error) error {
 	}
 }
 
-func (w *writer) readSource(s *subject) (facts Facts, err error) {
+func (w *writer) readSource(read func(Reader, context.Context, Facts) error) (facts Facts, err error) {
 	err = w.retry(func() error {
 		facts = Facts{}
-		return s.read(w.source(), w.ctx, facts)
+		return read(w.source(), w.ctx, facts)
 	})
 	return facts, err
 }
@@ -222,7 +224,7 @@ func (w *writer) recordLateEffect(s *subject) error {
 	if !s.hasFailed {
 		return nil
 	}
-	facts, err := w.readSource(s)
+	facts, err := w.readSource(s.read)
 	if err == nil && !maps.Equal(facts, s.latest()) {
 		s.record(state{since: time.Now(), cause: "the late effect of a failed write", facts: facts})
 	}
@@ -240,14 +242,17 @@ func (w *writer) perform(s *subject, x write) error {
 		return fmt.Errorf("copies: %s: %w", x.kind, sendErr)
 	}
 	var err error
-	st.facts, err = w.readSource(s)
+	st.facts, err = w.readSource(s.read)
+	if err == nil && x.readOlder != nil {
+		st.older, err = w.readSource(x.readOlder)
+	}
 	if err != nil {
 		return err
 	}
 	isRefused := load.StatusOf(sendErr)/100 == 4
 	s.hasFailed = sendErr != nil && !isRefused
 	if sendErr != nil {
-		s.record(state{since: time.Now(), cause: "failed " + x.kind, facts: st.facts})
+		s.record(state{since: time.Now(), cause: "failed " + x.kind, facts: st.facts, older: st.older})
 		return nil
 	}
 	s.record(st)

@@ -30,6 +30,8 @@ type state struct {
 	since time.Time
 	cause string
 	facts Facts
+	// older has the facts of a version below the current one, if the request has changed it and the scope is Current.
+	older Facts
 }
 
 // sighting is a subject at the target, which was read after a claim.
@@ -70,10 +72,33 @@ func (s *subject) addSighting(seen sighting) {
 	s.sightings = append(s.sightings, seen)
 }
 
+// overtakenStates returns the changes of versions that were current in one of the states, but no longer at the time of the change.
+// An upload that has chosen such a version sends it with those changes.
+func overtakenStates(states []state) (out []state) {
+	for _, changed := range states {
+		wasCurrent := func(st state) bool { return haveSameBytes(st.facts, changed.older) }
+		if slices.ContainsFunc(states, wasCurrent) {
+			out = append(out, state{facts: changed.older})
+		}
+	}
+	return out
+}
+
+// haveSameBytes reports whether two sets of facts have a version with the same name and content.
+func haveSameBytes(a, b Facts) bool {
+	for name, digest := range a {
+		if strings.HasSuffix(name, bytesFact) && b[name] == digest {
+			return true
+		}
+	}
+	return false
+}
+
 // contradiction describes the first fact that proves the claim of a sighting false, or returns "". The writer must have stopped.
 func (s *subject) contradiction(seen sighting) string {
 	const clock = "15:04:05.000"
 	allowed := s.states[seen.covered-1 : min(seen.known+1, len(s.states))] // one request may have been in flight
+	allowed = slices.Concat(allowed, overtakenStates(allowed))
 	first := allowed[0]
 	for _, name := range namesOf(first.facts, seen.facts) {
 		if len(allowed) > 1 && strings.HasSuffix(name, orderFact) { // versions arrive one by one

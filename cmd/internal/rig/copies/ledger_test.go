@@ -30,3 +30,14 @@ func TestAClaimAllowsOnlyStatesFromItsTimeOn(t *testing.T) {
 		})
 	}
 }
+
+func TestAVersionMayArriveWithAChangeFromAfterItWasCurrent(t *testing.T) {
+	s := &subject{}
+	s.record(state{facts: Facts{"k bytes": "1"}})
+	s.record(state{facts: Facts{"k bytes": "2"}})
+	s.record(state{facts: Facts{"k bytes": "2"}, older: Facts{"k bytes": "1", "k tag a": "late"}})
+	seen := sighting{covered: 1, known: 3, facts: Facts{"k bytes": "1", "k tag a": "late"}}
+	require.Empty(t, s.contradiction(seen))
+	seen.covered = 2
+	require.NotEmpty(t, s.contradiction(seen), "the claim covers the newer version")
+}

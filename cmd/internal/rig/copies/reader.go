@@ -44,6 +44,9 @@ var settingQueries = []string{
 // orderFact ends the name of the fact with the order of a key's versions.
 const orderFact = " order"
 
+// bytesFact ends the name of the fact with the digest of a version.
+const bytesFact = " bytes"
+
 // All returns everything in the scope.
 func (r Reader) All(ctx context.Context) (Facts, error) {
 	f, err := r.Buckets(ctx)
@@ -198,7 +201,7 @@ func (r Reader) addVersion(ctx context.Context, f Facts, name, target string) er
 	if err != nil {
 		return err
 	}
-	f[name+" bytes"] = digestOf(body)
+	f[name+bytesFact] = digestOf(body)
 	f[name+" metadata"] = r.metadataOf(header)
 	if header.Get("X-Amz-Object-Lock-Legal-Hold") == "ON" {
 		f[name+" hold"] = "on"

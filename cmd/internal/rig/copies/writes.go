@@ -102,6 +102,18 @@ func (w *writer) chooseForKey(bucket, key string, versions []version) write {
 		return w.request("delete", http.MethodDelete, targetOf(bucket, key), nil, "")
 	case v.isMarker() || w.oneIn(3):
 		return w.removeVersion(bucket, v)
+	}
+	x := w.changeAttribute(bucket, target)
+	if w.cfg.Scope == Current && !v.IsLatest {
+		x.readOlder = func(r Reader, ctx context.Context, f Facts) error {
+			return r.addVersion(ctx, f, bucket+"/"+key, target)
+		}
+	}
+	return x
+}
+
+func (w *writer) changeAttribute(bucket, target string) write {
+	switch {
 	case bucket == lockedBucket && w.oneIn(3):
 		return w.request("hold", http.MethodPut, target+"&legal-hold", nil, "<LegalHold><Status>"+pick(w, "ON", "OFF", "OFF")+"</Status></LegalHold>")
 	case bucket == lockedBucket && w.oneIn(3):
