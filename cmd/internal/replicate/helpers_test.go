@@ -59,7 +59,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	atOnce := "32"
 	if testing.Short() {
-		atOnce = "8"
+		atOnce = "4"
 	}
 	if err := flag.Set("test.parallel", atOnce); err != nil {
 		panic(err)
@@ -451,12 +451,14 @@ func (w *world) status() status {
 
 func (w *world) await(holds func(status) bool) status {
 	w.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(patience); ; {
+		began := time.Now()
 		s := w.status()
 		if holds(s) {
 			return s
 		}
 		require.True(w.t, time.Now().Before(end), "%+v", s)
+		time.Sleep(max(10*time.Millisecond, min(4*time.Since(began), time.Second))) // on a busy processor, the copier needs the time
 	}
 }
 

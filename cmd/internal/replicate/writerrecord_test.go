@@ -301,6 +301,7 @@ func TestASiteTakesOverOnlyWhatLosesNothing(t *testing.T) {
 	require.NoError(t, other.Remove(t.Context(), bucket, ""))
 	other.from.do("PUT k", "first")
 	require.Empty(t, other.add(rule.Rule{}).HeldReason)
+	other.awaitComplete() // a write before the take-over would make the target's copy one that it overwrites
 	other.from.do("PUT k", "third")
 	other.requireEqual()
 	w.requireHeld("third", "another site")
