@@ -1,6 +1,8 @@
 package disklife
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"catena/chain/transport/retry"
+	"catena/cmd/internal/manage/adminapi"
 )
 
 // This file checks "fits" and "survives" by filling the disks and by taking them away.
@@ -27,6 +30,7 @@ const slackOnSSD = 256 << 20
 
 // checkFits fills a copy of the server, and compares that with the room that the status names.
 func (l *life) checkFits() {
+	l.awaitReleases()
 	if room, isClaimed := l.claimedRoom(); isClaimed {
 		l.onCopy(func() {
 			l.start()
@@ -34,6 +38,23 @@ func (l *life) checkFits() {
 			l.fillAndCompare(room)
 		})
 	}
+}
+
+// awaitReleases waits until deleted files have freed their space, and the room includes it. The status does not promise it
+// earlier, but a fill would take it.
+func (l *life) awaitReleases() {
+	const reportTime = 4 * time.Second // a store measures its space, and then reports it to the masters
+	isReleasing := func(s adminapi.Store) bool { return s.Serves() && s.Space != nil && s.Space.Releasing > 0 }
+	lastSeen := time.Now()
+	require.NoError(l.t, l.server.Poll(l.ctx, "deleted files have freed their space", patience, func(context.Context) error {
+		if slices.ContainsFunc(l.status().Stores, isReleasing) {
+			lastSeen = time.Now()
+		}
+		if time.Since(lastSeen) < reportTime {
+			return errors.New("a store has had their chunks just now")
+		}
+		return nil
+	}))
 }
 
 func (l *life) fillAndCompare(room int64) {
