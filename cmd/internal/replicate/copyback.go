@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"catena/cmd/internal/copying/plan"
@@ -11,6 +12,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate/local"
 	"catena/cmd/internal/replicate/rule"
+	"catena/cmd/internal/replicate/writer"
 )
 
 // This file implements `catena replicate copy-back`, which fetches objects from the target after this site has lost them.
@@ -33,6 +35,9 @@ func (j *job) copyBack(ctx context.Context) error {
 		return err
 	}
 	j.wasCompared = p.Last != nil
+	if j.isOtherBucket, err = j.hasOtherBucketWritten(ctx); err != nil {
+		return err
+	}
 	omission, err := j.remote.CheckListing(ctx, j.Rules.Prefix())
 	if err != nil {
 		return err
@@ -55,6 +60,23 @@ func (j *job) copyBack(ctx context.Context) error {
 		j.addFinding(&j.state.Found, pair.Key, reason)
 		return nil
 	})
+}
+
+// hasOtherBucketWritten reports whether another bucket had the target before this one, or has taken it over since.
+func (j *job) hasOtherBucketWritten(ctx context.Context) (_ bool, err error) {
+	if j.IsToStandby() { // it has no writer record
+		return false, nil
+	}
+	if j.HoldReason.Cause == rule.HoldOtherBucket {
+		return true, nil
+	}
+	var records []writer.Record
+	for _, prefix := range j.recordPrefixes() {
+		if records, err = j.appendRecord(ctx, records, prefix); err != nil {
+			return false, err
+		}
+	}
+	return slices.ContainsFunc(records, j.isOfOtherBucket), nil
 }
 
 // reasonToFetch returns why the target's current version should replace what is here, or "". versions are those here, oldest first.
@@ -84,7 +106,7 @@ func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there 
 	switch {
 	case isSame:
 		return j.checkReadable(ctx, here)
-	case j.HoldReason.Cause == rule.HoldOtherBucket:
+	case j.isOtherBucket:
 		return "", errors.New("both buckets have written it, so neither replaces the other; compare them with a client")
 	case !isNewer:
 		return "", j.requireReadable(ctx, here)

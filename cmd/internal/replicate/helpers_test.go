@@ -91,13 +91,16 @@ type site struct {
 	memory  *clustertest.Memory
 	client  *http.Client
 	feature atomic.Uint32
+	// clockAhead is added to the time of the site's writes, in nanoseconds.
+	clockAhead atomic.Int64
 }
 
 func newSite(t *testing.T, k kind) *site {
 	s := &site{t: t, client: &http.Client{Transport: &http.Transport{DisableCompression: true}}}
 	t.Cleanup(s.client.CloseIdleConnections)
 	s.feature.Store(chain.NewestFeature)
-	s.backend, s.memory = clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}})
+	now := func() time.Time { return time.Now().Add(time.Duration(s.clockAhead.Load())) }
+	s.backend, s.memory = clustertest.NewBackend(clustertest.Config{Cuts: [][]byte{}, Now: now})
 	s.Target = s3test.Serve(t, s3test.Options{
 		Backend: s.backend,
 		API:     func(c *s3api.Config) { c.Keys = s.memory.Keys },

@@ -40,6 +40,8 @@ type job struct {
 
 	// wasCompared is set if the replication had finished its first comparison when a copy-back began.
 	wasCompared bool
+	// isOtherBucket is set if a copy-back finds that another bucket has written to the target. Dates then order no two writes.
+	isOtherBucket bool
 
 	mu    sync.Mutex
 	state adminapi.ReplicationJob

@@ -44,9 +44,7 @@ func (c *copier) takeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	isOtherBucket := slices.ContainsFunc(slices.Concat(before.records, others), func(r writer.Record) bool {
-		return r.Token != "" && r.Source != c.sourceID()
-	})
+	isOtherBucket := slices.ContainsFunc(slices.Concat(before.records, others), c.isOfOtherBucket)
 	for _, prefix := range c.recordPrefixes() {
 		inner, err := c.searchNewer(ctx, prefix, isOtherBucket, before.state.MayOverwrite)
 		if err != nil {
@@ -72,6 +70,11 @@ func (c *copier) takeOver(ctx context.Context) error {
 	err = c.advancePosition(ctx, seen, next)
 	c.hasTakenOver.Store(err == nil)
 	return err
+}
+
+// isOfOtherBucket reports whether the writer of a record copies another bucket than this one.
+func (c *copier) isOfOtherBucket(r writer.Record) bool {
+	return r.Token != "" && r.Source != c.sourceID()
 }
 
 // enclosingRecords returns the records of shorter prefixes, whose writers cover this one's keys too.
@@ -180,9 +183,9 @@ func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket boo
 }
 
 // mayBeNewer reports whether a copy at a foreign target may have arrived after a version was written here. Some services list only
-// seconds.
+// seconds. A date in the future is from a clock that was wrong, so it proves nothing.
 func mayBeNewer(there, here plan.Version) bool {
-	return there.Modified.Add(time.Second).After(here.Modified)
+	return there.Modified.Add(time.Second).After(here.Modified) || time.Until(here.Modified) > clockSlack
 }
 
 func hasETag(versions []plan.Version, etag string) bool {

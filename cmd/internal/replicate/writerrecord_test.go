@@ -312,6 +312,39 @@ func TestASiteTakesOverOnlyWhatLosesNothing(t *testing.T) {
 	other.requireHeld("third", "another site")
 }
 
+// The other bucket's older content arrived later, and copy-back put it over the last copy of a write.
+func TestCopyBackReplacesNothingWithTheCopyOfAnotherBucket(t *testing.T) {
+	w := newWorld(t, plain)
+	other := w.otherSite()
+	other.from.do("PUT k", "older")
+	other.from.do("PUT only-there", "fetched")
+	w.copied("newer", rule.Rule{})
+	w.awaitRest()
+	other.add(rule.Rule{})
+	other.requireHeld("newer", "another or an earlier bucket")
+	require.NoError(t, other.ResumeAndOverwrite(t.Context(), bucket, ""))
+	other.requireEqual()
+	w.requireHeld("older", "another site")
+
+	job := w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack})
+	require.Equal(t, "newer", w.from.read("k"))
+	require.Equal(t, "fetched", w.from.read("only-there"))
+	require.EqualValues(t, 1, job.Failed)
+}
+
+// A write from a time when the clock was ahead counted as newer than all that followed it.
+func TestADateInTheFutureProvesNoOrder(t *testing.T) {
+	w := newWorld(t, plain)
+	w.from.clockAhead.Store(int64(5 * time.Minute))
+	w.from.do("PUT k", "older")
+	w.from.clockAhead.Store(0)
+	w.to().do("PUT ", "")
+	w.to().do("PUT k", "newer")
+	w.add(rule.Rule{})
+	w.requireHeld("newer", `"k"`)
+	require.Equal(t, []string{"k"}, keysOf(w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack}).Findings))
+}
+
 // Removing a replication and adding it again leaves the record of another writer of the same bucket, as a promotion does.
 func TestTheNewSourceOfABucketSendsWhatWasPending(t *testing.T) {
 	w := newWorld(t, plain)
