@@ -90,3 +90,12 @@ func TestOnlyAClusterLacksAHost(t *testing.T) {
 		require.Equal(t, nodes > 1, strings.Contains(o.Cause+o.Remedy, "host"), o)
 	}
 }
+
+// After the loss of three disks of four, the status asked for a larger disk.
+func TestShardsThatCannotBeDecodedLackNoPlace(t *testing.T) {
+	for unreadable := range 2 {
+		st := adminapi.Status{Coding: &adminapi.Coding{Unreadable: unreadable}}
+		AddCapacity(&st, &state.LayoutAdvice{Present: state.LayoutForecast{Obstacle: &state.Obstacle{Kind: state.NoPlace}}}, &ClusterView{})
+		require.Equal(t, unreadable == 0, presentObstacle(st) != nil)
+	}
+}
