@@ -167,6 +167,9 @@ func (h *history) checkEndedCopies(s *site) {
 		isCopied := slices.ContainsFunc(s.copies, func(c adminapi.ReplicationStatus) bool {
 			return c.Bucket == bucket && c.Site == "" && c.State != adminapi.ReplicationInactive
 		})
+		if has, hasAnswered := s.view.hasBucket[bucket]; hasAnswered && !has && s.isStandby() {
+			delete(s.targeted, bucket) // the copy has ended with its bucket, and a standby keeps no record of such a one
+		}
 		name := bucket + " at " + s.name
 		if isCopied || !s.isFresh || !s.isWritable() || !s.view.hasBucket[bucket] || h.reported[subject{endIsReported, name}] {
 			continue
