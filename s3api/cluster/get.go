@@ -64,6 +64,10 @@ func (r *request) object(ctx context.Context, ask tablet.AskObject) (*tablet.Obj
 func (c *Cluster) Get(ctx context.Context, bucket, key, version string) (objects.Object, error) {
 	r := c.request("get", bucket, key)
 	r.version = version
+	return r.openObject(ctx)
+}
+
+func (r *request) openObject(ctx context.Context) (objects.Object, error) {
 	res, ref, err := r.object(ctx, tablet.AskObject{Bytes: true})
 	lacksBytes := objects.KindOf(err) == objects.KindDamaged
 	if lacksBytes { // the request may need only the metadata

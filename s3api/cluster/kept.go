@@ -85,6 +85,13 @@ func (c *Cluster) VersionRows(ctx context.Context, bucket string) iter.Seq2[Row,
 	}
 }
 
+// GetKept is like Get for a kept row.
+func (c *Cluster) GetKept(ctx context.Context, bucket string, it *Row) (objects.Object, error) {
+	r := c.request("get", bucket, it.Key)
+	r.version, r.kept = it.Row.VersionID, it.Row.KeptID()
+	return r.openObject(ctx)
+}
+
 // Reinstate makes a version the newest of its key. It works on a full store. In a rewind, ctx must have the Import of its run.
 func (c *Cluster) Reinstate(ctx context.Context, bucket, key string, a tablet.Reinstate) error {
 	r := c.request("reinstate", bucket, key)

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -161,4 +162,33 @@ func TestPromotingAgainNeedsATimeThatIsStillKept(t *testing.T) {
 	_, err = b.Promote(t.Context(), adminapi.PromoteRequest{At: before, Again: true})
 	require.ErrorContains(t, err, "no earlier states")
 	b.put("data", "writable")
+}
+
+// A version whose data was lost replaced a readable one, which then began to expire.
+func TestAKeptVersionIsRestoredOnlyIfItCanBeRead(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		t.Run(fmt.Sprint("lost ", isLost), func(t *testing.T) {
+			_, b := failedOver(t, func(a *site) {
+				a.fill("data")
+				a.fillLarge()
+			})
+			if isLost {
+				b.removeChunks()
+			}
+			b.put("data", "large")
+			page, err := b.Kept(t.Context(), adminapi.KeptRequest{Action: adminapi.ListKept, Bucket: "data"})
+			require.NoError(t, err)
+			require.Len(t, page.Versions, 1)
+
+			_, err = b.Kept(t.Context(), adminapi.KeptRequest{Action: adminapi.RestoreKept, Bucket: "data", Key: "large", ID: page.Versions[0].ID})
+			size := b.readable("data")[0][2]
+			if isLost {
+				require.ErrorContains(t, err, "cannot be read")
+				require.EqualValues(t, len("large"), size)
+			} else {
+				require.NoError(t, err)
+				require.EqualValues(t, len(large), size)
+			}
+		})
+	}
 }

@@ -111,9 +111,29 @@ func (s *Service) restoreIfNewest(ctx context.Context, bucket string, it *cluste
 	return "", err
 }
 
-// reinstate makes a kept version the current one of its key.
+// reinstate makes a kept version the current one of its key. It refuses one whose data is lost or out of reach, because that would
+// hide a version that may be readable.
 func (s *Service) reinstate(ctx context.Context, bucket string, it *cluster.Row) error {
+	err := s.readStart(ctx, bucket, it)
+	if kind := objects.KindOf(err); kind == objects.KindDamaged || kind == objects.KindUnavailable {
+		return refuse("the data of the kept version cannot be read, so it stays hidden: see `catena status`")
+	}
 	o := &it.Row
 	step := tablet.Reinstate{From: o.KeptID(), Version: o.VersionID, Birth: o.Birth(), Tags: o.Meta.Tags, Lock: o.Meta.Lock, ACL: o.Meta.ACL}
 	return s.cfg.Backend.Reinstate(ctx, bucket, it.Key, step)
+}
+
+// readStart begins to read a kept version, which finds the losses that a download reports before its first byte.
+// It also fails for a delete marker, and without the version's key.
+func (s *Service) readStart(ctx context.Context, bucket string, it *cluster.Row) error {
+	o, err := s.cfg.Backend.GetKept(ctx, bucket, it)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	body, err := o.Range(ctx, 0, o.Info().Size)
+	if err != nil {
+		return err
+	}
+	return body.Close()
 }
