@@ -68,6 +68,9 @@ func repairFindings(st adminapi.Status, causes []Finding) (out findings) {
 		if f.IsConsequence && o.Kind == string(state.DiskAway) { // the disk has a finding of its own
 			f.Title = "The repair cannot end until each lost disk is back or replaced."
 		}
+		if o.Kind == string(state.NoPlace) && hasUnreadable(st) { // no disk helps with that
+			f.Title, f.IsConsequence, f.Step = "The repair cannot rebuild what cannot be read.", true, ""
+		}
 	case isShort && !isExplained:
 		if filling := filter(st.Stores, func(s adminapi.Store) bool { return isFilling(st, s) }); len(filling) > 0 {
 			f.Title, f.Stores = disksAre(st, filling, "is being filled from the others", "are being filled from the others"), idsOf(filling)

@@ -16,9 +16,6 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 		return
 	}
 	l := LayoutAdviceOf(*st, AllowForConversion(*st, *advice))
-	if o := l.Present.Obstacle; o != nil && o.Kind == string(state.NoPlace) && hasUnreadable(*st) {
-		l.Present.Obstacle = nil // what cannot be read cannot be rebuilt on any disk
-	}
 	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
 	u.Copies = max(min(u.Copies, countUsable(st.Stores)), 1)
 	st.Layout, st.Usable = &l, u

@@ -94,8 +94,12 @@ func TestOnlyAClusterLacksAHost(t *testing.T) {
 // After the loss of three disks of four, the status asked for a larger disk.
 func TestShardsThatCannotBeDecodedLackNoPlace(t *testing.T) {
 	for unreadable := range 2 {
-		st := adminapi.Status{Coding: &adminapi.Coding{Unreadable: unreadable}}
-		AddCapacity(&st, &state.LayoutAdvice{Present: state.LayoutForecast{Obstacle: &state.Obstacle{Kind: state.NoPlace}}}, &ClusterView{})
-		require.Equal(t, unreadable == 0, presentObstacle(st) != nil)
+		w := newServer(4)
+		w.code(2, 2)
+		w.forecast().Present.Obstacle = &state.Obstacle{Kind: state.NoPlace}
+		w.then(func(st *adminapi.Status) {
+			st.Coding.Degraded, st.Coding.Unreadable, st.DamagedObjects = 1, unreadable, make([]adminapi.DamagedObject, 1)
+		})
+		require.Equal(t, unreadable == 0, strings.Contains(plainText(t, w.status()), "Add a larger disk"))
 	}
 }
