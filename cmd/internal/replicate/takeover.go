@@ -183,10 +183,13 @@ func (c *copier) isAtRisk(ctx context.Context, pair plan.Pair, isOtherBucket boo
 }
 
 // mayBeNewer reports whether a copy at a foreign target may have arrived after a version was written here. Some services list only
-// seconds. A date in the future is from a clock that was wrong, so it proves nothing.
+// seconds.
 func mayBeNewer(there, here plan.Version) bool {
-	return there.Modified.Add(time.Second).After(here.Modified) || time.Until(here.Modified) > clockSlack
+	return there.Modified.Add(time.Second).After(here.Modified) || isFromFuture(here)
 }
+
+// isFromFuture reports whether a version here is from a time when the clock was ahead. Its date then proves no order.
+func isFromFuture(here plan.Version) bool { return time.Until(here.Modified) > clockSlack }
 
 func hasETag(versions []plan.Version, etag string) bool {
 	return slices.ContainsFunc(versions, func(v plan.Version) bool { return !v.Marker && v.ETag == etag })

@@ -332,17 +332,18 @@ func TestCopyBackReplacesNothingWithTheCopyOfAnotherBucket(t *testing.T) {
 	require.EqualValues(t, 1, job.Failed)
 }
 
-// A write from a time when the clock was ahead counted as newer than all that followed it.
+// A write from a time when the clock was ahead counted as newer than all that followed it. It may as well be the newer one.
 func TestADateInTheFutureProvesNoOrder(t *testing.T) {
 	w := newWorld(t, plain)
-	w.from.clockAhead.Store(int64(5 * time.Minute))
-	w.from.do("PUT k", "older")
-	w.from.clockAhead.Store(0)
 	w.to().do("PUT ", "")
-	w.to().do("PUT k", "newer")
+	w.to().do("PUT k", "there")
+	w.from.clockAhead.Store(int64(5 * time.Minute))
+	w.from.do("PUT k", "here")
+	w.from.clockAhead.Store(0)
 	w.add(rule.Rule{})
-	w.requireHeld("newer", `"k"`)
-	require.Equal(t, []string{"k"}, keysOf(w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack}).Findings))
+	w.requireHeld("there", `"k"`)
+	require.EqualValues(t, 1, w.job(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack}).Failed)
+	require.Equal(t, "here", w.from.read("k"))
 }
 
 // Removing a replication and adding it again leaves the record of another writer of the same bucket, as a promotion does.
