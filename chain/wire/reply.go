@@ -37,6 +37,9 @@ func DecodeReply(head, payload []byte) (Reply, error) {
 	if err := decode("reply", head, &r, reply); err != nil {
 		return Reply{}, err
 	}
+	if r.Answer != nil && r.Answer.Status == 0 {
+		return Reply{}, codec.Errorf("reply", "its answer has no status")
+	}
 	return r, nil
 }
 
