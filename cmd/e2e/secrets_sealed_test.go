@@ -119,8 +119,13 @@ func TestSealedDirectoriesRevealNothingAndStillRepair(t *testing.T) {
 	}
 	a.awaitKeys()
 	for _, n := range nodes {
+		require.NoError(t, n.WaitMetric(t.Context(), "catena_s3_identities_damaged", 0))
+	}
+	for _, n := range nodes {
 		n.Kill()
-		require.False(t, n.log.Matches("damaged|cannot decrypt"), n.host)
+		require.False(t, n.log.Matches("damaged"), n.host)
+		// The node that has missed the replacement may read the access keys before it has fetched the new secret.
+		require.False(t, n.log.Matches("cannot decrypt") && (n != c || !n.log.Matches("lacks generation")), n.host)
 	}
 	outside, err := rootkey.Load(rootkey.Settings{Key: outsideKey})
 	require.NoError(t, err)
