@@ -101,12 +101,19 @@ func (l *life) fillUp() int64 {
 			hasWaited = false
 			continue
 		}
-		if room, _ := l.claimedRoom(); hasWaited || room < largeSize {
+		if hasWaited || !l.mayGetRoom() {
 			return stored.Load()
 		}
-		// A disk counts as full for ten more seconds once it has room again, and the status advises to wait for that.
 		hasWaited = retry.Pause(l.ctx, 12*time.Second)
 	}
+}
+
+// mayGetRoom reports whether a refused file may fit soon. Moves free space, and a disk counts as full for ten more seconds once it has room again.
+func (l *life) mayGetRoom() bool {
+	room, _ := l.claimedRoom()
+	st := l.status()
+	hasRoomAgain := func(s adminapi.Store) bool { return s.Full && s.Space != nil && s.Space.Free >= largeSize }
+	return room >= largeSize || st.Copies != nil || slices.ContainsFunc(st.Stores, hasRoomAgain)
 }
 
 // checkSurvives takes as many disks from a copy of the server as the status allows, and reads every file.
