@@ -127,9 +127,8 @@ func fileSystemsOf(st *State, obs *Observed) map[chain.StoreID]*fileSystem {
 	for id, f := range byStore {
 		h := obs.Stores[id]
 		overhead := max(h.Used-h.Leaving-taken[id], 0)
-		if receives[id] && !h.Full { // the missing chunks go into its open segments, and the newest ones are not measured yet
-			filling := min(overhead, 2*storeSlack)
-			f.capacity, overhead = f.capacity+filling, overhead-filling
+		if receives[id] && !h.Full { // the missing chunks go into its open segments and reserved space, and the newest ones are not measured yet
+			f.capacity, overhead = f.capacity+overhead, 0
 		}
 		f.capacity += taken[id]
 		f.slack += max(storeSlack-overhead, 0)

@@ -36,10 +36,13 @@ func TestOpenSegmentsDoNotMakeAReplacementTooSmall(t *testing.T) {
 	for _, cmd := range Next(w.st, w.obs) {
 		require.NoError(t, w.st.execute(cmd))
 	}
-	h := w.obs.Stores[id]
-	h.Free, h.Used = h.Free-storeSlack*3/2, h.Used+storeSlack*3/2
-	w.obs.Stores[id] = h
-	require.Nil(t, newTrial(w.st, w.st, w.obs, false).forecast().Obstacle)
+	empty := w.obs.Stores[id]
+	for _, taken := range []int64{storeSlack * 3 / 2, 2 << 30} { // the copies of many chains reserve space at once
+		h := empty
+		h.Free, h.Used = h.Free-taken, h.Used+taken
+		w.obs.Stores[id] = h
+		require.Nil(t, newTrial(w.st, w.st, w.obs, false).forecast().Obstacle, taken)
+	}
 }
 
 func TestADrainThatIsAcceptedEndsAlthoughItsTargetOpensSegments(t *testing.T) {
