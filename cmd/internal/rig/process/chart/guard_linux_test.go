@@ -72,6 +72,18 @@ func (k *kube) awaitGuardLog(text string) {
 	})
 }
 
+// awaitGuardSeesAllReady waits until the guard refuses evictions for another reason than an unready pod. It has then put the pods
+// that were down back into the budget.
+func (k *kube) awaitGuardSeesAllReady() {
+	k.t.Helper()
+	const refusal = "no pod may stop"
+	k.awaitGuardLog(refusal)
+	k.await("a round of the guard with all pods ready", func() error {
+		log := k.pods[guardPod].process.log.String()
+		return unless(!strings.Contains(log[strings.LastIndex(log, refusal):], "is not ready"), "it still waits for a pod")
+	})
+}
+
 func TestUpdatesTakeOnePodAtATime(t *testing.T) {
 	withKube(t, func(k *kube) {
 		backup := k.addSecret()

@@ -122,6 +122,7 @@ func TestInstallCluster(t *testing.T) {
 		require.NoError(t, os.RemoveAll(filepath.Join(k.dir, "data-1-catena-0")))
 		first = k.awaitReady(clusterPods...)
 		backup.get(k.pods["catena-2"])
+		k.awaitGuardSeesAllReady()
 		k.requireNoEviction(clusterPods...)
 		lost := st.Nodes[slices.IndexFunc(st.Nodes, func(n adminapi.Node) bool { return n.Host == "catena-0" })]
 		first.exec("node", "remove", lost.ID, "--wait")
