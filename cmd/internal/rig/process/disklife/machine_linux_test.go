@@ -167,6 +167,9 @@ func (m *machine) onCopy(use func()) {
 	originals := map[*disk]*loopfs.FS{}
 	for _, d := range m.mounted() {
 		m.unmount(d)
+		// A mount namespace that another test has made would keep the original mounted. It loses the mount with its directory.
+		require.NoError(m.t, os.Remove(d.dir))
+		require.NoError(m.t, os.Mkdir(d.dir, 0o755))
 		original, copied := d.fs, *d.fs
 		originals[d], d.fs, copied.File = original, nil, original.File+".copy"
 		_, err := harness.RunIn(m.ctx, m.root, "cp", "--sparse=always", original.File, copied.File)
