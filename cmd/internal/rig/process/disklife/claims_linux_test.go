@@ -43,7 +43,7 @@ func (l *life) checkFits() {
 // awaitReleases waits until deleted files have freed their space, and the room includes it. The status does not promise it
 // earlier, but a fill would take it.
 func (l *life) awaitReleases() {
-	const reportTime = 4 * time.Second // a store measures its space, and then reports it to the masters
+	const reportTime = 20 * time.Second // a store frees the space, measures its replicas, and then reports them to the masters
 	isReleasing := func(s adminapi.Store) bool { return s.Serves() && s.Space != nil && s.Space.Releasing > 0 }
 	lastSeen := time.Now()
 	require.NoError(l.t, l.server.Poll(l.ctx, "deleted files have freed their space", patience, func(context.Context) error {
