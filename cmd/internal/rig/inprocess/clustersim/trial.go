@@ -21,7 +21,8 @@ import (
 type TrialConfig struct {
 	// Seed determines the machines and the faults, but not the interleaving.
 	Seed uint64
-	// NoFaults runs the same machines and clients without faults.
+	// NoFaults runs the same machines and clients without faults. It also splits no tablet: the moves that follow a split
+	// make clients repeat commands, as a fault does.
 	NoFaults bool
 	// Log gets the faults and the times of recovery. It is required.
 	Log func(format string, args ...any)
@@ -192,8 +193,6 @@ func (t *trial) episode() error {
 	var err error
 	if !t.cfg.NoFaults {
 		names, err = t.inject()
-	} else if t.splits() {
-		t.beginSplit()
 	}
 	t.sleep(6 * time.Second)
 	t.repair()
