@@ -183,8 +183,11 @@ func TestThrottlingFailsNoKey(t *testing.T) {
 	w.from.do("PUT hot", "x")
 	// Any other error sets a key aside after five attempts during which other keys succeed.
 	for i := 0; w.awaitMetrics(registry, scrape{})["errors_total"] < 8; i++ {
-		w.from.do(fmt.Sprint("PUT other", i), "x")
-		require.Empty(t, w.status().Failures)
+		s := w.status()
+		require.Empty(t, s.Failures)
+		if s.Pending < 10 { // on a busy processor, the writes would outrun the copier
+			w.from.do(fmt.Sprint("PUT other", i), "x")
+		}
 		time.Sleep(checkEvery)
 	}
 	w.heal()

@@ -12,6 +12,7 @@ import (
 	"log"
 	"log/slog"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -452,13 +453,18 @@ func (w *world) status() status {
 	return all[0]
 }
 
+// await waits until the status meets a condition. Its patience begins anew whenever fewer changes are pending than ever before.
 func (w *world) await(holds func(status) bool) status {
 	w.t.Helper()
+	fewest := int64(math.MaxInt64)
 	for end := time.Now().Add(patience); ; {
 		began := time.Now()
 		s := w.status()
 		if holds(s) {
 			return s
+		}
+		if s.Pending < fewest {
+			fewest, end = s.Pending, time.Now().Add(patience)
 		}
 		require.True(w.t, time.Now().Before(end), "%+v", s)
 		time.Sleep(max(10*time.Millisecond, min(4*time.Since(began), time.Second))) // on a busy processor, the copier needs the time

@@ -27,7 +27,8 @@ func TestACopyThatStillDiffersFailsInsteadOfBeingSentAgain(t *testing.T) {
 			}
 		})
 		w.from.do("PUT dropped", "dropped")
-		w.awaitComplete()
+		// The copy may never be reported as complete, because a routine comparison can find the loss first.
+		w.await(func(s status) bool { return sent.Load() > 0 && s.Pending == 0 })
 		w.verify(false)
 		s := w.await(func(s status) bool { return len(s.Failures) > 0 })
 		require.Contains(t, s.Failures[0].Reason, "its copy still differs: it is missing at the target")
