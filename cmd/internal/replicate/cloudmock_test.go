@@ -270,11 +270,13 @@ func (m *cloudMock) present(out http.ResponseWriter, r *http.Request, key string
 		})
 	}
 	if m.hasOwnETags {
-		h.Del("Content-Length")
-		body = multipartETag.ReplaceAllFunc(body, func(etag []byte) []byte { return fmt.Appendf(nil, "%x", md5.Sum(etag)) })
 		h.Set("Etag", multipartETag.ReplaceAllStringFunc(h.Get("Etag"), func(etag string) string { return fmt.Sprintf("%x", md5.Sum([]byte(etag))) }))
 	}
 	if isRead := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.RawQuery == ""; !isRead || res.Code >= 300 {
+		if m.hasOwnETags {
+			h.Del("Content-Length")
+			body = multipartETag.ReplaceAllFunc(body, func(etag []byte) []byte { return fmt.Appendf(nil, "%x", md5.Sum(etag)) })
+		}
 		out.WriteHeader(res.Code)
 		_, _ = out.Write(body)
 		return

@@ -453,7 +453,7 @@ func (w *world) status() status {
 	return all[0]
 }
 
-// await waits until the status meets a condition. Its patience begins anew whenever fewer changes are pending than ever before.
+// await waits until the status meets a condition. Its patience starts again whenever the backlog is smaller than ever before.
 func (w *world) await(holds func(status) bool) status {
 	w.t.Helper()
 	fewest := int64(math.MaxInt64)
@@ -463,7 +463,7 @@ func (w *world) await(holds func(status) bool) status {
 		if holds(s) {
 			return s
 		}
-		if s.Pending < fewest {
+		if 0 < s.Pending && s.Pending < fewest {
 			fewest, end = s.Pending, time.Now().Add(patience)
 		}
 		require.True(w.t, time.Now().Before(end), "%+v", s)
