@@ -33,8 +33,6 @@ type ClusterConfig struct {
 	DiskCommand string
 	// DirectIO makes the disks bypass the page cache of their files. The file system of Work must support that.
 	DirectIO bool
-	// StatusWithin is how long a node may take for a status before the next one is asked. The default is 2 s.
-	StatusWithin time.Duration
 	// Args are further arguments of every daemon.
 	Args []string
 }

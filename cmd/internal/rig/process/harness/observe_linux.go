@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,18 +37,7 @@ func (c *Cluster) Poll(ctx context.Context, what string, within time.Duration, c
 
 // status returns the status from the first node that knows a leader.
 func (c *Cluster) status(ctx context.Context) (adminapi.Status, *Node, error) {
-	var errs []error
-	for _, n := range c.Nodes {
-		st, err := n.status(ctx)
-		if err == nil && st.Leader != "" && st.Factor > 0 {
-			return st, n, nil
-		}
-		if err == nil {
-			err = errors.New("no leader")
-		}
-		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
-	}
-	return adminapi.Status{}, nil, errors.Join(errs...)
+	return c.firstStatus(ctx, 0, true)
 }
 
 // AwaitStatus returns a status with a leader. It retries, because a busy machine may delay the answers of a healthy cluster.
@@ -63,20 +51,36 @@ func (c *Cluster) AwaitStatus(ctx context.Context) (st adminapi.Status, err erro
 
 // AnyStatus returns the status from a node that responds, even if it knows no leader. turn selects the node that is asked first.
 func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, error) {
-	var errs []error
-	for i := range c.Nodes {
-		n := c.Nodes[(turn+i)%len(c.Nodes)]
-		st, err := n.status(ctx)
-		if err == nil {
-			return st, nil
-		}
-		errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
-	}
-	return adminapi.Status{}, errors.Join(errs...)
+	st, _, err := c.firstStatus(ctx, turn, false)
+	return st, err
 }
 
-func (n *Node) status(ctx context.Context) (adminapi.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.c.cfg.StatusWithin, 2*time.Second))
+// firstStatus asks one node after the other. It gives each little time, because a node that is cut off never answers. If none has
+// answered, it asks again with more time: on a busy machine, each optional count of a status may use up its second.
+func (c *Cluster) firstStatus(ctx context.Context, turn int, needsLeader bool) (adminapi.Status, *Node, error) {
+	var errs []error
+	for _, within := range []time.Duration{2 * time.Second, 10 * time.Second} {
+		hasAnswer := false
+		for i := range c.Nodes {
+			n := c.Nodes[(turn+i)%len(c.Nodes)]
+			st, err := n.status(ctx, within)
+			if err == nil && (!needsLeader || st.Leader != "" && st.Factor > 0) {
+				return st, n, nil
+			}
+			if err == nil {
+				hasAnswer, err = true, errors.New("no leader")
+			}
+			errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
+		}
+		if hasAnswer {
+			break
+		}
+	}
+	return adminapi.Status{}, nil, errors.Join(errs...)
+}
+
+func (n *Node) status(ctx context.Context, within time.Duration) (adminapi.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	return adminapi.OpStatus.Call(ctx, n.Admin(), nil)
 }

@@ -39,7 +39,6 @@ func runSoak(ctx context.Context, cfg Config, _ int) (Result, error) {
 	cfg.Code, cfg.Splits = chain.DefaultCode, true
 	s := &soak{trial: newTrial(cfg)}
 	s.firstBinary, s.diskSizes = cfg.OldBinary, soakDisks
-	s.statusWithin = 9 * time.Second                                // under load, each of its optional counts may use up its second
 	s.args = append(s.args, "--index-cache", "4MiB")                // a cache that is still filling would look like a leak
 	s.args = append(s.args, "--tablets", "4", "--data-chains", "8") // few chains split sooner, and leave more CPU time for the load
 	err := s.withCluster(ctx, hosts(3, harness.RoleServer, 2), func() (err error) {

@@ -33,13 +33,12 @@ type trial struct {
 	rng *rand.Rand
 	// args are further arguments of the daemons.
 	args []string
-	// diskSizes, directIO and statusWithin are those of harness.ClusterConfig. firstBinary replaces Binary until a node is upgraded. If beginsAlone
+	// diskSizes and directIO are those of harness.ClusterConfig. firstBinary replaces Binary until a node is upgraded. If beginsAlone
 	// is set, the first node starts without a network.
-	diskSizes    []int64
-	directIO     bool
-	statusWithin time.Duration
-	firstBinary  string
-	beginsAlone  bool
+	diskSizes   []int64
+	directIO    bool
+	firstBinary string
+	beginsAlone bool
 	// largePercent is the share of the users' bodies that are large.
 	largePercent int
 	// cluster is the current one, and loads has all loads that ran on it.
@@ -86,7 +85,7 @@ func (t *trial) withCluster(ctx context.Context, nodes []harness.Spec, use func(
 	t.loads, t.versions, t.drained, t.coded = nil, nil, nil, codedSet{}
 	t.cluster, err = harness.NewCluster(ctx, harness.ClusterConfig{
 		Binary: t.Binary, Work: t.Work, Logs: filepath.Join(t.Work, "logs", fmt.Sprint("cluster", t.clusters)), Nodes: withDisksFor(t.Code, nodes),
-		Args: t.args, DiskSizes: t.diskSizes, DiskCommand: t.DiskCommand, DirectIO: t.directIO, StatusWithin: t.statusWithin,
+		Args: t.args, DiskSizes: t.diskSizes, DiskCommand: t.DiskCommand, DirectIO: t.directIO,
 	})
 	if err != nil {
 		return err
