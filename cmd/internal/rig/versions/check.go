@@ -38,8 +38,8 @@ func (l *Load) Check(ctx context.Context, stores ...Store) error {
 			}
 		}
 	}
-	if n := l.counts; len(stores) > 0 && (n.Added < 2 || n.Removed+n.Locked == 0) {
-		errs = append(errs, fmt.Errorf("versions: too little was tested: %s", n))
+	if len(stores) > 0 && !l.counts.IsEnough() {
+		errs = append(errs, fmt.Errorf("versions: too little was tested: %s", l.counts))
 	}
 	return errors.Join(errs...)
 }

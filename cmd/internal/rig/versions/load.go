@@ -96,6 +96,9 @@ func (c *Counts) Add(o Counts) {
 	c.Reads, c.Unknown, c.Kept = c.Reads+o.Reads, c.Unknown+o.Unknown, c.Kept+o.Kept
 }
 
+// IsEnough reports whether the load has done the least that Check accepts.
+func (c Counts) IsEnough() bool { return c.Added >= 2 && c.Removed+c.Locked > 0 }
+
 func (c Counts) String() string {
 	return fmt.Sprintf("%d versions added, %d removals, %d refused by a lock, %d toggles, %d reads, %d unknown, %d kept",
 		c.Added, c.Removed, c.Locked, c.Toggles, c.Reads, c.Unknown, c.Kept)

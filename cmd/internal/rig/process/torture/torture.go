@@ -273,6 +273,7 @@ func (r *run) work(ctx context.Context, shortest, longest time.Duration, then fu
 		}
 	}
 	retry.Pause(ctx, shortest+time.Duration(r.rng.Int64N(int64(longest-shortest))))
+	r.awaitVersions(ctx)
 	if r.Splits {
 		r.awaitSplitOrMove(ctx)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"catena/chain/transport/retry"
 	"catena/cmd/internal/rig/load"
 	"catena/cmd/internal/rig/versions"
 )
@@ -26,6 +27,13 @@ func prepareVersions(ctx context.Context, l *versions.Load, g load.Gateway) erro
 		if err := l.Prepare(ctx, g.Versions()); err == nil || ctx.Err() != nil || time.Since(began) > 30*time.Second {
 			return err
 		}
+	}
+}
+
+// awaitVersions delays a fault until the load has done enough for its check. On a busy machine, a few short rounds may not suffice.
+func (r *run) awaitVersions(ctx context.Context) {
+	for end := time.Now().Add(10 * time.Second); ctx.Err() == nil && time.Now().Before(end) && !r.versions.Counts().IsEnough(); {
+		retry.Pause(ctx, 20*time.Millisecond)
 	}
 }
 
