@@ -55,34 +55,47 @@ func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, err
 	return st, err
 }
 
-// firstStatus asks one node after the other. It gives each little time, because a node that is cut off never answers. If none has
-// answered, it asks again with more time: on a busy machine, each optional count of a status may use up its second.
+// firstStatus asks a further node whenever one fails or takes 2 s, because a node that is cut off never answers. It still waits for
+// the slow ones: on a busy machine, each optional count of a status may use up its second.
 func (c *Cluster) firstStatus(ctx context.Context, turn int, needsLeader bool) (adminapi.Status, *Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	answers := make(chan statusAnswer, len(c.Nodes))
 	var errs []error
-	for _, within := range []time.Duration{2 * time.Second, 10 * time.Second} {
-		hasAnswer := false
-		for i := range c.Nodes {
-			n := c.Nodes[(turn+i)%len(c.Nodes)]
-			st, err := n.status(ctx, within)
-			if err == nil && (!needsLeader || st.Leader != "" && st.Factor > 0) {
-				return st, n, nil
-			}
-			if err == nil {
-				hasAnswer, err = true, errors.New("no leader")
-			}
-			errs = append(errs, fmt.Errorf("status of %s: %w", n.Name, err))
+	for asked := 0; len(errs) < len(c.Nodes); asked++ {
+		var late <-chan time.Time
+		if asked < len(c.Nodes) {
+			c.Nodes[(turn+asked)%len(c.Nodes)].askStatus(ctx, answers)
+			late = time.After(2 * time.Second)
 		}
-		if hasAnswer {
-			break
+		select {
+		case <-late:
+		case a := <-answers:
+			if a.err == nil && needsLeader && (a.status.Leader == "" || a.status.Factor == 0) {
+				a.err = errors.New("no leader")
+			}
+			if a.err == nil {
+				return a.status, a.node, nil
+			}
+			errs = append(errs, fmt.Errorf("status of %s: %w", a.node.Name, a.err))
 		}
 	}
 	return adminapi.Status{}, nil, errors.Join(errs...)
 }
 
-func (n *Node) status(ctx context.Context, within time.Duration) (adminapi.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	return adminapi.OpStatus.Call(ctx, n.Admin(), nil)
+type statusAnswer struct {
+	node   *Node
+	status adminapi.Status
+	err    error
+}
+
+// askStatus returns at once, and sends one answer later.
+func (n *Node) askStatus(ctx context.Context, answers chan<- statusAnswer) {
+	admin := n.Admin()
+	go func() {
+		st, err := adminapi.OpStatus.Call(ctx, admin, nil)
+		answers <- statusAnswer{node: n, status: st, err: err}
+	}()
 }
 
 // Leader returns the node of the leading master.
