@@ -37,6 +37,8 @@ type damagedKey struct {
 	recheckAt time.Time
 	// wasDamaged is set once a check has found damage.
 	wasDamaged bool
+	// repairs counts the parts that another site has sent for the key.
+	repairs int
 	// failure is the error of the last attempt to fetch the versions, or nil. The next attempt is due at fetchAt, after a backoff of
 	// pause.
 	failure error
@@ -58,9 +60,15 @@ func (t *damageTable) locked(change func()) {
 	change()
 }
 
+// put records the result of a check, unless the key was repaired meanwhile. The result might then name a sound version, and the
+// repair has already made the key due again.
 func (t *damageTable) put(name cluster.ObjectName, k damagedKey) {
 	t.locked(func() {
-		if _, exists := t.keys[name]; exists || len(t.keys) < maxDamagedKeys {
+		last, exists := t.keys[name]
+		if last.repairs > k.repairs {
+			return
+		}
+		if exists || len(t.keys) < maxDamagedKeys {
 			t.keys[name] = k
 		}
 	})
@@ -90,7 +98,8 @@ func (s *Service) IsDamaged(name cluster.ObjectName, id string) (is bool) {
 func (s *Service) ForgetDamage(name cluster.ObjectName, id string) {
 	s.damage.locked(func() {
 		if k, exists := s.damage.keys[name]; exists {
-			s.damage.keys[name] = damagedKey{ids: slices.DeleteFunc(slices.Clone(k.ids), func(other string) bool { return other == id }), wasDamaged: true}
+			ids := slices.DeleteFunc(slices.Clone(k.ids), func(other string) bool { return other == id })
+			s.damage.keys[name] = damagedKey{ids: ids, wasDamaged: true, repairs: k.repairs + 1}
 		}
 	})
 }
@@ -142,7 +151,7 @@ func (s *Service) checkKey(ctx context.Context, name cluster.ObjectName, k damag
 		}
 		k.ids = nil
 		if len(damaged) == 0 {
-			k = damagedKey{wasDamaged: k.wasDamaged}
+			k = damagedKey{wasDamaged: k.wasDamaged, repairs: k.repairs}
 		}
 		for _, v := range damaged {
 			k.ids = append(k.ids, v.ID)

@@ -13,9 +13,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"catena/chain"
+	"catena/chain/data"
 	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/replicate/rule"
 	"catena/s3api/cluster"
+	"catena/s3api/cluster/clustertest"
 )
 
 // startRepairs copies the objects "single" and "parts", and returns what clients see of them.
@@ -92,4 +95,37 @@ func TestALyingTargetChangesNothingAndIsAskedLessOften(t *testing.T) {
 		w.heal()
 		w.awaitRepairs(want)
 	})
+}
+
+// The result of a check stands for fifty times as long as the check took. So an outdated one could call a sound copy lost for an hour.
+func TestARepairDuringACheckIsNotForgotten(t *testing.T) {
+	w := newWorld(t, plain)
+	name := cluster.ObjectName{Bucket: bucket, Key: "key"}
+	w.from.enableVersions()
+	id := w.from.do("PUT key", noise(300_000))
+	w.add(rule.Rule{})
+	w.awaitComplete()
+	w.cutLink()
+	w.from.damage("key")
+
+	var service atomic.Pointer[replicate.Service]
+	var isRepaired atomic.Bool
+	isDamagedAfterwards := make(chan bool, 1)
+	w.restart(func(c *replicate.Config) {
+		c.SuspectedDamage = func(context.Context) []cluster.ObjectName { // it is called between two rounds of checks
+			if isRepaired.Swap(false) {
+				isDamagedAfterwards <- service.Load().IsDamaged(name, id)
+			}
+			return []cluster.ObjectName{name}
+		}
+	})
+	service.Store(w.Service)
+	require.Eventually(t, func() bool { return w.IsDamaged(name, id) }, patience, 10*time.Millisecond)
+	w.from.memory.SetFault(func(clustertest.Step, chain.ChainID, data.Header) (error, bool) {
+		w.from.memory.SetFault(nil)
+		w.ForgetDamage(name, id)
+		isRepaired.Store(true)
+		return nil, false
+	})
+	require.False(t, <-isDamagedAfterwards)
 }
