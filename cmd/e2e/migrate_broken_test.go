@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -146,9 +145,7 @@ func TestMigrateFollowsVeryManyOverwrites(t *testing.T) {
 	keys := numberedKeys("k", 10_100)
 	m.from.put(t, "bucket", "")
 	m.from.putAll(t, "bucket", keys)
-	follower := m.start(t, "FROM --follow")
-	require.Eventually(t, func() bool { return follower.out.Matches("caught up") }, 5*time.Minute, time.Second)
-	follower.kill(t)
+	m.catchUp(t, "")
 	m.from.putAll(t, "bucket", keys[1:])
 	m.from.deleteAll(t, "bucket", keys[len(keys)-10:])
 	m.run(t, "finish", 0, switchOffAdvice)

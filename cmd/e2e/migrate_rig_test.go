@@ -213,6 +213,9 @@ func isObjectRead(res *http.Response) bool {
 	return res.Request.Method == "GET" && res.Header.Get("Etag") != "" && !res.Request.URL.Query().Has("attributes")
 }
 
+// movePatience bounds a command. On a busy machine, it may copy fewer than fifty objects a second.
+const movePatience = 15 * time.Minute
+
 // moveCommand is a running `catena migrate`.
 type moveCommand struct {
 	*exec.Cmd
@@ -221,7 +224,7 @@ type moveCommand struct {
 
 // start starts `catena migrate`. The word FROM stands for --from and the proxy's URL.
 func (m *moveRig) start(t *testing.T, line string) moveCommand {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), movePatience)
 	t.Cleanup(cancel)
 	c := moveCommand{m.srv.Operator(ctx, strings.Fields("migrate "+strings.Replace(line, "FROM", "--from "+m.proxy.URL, 1))...), new(harness.Log)}
 	c.Env = append(c.Env, "CATENA_SOURCE_ACCESS_KEY="+m.from.access, "CATENA_SOURCE_SECRET_KEY="+m.from.secret)
@@ -247,7 +250,7 @@ func (c moveCommand) wait(t *testing.T, code int, want ...string) string {
 
 func (c moveCommand) await(t *testing.T, pattern string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return c.out.Matches(pattern) }, time.Minute, 20*time.Millisecond, "%s", c.out)
+	require.Eventually(t, func() bool { return c.out.Matches(pattern) }, movePatience, 20*time.Millisecond, "%s", c.out)
 }
 
 func (c moveCommand) kill(t *testing.T) {
