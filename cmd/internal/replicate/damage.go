@@ -60,6 +60,11 @@ func (t *damageTable) locked(change func()) {
 	change()
 }
 
+func (t *damageTable) repairsOf(name cluster.ObjectName) (n int) {
+	t.locked(func() { n = t.keys[name].repairs })
+	return n
+}
+
 // put records the result of a check, unless the key was repaired meanwhile. The result might then name a sound version, and the
 // repair has already made the key due again.
 func (t *damageTable) put(name cluster.ObjectName, k damagedKey) {

@@ -202,7 +202,8 @@ func (s *Service) scanForLoss(ctx context.Context, next *objects.ListVersions) e
 		g.SetLimit(parallelRepairs)
 		for _, v := range slices.CompactFunc(page.Versions, func(a, b cluster.LostVersion) bool { return a.Key == b.Key }) {
 			g.Go(func() error {
-				return s.checkKey(ctx, cluster.ObjectName{Bucket: next.Bucket, Key: v.Key}, damagedKey{})
+				name := cluster.ObjectName{Bucket: next.Bucket, Key: v.Key}
+				return s.checkKey(ctx, name, damagedKey{repairs: s.damage.repairsOf(name)})
 			})
 		}
 		if err := g.Wait(); err != nil || page.NextKey == "" {
