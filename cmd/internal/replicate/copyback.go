@@ -20,8 +20,6 @@ import (
 // It must never replace a newer write with an older copy. A foreign target dates a copy by its arrival, so its dates do not prove
 // which side is newer. Where that stays unclear, the key is listed as failed, and the operator decides.
 
-const eitherMayBeNewer = "either side may be newer. Compare them with a client. To take the target's, delete it here and repeat this command"
-
 // copyBack fetches the current version of each key that is missing, older or unreadable here. It becomes a new version, and nothing
 // is removed on either side.
 func (j *job) copyBack(ctx context.Context) error {
@@ -112,8 +110,9 @@ func (j *job) reasonToFetch(ctx context.Context, versions []plan.Version, there 
 		return "", errors.New("both buckets have written it, so neither replaces the other; compare them with a client")
 	case !isNewer:
 		return "", j.requireReadable(ctx, here)
-	case !j.Target.IsCatena && isFromFuture(here):
-		return "", errors.New("it differs, and its date here is in the future, so " + eitherMayBeNewer)
+	case !j.Target.IsCatena && isFromFuture(here): // with versioning, a deletion would only add a marker, and nothing would be fetched
+		return "", errors.New("it differs, and its date here is in the future, so either side may be newer. " +
+			"Compare them with a client. To take the target's, upload it here")
 	}
 	if !j.Target.IsCatena && !here.Marker && here.ID == plan.NullID {
 		if err := j.requireCopied(ctx, here); err != nil {
@@ -136,7 +135,8 @@ func (j *job) requireCopied(ctx context.Context, here plan.Version) error {
 	}
 	// A write from before the replication was added has no row until the first comparison has queued it.
 	if state != keyIdle || !j.wasCompared && here.Modified.Before(j.Created) {
-		return errors.New("it differs, and its last change here may not have been copied, so " + eitherMayBeNewer)
+		return errors.New("it differs, and its last change here may not have been copied, so either side may be newer. " +
+			"Compare them with a client. To take the target's, delete it here and repeat this command")
 	}
 	return nil
 }
