@@ -68,8 +68,8 @@ func repairFindings(st adminapi.Status, causes []Finding) (out findings) {
 		if f.IsConsequence && o.Kind == string(state.DiskAway) { // the disk has a finding of its own
 			f.Title = "The repair cannot end until each lost disk is back or replaced."
 		}
-		if o.Kind == string(state.NoPlace) && hasUnreadable(st) { // no disk helps with that
-			f.Title, f.IsConsequence, f.Step = "The repair cannot rebuild what cannot be read.", true, ""
+		if isBeyondRebuild(st, o) {
+			f.IsConsequence, f.Step = true, ""
 		}
 	case isShort && !isExplained:
 		if filling := filter(st.Stores, func(s adminapi.Store) bool { return isFilling(st, s) }); len(filling) > 0 {

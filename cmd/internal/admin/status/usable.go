@@ -16,6 +16,9 @@ func AddCapacity(st *adminapi.Status, advice *state.LayoutAdvice, views *Cluster
 		return
 	}
 	l := LayoutAdviceOf(*st, AllowForConversion(*st, *advice))
+	if o := l.Present.Obstacle; o != nil && isBeyondRebuild(*st, o) {
+		o.Cause, o.Remedy = "The repair cannot rebuild what cannot be read.", "`catena status` names what is missing."
+	}
 	u := &adminapi.Usable{Total: l.Present.Total, Free: l.Present.Free, Code: l.Present.Code, Copies: l.Present.Copies}
 	u.Copies = max(min(u.Copies, countUsable(st.Stores)), 1)
 	st.Layout, st.Usable = &l, u
@@ -74,4 +77,9 @@ func roomText(st adminapi.Status, s adminapi.Store, lacking int64) string {
 		outlook = "files are moving between disks, which may make room"
 	}
 	return fmt.Sprintf("the room on disk %s, which needs %s more so that clients can still write; %s", diskPlace(st, s), phrase.FormatSize(lacking), outlook)
+}
+
+// isBeyondRebuild reports whether the masters find no place for data because none of it can be read. No new disk helps with that.
+func isBeyondRebuild(st adminapi.Status, o *adminapi.Obstacle) bool {
+	return o.Kind == string(state.NoPlace) && hasUnreadable(st)
 }

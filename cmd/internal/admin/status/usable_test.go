@@ -99,7 +99,10 @@ func TestShardsThatCannotBeDecodedLackNoPlace(t *testing.T) {
 		w.forecast().Present.Obstacle = &state.Obstacle{Kind: state.NoPlace}
 		w.then(func(st *adminapi.Status) {
 			st.Coding.Degraded, st.Coding.Unreadable, st.DamagedObjects = 1, unreadable, make([]adminapi.DamagedObject, 1)
+			AddCapacity(st, w.st.Layout, w.views) // at the server, it follows those counts
 		})
-		require.Equal(t, unreadable == 0, strings.Contains(plainText(t, w.status()), "Add a larger disk"))
+		st := w.status()
+		require.Equal(t, unreadable == 0, strings.Contains(plainText(t, st), "Add a larger disk"))
+		require.Equal(t, unreadable == 0, strings.Contains(presentObstacle(st).Remedy, "Add a larger disk"), "a blocked wait prints it")
 	}
 }
