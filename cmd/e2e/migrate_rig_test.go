@@ -248,9 +248,15 @@ func (c moveCommand) wait(t *testing.T, code int, want ...string) string {
 	return c.out.String()
 }
 
+// await waits for output. It fails after a minute of silence, since a command that works reports its progress.
 func (c moveCommand) await(t *testing.T, pattern string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return c.out.Matches(pattern) }, movePatience, 20*time.Millisecond, "%s", c.out)
+	for seen, seenAt := "", time.Now(); !c.out.Matches(pattern); time.Sleep(20 * time.Millisecond) {
+		if out := c.out.String(); out != seen {
+			seen, seenAt = out, time.Now()
+		}
+		require.Less(t, time.Since(seenAt), time.Minute, "no %q in:\n%s", pattern, seen)
+	}
 }
 
 func (c moveCommand) kill(t *testing.T) {
