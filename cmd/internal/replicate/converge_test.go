@@ -461,7 +461,7 @@ func TestAFirstCopyResumesAndFollowsChanges(t *testing.T) {
 		w.restart(nil)
 		require.GreaterOrEqual(t, w.status().Comparing.Keys, int64(2000))
 		w.heal()
-		for copied := int64(500); copied < keys-500; copied += 500 { // one deadline for all keys would test the machine's speed
+		for copied := int64(50); copied < keys-500; copied += 50 { // one deadline for all keys would test the machine's speed
 			w.await(func(s status) bool { return s.Copied.Objects >= copied })
 		}
 		w.requireEqual()
