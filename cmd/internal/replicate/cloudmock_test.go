@@ -262,6 +262,7 @@ func (m *cloudMock) present(out http.ResponseWriter, r *http.Request, key string
 	h, body := out.Header(), res.Body.Bytes()
 	maps.Copy(h, res.Header())
 	h.Set("Server", "mock")
+	h.Del("X-Amz-Bucket-Region") // it is that of the target, to which a client would turn after an error
 	if r.URL.Query().Has("list-type") {
 		h.Del("Content-Length")
 		body = listedClass.ReplaceAllFunc(body, func(entry []byte) []byte {

@@ -213,3 +213,22 @@ func TestKeysThatACloudConfusesDoNotReplaceEachOther(t *testing.T) {
 	_, body := w.to().try("GET "+composed, "")
 	require.Equal(t, "first", body)
 }
+
+// The retention of the probe's object is short, and a target refuses one that has ended.
+func TestTheProbeBlamesNoKeysForASlowTarget(t *testing.T) {
+	w, c := newWorld(t, plain), clouds["amazon"]
+	mock := w.useCloud(c)
+	w.from.enableLock()
+	var isSlow atomic.Bool
+	w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		until, err := time.Parse(time.RFC3339, r.Header.Get("X-Amz-Object-Lock-Retain-Until-Date"))
+		if err == nil && time.Until(until) < 5*time.Second {
+			isSlow.Store(true)
+			time.Sleep(time.Until(until))
+		}
+		mock.serve(out, r, next)
+	})
+	notes := w.addCloud(c, rule.Rule{}).Notes
+	require.True(t, isSlow.Load())
+	require.NotContains(t, strings.Join(notes, "\n"), "could not remove")
+}

@@ -33,9 +33,11 @@ const (
 	probeText = "Catena has written this object to test what the store can keep. You can delete it.\n"
 	// probeRetention overrides the default retention of the bucket, so that the probe can remove its objects.
 	probeRetention = 3 * time.Second
+	// clockMargin allows for the target's time, which is known only to the second.
+	clockMargin = 2 * time.Second
 	// probeRetryTime is how long the probe repeats a request that fails for a passing reason. The probe then fails as a whole.
 	probeRetryTime = 3 * time.Second
-	// cleanUpTime allows for a retention, and for a service that deletes one version a second.
+	// cleanUpTime counts from the end of the retentions. It allows for a service that deletes one version a second.
 	cleanUpTime = 20 * time.Second
 	// textHeader has bytes beyond ASCII.
 	textHeader = "x-amz-meta-text"
@@ -66,7 +68,8 @@ type probe struct {
 	key string
 	// written has the version ids of its objects. An id is empty without versioning.
 	written []string
-	// retainedUntil is when all of them can be removed.
+	// retention is what the next of them gets. retainedUntil is when all of them can be removed.
+	retention     time.Duration
 	retainedUntil time.Time
 }
 
@@ -78,7 +81,7 @@ func (s *Bucket) Probe(ctx context.Context, from objects.Bucket) (ProbeResult, e
 	if enabled := s.rules.Enabled(); len(enabled) > 0 { // the keys may be limited to the prefixes of the rules
 		prefix = enabled[0].Prefix[:min(len(enabled[0].Prefix), 900)]
 	}
-	p := &probe{Bucket: s, key: prefix + ".catena-probe-" + rand.Text() + "K"} // see tryKeys for the last letter
+	p := &probe{Bucket: s, retention: probeRetention, key: prefix + ".catena-probe-" + rand.Text() + "K"} // see tryKeys for the last letter
 	if err := p.prepare(ctx, from); err != nil {
 		return ProbeResult{}, err
 	}
@@ -144,11 +147,7 @@ func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Versio
 		h.Set(name, value)
 	}
 	r := s3client.Request{Method: http.MethodPut, Key: p.key, Header: h.Clone(), Body: []byte(probeText)}
-	if state := p.state.Load(); state.hasLock {
-		p.retainedUntil = time.Now().Add(probeRetention + 2*time.Second)
-		setRetention(r.Header, objects.Governance.String(), time.Now().Add(state.offset+probeRetention))
-	}
-	response, err := p.send(ctx, r, nil)
+	response, err := p.sendRetained(ctx, r)
 	if p.HasLock() && isRefusal(err) { // tryLock reports a missing right if it matters
 		r.Header = h
 		response, err = p.send(ctx, r, nil)
@@ -162,6 +161,24 @@ func (p *probe) put(ctx context.Context, headers map[string]string) (plan.Versio
 		return v, nil, fmt.Errorf("read an object (s3:GetObject): %w", err)
 	}
 	return v, response, nil
+}
+
+// sendRetained writes an object with a short retention, if the bucket has object lock. A slow target may refuse a retention only
+// because it has ended by then. That says nothing about the rights of the keys, so the write is repeated with a longer one.
+func (p *probe) sendRetained(ctx context.Context, r s3client.Request) (http.Header, error) {
+	state := p.state.Load()
+	if !state.hasLock {
+		return p.send(ctx, r, nil)
+	}
+	for ; ; p.retention *= 2 {
+		end := time.Now().Add(p.retention)
+		p.retainedUntil = end.Add(clockMargin)
+		setRetention(r.Header, objects.Governance.String(), end.Add(state.offset))
+		response, err := p.send(ctx, r, nil)
+		if !isRefusal(err) || time.Until(end) > clockMargin {
+			return response, err
+		}
+	}
 }
 
 func (p *probe) tryHeaders(ctx context.Context, _ objects.Bucket) error {
@@ -373,7 +390,7 @@ func (p *probe) tryDelete(ctx context.Context, from objects.Bucket) error {
 }
 
 func (p *probe) cleanUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(time.Until(p.retainedUntil), 0)+cleanUpTime)
 	defer cancel()
 	var failed error
 	for _, id := range slices.Compact(p.written) {
