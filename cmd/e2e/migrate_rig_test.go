@@ -213,9 +213,6 @@ func isObjectRead(res *http.Response) bool {
 	return res.Request.Method == "GET" && res.Header.Get("Etag") != "" && !res.Request.URL.Query().Has("attributes")
 }
 
-// movePatience bounds a command. On a busy machine, it may copy fewer than fifty objects a second.
-const movePatience = 15 * time.Minute
-
 // moveCommand is a running `catena migrate`.
 type moveCommand struct {
 	*exec.Cmd
@@ -224,7 +221,8 @@ type moveCommand struct {
 
 // start starts `catena migrate`. The word FROM stands for --from and the proxy's URL.
 func (m *moveRig) start(t *testing.T, line string) moveCommand {
-	ctx, cancel := context.WithTimeout(t.Context(), movePatience)
+	// On a busy machine, the command may copy fewer than fifty objects a second.
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	c := moveCommand{m.srv.Operator(ctx, strings.Fields("migrate "+strings.Replace(line, "FROM", "--from "+m.proxy.URL, 1))...), new(harness.Log)}
 	c.Env = append(c.Env, "CATENA_SOURCE_ACCESS_KEY="+m.from.access, "CATENA_SOURCE_SECRET_KEY="+m.from.secret)

@@ -58,7 +58,7 @@ func (c *Cluster) AnyStatus(ctx context.Context, turn int) (adminapi.Status, err
 // firstStatus asks a further node whenever one fails or takes 2 s, because a node that is cut off never answers. It still waits for
 // the slow ones: on a busy machine, each optional count of a status may use up its second.
 func (c *Cluster) firstStatus(ctx context.Context, turn int, needsLeader bool) (adminapi.Status, *Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	answers := make(chan statusAnswer, len(c.Nodes))
 	var errs []error

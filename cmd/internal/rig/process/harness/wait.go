@@ -9,12 +9,15 @@ import (
 	"catena/chain/transport/retry"
 )
 
+// checkWithin bounds one check of Poll, and one request for a status.
+const checkWithin = 10 * time.Second
+
 // Poll repeats a check in the caller's goroutine until it succeeds. It gives up when the time is over, when ctx ends,
 // or when the check returns ErrEnded. The error then includes that of the last check.
 func Poll(ctx context.Context, what string, within time.Duration, check func(context.Context) error) error {
 	began := time.Now()
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		cctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		cctx, cancel := context.WithTimeout(ctx, checkWithin)
 		err := check(cctx)
 		cancel()
 		if err == nil {
