@@ -102,9 +102,9 @@ func (w *backlog) resolve(discard bool) {
 	}))
 }
 
-func (w *backlog) copyBack() adminapi.ReplicationJob {
+func (w *backlog) copyBack(s *site) adminapi.ReplicationJob {
 	for in := (adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url}); ; {
-		job, err := w.b.cfg.Replications.Job(w.t.Context(), in)
+		job, err := s.cfg.Replications.Job(w.t.Context(), in)
 		require.NoError(w.t, err)
 		if job.IsDone {
 			require.Empty(w.t, job.Error)
@@ -141,14 +141,36 @@ func TestCopyBackAfterAPromotionReplacesNoWriteThatMayBeTheLast(t *testing.T) {
 	w.resolve(false)
 	w.awaitState(w.b, adminapi.ReplicationHeld)
 
-	job := w.copyBack()
+	job := w.copyBack(w.b)
 	require.Equal(t, []string{"v2", "unknown", "only here"}, []string{w.atB.read("known"), w.atB.read("unknown"), w.atB.read("missing")})
 	require.Equal(t, []int64{1, 1}, []int64{job.Found, job.Failed}, job.Findings)
 	require.Contains(t, job.Findings[1].Reason, "either side may be newer")
 
 	require.NoError(t, w.atB.RemoveObject(t.Context(), "data", "unknown", minio.RemoveObjectOptions{}))
-	require.Zero(t, w.copyBack().Failed)
+	require.Zero(t, w.copyBack(w.b).Failed)
 	require.Equal(t, "the standby never had this", w.atB.read("unknown"))
+}
+
+func TestCopyBackLeavesAWriteFromTheFutureToTheOperator(t *testing.T) {
+	for name, isVersioned := range map[string]bool{"plain": false, "versioned": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newBacklog(t)
+			if isVersioned {
+				require.NoError(t, w.atA.EnableVersioning(t.Context(), "data"))
+			}
+			w.a.skew.Store(int64(24 * time.Hour))
+			w.atA.write("k", "from the future")
+			w.there.write("k", "the target's")
+
+			job := w.copyBack(w.a)
+			require.EqualValues(t, 1, job.Failed, job.Findings)
+			require.Contains(t, job.Findings[0].Reason, "upload it here")
+			require.Equal(t, "from the future", w.atA.read("k"))
+
+			w.atA.write("k", w.there.read("k"))
+			require.Zero(t, w.copyBack(w.a).Failed)
+		})
+	}
 }
 
 func TestAHoldOutlastsAChangeOfSites(t *testing.T) {
@@ -162,7 +184,7 @@ func TestAHoldOutlastsAChangeOfSites(t *testing.T) {
 	w.awaitState(w.b, adminapi.ReplicationHeld)
 	require.ErrorContains(t, w.b.cfg.Replications.SetPaused(t.Context(), "data", w.url, false), "--overwrite")
 
-	require.EqualValues(t, 1, w.copyBack().Found)
+	require.EqualValues(t, 1, w.copyBack(w.b).Found)
 	require.NoError(t, w.b.cfg.Replications.ResumeAndOverwrite(t.Context(), "data", w.url))
 	w.awaitState(w.b, adminapi.ReplicationCurrent)
 	require.Equal(t, "last copy", w.atB.read("lost"))
