@@ -14,12 +14,11 @@ func scripted(t *testing.T) *life {
 	return newLife(t, max(*firstSeed, 1))
 }
 
-// A code is applied only if it gains 1 GiB. On smaller disks, the forecast right after an added disk may stay below that.
 func TestOneDiskToTwelveAndBack(t *testing.T) {
 	l := scripted(t)
 	l.begin(hdd(1024))
 	for n := 2; n <= 12; n++ {
-		l.add(hdd(pick(l, []int64{1280, 1408, 1536})), n <= 4 || n%4 == 0)
+		l.add(hdd(pick(l, []int64{smallestMiB, 896, 1024})), n <= 4 || n%4 == 0)
 		l.finishStep()
 		if n%4 == 0 {
 			l.checkSurvives()
