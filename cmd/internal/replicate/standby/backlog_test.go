@@ -103,15 +103,9 @@ func (w *backlog) resolve(discard bool) {
 }
 
 func (w *backlog) copyBack(s *site) adminapi.ReplicationJob {
-	for in := (adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url}); ; {
-		job, err := s.cfg.Replications.Job(w.t.Context(), in)
-		require.NoError(w.t, err)
-		if job.IsDone {
-			require.Empty(w.t, job.Error)
-			return job
-		}
-		in.Action, in.Job = adminapi.FollowJob, job.Job
-	}
+	job := s.runJob(adminapi.ReplicationJobRequest{Action: adminapi.CopyBack, Bucket: "data", Target: w.url})
+	require.Empty(w.t, job.Error)
+	return job
 }
 
 // writeTwice writes a key twice. The standby gets both versions, and the target gets the first one after that.

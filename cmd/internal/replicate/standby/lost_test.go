@@ -85,7 +85,13 @@ func (s *site) requireReadableLike(source *site) {
 
 func (s *site) verifyData(bucket string) adminapi.ReplicationJob {
 	s.t.Helper()
-	for in := (adminapi.ReplicationJobRequest{Action: adminapi.VerifyReplication, Bucket: bucket, Data: true}); ; {
+	return s.runJob(adminapi.ReplicationJobRequest{Action: adminapi.VerifyReplication, Bucket: bucket, Data: true})
+}
+
+// runJob starts a job, and follows it to its end.
+func (s *site) runJob(in adminapi.ReplicationJobRequest) adminapi.ReplicationJob {
+	s.t.Helper()
+	for {
 		job, err := s.cfg.Replications.Job(s.t.Context(), in)
 		require.NoError(s.t, err)
 		if job.IsDone {
