@@ -308,8 +308,17 @@ func (m *model) fill(mayCopy bool) (total int64) {
 // isLarge reports whether planning the moves between nearly full stores would take a minute. They add little room.
 func (m *model) isLarge() bool { return len(m.spaces) > maxFilledStores }
 
+// openSegments takes the slack from the free space, as the first writes to a store do.
+func (m *model) openSegments() {
+	for _, f := range m.spaces {
+		f.capacity, f.slack = f.capacity-f.slack, 0
+	}
+	m.measure()
+}
+
 // room fills the stores, and returns the size of the objects.
 func (m *model) room() int64 {
+	m.openSegments() // Otherwise the planner would take a new store for emptier than it is, and fill it first.
 	if !m.isLarge() {
 		return m.fill(true)
 	}

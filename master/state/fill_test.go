@@ -60,3 +60,23 @@ func TestADrainThatIsAcceptedEndsAlthoughItsTargetOpensSegments(t *testing.T) {
 	}
 	require.Len(t, accepted, 2, "some are accepted, and some refused")
 }
+
+// An added disk has not opened its segments yet, unlike the others. That must hardly change how much the cluster will hold.
+// A few percent remain, because the planner places the chains by the space that is free now.
+func TestRoomDoesNotDependOnWhichStoresHaveOpenedSegments(t *testing.T) {
+	for seed := range uint64(12) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		disks := make([]worldDisk, 4+r.IntN(9))
+		for i := range disks {
+			disks[i].size = (512 + r.Int64N(256)) << 20
+		}
+		w := newWorld(t, r, disks)
+		before := newTrial(w.st, w.st, w.obs, false).forecast().Total
+		for i := 1 + r.IntN(2); i < len(disks); i++ {
+			h := w.obs.Stores[diskID(i+1)]
+			h.Free, h.Used = h.Free-storeSlack, h.Used+storeSlack
+			w.obs.Stores[diskID(i+1)] = h
+		}
+		require.InEpsilon(t, before, newTrial(w.st, w.st, w.obs, false).forecast().Total, 0.05, "seed %d", seed)
+	}
+}

@@ -116,9 +116,7 @@ func (t trial) runOnce(alter func(*model)) (m *model, stuck []*Chain) {
 		alter(m)
 	}
 	if t.drains {
-		for _, f := range m.spaces { // A target opens its segments with the first copies, so the last ones find that space taken.
-			f.capacity, f.slack = f.capacity-f.slack, 0
-		}
+		m.openSegments() // A target does that with the first copies, so the last ones find that space taken.
 		m.scaleChains(anyChain, 1+margin)
 		for _, f := range m.spaces {
 			f.freeAtFirst = min(f.freeAtFirst, f.free)
