@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"catena/cmd/internal/admin/redundancy"
 	"catena/cmd/internal/base/phrase"
@@ -230,10 +231,13 @@ func conversionFindings(st adminapi.Status) (out findings) {
 		f.Title = "The layout is changing: " + left + "."
 	}
 	for _, text := range c.Waits {
-		f.Lines = append(f.Lines, "It is held up by "+text+".")
+		if !isLeftToLeaving(c.Leaving, text) {
+			f.Lines = append(f.Lines, "It is held up by "+text+".")
+		}
 	}
 	if l := c.Leaving; l != nil {
-		f.Lines, f.Details = leavingHolds(st, l), sentences(l.Error, when(!l.OldChunksUntil.IsZero(), "the old data of converted files is removed by "+timeText(l.OldChunksUntil)))
+		f.Lines = append(f.Lines, leavingHolds(st, l)...)
+		f.Details = sentences(l.Error, when(!l.OldChunksUntil.IsZero(), "the old data of converted files is removed by "+timeText(l.OldChunksUntil)))
 		for _, v := range l.Unreadable {
 			f.Details = append(f.Details, fmt.Sprintf("The conversion of %s %q has failed: %s", v.Bucket, v.Key, v.Error))
 		}
@@ -241,6 +245,12 @@ func conversionFindings(st adminapi.Status) (out findings) {
 	f.EndsByItself = len(f.Lines) == 0 && repairWillEnd(st)
 	out.addIf(left != "" || len(f.Lines) > 0, f)
 	return out
+}
+
+// isLeftToLeaving reports whether leavingHolds speaks for a line of Coding.Waits. It knows better whether room is lacking, but
+// it knows of uploads only once they are counted, and only of those in the old code. l may be nil.
+func isLeftToLeaving(l *adminapi.Leaving, wait string) bool {
+	return l != nil && (strings.HasPrefix(wait, roomOnDisk) || len(l.Uploads) > 0)
 }
 
 // leavingHolds returns what an operator must end before a code can be retired.

@@ -65,6 +65,9 @@ func addRoomWaits(st *adminapi.Status, views *ClusterView) {
 	}
 }
 
+// roomOnDisk begins the result of roomText.
+const roomOnDisk = "the room on disk"
+
 // roomText describes the space that a conversion lacks on a store, and how it gets more.
 func roomText(st adminapi.Status, s adminapi.Store, lacking int64) string {
 	outlook := "add a disk, replace this one with a larger one, or delete files"
@@ -76,7 +79,7 @@ func roomText(st adminapi.Status, s adminapi.Store, lacking int64) string {
 	case MovesLeft(st) > 0:
 		outlook = "files are moving between disks, which may make room"
 	}
-	return fmt.Sprintf("the room on disk %s, which needs %s more so that clients can still write; %s", diskPlace(st, s), phrase.FormatSize(lacking), outlook)
+	return fmt.Sprintf("%s %s, which needs %s more so that clients can still write; %s", roomOnDisk, diskPlace(st, s), phrase.FormatSize(lacking), outlook)
 }
 
 // isBeyondRebuild reports whether the masters find no place for data because none of it can be read. No new disk helps with that.

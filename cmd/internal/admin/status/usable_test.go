@@ -106,3 +106,19 @@ func TestShardsThatCannotBeDecodedLackNoPlace(t *testing.T) {
 		require.Equal(t, unreadable == 0, strings.Contains(presentObstacle(st).Remedy, "Add a larger disk"), "a blocked wait prints it")
 	}
 }
+
+// After a restart, the uploads that hold up a code are counted anew. Other uploads hold up only the marking of their bucket.
+func TestAWaitForUploadsIsNamedOnceWhileACodeIsLeft(t *testing.T) {
+	for name, leaving := range map[string]*adminapi.Leaving{
+		"no code is left": nil,
+		"not counted":     {Codes: []chain.Code{chain.DefaultCode}},
+		"counted":         {Codes: []chain.Code{chain.DefaultCode}, Uploads: []adminapi.OpenUploads{{Bucket: "b", Count: 1}}},
+	} {
+		st := adminapi.Status{Stores: []adminapi.Store{{ID: "1", Path: "d1"}}}
+		waits := []string{"1 unfinished upload in bucket b", roomText(st, st.Stores[0], 1)}
+		st.Coding = &adminapi.Coding{MarkingBuckets: 1, Waits: waits, Leaving: leaving}
+		text := strings.Join(MoveWaits(st), "\n")
+		require.Equal(t, 1, strings.Count(text, "1 unfinished upload"), "%s: %s", name, text)
+		require.Equal(t, leaving == nil, strings.Contains(text, "room"), "%s: old chunks may make the room: %s", name, text)
+	}
+}
