@@ -5,15 +5,23 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"catena/chain"
 )
+
+// openSegments lets a store report the space that it reserves with its first writes.
+func (w *world) openSegments(id chain.StoreID) {
+	h := w.obs.Stores[id]
+	h.Free, h.Used = h.Free-storeSlack, h.Used+storeSlack
+	w.obs.Stores[id] = h
+}
 
 // The segments that a store opens with its first writes are the ones that storeSlack allows for.
 func TestOpenSegmentsAreCountedOnce(t *testing.T) {
 	w := newWorld(t, rand.New(rand.NewPCG(1, 1)), []worldDisk{{size: 1 << 30}, {size: 1 << 30}, {size: 1 << 30}})
 	before := newTrial(w.st, w.st, w.obs, false).forecast().Free
-	for id, h := range w.obs.Stores {
-		h.Free, h.Used = h.Free-storeSlack, h.Used+storeSlack
-		w.obs.Stores[id] = h
+	for id := range w.obs.Stores {
+		w.openSegments(id)
 	}
 	require.InEpsilon(t, before, newTrial(w.st, w.st, w.obs, false).forecast().Free, 0.01)
 }
@@ -73,9 +81,7 @@ func TestRoomDoesNotDependOnWhichStoresHaveOpenedSegments(t *testing.T) {
 		w := newWorld(t, r, disks)
 		before := newTrial(w.st, w.st, w.obs, false).forecast().Total
 		for i := 1 + r.IntN(2); i < len(disks); i++ {
-			h := w.obs.Stores[diskID(i+1)]
-			h.Free, h.Used = h.Free-storeSlack, h.Used+storeSlack
-			w.obs.Stores[diskID(i+1)] = h
+			w.openSegments(diskID(i + 1))
 		}
 		require.InEpsilon(t, before, newTrial(w.st, w.st, w.obs, false).forecast().Total, 0.05, "seed %d", seed)
 	}

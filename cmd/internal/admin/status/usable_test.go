@@ -107,7 +107,7 @@ func TestShardsThatCannotBeDecodedLackNoPlace(t *testing.T) {
 	}
 }
 
-// After a restart, the uploads that hold up a code are counted anew. Other uploads hold up only the marking of their bucket.
+// After a restart, the uploads that hold up a code are counted again. Other uploads hold up only the marking of their bucket.
 func TestAWaitForUploadsIsNamedOnceWhileACodeIsLeft(t *testing.T) {
 	for name, leaving := range map[string]*adminapi.Leaving{
 		"no code is left": nil,
