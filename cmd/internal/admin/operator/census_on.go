@@ -16,11 +16,15 @@ import (
 
 func init() { runtime.MemProfileRate = census.HeapSampling }
 
-// WithCensus adds census.Path and census.HeapPath to the admin API, for torture tests. It needs no credentials.
+// WithCensus adds the paths of package census to the admin API, for torture tests. It needs no credentials.
 func WithCensus(api http.Handler, o *Operator) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == census.HeapPath {
 			_ = json.NewEncoder(w).Encode(census.ReadHeap()) // the client notices a short body
+			return
+		}
+		if r.URL.Path == census.GoroutinesPath {
+			_ = json.NewEncoder(w).Encode(census.ReadGoroutines())
 			return
 		}
 		if r.URL.Path != census.Path {

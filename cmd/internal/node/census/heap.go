@@ -12,6 +12,9 @@ const HeapPath = "/v1/census/heap"
 // HeapSampling is the runtime.MemProfileRate with which a Heap of 30 MiB is off by about 1 MiB.
 const HeapSampling = 32 << 10
 
+// heapDepth is the number of functions that name an allocation.
+const heapDepth = 5
+
 // Heap has the live bytes by the functions that have allocated them, innermost first.
 type Heap map[string]int64
 
@@ -32,13 +35,12 @@ func ReadHeap() Heap {
 		}
 		size := float64(r.InUseBytes()) / float64(r.InUseObjects())
 		chance := 1 - math.Exp(-size/float64(runtime.MemProfileRate))
-		heap[functionsOf(r.Stack())] += int64(float64(r.InUseBytes()) / chance)
+		heap[functionsOf(r.Stack(), heapDepth)] += int64(float64(r.InUseBytes()) / chance)
 	}
 	return heap
 }
 
-func functionsOf(stack []uintptr) string {
-	const depth = 5
+func functionsOf(stack []uintptr, depth int) string {
 	var names []string
 	frames := runtime.CallersFrames(stack)
 	for more := true; more && len(names) < depth; {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,20 +28,55 @@ const (
 	entriesPerTablet = 1<<20 + 1<<18
 	// heapSlack and heapPerTablet apply to heapParts.rest. The new store of the survivor alone takes 3 MiB for its log.
 	heapSlack, heapPerTablet = 9 << 20, 128 << 10
-	// goroutineSlack covers pools of workers, and tasks that move between hosts. A new tablet adds replicas and watchers.
-	goroutineSlack, goroutinesPerTablet = 64, 3
-	fileSlack                           = 12
+	// goroutinesPerReplica are the replica's own, and the one that audits its chain.
+	goroutinesPerReplica = 2
+	// watchersPerTablet wait for events and for changes to replicate. They run at the tablet's tail, so a host may have none or all.
+	watchersPerTablet = 2
+	// maxIdleWorkers is the sum of the limits of a node's three pools. They fill with the peaks of the load.
+	maxIdleWorkers = 3 * 64
+	// goroutineSlack applies to goroutineParts.rest. It covers tasks that move between hosts.
+	goroutineSlack = 64
+	fileSlack      = 12
 )
 
 // footprint has the figures of a node at a quiet point.
 type footprint struct {
 	harness.Footprint
-	node           string
-	disks, tablets int
+	node                     string
+	disks, tablets, replicas int
 }
 
 func (f footprint) String() string {
-	return fmt.Sprintf("%s; %d goroutines, %d open files, %d tablets", divideHeap(f.Heap), f.Goroutines, f.Files, f.tablets)
+	return fmt.Sprintf("%s; %s; %d open files, %d tablets, %d replicas",
+		divideHeap(f.Heap), divideGoroutines(f.Goroutines), f.Files, f.tablets, f.replicas)
+}
+
+// goroutineParts divides the goroutines. The first three come and go with the node's roles and its load, so they have limits of their own.
+type goroutineParts struct{ replicas, watchers, idle, rest int }
+
+var (
+	replicaFunctions = regexp.MustCompile(`objectd\.\(\*(actor|auditor)\)\.run`)
+	watcherFunctions = regexp.MustCompile(`pump\.\(\*watcher\)\.run`)
+)
+
+func divideGoroutines(all census.Goroutines) (p goroutineParts) {
+	for functions, count := range all {
+		switch {
+		case replicaFunctions.MatchString(functions):
+			p.replicas += count
+		case watcherFunctions.MatchString(functions):
+			p.watchers += count
+		case strings.HasPrefix(functions, "workers.(*Pool).loop"):
+			p.idle += count
+		default:
+			p.rest += count
+		}
+	}
+	return p
+}
+
+func (p goroutineParts) String() string {
+	return fmt.Sprintf("%d goroutines for replicas, %d that watch tablets, %d idle and %d besides", p.replicas, p.watchers, p.idle, p.rest)
 }
 
 // heapParts divides a heap. The first three fill slowly up to fixed limits, so their growth would hide a leak in the rest.
@@ -83,8 +119,16 @@ func (t *trial) measure(ctx context.Context, nodes ...*harness.Node) ([]footprin
 				return err
 			}
 			st, err := adminapi.OpStatus.Call(ctx, n.Admin(), nil)
+			if err != nil {
+				return err
+			}
 			all[i] = footprint{Footprint: f, node: n.Name, disks: len(n.Disks), tablets: st.Tablets}
-			return err
+			for _, store := range st.Stores {
+				if slices.ContainsFunc(n.Disks, func(d *harness.Disk) bool { return d.Store.String() == store.ID }) {
+					all[i].replicas += store.Replicas
+				}
+			}
+			return nil
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -101,16 +145,28 @@ func checkGrowth(before, after []footprint) error {
 	var errs []error
 	for i, was := range before {
 		now := after[i]
-		maxHeap := divideHeap(was.Heap).rest + int64(heapSlack+heapPerTablet*(now.tablets-was.tablets))
-		heap, maxIndex := divideHeap(now.Heap), int64(indexPerStore*(now.disks+1))
-		maxGoroutines := was.Goroutines + goroutineSlack + goroutinesPerTablet*(now.tablets-was.tablets)
 		switch {
 		case now.Pid != was.Pid:
 			errs = append(errs, fmt.Errorf("torture: %s has restarted, which hides its leaks", now.node))
-		case heap.rest > maxHeap, heap.memtables+heap.blocks > maxIndex, heap.entries > int64(entriesPerTablet*now.tablets),
-			now.Goroutines > maxGoroutines, now.Files > was.Files+fileSlack:
+		case hasHeapGrown(was, now), haveGoroutinesGrown(was, now), now.Files > was.Files+fileSlack:
 			errs = append(errs, fmt.Errorf("torture: %s has grown from %s to %s", now.node, was, now))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func hasHeapGrown(was, now footprint) bool {
+	heap := divideHeap(now.Heap)
+	maxRest := divideHeap(was.Heap).rest + int64(heapSlack+heapPerTablet*(now.tablets-was.tablets))
+	return heap.rest > maxRest ||
+		heap.memtables+heap.blocks > int64(indexPerStore*(now.disks+1)) ||
+		heap.entries > int64(entriesPerTablet*now.tablets)
+}
+
+func haveGoroutinesGrown(was, now footprint) bool {
+	goroutines := divideGoroutines(now.Goroutines)
+	return goroutines.rest > divideGoroutines(was.Goroutines).rest+goroutineSlack ||
+		goroutines.replicas > goroutinesPerReplica*now.replicas ||
+		goroutines.watchers > watchersPerTablet*now.tablets ||
+		goroutines.idle > maxIdleWorkers
 }
