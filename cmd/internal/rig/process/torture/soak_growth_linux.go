@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,8 +27,6 @@ const (
 	entriesPerTablet = 1<<20 + 1<<18
 	// heapSlack and heapPerTablet apply to heapParts.rest. The new store of the survivor alone takes 3 MiB for its log.
 	heapSlack, heapPerTablet = 9 << 20, 128 << 10
-	// goroutinesPerReplica are the replica's own, and the one that audits its chain.
-	goroutinesPerReplica = 2
 	// watchersPerTablet wait for events and for changes to replicate. They run at the tablet's tail, so a host may have none or all.
 	watchersPerTablet = 2
 	// maxIdleWorkers is the sum of the limits of a node's three pools. They fill with the peaks of the load.
@@ -42,13 +39,14 @@ const (
 // footprint has the figures of a node at a quiet point.
 type footprint struct {
 	harness.Footprint
-	node                     string
-	disks, tablets, replicas int
+	node string
+	// The disks and the replicas are the node's. The tablets and the chains are those of its cluster.
+	disks, replicas, tablets, chains int
 }
 
 func (f footprint) String() string {
-	return fmt.Sprintf("%s; %s; %d open files, %d tablets, %d replicas",
-		divideHeap(f.Heap), divideGoroutines(f.Goroutines), f.Files, f.tablets, f.replicas)
+	return fmt.Sprintf("%s; %s; %d open files, %d replicas, %d tablets, %d chains",
+		divideHeap(f.Heap), divideGoroutines(f.Goroutines), f.Files, f.replicas, f.tablets, f.chains)
 }
 
 // goroutineParts divides the goroutines. The first three come and go with the node's roles and its load, so they have limits of their own.
@@ -122,9 +120,9 @@ func (t *trial) measure(ctx context.Context, nodes ...*harness.Node) ([]footprin
 			if err != nil {
 				return err
 			}
-			all[i] = footprint{Footprint: f, node: n.Name, disks: len(n.Disks), tablets: st.Tablets}
+			all[i] = footprint{Footprint: f, node: n.Name, disks: len(n.Disks), tablets: st.Tablets, chains: st.Chains}
 			for _, store := range st.Stores {
-				if slices.ContainsFunc(n.Disks, func(d *harness.Disk) bool { return d.Store.String() == store.ID }) {
+				if store.Node == st.Node {
 					all[i].replicas += store.Replicas
 				}
 			}
@@ -166,7 +164,7 @@ func hasHeapGrown(was, now footprint) bool {
 func haveGoroutinesGrown(was, now footprint) bool {
 	goroutines := divideGoroutines(now.Goroutines)
 	return goroutines.rest > divideGoroutines(was.Goroutines).rest+goroutineSlack ||
-		goroutines.replicas > goroutinesPerReplica*now.replicas ||
+		goroutines.replicas > now.replicas+now.chains || // a node audits also the chains of which it is no member
 		goroutines.watchers > watchersPerTablet*now.tablets ||
 		goroutines.idle > maxIdleWorkers
 }

@@ -22,7 +22,7 @@ func TestASoakFailsForEachKindOfGrowth(t *testing.T) {
 		}
 	}
 	held := harness.Footprint{Pid: 7, Heap: heap(8, 1, 25), Goroutines: goroutines(50, 0, 10, 200), Files: 30}
-	was := footprint{Footprint: held, disks: 2, tablets: 30, replicas: 50}
+	was := footprint{Footprint: held, disks: 2, replicas: 50, tablets: 30, chains: 50}
 	check := func(change func(*footprint)) error {
 		now := was
 		change(&now)
