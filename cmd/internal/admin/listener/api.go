@@ -165,8 +165,10 @@ func (a *API) problemOf(err error) *problem {
 		return &problem{http.StatusConflict, adminapi.Problem{Code: "refused", Message: refusal.Reason, Cause: refusal.Cause}}
 	case errors.Is(err, adminapi.ErrRemoved):
 		return &problem{http.StatusGone, adminapi.Problem{Code: "removed", Message: err.Error()}}
-	case errors.Is(err, adminapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, adminapi.ErrUnavailable):
 		return &problem{http.StatusServiceUnavailable, adminapi.Problem{Code: "unavailable", Message: err.Error()}}
+	case errors.Is(err, context.DeadlineExceeded):
+		return a.problemOf(adminapi.Unconfirmed(err.Error()))
 	}
 	a.cfg.Log.Error("admin request failed", "err", err)
 	return &problem{http.StatusInternalServerError, adminapi.Problem{Code: "internal", Message: err.Error()}}

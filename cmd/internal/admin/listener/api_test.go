@@ -268,6 +268,21 @@ func TestHTTPStatusOfClusterErrors(t *testing.T) {
 	}
 }
 
+func TestTheClientBlamesTheMastersOnlyIfTheServerDoes(t *testing.T) {
+	for cause, want := range map[error]string{
+		adminapi.ErrUnavailable:                     "the masters have no leader",
+		context.DeadlineExceeded:                    "the request was not confirmed.*may still take effect",
+		adminapi.Temporary(errors.New("it starts")): "it starts",
+	} {
+		srv := httptest.NewServer(newTestAPI(t, &fakeCluster{err: cause}, io.Discard))
+		t.Cleanup(srv.Close)
+		client := adminapi.Client{Addr: strings.TrimPrefix(srv.URL, "http://"), Access: "OPERATOR", Secret: "hush-hush-77", Now: func() time.Time { return noon }}
+		_, err := adminapi.OpStatus.Call(t.Context(), client, nil)
+		require.ErrorIs(t, err, adminapi.ErrUnavailable)
+		require.Regexp(t, "^"+want, err.Error())
+	}
+}
+
 // The server accepts the client's signature over a real connection.
 func TestClient(t *testing.T) {
 	c := &fakeCluster{factor: 3}

@@ -69,7 +69,7 @@ func (o *Operator) Upgrade(ctx context.Context, in adminapi.UpgradeRequest) (out
 	}
 	before, err := srv.Operator.Status(ctx)
 	if err != nil {
-		return out, operatorError(err)
+		return out, adminapi.ErrUnavailable
 	}
 	out.From, out.To, err = srv.Operator.Upgrade(ctx, without)
 	if err != nil {

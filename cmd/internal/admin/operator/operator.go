@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 
 	"catena/chain"
@@ -101,8 +102,10 @@ func operatorError(err error) error {
 		return &adminapi.Refusal{Reason: refused.Reason}
 	case errors.Is(err, master.ErrNoMajority):
 		return &adminapi.Refusal{Reason: "the masters lack a majority, so nothing was changed: bring lost directories back; `catena status` says how"}
-	case errors.Is(err, master.ErrNoLeader):
+	case err == master.ErrNoLeader:
 		return adminapi.ErrUnavailable
+	case errors.Is(err, master.ErrNoLeader): // with a cause, such as a late answer, a leader may have received the request
+		return adminapi.Unconfirmed(strings.TrimPrefix(err.Error(), master.ErrNoLeader.Error()+": "))
 	}
 	return err
 }

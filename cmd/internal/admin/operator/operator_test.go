@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 
@@ -52,6 +53,15 @@ func TestCommandsAreRefusedWithoutAMajority(t *testing.T) {
 	require.ErrorAs(t, operatorError(master.ErrNoMajority), &refusal)
 	require.Contains(t, refusal.Reason, "the masters lack a majority, so nothing was changed")
 	require.ErrorIs(t, operatorError(master.ErrNoLeader), adminapi.ErrUnavailable)
+}
+
+// A leader that answers late may have applied the change.
+func TestALateAnswerOfTheLeaderIsNoLackOfOne(t *testing.T) {
+	err := operatorError(fmt.Errorf("%w: %w", master.ErrNoLeader, context.DeadlineExceeded))
+	require.ErrorIs(t, err, adminapi.ErrUnavailable)
+	require.ErrorContains(t, err, "may still take effect")
+	require.NotContains(t, err.Error(), "no leader")
+	require.ErrorContains(t, operatorError(master.ErrNoLeader), "the masters have no leader")
 }
 
 // Regression: `plan add` counted the reserve of a new disk as room, and promised moves that never happened.

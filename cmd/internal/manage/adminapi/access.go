@@ -9,13 +9,13 @@ import (
 )
 
 // OpAccounts adds, removes or lists accounts.
-var OpAccounts = declare[AccountsRequest, AccountsResponse](Route{Path: "/v1/accounts", Replay: ReplayIAM, NeedsChains: true})
+var OpAccounts = declare[AccountsRequest, AccountsResponse](Route{Path: "/v1/accounts", Replay: ReplayIAM})
 
 // OpIAM calls Amazon's IAM API as the root of an account. The body has room for the longest document that IAM takes.
-var OpIAM = declare[IAMRequest, IAMResponse](Route{Path: "/v1/iam", Parallel: 4, Replay: ReplayIAM, NeedsChains: true, MaxBody: 1 << 20})
+var OpIAM = declare[IAMRequest, IAMResponse](Route{Path: "/v1/iam", Parallel: 4, Replay: ReplayIAM, MaxBody: 1 << 20})
 
 // OpSimulate returns the decision that a request to S3 would get.
-var OpSimulate = declare[SimulateRequest, Decision](Route{Path: "/v1/simulate", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+var OpSimulate = declare[SimulateRequest, Decision](Route{Path: "/v1/simulate", Parallel: 4, Replay: ReplayAllowed})
 
 // Caller is the sender of a request, for the audit log.
 type Caller struct {

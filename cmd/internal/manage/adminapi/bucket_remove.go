@@ -6,7 +6,7 @@ import (
 )
 
 // OpRemoveBucket does a part of the removal of a bucket.
-var OpRemoveBucket = declare[RemoveBucketRequest, BucketRemoval](Route{Path: "/v1/buckets/remove", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+var OpRemoveBucket = declare[RemoveBucketRequest, BucketRemoval](Route{Path: "/v1/buckets/remove", Parallel: 4, Replay: ReplayJobs})
 
 // The steps of a RemoveBucketRequest, in their order. Old versions go first, so that an interruption makes none of them current.
 const (

@@ -7,7 +7,7 @@ import (
 )
 
 // OpUsage returns the numbers of objects and bytes in buckets.
-var OpUsage = declare[UsageRequest, UsageResponse](Route{Path: "/v1/buckets/usage", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+var OpUsage = declare[UsageRequest, UsageResponse](Route{Path: "/v1/buckets/usage", Parallel: 4, Replay: ReplayAllowed})
 
 // MaxUsageBuckets is the maximum number of buckets in a UsageRequest and in its response.
 const MaxUsageBuckets = 100

@@ -87,13 +87,7 @@ func responseError(r *Route, status int, response []byte) error {
 	case "removed":
 		return ErrRemoved
 	case "unavailable":
-		if r.NeedsChains {
-			return Temporary(errors.New(p.Message))
-		}
-		if p.Message == ErrUnavailable.Error() {
-			return ErrUnavailable
-		}
-		return fmt.Errorf("%w (%s)", ErrUnavailable, p.Message)
+		return Temporary(errors.New(p.Message))
 	case "unauthorized":
 		if r.IsForTokens {
 			return errors.New("it does not accept the token: " + p.Message + "\nMake a new one there with `catena replicate token`")

@@ -13,7 +13,7 @@ import (
 var OpCoding = declare[CodingRequest, CodingChange](Route{Path: "/v1/coding"})
 
 // OpBucketCoding returns or changes the erasure coding of a bucket.
-var OpBucketCoding = declare[BucketCodingRequest, BucketCoding](Route{Path: "/v1/buckets/coding", NeedsChains: true})
+var OpBucketCoding = declare[BucketCodingRequest, BucketCoding](Route{Path: "/v1/buckets/coding"})
 
 // Coding describes erasure coding in a cluster that has enabled it. See [Erasure coding](docs/erasure-coding.md). A code is text of the form
 // `4+2`.

@@ -9,7 +9,7 @@ import (
 )
 
 // OpConvert marks the next versions of a bucket for another storage class.
-var OpConvert = declare[ConvertRequest, Conversion](Route{Path: "/v1/buckets/convert", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+var OpConvert = declare[ConvertRequest, Conversion](Route{Path: "/v1/buckets/convert", Parallel: 4, Replay: ReplayJobs})
 
 // The storage classes of S3.
 const (

@@ -30,6 +30,11 @@ func HasCause(err error, cause string) bool {
 // Temporary returns an error that matches ErrUnavailable, but has the text of its cause. That need not be the masters.
 func Temporary(cause error) error { return temporary{cause} }
 
+// Unconfirmed returns a Temporary error for a request whose outcome is unknown, for example because its time has run out.
+func Unconfirmed(cause string) error {
+	return Temporary(errors.New("the request was not confirmed (" + cause + "). A change may still take effect: see `catena status`, and try again"))
+}
+
 type temporary struct{ error }
 
 // Is implements the interface of errors.Is.

@@ -10,16 +10,16 @@ import (
 )
 
 // OpListTargets returns the targets of events with their backlogs.
-var OpListTargets = declare[ListTargetsRequest, Events](Route{Path: "/v1/events/list", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+var OpListTargets = declare[ListTargetsRequest, Events](Route{Path: "/v1/events/list", Parallel: 4, Replay: ReplayAllowed})
 
 // OpAddTarget adds or changes a target of events.
-var OpAddTarget = declare[AddTargetRequest, AddedTarget](Route{Path: "/v1/events/add", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpAddTarget = declare[AddTargetRequest, AddedTarget](Route{Path: "/v1/events/add", Parallel: 4, Replay: ReplayIAM})
 
 // OpActOnTarget tests or removes a target of events, or handles the events that it has not received.
-var OpActOnTarget = declare[TargetRequest, TargetResponse](Route{Path: "/v1/events/target", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpActOnTarget = declare[TargetRequest, TargetResponse](Route{Path: "/v1/events/target", Parallel: 4, Replay: ReplayIAM})
 
 // OpEventRules lists, adds or removes the rules that send a bucket's events to targets.
-var OpEventRules = declare[EventRulesRequest, EventRules](Route{Path: "/v1/events/rules", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpEventRules = declare[EventRulesRequest, EventRules](Route{Path: "/v1/events/rules", Parallel: 4, Replay: ReplayIAM})
 
 // CauseNeedsForce is the cause of a refusal whose reason lists the events and rules that the request would remove.
 const CauseNeedsForce = "NeedsForce"

@@ -8,7 +8,7 @@ import (
 )
 
 // OpLayout compares the present layout with the best one, or moves to that.
-var OpLayout = declare[LayoutRequest, Layout](Route{Path: "/v1/layout", NeedsChains: true})
+var OpLayout = declare[LayoutRequest, Layout](Route{Path: "/v1/layout"})
 
 // LayoutRequest is the body of POST /v1/layout. `{}` changes nothing.
 type LayoutRequest struct {

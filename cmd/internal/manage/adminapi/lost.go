@@ -20,13 +20,13 @@ var OpAcceptLoss = declare[AcceptLossRequest, Lost](Route{Path: "/v1/lost/accept
 var OpReleaseLoss = declare[ReleaseLossRequest, Lost](Route{Path: "/v1/lost/release"})
 
 // OpLostObjects lists the objects that still have a name, but cannot be read since chains were given up.
-var OpLostObjects = declare[LostPosition, LostObjects](Route{Path: "/v1/lost/objects", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+var OpLostObjects = declare[LostPosition, LostObjects](Route{Path: "/v1/lost/objects", Parallel: 4, Replay: ReplayJobs})
 
 // OpDeleteLost deletes versions if they are still lost. It bypasses no lock.
-var OpDeleteLost = declare[DeleteLostRequest, DeletedLost](Route{Path: "/v1/lost/delete", MaxBody: 1 << 20, Replay: ReplayJobs, NeedsChains: true})
+var OpDeleteLost = declare[DeleteLostRequest, DeletedLost](Route{Path: "/v1/lost/delete", MaxBody: 1 << 20, Replay: ReplayJobs})
 
 // OpHeal repairs the lost objects with the chunks in directories that the cluster has gone on without. It changes nothing in them.
-var OpHeal = declare[HealRequest, Heal](Route{Path: "/v1/lost/heal", Replay: ReplayJobs, NeedsChains: true})
+var OpHeal = declare[HealRequest, Heal](Route{Path: "/v1/lost/heal", Replay: ReplayJobs})
 
 // Lost describes the lost chains of a cluster.
 type Lost struct {

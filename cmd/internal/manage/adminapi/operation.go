@@ -23,8 +23,6 @@ type Route struct {
 	// Parallel is the number of requests that a process handles at once. The default is 1.
 	Parallel int
 	Replay   Replay
-	// NeedsChains is set if the operation is unavailable while chains are down. The client then does not blame the masters.
-	NeedsChains bool
 	// IsForTokens is set if a Token must sign the request. The admin credentials sign all others.
 	IsForTokens bool
 

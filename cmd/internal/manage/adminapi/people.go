@@ -6,7 +6,7 @@ import (
 )
 
 // OpSignInTest tries each step of a person's sign-in, and changes nothing.
-var OpSignInTest = declare[SignInTestRequest, SignInTestResponse](Route{Path: "/v1/sign-in/test", Replay: ReplayIAM, NeedsChains: true})
+var OpSignInTest = declare[SignInTestRequest, SignInTestResponse](Route{Path: "/v1/sign-in/test", Replay: ReplayIAM})
 
 // SignInTestRequest is the body of POST /v1/sign-in/test. It may have a password, so ask over loopback or TLS.
 type SignInTestRequest struct {

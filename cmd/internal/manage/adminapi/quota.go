@@ -7,7 +7,7 @@ import (
 )
 
 // OpQuotas sets, removes or lists the quotas of accounts and buckets.
-var OpQuotas = declare[QuotasRequest, QuotasResponse](Route{Path: "/v1/quotas", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpQuotas = declare[QuotasRequest, QuotasResponse](Route{Path: "/v1/quotas", Parallel: 4, Replay: ReplayIAM})
 
 // Values of QuotasRequest.Action.
 const (

@@ -8,7 +8,7 @@ import (
 
 // OpRehearse returns the changes that IAM would refuse. The body has room for several thousand users with their policies and keys.
 var OpRehearse = declare[RehearseRequest, RehearseResponse](Route{
-	Path: "/v1/rehearse", Replay: ReplayIAM, NeedsChains: true, MaxBody: 16 << 20,
+	Path: "/v1/rehearse", Replay: ReplayIAM, MaxBody: 16 << 20,
 })
 
 // RehearseRequest is the body of POST /v1/rehearse. The server makes the changes one after the other in a copy of its identities, and discards

@@ -7,16 +7,16 @@ import (
 )
 
 // OpAddReplication starts or changes the replication of a bucket to a target.
-var OpAddReplication = declare[AddReplication, AddedReplication](Route{Path: "/v1/replication/add", MaxBody: 256 << 10, Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpAddReplication = declare[AddReplication, AddedReplication](Route{Path: "/v1/replication/add", MaxBody: 256 << 10, Parallel: 4, Replay: ReplayIAM})
 
 // OpReplications reports on replications.
-var OpReplications = declare[ReplicationsRequest, Replications](Route{Path: "/v1/replication/status", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+var OpReplications = declare[ReplicationsRequest, Replications](Route{Path: "/v1/replication/status", Parallel: 4, Replay: ReplayAllowed})
 
 // OpChangeReplication pauses, resumes, compares or removes a replication.
-var OpChangeReplication = declare[ChangeReplication, ChangedReplication](Route{Path: "/v1/replication/change", Parallel: 4, Replay: ReplayIAM, NeedsChains: true})
+var OpChangeReplication = declare[ChangeReplication, ChangedReplication](Route{Path: "/v1/replication/change", Parallel: 4, Replay: ReplayIAM})
 
 // OpReplicationJob starts or follows a verification, or the copying back of objects.
-var OpReplicationJob = declare[ReplicationJobRequest, ReplicationJob](Route{Path: "/v1/replication/job", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+var OpReplicationJob = declare[ReplicationJobRequest, ReplicationJob](Route{Path: "/v1/replication/job", Parallel: 4, Replay: ReplayJobs})
 
 // CauseNoReplication means that a bucket has no such target.
 const CauseNoReplication = "NoSuchReplication"

@@ -6,7 +6,7 @@ import (
 )
 
 // OpRewind begins, advances or previews a restore or a clone of a bucket.
-var OpRewind = declare[RewindRequest, Rewind](Route{Path: "/v1/buckets/rewind", Parallel: 4, Replay: ReplayJobs, NeedsChains: true})
+var OpRewind = declare[RewindRequest, Rewind](Route{Path: "/v1/buckets/rewind", Parallel: 4, Replay: ReplayJobs})
 
 // RewindRequest is the body of POST /v1/buckets/rewind. A request without `job` begins a restore or a clone, or finds the unfinished one, and
 // changes no key. Repeat it with the `job` of the response until `done` is true. Each of these requests does a few seconds of work; without

@@ -6,22 +6,22 @@ import (
 )
 
 // OpSite describes this cluster as one of two sites.
-var OpSite = declare[SiteRequest, Site](Route{Path: "/v1/site", Parallel: 4, Replay: ReplayAllowed, NeedsChains: true})
+var OpSite = declare[SiteRequest, Site](Route{Path: "/v1/site", Parallel: 4, Replay: ReplayAllowed})
 
 // OpAcceptSource makes this cluster the standby of another one.
-var OpAcceptSource = declare[AcceptSource, StandbyKeys](Route{Path: "/v1/site/accept", NeedsChains: true})
+var OpAcceptSource = declare[AcceptSource, StandbyKeys](Route{Path: "/v1/site/accept"})
 
 // OpPair makes this cluster send everything to a standby.
-var OpPair = declare[Pairing, Site](Route{Path: "/v1/site/pair", NeedsChains: true})
+var OpPair = declare[Pairing, Site](Route{Path: "/v1/site/pair"})
 
 // OpChangeSource hands over to the standby, takes that back, or ends the pairing.
-var OpChangeSource = declare[ChangeSource, Site](Route{Path: "/v1/site/source", NeedsChains: true})
+var OpChangeSource = declare[ChangeSource, Site](Route{Path: "/v1/site/source"})
 
 // OpPromote makes a standby or a single replica writable.
-var OpPromote = declare[PromoteRequest, Promotion](Route{Path: "/v1/site/promote", Parallel: 2, Replay: ReplayJobs, NeedsChains: true})
+var OpPromote = declare[PromoteRequest, Promotion](Route{Path: "/v1/site/promote", Parallel: 2, Replay: ReplayJobs})
 
 // OpKept lists, restores or discards what a standby has kept.
-var OpKept = declare[KeptRequest, KeptPage](Route{Path: "/v1/site/kept", Parallel: 2, Replay: ReplayJobs, NeedsChains: true})
+var OpKept = declare[KeptRequest, KeptPage](Route{Path: "/v1/site/kept", Parallel: 2, Replay: ReplayJobs})
 
 // Values of SourceStatus.State and StandbyStatus.State.
 const (

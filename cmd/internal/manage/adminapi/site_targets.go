@@ -1,7 +1,7 @@
 package adminapi
 
 // OpWaitingTarget enables or discards a target that waits at a site.
-var OpWaitingTarget = declare[WaitingTargetRequest, EnabledTarget](Route{Path: "/v1/site/target", Parallel: 2, Replay: ReplayIAM, NeedsChains: true})
+var OpWaitingTarget = declare[WaitingTargetRequest, EnabledTarget](Route{Path: "/v1/site/target", Parallel: 2, Replay: ReplayIAM})
 
 // WaitingTarget is a target of replication or events that has come from another site, or that this one had before it became a standby.
 // It gets nothing until it is enabled. It holds no secret.

@@ -11,16 +11,16 @@ import (
 )
 
 // OpSiteToken makes a token with which another site pairs with this one, or switches roles. It revokes the earlier one.
-var OpSiteToken = declare[SiteTokenRequest, SiteToken](Route{Path: "/v1/site/token", NeedsChains: true})
+var OpSiteToken = declare[SiteTokenRequest, SiteToken](Route{Path: "/v1/site/token"})
 
 // OpWithToken is the only request that a token can sign.
-var OpWithToken = declare[TokenCall, TokenReply](Route{Path: "/v1/site/with-token", Parallel: 2, Replay: ReplayTokens, NeedsChains: true, IsForTokens: true})
+var OpWithToken = declare[TokenCall, TokenReply](Route{Path: "/v1/site/with-token", Parallel: 2, Replay: ReplayTokens, IsForTokens: true})
 
 // OpRememberSite stores the addresses of the other site. It refuses an S3 address that does not answer.
-var OpRememberSite = declare[OtherSite, Site](Route{Path: "/v1/site/other", NeedsChains: true})
+var OpRememberSite = declare[OtherSite, Site](Route{Path: "/v1/site/other"})
 
 // OpWithholdAdmin stops the copying of the admin credentials for good. If a standby has them, they also become an ordinary key for S3.
-var OpWithholdAdmin = declare[SiteRequest, Site](Route{Path: "/v1/site/withhold", NeedsChains: true})
+var OpWithholdAdmin = declare[SiteRequest, Site](Route{Path: "/v1/site/withhold"})
 
 // Values of TokenCall.Action, besides HandOver and CancelHandover.
 const (

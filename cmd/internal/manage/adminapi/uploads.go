@@ -7,7 +7,7 @@ import (
 
 // OpAbortUploads aborts a page of idle multipart uploads.
 var OpAbortUploads = declare[AbortUploadsRequest, AbortedUploads](Route{
-	Path: "/v1/buckets/abort-uploads", Parallel: 4, Replay: ReplayJobs, NeedsChains: true,
+	Path: "/v1/buckets/abort-uploads", Parallel: 4, Replay: ReplayJobs,
 })
 
 // maxIdleSeconds is a century, which a time.Duration can hold.

@@ -26,7 +26,7 @@ const (
 	retryEvery  = time.Second
 )
 
-var errStarting = adminapi.Temporary(errors.New("starting"))
+var errStarting = adminapi.Temporary(errors.New("the server is starting: try again in a moment"))
 
 // Config configures a Ring.
 type Config struct {
