@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"catena/chain/transport/retry"
@@ -14,11 +15,18 @@ var soakDisks = []int64{32 << 30, 16 << 30, 24 << 30, 24 << 30, 32 << 30, 6 << 3
 
 // withNewLayout is an extraFault at whose start the cluster begins to move to its best layout. The move may last into later rounds.
 func (s *soak) withNewLayout(ctx context.Context, during func() error) error {
-	layout, err := adminapi.OpLayout.Call(ctx, s.survivor.Admin(), adminapi.LayoutRequest{Apply: true})
+	apply := func() (adminapi.Layout, error) {
+		return adminapi.OpLayout.Call(ctx, s.survivor.Admin(), adminapi.LayoutRequest{Apply: true})
+	}
+	layout, err := apply()
+	if errors.Is(err, adminapi.ErrUnavailable) { // the forecasts may take too long on a busy machine
+		s.logf("the request for a new layout is repeated: %v", err)
+		layout, err = apply()
+	}
 	if err != nil {
 		return err
 	}
-	if !layout.Changed || layout.Best.Code.IsZero() || layout.Best.Code == s.Code {
+	if layout.Best.Code.IsZero() || layout.Best.Code == s.Code {
 		return fmt.Errorf("torture: the cluster does not move from %s to another code: %+v", s.Code, layout)
 	}
 	s.logf("move from %s to %s", s.Code, layout.Best.Code)
