@@ -116,7 +116,9 @@ func (l *Log) awaitRoom(items []Item, size int64, full error, lent bool) (rest [
 		case <-l.cfg.Failure.Done():
 			return items
 		case <-l.cfg.Closing:
-			l.abandon()
+			if l.cfg.Failure.Err() == nil { // select may choose this case although the store has failed first
+				l.abandon()
+			}
 			return items
 		case it := <-l.supply.urgent:
 			l.commit([]Item{it})
