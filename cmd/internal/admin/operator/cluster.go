@@ -69,7 +69,7 @@ func (o *Operator) Upgrade(ctx context.Context, in adminapi.UpgradeRequest) (out
 	}
 	before, err := srv.Operator.Status(ctx)
 	if err != nil {
-		return out, adminapi.ErrUnavailable
+		return out, statusError(err)
 	}
 	out.From, out.To, err = srv.Operator.Upgrade(ctx, without)
 	if err != nil {

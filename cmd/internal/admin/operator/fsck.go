@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"catena/chain"
@@ -30,7 +31,7 @@ func (o *Operator) Fsck(ctx context.Context, in adminapi.FsckRequest) (out admin
 	case in.Job == "":
 		check, err := srv.NewFsck(fsck.Config{Buckets: srv.Backend.AllBucketIDs, Quick: in.Quick, Yield: !in.FullSpeed})
 		if err != nil {
-			return out, adminapi.Temporary(err)
+			return out, adminapi.Temporary(fmt.Errorf("the check cannot begin: %w; try again in a moment, or see `catena status`", err))
 		}
 		in.Job, err = srv.fscks.Start(srv.Context, check, func(ctx context.Context) { check.Run(ctx) })
 		if err != nil {

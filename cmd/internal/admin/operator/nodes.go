@@ -112,7 +112,7 @@ func (srv *Server) masterStatus(ctx context.Context) (master.Status, *status.Clu
 	}
 	hasNoMaster := errors.Is(err, master.ErrNoLeader) || err == nil && st.Leader.IsZero() && len(st.Nodes) == 0
 	if !hasNoMaster || srv.Network == nil || m == nil {
-		return st, srv.askNodes(ctx, st.Nodes), operatorError(err)
+		return st, srv.askNodes(ctx, st.Nodes), statusError(err)
 	}
 	st.Cluster, st.Version, st.Feature = m.Cluster, m.Version, m.Feature
 	for _, n := range m.Nodes {

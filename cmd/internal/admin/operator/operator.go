@@ -94,6 +94,14 @@ func (o *Operator) IsRemoved() bool {
 	return srv != nil && srv.isRemoved()
 }
 
+// statusError is operatorError for a request of the masters' status, which cannot have changed anything.
+func statusError(err error) error {
+	if err != nil && !errors.As(err, new(*state.RefusedError)) {
+		return adminapi.ErrUnavailable
+	}
+	return operatorError(err)
+}
+
 // operatorError converts errors of the masters to those of package adminapi.
 func operatorError(err error) error {
 	var refused *state.RefusedError

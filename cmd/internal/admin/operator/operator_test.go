@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -62,6 +63,8 @@ func TestALateAnswerOfTheLeaderIsNoLackOfOne(t *testing.T) {
 	require.ErrorContains(t, err, "may still take effect")
 	require.NotContains(t, err.Error(), "no leader")
 	require.ErrorContains(t, operatorError(master.ErrNoLeader), "the masters have no leader")
+	require.Equal(t, adminapi.ErrUnavailable, statusError(errors.Join(master.ErrNoLeader, master.ErrNoLeader)))
+	require.NoError(t, statusError(nil))
 }
 
 // Regression: `plan add` counted the reserve of a new disk as room, and promised moves that never happened.
