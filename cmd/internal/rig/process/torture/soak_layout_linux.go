@@ -22,11 +22,12 @@ func (s *soak) withNewLayout(ctx context.Context, during func() error) error {
 	if errors.Is(err, adminapi.ErrUnavailable) { // the forecasts may take too long on a busy machine
 		s.logf("the request for a new layout is repeated: %v", err)
 		layout, err = apply()
+		layout.Changed = layout.Changed || layout.Present.Code == layout.Best.Code // by the first request
 	}
 	if err != nil {
 		return err
 	}
-	if layout.Best.Code.IsZero() || layout.Best.Code == s.Code {
+	if !layout.Changed || layout.Best.Code.IsZero() || layout.Best.Code == s.Code {
 		return fmt.Errorf("torture: the cluster does not move from %s to another code: %+v", s.Code, layout)
 	}
 	s.logf("move from %s to %s", s.Code, layout.Best.Code)
