@@ -21,6 +21,7 @@ import (
 	"catena/cmd/internal/manage/adminapi"
 	"catena/cmd/internal/replicate"
 	"catena/cmd/internal/replicate/rule"
+	"catena/s3api/s3test"
 )
 
 // rarely keeps routine comparisons out of a test. Other work follows its causes.
@@ -400,7 +401,9 @@ func TestExpiryWaitsForTheFirstCopy(t *testing.T) {
 	}
 	w.from.do("PUT k", "v")
 	w.refuseIf(http.StatusInternalServerError, "InternalError", func(r *http.Request) bool { return r.URL.Query().Has("list-type") && !r.URL.Query().Has("prefix") })
-	w.add(rule.Rule{})
+	out, err := w.Put(t.Context(), w.replication(rule.Rule{}), s3test.SecretKey, replicate.PutOptions{})
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(out.Notes, " "), "still being checked")
 	w.awaitState(adminapi.ReplicationFailing)
 	require.True(t, isIncomplete())
 	w.heal()

@@ -352,8 +352,18 @@ func (w *world) replication(rules ...rule.Rule) rule.Replication {
 	return rule.Replication{Bucket: bucket, Target: rule.Target{Endpoint: w.proxy.URL, AccessKey: s3test.AccessKey}, Rules: rules}
 }
 
+// put adds a replication, and waits for the search of its target. Put itself waits only briefly, which is too short on a busy
+// machine. A write during the search can make the target's copy one that would be overwritten, which holds the replication.
 func (w *world) put(r rule.Replication) (replicate.PutResult, error) {
-	return w.Put(w.t.Context(), r, s3test.SecretKey, replicate.PutOptions{})
+	w.t.Helper()
+	isUnfinished := func(note string) bool { return strings.Contains(note, "still being checked") }
+	out, err := w.Put(w.t.Context(), r, s3test.SecretKey, replicate.PutOptions{})
+	for end := time.Now().Add(patience); err == nil && slices.ContainsFunc(out.Notes, isUnfinished); {
+		require.True(w.t, time.Now().Before(end), "the search of the target does not end")
+		out.Notes = slices.DeleteFunc(out.Notes, isUnfinished)
+		err = replicate.AwaitTakeOver(w.Service, w.t.Context(), &out)
+	}
+	return out, err
 }
 
 func (w *world) add(rules ...rule.Rule) replicate.PutResult {

@@ -49,6 +49,8 @@ type writeGate struct {
 	// readAt is when the gateway last began to read the record. writerSince is when this site became the writer. Both are in Unix
 	// milliseconds.
 	readAt, writerSince atomic.Int64
+	// begunPosition is the last position that this gateway has begun.
+	begunPosition atomic.Uint64
 	// failure is the last error. It is reused for a moment, or each waiting key would repeat the request.
 	failure targetCheck
 	// needsTakeOver stops all writes until the watcher has searched the target for newer objects.
@@ -158,9 +160,10 @@ func (c *copier) checkWriter(parent context.Context, isWriting bool) error {
 	ctx, cancel := context.WithTimeout(parent, 2*c.service.timeout())
 	defer cancel()
 	gate.readAt.Store(time.Now().UnixMilli())
+	waitUntil := time.Now().Add(c.service.timeout()) // this leaves half of the time for a position of its own
 	err := remote.ErrWriterRecordChanged
 	for errors.Is(err, remote.ErrWriterRecordChanged) && ctx.Err() == nil {
-		err = c.checkWriterOnce(ctx, isWriting)
+		err = c.checkWriterOnce(ctx, isWriting, waitUntil)
 	}
 	if err != nil {
 		gate.openUntil.Store(nil)
@@ -215,8 +218,8 @@ func (c *copier) needsSearchInPlaceOfRecord(seen writerReading) bool {
 	return c.Target.IsCatena && (seen.verdict == writer.NoRecordYet || !hasOwn && !c.hasTakenOver.Load())
 }
 
-// checkWriterOnce is one attempt of checkWriter.
-func (c *copier) checkWriterOnce(ctx context.Context, isWriting bool) error {
+// checkWriterOnce is one attempt of checkWriter. waitUntil bounds its wait for another gateway.
+func (c *copier) checkWriterOnce(ctx context.Context, isWriting bool, waitUntil time.Time) error {
 	prefixes := c.recordPrefixes()
 	if !isWriting && !c.isBusy() && len(prefixes) > 1 { // while idle, read only one record, since requests are billed
 		seen, err := c.readWriterRecords(ctx, prefixes[:1])
@@ -251,8 +254,38 @@ func (c *copier) checkWriterOnce(ctx context.Context, isWriting bool) error {
 		if hasStayed, err := c.stayAtPosition(ctx, seen, isWriting); hasStayed || err != nil {
 			return err
 		}
+		if err := c.awaitOtherGateway(ctx, seen.state, waitUntil); err != nil {
+			return err
+		}
 	}
 	return c.advancePosition(ctx, seen, next)
+}
+
+// awaitOtherGateway waits while another gateway writes a position to the target. A position that is replaced on its way begins no
+// batch. So without this wait, the gateways would replace each other's positions for as long as the target is slow.
+//
+// After a wait it returns remote.ErrWriterRecordChanged, so that the caller reads the record again. It returns nil if the caller
+// should begin a position itself: none is on its way, or the other gateway seems to have failed.
+func (c *copier) awaitOtherGateway(ctx context.Context, seen writer.State, waitUntil time.Time) error {
+	isOnItsWay := seen.Until.IsZero() && seen.AdvancedAt.After(c.started) // an earlier copier may have left its position unfinished
+	isOwn := seen.Position == c.gate.begunPosition.Load()
+	mayWait := func() bool { return time.Now().Before(waitUntil) && time.Since(seen.AdvancedAt) < c.service.timeout() }
+	if !isOnItsWay || isOwn || !mayWait() {
+		return nil
+	}
+	for mayWait() {
+		if err := retry.Sleep(ctx, c.pace().Shortest/4); err != nil {
+			return err
+		}
+		state, err := c.service.readWriterState(ctx, c.ID)
+		if err != nil {
+			return err
+		}
+		if !isSameJSON(state, seen) {
+			break
+		}
+	}
+	return remote.ErrWriterRecordChanged
 }
 
 // needsNoNewPosition reports whether the position can stay as long as nothing is sent. If the target has refused the last record,
@@ -310,6 +343,7 @@ func (c *copier) advancePosition(ctx context.Context, seen writerReading, next w
 	if err := c.replaceWriterState(ctx, seen.state, next); err != nil {
 		return err
 	}
+	c.gate.begunPosition.Store(next.Position)
 	record, err := writer.Record{Writer: next.Writer, Source: c.sourceID(), Position: next.Position, Token: token}, seen.refusal
 	for _, old := range seen.records {
 		if err = c.writeWriterRecord(ctx, old, record); err != nil {

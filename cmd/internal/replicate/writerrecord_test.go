@@ -3,6 +3,7 @@ package replicate_test
 import (
 	"context"
 	"crypto/md5"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +22,7 @@ import (
 	"catena/cmd/internal/replicate/remote"
 	"catena/cmd/internal/replicate/replica"
 	"catena/cmd/internal/replicate/rule"
+	"catena/cmd/internal/replicate/writer"
 	"catena/s3api/s3test"
 )
 
@@ -236,6 +238,52 @@ func TestGatewaysThatTakeOverTogetherHoldNothing(t *testing.T) {
 	})
 }
 
+func TestGatewaysWaitForEachOthersPositionsAtASlowTarget(t *testing.T) {
+	eachKind(t, func(t *testing.T, w *world) {
+		slowPace := func(c *replicate.Config) { c.CheckEvery = 10 * checkEvery }
+		w.restart(slowPace)
+		w.startGateway(slowPace)
+		w.startGateway(slowPace)
+		w.copied("v", rule.Rule{})
+		w.awaitRest()
+		var underWay, overlaps atomic.Int64
+		w.inject(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+			if isRecordWrite(r) {
+				if underWay.Add(1) > 1 {
+					overlaps.Add(1)
+				}
+				time.Sleep(5 * checkEvery) // five times the shortest batch
+				underWay.Add(-1)
+			}
+			next.ServeHTTP(out, r)
+		})
+		for i := range 20 {
+			w.from.do(fmt.Sprint("PUT k", i), "v")
+		}
+		w.requireEqual()
+		require.LessOrEqual(t, overlaps.Load(), int64(2), "only a copier that has just begun may replace a position, and two may be late")
+		w.awaitRest()
+	})
+}
+
+func TestAGatewayReplacesAPositionThatAnotherLeftUnfinished(t *testing.T) {
+	w := newWorld(t, plain)
+	w.copied("old", rule.Rule{})
+	w.awaitRest()
+	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
+	require.NoError(t, records.Update(t.Context(), "copy-writer", w.mustFind().ID, func(e *registry.Entry) (*registry.Entry, error) {
+		var state writer.State
+		if err := json.Unmarshal(e.Public, &state); err != nil {
+			return nil, err
+		}
+		state.Advance(state.Prefixes, nil, "never sent", time.Now().Add(time.Hour)) // its clock was ahead, too
+		public, err := json.Marshal(state)
+		return &registry.Entry{Public: public}, err
+	}))
+	w.from.do("PUT k", "new")
+	w.requireEqual()
+}
+
 func TestATargetThatLosesItsRecordIsCompared(t *testing.T) {
 	t.Parallel()
 	losses := map[string]func(w *world, earlier http.Header){
@@ -301,7 +349,6 @@ func TestASiteTakesOverOnlyWhatLosesNothing(t *testing.T) {
 	require.NoError(t, other.Remove(t.Context(), bucket, ""))
 	other.from.do("PUT k", "first")
 	require.Empty(t, other.add(rule.Rule{}).HeldReason)
-	other.awaitComplete() // a write before the take-over would make the target's copy one that it overwrites
 	other.from.do("PUT k", "third")
 	other.requireEqual()
 	w.requireHeld("third", "another site")
@@ -473,7 +520,7 @@ func TestATargetThatRefusesTheRecordWorksWithAWarning(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, plain)
 			w.refuseIf(http.StatusForbidden, "AccessDenied", matches)
-			require.Regexp(t, "keeps no record|still being checked", strings.Join(w.add(rule.Rule{}).Notes, " ")) // Put waits only briefly
+			require.Contains(t, strings.Join(w.add(rule.Rule{}).Notes, " "), "keeps no record")
 			w.from.do("PUT k", "v")
 			w.requireEqual()
 			require.Contains(t, strings.Join(w.status().Warnings, " "), "keeps no record")
