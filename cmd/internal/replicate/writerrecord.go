@@ -49,8 +49,6 @@ type writeGate struct {
 	// readAt is when the gateway last began to read the record. writerSince is when this site became the writer. Both are in Unix
 	// milliseconds.
 	readAt, writerSince atomic.Int64
-	// begunPosition is the last position that this gateway has begun.
-	begunPosition atomic.Uint64
 	// failure is the last error. It is reused for a moment, or each waiting key would repeat the request.
 	failure targetCheck
 	// needsTakeOver stops all writes until the watcher has searched the target for newer objects.
@@ -265,12 +263,11 @@ func (c *copier) checkWriterOnce(ctx context.Context, isWriting bool, waitUntil 
 // batch. So without this wait, the gateways would replace each other's positions for as long as the target is slow.
 //
 // After a wait it returns remote.ErrWriterRecordChanged, so that the caller reads the record again. It returns nil if the caller
-// should begin a position itself: none is on its way, or the other gateway seems to have failed.
+// should begin a position itself: none is on its way, or the other gateway seems to have died.
 func (c *copier) awaitOtherGateway(ctx context.Context, seen writer.State, waitUntil time.Time) error {
-	isOnItsWay := seen.Until.IsZero() && seen.AdvancedAt.After(c.started) // an earlier copier may have left its position unfinished
-	isOwn := seen.Position == c.gate.begunPosition.Load()
+	isOnItsWay := seen.IsOnItsWay() && seen.AdvancedAt.After(c.started) // an earlier copier may have stopped during its write
 	mayWait := func() bool { return time.Now().Before(waitUntil) && time.Since(seen.AdvancedAt) < c.service.timeout() }
-	if !isOnItsWay || isOwn || !mayWait() {
+	if !isOnItsWay || !mayWait() {
 		return nil
 	}
 	for mayWait() {
@@ -343,7 +340,6 @@ func (c *copier) advancePosition(ctx context.Context, seen writerReading, next w
 	if err := c.replaceWriterState(ctx, seen.state, next); err != nil {
 		return err
 	}
-	c.gate.begunPosition.Store(next.Position)
 	record, err := writer.Record{Writer: next.Writer, Source: c.sourceID(), Position: next.Position, Token: token}, seen.refusal
 	for _, old := range seen.records {
 		if err = c.writeWriterRecord(ctx, old, record); err != nil {
@@ -354,6 +350,11 @@ func (c *copier) advancePosition(ctx context.Context, seen writerReading, next w
 	if errors.Is(err, remote.ErrNoWriterRecord) {
 		refusal = redact(err, c.secret())
 	} else if err != nil {
+		// If this fails too, the next position only begins later. The caller needs the target's error.
+		_ = c.service.changeWriterState(ctx, c.ID, func(state *writer.State) error {
+			state.Fail(record)
+			return nil
+		})
 		return err
 	}
 	c.gate.batchEndsAt.Store(nil)

@@ -266,6 +266,23 @@ func TestGatewaysWaitForEachOthersPositionsAtASlowTarget(t *testing.T) {
 	})
 }
 
+func TestNoGatewayWaitsForAPositionThatHasFailed(t *testing.T) {
+	w := newWorld(t, plain)
+	w.copied("old", rule.Rule{})
+	w.awaitRest()
+	w.refuseIf(http.StatusInternalServerError, "InternalError", isRecordWrite)
+	w.from.do("PUT k", "new")
+	records, id := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed}), w.mustFind().ID
+	require.Eventually(t, func() bool {
+		var state writer.State
+		e, err := records.Get(t.Context(), "copy-writer", id)
+		return err == nil && json.Unmarshal(e.Public, &state) == nil && state.Position > state.Confirmed && !state.IsOnItsWay()
+	}, patience, 10*time.Millisecond)
+	require.Equal(t, "old", w.to().read("k"))
+	w.heal()
+	w.requireEqual()
+}
+
 func TestAGatewayReplacesAPositionThatAnotherLeftUnfinished(t *testing.T) {
 	w := newWorld(t, plain)
 	w.copied("old", rule.Rule{})

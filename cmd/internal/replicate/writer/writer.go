@@ -41,6 +41,8 @@ type State struct {
 	Sent []string `json:"sent,omitempty"`
 	// Refusal is why the target has not stored the last position.
 	Refusal string `json:"refusal,omitempty"`
+	// HasFailed is set if the write of the last position has ended in an error. The target may have stored it all the same.
+	HasFailed bool `json:"failed,omitempty"`
 
 	// The batch of the last position lasts from AdvancedAt to Until. IsOpen is set if it has writes that need another position after them.
 	AdvancedAt time.Time `json:"advanced_at,omitzero"`
@@ -129,12 +131,26 @@ func (s *State) Advance(prefixes []string, records []Record, token string, now t
 		s.Since = now
 	}
 	s.Position++
+	s.HasFailed = false
 	s.Prefixes, s.AdvancedAt, s.Until, s.IsAdded = prefixes, now, time.Time{}, false
 }
 
+// IsOnItsWay reports whether the write of the last position has begun, and no end of it is known.
+func (s *State) IsOnItsWay() bool { return s.Position > 0 && s.Until.IsZero() && !s.HasFailed }
+
+// Fail records that the write of a position has ended in an error, so that no gateway waits for it.
+func (s *State) Fail(r Record) {
+	if s.isLast(r) {
+		s.HasFailed = true
+	}
+}
+
+// isLast reports whether a record has the last position. Otherwise another gateway has begun the next one.
+func (s *State) isLast(r Record) bool { return r.Writer == s.Writer && r.Position == s.Position }
+
 // Finish records that the target has stored a position, or why it refuses to. The batch of that position begins.
 func (s *State) Finish(r Record, refusal string, pace Pace, now time.Time) {
-	if r.Writer != s.Writer || r.Position != s.Position { // another gateway has begun the next one
+	if !s.isLast(r) {
 		return
 	}
 	if refusal == "" {

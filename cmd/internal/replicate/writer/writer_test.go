@@ -72,3 +72,23 @@ func TestSteadyWritesKeepThePace(t *testing.T) {
 	require.Equal(t, pace.Average, advance(start))
 	require.Equal(t, pace.Shortest, advance(start.Add(time.Hour)), "a rest restores short batches")
 }
+
+func TestAPositionIsOnItsWayUntilItsOwnWriteEnds(t *testing.T) {
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	ends := map[string]func(*State, Record){
+		"stored":  func(s *State, r Record) { s.Finish(r, "", Pace{}, now) },
+		"refused": func(s *State, r Record) { s.Finish(r, "denied", Pace{}, now) },
+		"failed":  (*State).Fail,
+	}
+	for name, end := range ends {
+		s := State{Writer: "w"}
+		for range 3 {
+			require.False(t, s.IsOnItsWay(), name)
+			s.Advance(nil, nil, "t", now)
+			end(&s, Record{Writer: "w", Position: s.Position - 1})
+			end(&s, Record{Writer: "other", Position: s.Position})
+			require.True(t, s.IsOnItsWay(), name)
+			end(&s, Record{Writer: "w", Position: s.Position})
+		}
+	}
+}
