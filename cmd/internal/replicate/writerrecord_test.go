@@ -54,14 +54,18 @@ func (w *world) setWriterState(id string, e *registry.Entry) {
 	require.NoError(w.t, records.Update(w.t.Context(), "copy-writer", id, func(*registry.Entry) (*registry.Entry, error) { return e, nil }))
 }
 
-// awaitRest waits until the last batch has been followed by its position.
+// awaitRest waits until the last batch has been followed by its position, and no write can share that position any more.
 func (w *world) awaitRest() {
 	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
 	id := w.mustFind().ID
 	w.awaitComplete()
 	require.Eventually(w.t, func() bool {
+		var state writer.State
 		e, err := records.Get(w.t.Context(), "copy-writer", id)
-		return err == nil && strings.Contains(string(e.Public), `"until"`) && !strings.Contains(string(e.Public), `"open"`)
+		if err != nil || json.Unmarshal(e.Public, &state) != nil {
+			return false
+		}
+		return !state.Until.IsZero() && !state.IsOpen && time.Now().After(state.Until)
 	}, patience, 10*time.Millisecond)
 }
 

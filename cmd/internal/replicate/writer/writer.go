@@ -8,6 +8,10 @@ import (
 // maxSent bounds the tokens of writes with an unknown outcome.
 const maxSent = 8
 
+// writesPerBatch is the least length of a batch, in multiples of the time that the write of its position took. A gateway reads the
+// record before it joins a batch, so at a slow target none could join a shorter one.
+const writesPerBatch = 4
+
 // Record is what a target knows about the writer of a prefix. One that is missing or damaged has no token.
 type Record struct {
 	Writer string `json:"writer"`
@@ -112,7 +116,8 @@ func (s *State) TakeOver(writer string) {
 
 // Pace bounds how often a position advances. S3 services bill each write, keep each version, or allow one write a second to a name.
 type Pace struct {
-	// A batch lasts for Shortest. After Burst more positions than Average allows, it lasts for Average.
+	// A batch lasts for Shortest, or up to Average at a slow target. After Burst more positions than Average allows, it lasts
+	// for Average.
 	Shortest, Average time.Duration
 	Burst             int
 }
@@ -158,7 +163,8 @@ func (s *State) Finish(r Record, refusal string, pace Pace, now time.Time) {
 	}
 	credit := time.Duration(pace.Burst) * pace.Average
 	owed := min(max(s.BudgetUsedUntil.Sub(now), 0), credit) + pace.Average // the upper bound undoes a clock that was ahead
-	s.BudgetUsedUntil, s.Until = now.Add(owed), now.Add(max(pace.Shortest, owed-credit))
+	timeToJoin := writesPerBatch * min(max(now.Sub(s.AdvancedAt), 0), pace.Average/writesPerBatch)
+	s.BudgetUsedUntil, s.Until = now.Add(owed), now.Add(max(pace.Shortest, timeToJoin, owed-credit))
 	s.AdvancedAt, s.IsOpen, s.Refusal = now, false, refusal
 }
 

@@ -92,3 +92,20 @@ func TestAPositionIsOnItsWayUntilItsOwnWriteEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestABatchOutlastsTheRequestsOfASlowTarget(t *testing.T) {
+	pace := Pace{Shortest: time.Second, Average: time.Minute, Burst: 60}
+	start := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	batches := map[time.Duration]time.Duration{
+		100 * time.Millisecond: time.Second,
+		2 * time.Second:        8 * time.Second,
+		time.Hour:              time.Minute,
+		-time.Hour:             time.Second, // the clock was set back
+	}
+	for took, want := range batches {
+		var s State
+		s.Advance(nil, nil, "t", start)
+		s.Finish(Record{Position: s.Position}, "", pace, start.Add(took))
+		require.Equal(t, want, s.Until.Sub(start.Add(took)), "the write took %v", took)
+	}
+}
