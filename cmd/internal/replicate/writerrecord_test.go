@@ -3,7 +3,6 @@ package replicate_test
 import (
 	"context"
 	"crypto/md5"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -56,16 +55,11 @@ func (w *world) setWriterState(id string, e *registry.Entry) {
 
 // awaitRest waits until the last batch has been followed by its position, and no write can share that position any more.
 func (w *world) awaitRest() {
-	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
 	id := w.mustFind().ID
 	w.awaitComplete()
 	require.Eventually(w.t, func() bool {
-		var state writer.State
-		e, err := records.Get(w.t.Context(), "copy-writer", id)
-		if err != nil || json.Unmarshal(e.Public, &state) != nil {
-			return false
-		}
-		return !state.Until.IsZero() && !state.IsOpen && time.Now().After(state.Until)
+		state, err := replicate.ReadWriterState(w.Service, w.t.Context(), id)
+		return err == nil && !state.Until.IsZero() && !state.IsOpen && time.Now().After(state.Until)
 	}, patience, 10*time.Millisecond)
 }
 
@@ -276,11 +270,10 @@ func TestNoGatewayWaitsForAPositionThatHasFailed(t *testing.T) {
 	w.awaitRest()
 	w.refuseIf(http.StatusInternalServerError, "InternalError", isRecordWrite)
 	w.from.do("PUT k", "new")
-	records, id := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed}), w.mustFind().ID
+	id := w.mustFind().ID
 	require.Eventually(t, func() bool {
-		var state writer.State
-		e, err := records.Get(t.Context(), "copy-writer", id)
-		return err == nil && json.Unmarshal(e.Public, &state) == nil && state.Position > state.Confirmed && !state.IsOnItsWay()
+		state, err := replicate.ReadWriterState(w.Service, t.Context(), id)
+		return err == nil && state.Position > state.Confirmed && !state.IsOnItsWay()
 	}, patience, 10*time.Millisecond)
 	require.Equal(t, "old", w.to().read("k"))
 	w.heal()
@@ -291,15 +284,9 @@ func TestAGatewayReplacesAPositionThatAnotherLeftUnfinished(t *testing.T) {
 	w := newWorld(t, plain)
 	w.copied("old", rule.Rule{})
 	w.awaitRest()
-	records := registry.New(registry.Config{Records: w.from.backend, Secrets: secrets, Allowed: allowed})
-	require.NoError(t, records.Update(t.Context(), "copy-writer", w.mustFind().ID, func(e *registry.Entry) (*registry.Entry, error) {
-		var state writer.State
-		if err := json.Unmarshal(e.Public, &state); err != nil {
-			return nil, err
-		}
+	require.NoError(t, replicate.ChangeWriterState(w.Service, t.Context(), w.mustFind().ID, func(state *writer.State) error {
 		state.Advance(state.Prefixes, nil, "never sent", time.Now().Add(time.Hour)) // its clock was ahead, too
-		public, err := json.Marshal(state)
-		return &registry.Entry{Public: public}, err
+		return nil
 	}))
 	w.from.do("PUT k", "new")
 	w.requireEqual()
